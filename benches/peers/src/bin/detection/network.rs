@@ -194,8 +194,9 @@ impl Network {
                 break;
             }
             self.now = time;
-            if packet.is_none() {
-                self.wakes[node] = None;
+            // An earlier event has replaced this one, and has scheduled the next.
+            if packet.is_none() && self.wakes[node].take_if(|wake| *wake <= time).is_none() {
+                continue;
             }
             if node == self.crashed && time >= CRASH {
                 continue;
