@@ -1,15 +1,36 @@
-//! The failure detectors that are compared. Each probes once a second, waits 500 ms for an answer, asks three others,
-//! and declares a suspect failed after at least 4 log10 N seconds.
+//! The failure detectors that are compared. Each probes once a second, waits 500 ms for an answer, and asks three
+//! others.
 
 mod foca;
 mod kinship;
 mod rumormill;
 
 use std::net::{Ipv4Addr, SocketAddr};
+use std::time::Duration;
 
-pub use foca::Foca;
-pub use kinship::Kinship;
-pub use rumormill::Rumormill;
+use crate::cost::lap;
+use crate::network::{Conditions, Detector, Inputs, Log, Run, simulate};
+
+/// Ours is the first.
+pub const CONTESTANTS: [Contestant; 3] = [
+    Contestant::of::<rumormill::Rumormill>(),
+    Contestant::of::<foca::Foca>(),
+    Contestant::of::<kinship::Kinship>(),
+];
+
+/// A detector, without its type.
+#[derive(Clone, Copy)]
+pub struct Contestant {
+    pub name: &'static str,
+    pub simulate: fn(&Conditions, u64, Option<&mut Log>) -> Run,
+    pub lap: fn(usize, usize, &Inputs) -> Duration,
+}
+
+impl Contestant {
+    const fn of<D: Detector>() -> Self {
+        Self { name: D::NAME, simulate: simulate::<D>, lap: lap::<D> }
+    }
+}
 
 /// The address of a node.
 fn address(node: usize) -> SocketAddr {

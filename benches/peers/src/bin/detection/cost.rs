@@ -5,28 +5,39 @@ use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
 
-use crate::network::{
-    Conditions, Detector, END, Input, Log, Outputs, SETTLED, node_seed, simulate,
-};
+use crate::contestants::Contestant;
+use crate::network::{Conditions, Detector, END, Input, Inputs, Log, Outputs, SETTLED, node_seed};
 
 /// How often each node is measured. The shortest time counts: other programs take their part of the caches.
 const LAPS: usize = 5;
 
-/// The processor time of a node in each second after [`SETTLED`], its encoding included.
-pub fn of<D: Detector>(conditions: &Conditions, seed: u64) -> Duration {
-    let mut log: Log = (0..conditions.nodes).map(|_| Vec::new()).collect();
-    simulate::<D>(conditions, seed, Some(&mut log));
-    let node = |(me, inputs): (usize, &Vec<(Duration, Input)>)| {
-        let laps = (0..LAPS).map(|_| lap::<D>(me, conditions.nodes, node_seed(seed, me), inputs));
-        laps.min().unwrap_or_default()
+/// The seed of the run that is measured.
+const SEED: u64 = 0;
+
+/// For each contestant, the processor time of a node in each second after [`SETTLED`], its encoding included. The
+/// contestants take turns node by node, so other work on the host slows down all of them.
+pub fn of(contestants: &[Contestant], cell: &Conditions) -> Vec<Duration> {
+    let record = |contestant: &Contestant| {
+        let mut log: Log = (0..cell.nodes).map(|_| Vec::new()).collect();
+        (contestant.simulate)(cell, SEED, Some(&mut log));
+        log
     };
-    let all: Duration = log.iter().enumerate().map(node).sum();
-    all.div_f64(conditions.nodes as f64 * (END - SETTLED).as_secs_f64())
+    let logs: Vec<Log> = contestants.iter().map(record).collect();
+    let mut sums = vec![Duration::ZERO; contestants.len()];
+    for me in 0..cell.nodes {
+        for ((contestant, log), sum) in contestants.iter().zip(&logs).zip(&mut sums) {
+            let laps = (0..LAPS).map(|_| (contestant.lap)(me, cell.nodes, &log[me]));
+            *sum += laps.min().unwrap_or_default();
+        }
+    }
+    let seconds = cell.nodes as f64 * (END - SETTLED).as_secs_f64();
+    sums.iter().map(|sum| sum.div_f64(seconds)).collect()
 }
 
-fn lap<D: Detector>(me: usize, nodes: usize, seed: u64, inputs: &[(Duration, Input)]) -> Duration {
+/// The processor time in which a node handles its inputs after [`SETTLED`].
+pub fn lap<D: Detector>(me: usize, nodes: usize, inputs: &Inputs) -> Duration {
     let mut outputs = Outputs::default();
-    let mut detector = D::start(me, nodes, seed, &mut outputs);
+    let mut detector = D::start(me, nodes, node_seed(SEED, me), &mut outputs);
     let settled = inputs.partition_point(|&(time, _)| time < SETTLED);
     handle(&mut detector, &inputs[..settled], &mut outputs);
     let start = processor_time();
@@ -36,11 +47,11 @@ fn lap<D: Detector>(me: usize, nodes: usize, seed: u64, inputs: &[(Duration, Inp
 
 /// A function of its own, so that a profiler can tell its part.
 #[inline(never)]
-fn measured<D: Detector>(detector: &mut D, inputs: &[(Duration, Input)], outputs: &mut Outputs) {
+fn measured<D: Detector>(detector: &mut D, inputs: &Inputs, outputs: &mut Outputs) {
     handle(detector, inputs, outputs);
 }
 
-fn handle<D: Detector>(detector: &mut D, inputs: &[(Duration, Input)], outputs: &mut Outputs) {
+fn handle<D: Detector>(detector: &mut D, inputs: &Inputs, outputs: &mut Outputs) {
     for (now, input) in inputs {
         outputs.packets.clear();
         outputs.deaths.clear();

@@ -79,7 +79,10 @@ pub enum Input {
     Deadline,
 }
 
-/// The inputs of each node, with their times.
+/// The inputs of a node, with their times.
+pub type Inputs = [(Duration, Input)];
+
+/// The inputs of each node.
 pub type Log = Vec<Vec<(Duration, Input)>>;
 
 /// The conditions of a cell.

@@ -1,61 +1,78 @@
 //! From runs to the rows of a table.
 
+use std::fmt;
 use std::time::Duration;
 
-use crate::network::{CRASH, Conditions, Detector, END, Run, SETTLED};
+use crate::network::{CRASH, Conditions, END, Run, SETTLED};
 
-/// The runs of a contestant in a cell.
-#[derive(Default)]
-pub struct Summary {
-    runs: usize,
-    false_deaths: usize,
+/// The figures of a contestant in a cell.
+pub struct Row {
+    name: &'static str,
+    pub cell: Conditions,
+    /// The mean of the runs.
+    pub false_deaths: f64,
     /// Those of nodes that are not starved.
-    of_healthy: usize,
+    of_healthy: f64,
+    /// Those of all runs, the shortest first.
     detections: Vec<Duration>,
-    bytes: usize,
+    /// What a node sends in each second.
+    pub bytes: f64,
+    /// The processor time of a node in each second.
+    pub work: Duration,
 }
 
-impl Summary {
-    pub fn add(&mut self, run: Run) {
-        self.runs += 1;
-        self.false_deaths += run.false_deaths.len();
-        self.of_healthy +=
-            run.false_deaths.iter().filter(|death| !run.starved[death.member]).count();
-        self.detections.extend(run.detections);
-        self.bytes += run.bytes;
+impl Row {
+    pub fn new(name: &'static str, cell: &Conditions, runs: &[Run], work: Duration) -> Self {
+        let mean =
+            |of: fn(&Run) -> usize| runs.iter().map(of).sum::<usize>() as f64 / runs.len() as f64;
+        let mut detections: Vec<_> = runs.iter().flat_map(|run| &run.detections).copied().collect();
+        detections.sort_unstable();
+        Self {
+            name,
+            cell: *cell,
+            false_deaths: mean(|run| run.false_deaths.len()),
+            of_healthy: mean(|run| {
+                run.false_deaths.iter().filter(|death| !run.starved[death.member]).count()
+            }),
+            detections,
+            bytes: mean(|run| run.bytes) / cell.nodes as f64 / (END - SETTLED).as_secs_f64(),
+            work,
+        }
     }
 
-    /// The time within which this share of the nodes detects the crash.
-    fn detected(&mut self, share: f64) -> String {
-        let place =
-            ((self.detections.len() as f64 * share) as usize).min(self.detections.len() - 1);
-        let (_, &mut time, _) = self.detections.select_nth_unstable(place);
-        if time == END - CRASH { "never".into() } else { format!("{:.1} s", time.as_secs_f64()) }
+    /// The shortest time within which this percentage of the nodes detects the crash.
+    pub fn detected(&self, percent: usize) -> Duration {
+        self.detections[(self.detections.len() * percent).div_ceil(100) - 1]
     }
 }
 
 pub fn print_head() {
     println!(
-        "| nodes | loss | starved | | false deaths a run | of healthy nodes | detected p50 | p99 | \
+        "| nodes | loss | starved | | false deaths a run | of healthy nodes | detected p50 | p99 | slowest | \
          bytes/s a node | processor time a node |"
     );
-    println!("|---|---|---|---|---|---|---|---|---|---|");
+    println!("|---|---|---|---|---|---|---|---|---|---|---|");
 }
 
-/// `work` is the processor time of a node in each second.
-pub fn print_row<D: Detector>(conditions: &Conditions, summary: &mut Summary, work: Duration) {
-    let Conditions { nodes, loss, starved, one_way } = conditions;
-    let runs = summary.runs as f64;
-    let loss = if *one_way { "one way".into() } else { format!("{:.0} %", 100.0 * loss) };
-    println!(
-        "| {nodes} | {loss} | {:.0} % | {} | {:.2} | {:.2} | {} | {} | {:.0} | {:.2} µs/s |",
-        100.0 * starved,
-        D::NAME,
-        summary.false_deaths as f64 / runs,
-        summary.of_healthy as f64 / runs,
-        summary.detected(0.5),
-        summary.detected(0.99),
-        summary.bytes as f64 / runs / *nodes as f64 / (END - SETTLED).as_secs_f64(),
-        1e6 * work.as_secs_f64(),
-    );
+impl fmt::Display for Conditions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { nodes, loss, starved, one_way } = self;
+        let loss = if *one_way { "one way".into() } else { format!("{:.0} %", 100.0 * loss) };
+        write!(f, "{nodes} | {loss} | {:.0} %", 100.0 * starved)
+    }
+}
+
+impl fmt::Display for Row {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { name, cell, false_deaths, of_healthy, bytes, work, .. } = self;
+        write!(f, "| {cell} | {name} | {false_deaths:.2} | {of_healthy:.2} |")?;
+        for time in [50, 99, 100].map(|percent| self.detected(percent)) {
+            if time == END - CRASH {
+                write!(f, " never |")?;
+            } else {
+                write!(f, " {:.1} s |", time.as_secs_f64())?;
+            }
+        }
+        write!(f, " {bytes:.0} | {:.2} µs/s |", 1e6 * work.as_secs_f64())
+    }
 }
