@@ -41,12 +41,8 @@ impl Group {
         Ok(Self { nodes, changes, failed: HashSet::new() })
     }
 
-    /// Follows the lists until `is_done`, and returns how long that takes; `None` if it takes longer than `patience`.
-    pub fn follow(
-        &mut self,
-        patience: Duration,
-        is_done: impl Fn(&[Node]) -> bool,
-    ) -> Option<Duration> {
+    /// Follows the lists until `is_done`; `None` if that takes longer than `patience`.
+    pub fn follow(&mut self, patience: Duration, is_done: impl Fn(&[Node]) -> bool) -> Option<()> {
         let start = Instant::now();
         while !is_done(&self.nodes) {
             let rest = patience.checked_sub(start.elapsed())?;
@@ -64,7 +60,12 @@ impl Group {
                 }
             }
         }
-        Some(start.elapsed())
+        Some(())
+    }
+
+    /// Follows the lists for this time.
+    pub fn watch(&mut self, time: Duration) {
+        self.follow(time, |_| false);
     }
 
     /// The time that all nodes together have worked.

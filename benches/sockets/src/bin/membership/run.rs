@@ -1,18 +1,17 @@
-//! A run: a group is idle, one of its nodes is killed, and then four are paused.
+//! A run: a group is idle, one of its nodes is killed, and then four are paused, for longer each time.
 
-use std::fmt;
-use std::thread::sleep;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use rustix::process::Signal;
+use serde::{Deserialize, Serialize};
 
 use crate::counters::Traffic;
 use crate::group::{Group, Node};
 
 const NODES: usize = 32;
 
-const PAUSED: usize = 4;
+pub const PAUSED: usize = 4;
 
 /// How long a group may take to form, or to detect the crash.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -24,84 +23,101 @@ const SETTLING: Duration = Duration::from_secs(15);
 const IDLE: Duration = Duration::from_secs(30);
 
 /// How long nodes are paused.
-const PAUSE: Duration = Duration::from_secs(10);
+pub const PAUSES: [Duration; 3] =
+    [Duration::from_secs(2), Duration::from_secs(8), Duration::from_secs(16)];
 
-/// How long the group is watched after the pause.
+/// How long the group is watched after a pause.
 const RECOVERY: Duration = Duration::from_secs(30);
 
+#[derive(Serialize, Deserialize)]
 pub struct Run {
-    name: &'static str,
-    /// How long after a crash all others have declared the node failed.
-    detected: Duration,
-    /// How many of the paused nodes any node has declared failed.
-    of_paused: usize,
-    /// How many of the others.
-    of_running: usize,
-    /// How many lists lack a member [`RECOVERY`] after the pause.
-    incomplete: usize,
-    /// Of a node in each second.
-    packets: f64,
-    bytes: f64,
-    work: Duration,
+    pub name: String,
+    pub idle: Idle,
+    /// For each other node, how long after the crash it declares the crashed one failed.
+    pub detections: Vec<Duration>,
+    /// One for each of [`PAUSES`].
+    pub pauses: Vec<Pause>,
 }
 
-pub fn measure(name: &'static str) -> Result<Run> {
-    let mut group = Group::start(name, NODES)?;
-    let is_complete = |node: &Node, size: usize| node.list.len() == size - 1;
-    let formed = group.follow(PATIENCE, |nodes| nodes.iter().all(|node| is_complete(node, NODES)));
+/// The time without faults.
+#[derive(Serialize, Deserialize)]
+pub struct Idle {
+    /// How many members any node has declared failed.
+    pub failed: usize,
+    /// Of a node in each second.
+    pub packets: f64,
+    pub bytes: f64,
+    pub work: Duration,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct Pause {
+    /// How many of the paused nodes any node has declared failed.
+    pub of_paused: usize,
+    /// How many of the others.
+    pub of_running: usize,
+    /// How many lists lack a member [`RECOVERY`] after the pause.
+    pub incomplete: usize,
+}
+
+pub fn measure(name: &str) -> Result<Run> {
+    let group = &mut Group::start(name, NODES)?;
+    let formed = group.follow(PATIENCE, |nodes| incomplete(nodes) == 0);
     formed.with_context(|| format!("{name}: the nodes do not find each other"))?;
-    sleep(SETTLING);
-
-    let (traffic, work) = (Traffic::until_now()?, group.processor_time()?);
-    sleep(IDLE);
-    let (later, work) = (Traffic::until_now()?, group.processor_time()? - work);
-    let each = |count: u64| count as f64 / NODES as f64 / IDLE.as_secs_f64();
-
-    // Dropping a node kills it.
-    let crashed = group.nodes.pop().context("a group has nodes")?.address;
-    let detected =
-        group.follow(PATIENCE, |nodes| nodes.iter().all(|it| !it.list.contains(&crashed)));
-    let detected = detected.with_context(|| format!("{name}: the crash is not detected"))?;
-
-    group.failed.clear();
-    for signal in [Signal::STOP, Signal::CONT] {
-        for node in &group.nodes[..PAUSED] {
-            node.signal(signal)?;
-        }
-        let time = if signal == Signal::STOP { PAUSE } else { RECOVERY };
-        group.follow(time, |_| false);
-    }
-    let failed =
-        |nodes: &[Node]| nodes.iter().filter(|it| group.failed.contains(&it.address)).count();
+    group.watch(SETTLING);
     Ok(Run {
-        name,
-        detected,
-        of_paused: failed(&group.nodes[..PAUSED]),
-        of_running: failed(&group.nodes[PAUSED..]),
-        incomplete: group.nodes.iter().filter(|node| !is_complete(node, NODES - 1)).count(),
-        packets: each(later.packets - traffic.packets),
-        bytes: each(later.bytes - traffic.bytes),
-        work: work.div_f64(NODES as f64 * IDLE.as_secs_f64()),
+        name: name.into(),
+        idle: idle(group)?,
+        detections: crash(group).with_context(|| format!("{name}: the crash is not detected"))?,
+        pauses: (0..PAUSES.len()).map(|number| pause(group, number)).collect::<Result<_>>()?,
     })
 }
 
-pub fn print_head() {
-    println!(
-        "| | crash detected by all | paused nodes declared failed | others declared failed | incomplete lists | \
-         packets/s a node | bytes/s a node | processor time a node |"
-    );
-    println!("|---|---|---|---|---|---|---|---|");
+fn idle(group: &mut Group) -> Result<Idle> {
+    let (traffic, work) = (Traffic::until_now()?, group.processor_time()?);
+    group.watch(IDLE);
+    let (later, work) = (Traffic::until_now()?, group.processor_time()? - work);
+    let seconds = NODES as f64 * IDLE.as_secs_f64();
+    Ok(Idle {
+        failed: group.failed.len(),
+        packets: (later.packets - traffic.packets) as f64 / seconds,
+        bytes: (later.bytes - traffic.bytes) as f64 / seconds,
+        work: work.div_f64(seconds),
+    })
 }
 
-impl fmt::Display for Run {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { name, detected, of_paused, of_running, incomplete, packets, bytes, work } = self;
-        write!(
-            f,
-            "| {name} | {:.1} s | {of_paused} of {PAUSED} | {of_running} | {incomplete} | {packets:.1} | {bytes:.0} | \
-             {:.0} µs/s |",
-            detected.as_secs_f64(),
-            1e6 * work.as_secs_f64(),
-        )
+fn crash(group: &mut Group) -> Option<Vec<Duration>> {
+    // Dropping a node kills it.
+    let crashed = group.nodes.pop()?.address;
+    let start = Instant::now();
+    let aware = |nodes: &[Node]| nodes.iter().filter(|it| !it.list.contains(&crashed)).count();
+    let detection =
+        |count| group.follow(PATIENCE, |nodes| aware(nodes) >= count).map(|()| start.elapsed());
+    (1..NODES).map(detection).collect()
+}
+
+/// Each of the pauses stops other nodes.
+fn pause(group: &mut Group, number: usize) -> Result<Pause> {
+    let paused = number * PAUSED..(number + 1) * PAUSED;
+    group.failed.clear();
+    for (signal, time) in [(Signal::STOP, PAUSES[number]), (Signal::CONT, RECOVERY)] {
+        for node in &group.nodes[paused.clone()] {
+            node.signal(signal)?;
+        }
+        group.watch(time);
     }
+    let failed =
+        |nodes: &[Node]| nodes.iter().filter(|it| group.failed.contains(&it.address)).count();
+    let of_paused = failed(&group.nodes[paused]);
+    Ok(Pause {
+        of_paused,
+        of_running: failed(&group.nodes) - of_paused,
+        incomplete: incomplete(&group.nodes),
+    })
+}
+
+/// How many lists lack one of the other nodes.
+fn incomplete(nodes: &[Node]) -> usize {
+    let listed = |by: &Node| nodes.iter().filter(|it| by.list.contains(&it.address)).count();
+    nodes.iter().filter(|node| listed(node) < nodes.len() - 1).count()
 }
