@@ -134,7 +134,7 @@ impl<P: Peer> Neighborhood<P> {
         self.position(peer).is_some()
     }
 
-    fn position(&self, peer: &P) -> Option<usize> {
+    pub(crate) fn position(&self, peer: &P) -> Option<usize> {
         let place = self.places.position(self.peers(), peer)?;
         (self.peers()[place] == *peer).then_some(place)
     }

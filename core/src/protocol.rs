@@ -163,6 +163,17 @@ impl<P: Peer, X: Protocol<P>> Context<'_, P, X> {
         chosen
     }
 
+    /// As [`neighbors`](Self::neighbors), of all neighbours except one. Its time does not depend
+    /// on the size of the view if peers have a [`place_hint`](Peer::place_hint).
+    pub fn neighbors_except(&mut self, nb: usize, except: P) -> Peers<P> {
+        let Some(gap) = self.neighborhood.position(&except) else { return self.neighbors(nb) };
+        let peers = self.neighborhood.peers();
+        let other = |at| peers[at + usize::from(at >= gap)];
+        let mut chosen = Peers::new();
+        choose_by(peers.len() - 1, other, nb, self.random, &mut chosen);
+        chosen
+    }
+
     /// A uniform random subset of `count` elements of `list`, in the order of the list, or the
     /// whole list if it is shorter. It has at most [`MAX_FANOUT`] elements.
     pub fn choose<T: Copy>(&mut self, list: &[T], count: usize) -> ArrayVec<T, MAX_FANOUT> {
@@ -263,11 +274,22 @@ fn choose<T: Copy>(
     random: &mut dyn Randomness,
     chosen: &mut impl Extend<T>,
 ) {
+    choose_by(list.len(), |at| list[at], count, random, chosen);
+}
+
+/// As [`choose`], from a list of this length whose elements `element` returns.
+fn choose_by<T>(
+    length: usize,
+    element: impl Fn(usize) -> T,
+    count: usize,
+    random: &mut dyn Randomness,
+    chosen: &mut impl Extend<T>,
+) {
     let size = count.min(MAX_FANOUT);
-    if size >= list.len() {
-        chosen.extend(list.iter().copied());
+    if size >= length {
+        chosen.extend((0..length).map(element));
     } else if size > 0 {
-        let positions = random.subset(size, list.len() as u32);
-        chosen.extend(positions.iter().map(|&position| list[position as usize]));
+        let positions = random.subset(size, length as u32);
+        chosen.extend(positions.iter().map(|&position| element(position as usize)));
     }
 }

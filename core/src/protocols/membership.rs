@@ -452,9 +452,8 @@ impl<P: Peer> Protocol<P> for Membership<P> {
             }
             Timer::TimeOut => {
                 if let Some(probe) = self.probing.time_out() {
-                    let peers = context.neighborhood().peers().iter().copied();
-                    let others: Vec<P> = peers.filter(|peer| *peer != probe.peer).collect();
-                    let helpers = context.choose(&others, self.settings.helpers.into());
+                    let helpers =
+                        context.neighbors_except(self.settings.helpers.into(), probe.peer);
                     probe.asked = helpers.len() as u8;
                     let request = Kind::Relay { number: probe.number, to: probe.peer };
                     context.send(self.message(request, Vec::new()), &helpers);

@@ -483,9 +483,7 @@ impl<P: Peer> RandomWalk<P> {
         if !is_a_walk || carried.detours >= self.settings.detours {
             return false;
         }
-        let peers = context.neighborhood().peers();
-        let others: Vec<P> = peers.iter().copied().filter(|peer| *peer != carried.to).collect();
-        let Some(&other) = context.choose(&others, 1).first() else { return false };
+        let Some(&other) = context.neighbors_except(1, carried.to).first() else { return false };
         carried.to = other;
         carried.retried = 0;
         carried.detours += 1;

@@ -46,7 +46,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::rumor::Id;
-use crate::{Context, Peer, Peers, Protocol, as_set};
+use crate::{Context, Peer, Protocol, as_set};
 
 pub mod message;
 pub mod terms;
@@ -316,9 +316,7 @@ impl<P: Peer> Search<P> {
             Way::Flood { degree } => degree.min(self.settings.degree),
             Way::Walk => 1,
         };
-        let view = context.neighborhood().peers().iter().copied();
-        let others: Vec<P> = view.filter(|&peer| peer != from).collect();
-        let chosen: Peers<P> = context.choose(&others, degree.into());
+        let chosen = context.neighbors_except(degree.into(), from);
         context.send(query, &chosen);
     }
 

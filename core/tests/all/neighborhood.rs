@@ -313,3 +313,48 @@ fn room_is_the_free_capacity() {
     assert_eq!(view.room(), 1);
     assert_eq!(common::view(0_u32, [1], u32::MAX).room(), u32::MAX as usize - 1);
 }
+
+/// Draws so many neighbours except a peer: by the context, or from a copy of the view.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+struct Drawer {
+    copies: bool,
+}
+
+impl Protocol<SocketPeer> for Drawer {
+    type Message = Hello;
+    type Timer = Never;
+    type Request = (usize, SocketPeer);
+    type Notice = Vec<SocketPeer>;
+
+    fn on_message(&mut self, _: &mut Context<'_, SocketPeer, Self>, _: SocketPeer, Hello: Hello) {}
+
+    fn on_request(
+        &mut self,
+        context: &mut Context<'_, SocketPeer, Self>,
+        (count, except): Self::Request,
+    ) {
+        let drawn = if self.copies {
+            let mut others = context.neighborhood().peers().to_vec();
+            others.retain(|peer| *peer != except);
+            context.choose(&others, count)
+        } else {
+            context.neighbors_except(count, except)
+        };
+        context.notify(drawn.to_vec());
+    }
+}
+
+proptest! {
+    #[test]
+    fn neighbours_except_one_are_drawn_as_from_a_view_without_it(
+        size in 0..8_u16, count in 0..9_usize, port in 1..9_u16, epoch in 1..3_u64, seed: u64,
+    ) {
+        let draw = |copies| {
+            let view = (1..=size).map(|port| at(port, 1));
+            let mut machine = Machine::new(at(99, 1), view, Drawer { copies });
+            let request = Event::Request((count, at(port, epoch)));
+            notices(&machine.act(request, &mut common::source(seed)))
+        };
+        prop_assert_eq!(draw(false), draw(true));
+    }
+}

@@ -426,8 +426,8 @@ pub const BUGS: &[Bug] = &[
         name: "sends_it_back",
         thought: "GetNeighbors includes the sender",
         file: SEARCH,
-        right: "view.filter(|&peer| peer != from)",
-        wrong: "view.filter(|&peer| peer != from || true)",
+        right: "context.neighbors_except(degree.into(), from)",
+        wrong: "{ let _ = from; context.neighbors(degree.into()) }",
     },
     Bug {
         name: "counts_no_hops",
