@@ -5,6 +5,7 @@ test_page.py, after `cargo build`; RUMORMILL names another program.
 
 import os
 import re
+import signal
 import subprocess
 import tempfile
 import unittest
@@ -99,6 +100,14 @@ class PageTest(unittest.TestCase):
 
         self.first.kill()
         self.shows("#health", "The node does not answer")
+
+    def test_a_node_that_hangs_is_not_shown_as_well(self) -> None:
+        self.page.goto(self.first.site)
+        self.shows("#about", "not encrypted")
+        self.first.process.send_signal(signal.SIGSTOP)
+        self.shows("#health", "The node does not answer")
+        self.first.process.send_signal(signal.SIGCONT)
+        self.shows("#health", "Ready, and waiting for others")
 
     def test_a_name_does_not_reorder_its_tags(self) -> None:
         name = "evil\u202e<b>x</b>"

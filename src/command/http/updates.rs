@@ -17,7 +17,7 @@ use crate::command::monitor::status::Status;
 /// Our choice: soon enough for a person who watches a message spread.
 const PAUSE: Duration = Duration::from_millis(250);
 
-/// After how many looks without a change the client gets an empty line, which shows that the connection works.
+/// After how many looks without a change the client gets an empty patch, which shows that the node works.
 const QUIET: u32 = 16;
 
 /// Sends updates until the client goes or the node ends. Each is a JSON merge patch (RFC 7396).
@@ -32,7 +32,7 @@ pub(super) async fn send(mut client: Sender<Bytes>, monitor: Monitor, progress: 
                 sleep(PAUSE).await;
                 continue;
             }
-            None => ":\n\n".into(),
+            None => "data: {}\n\n".into(),
         };
         (shown, quiet) = (now, 0);
         if client.send_data(event.into()).await.is_err() {
