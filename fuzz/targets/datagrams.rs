@@ -1,4 +1,4 @@
-//! Datagrams that reach a node with a key. The input is a list of them, each behind its length.
+//! Datagrams that reach a node with a key, and one without. The input is a list of them, each behind its length.
 #![no_main]
 
 use std::net::SocketAddr;
@@ -10,7 +10,11 @@ use rumormill_tokio::sealing::{Opened, Sealing};
 
 fuzz_target!(|input: &[u8]| {
     let keys = "01".repeat(32).parse().expect("a key");
-    let mut node = Sealing::with_secret(&keys, Label::default(), &[1; 32]);
+    receive(Sealing::with_secret(&keys, Label::default(), &[1; 32]), input);
+    receive(Sealing::without_key(Label::default()), input);
+});
+
+fn receive(mut node: Sealing, input: &[u8]) {
     let source = SocketAddr::from(([192, 0, 2, 1], 7));
     node.greet(SocketPeer::contact(source));
     let mut rest = input;
@@ -25,4 +29,4 @@ fuzz_target!(|input: &[u8]| {
             assert!(reply.len() <= datagram.len(), "the other node has not answered");
         }
     }
-});
+}
