@@ -15,29 +15,29 @@
 //! 11:   for all r ∈ records do
 //! 12:     if r is about p then refute it if it is not alive: send it with a higher incarnation
 //! 13:     else if q is a member, or r is about q, then Take(r)
-//! 14:   answer the message; if q is not alive in list then tell it
+//! 14:   answer the message; if q is not alive in list then tell it              ▷ buddy
 //! 15:   Compare(q, message)                                                     ▷ exchange
 //! ```
 //!
 //! Each part is a small machine in a file of its own, beside its pseudo-code: [`probing`],
-//! [`suspicion`], [`local_health`], [`news`], [`exchange`] and [`contacts`]. This file connects them
-//! over the one list, [`members`]. They are not layers of a stack, since each message carries what
-//! several of them have to say.
+//! [`suspicion`], [`local_health`], [`buddy`], [`news`], [`exchange`] and [`contacts`]. This file
+//! connects them over the one list, [`members`]. They are not layers of a stack, since each message
+//! carries what several of them have to say.
 //!
 //! **The neighbourhood is the list**: its peers are the members that are alive or suspected. Its
 //! capacity limits the list. After a step that changes many members, it follows in several steps.
 //!
 //! Rules that the papers leave open:
-//! - Line 14 tells a process that it is suspected, has failed, or is unknown, with each answer and
-//!   ping. So it refutes at once (Lifeguard's buddy system), and a process that was forgotten
-//!   introduces itself. A message alone makes no process a member: it may be old. Only if an earlier
-//!   process at the same address is on the list, the sender replaces that one.
+//! - A message alone makes no process a member: it may be old. Only if an earlier process at the
+//!   same address is on the list, the sender replaces that one.
 //! - A ping carries the suspicions that will soon end, and its answer corrects outdated records. So a
 //!   process that has missed a refutation hears of it before it declares the member failed.
 //! - Line 13 ignores the news of a process that is taken for failed until it has refuted that. A
 //!   process that receives nothing would otherwise declare all others failed.
 //! - If two running processes have the same address, each claims it until both know that. Then the
 //!   later one stays on the list, and the other one returns when that has failed or left.
+//! - A member cannot raise the last incarnation, which only forged records reach. So at this
+//!   incarnation a process believes no accusation but its own, and the member refutes that directly.
 //! - All limits hold for forged messages too, but there is no authentication.
 
 use alloc::collections::VecDeque;
@@ -48,6 +48,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Change, Context, MAX_CHANGES, MAX_FANOUT, NotAdded, Peer, Protocol, Ticks};
 
+pub mod buddy;
 pub mod contacts;
 pub mod exchange;
 pub mod guest;
@@ -100,8 +101,18 @@ pub struct Membership<P: Peer> {
     is_full: bool,
     /// How often this process has claimed its address from a later process there.
     claims: u8,
-    /// Whether it was reported that others see this process at another address.
-    is_seen_elsewhere: bool,
+    seen: Seen,
+}
+
+/// At which address others see this process.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+enum Seen {
+    /// At its own, as far as it knows.
+    Here,
+    /// At another one, so they cannot list it.
+    Elsewhere,
+    /// Some see it elsewhere. Others have pinged it since, so they list it.
+    Both,
 }
 
 /// The timers.
@@ -147,7 +158,7 @@ impl<P: Peer> Membership<P> {
             is_beating: false,
             is_full: false,
             claims: 0,
-            is_seen_elsewhere: false,
+            seen: Seen::Here,
         }
     }
 
@@ -174,6 +185,13 @@ impl<P: Peer> Membership<P> {
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.exchange.is_complete && self.exchange.copying.is_none()
+    }
+
+    /// Whether others see this process at another address ([`Notice::SeenElsewhere`]), and no member
+    /// has pinged it since.
+    #[must_use]
+    pub fn is_unlisted(&self) -> bool {
+        self.seen == Seen::Elsewhere
     }
 
     /// How many members are alive or suspected, with this process.
@@ -375,10 +393,14 @@ impl<P: Peer> Protocol<P> for Membership<P> {
             if record.peer.shares_place_with(&me) {
                 lacks_record |= self.hear_of_oneself(context, from, &record);
             } else if is_oneself_elsewhere(&me, &record) {
-                if !mem::replace(&mut self.is_seen_elsewhere, true) {
+                if self.seen == Seen::Here {
+                    self.seen = Seen::Elsewhere;
                     context.notify(Notice::SeenElsewhere(record.peer));
                 }
             } else if record.peer == from || self.members.is_live(&from) {
+                if record.incarnation == u32::MAX && !self.admit_last(from, &record) {
+                    continue;
+                }
                 if piece.is_some()
                     && record.state == State::Failed
                     && self.members.is_live(&record.peer)
@@ -392,6 +414,9 @@ impl<P: Peer> Protocol<P> for Membership<P> {
         let has_left = self.has_left(&me);
         match kind {
             Kind::Ping { number, prober } if !has_left => {
+                if self.seen == Seen::Elsewhere {
+                    self.seen = Seen::Both;
+                }
                 let mut answer = if lacks_record { self.introduction(&me) } else { Vec::new() };
                 answer.append(&mut corrections);
                 self.send(context, Kind::Ack { number, prober }, from, answer);

@@ -1,5 +1,6 @@
 //! The membership: single steps, groups with failures, and the wire format.
 
+mod forgeries;
 mod group;
 mod groups;
 mod guest;

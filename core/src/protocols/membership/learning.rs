@@ -57,6 +57,16 @@ impl<P: Peer> Membership<P> {
         }
     }
 
+    /// Returns whether a record of the last incarnation counts. If the member itself says that it is
+    /// alive, this ends its suspicion or failure.
+    pub(super) fn admit_last(&mut self, from: P, record: &Record<P>) -> bool {
+        let (is_own, is_alive) = (record.peer == from, record.state == State::Alive);
+        if is_own && is_alive {
+            self.members.make_refutable(&from);
+        }
+        is_own || is_alive
+    }
+
     pub(super) fn note_repeated(&mut self, record: &Record<P>) {
         let limit = self.settings.copies(self.members.live());
         let is_known = |it: &&Member<P>| it.incarnation == record.incarnation;

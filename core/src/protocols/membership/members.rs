@@ -215,6 +215,14 @@ impl<P: Peer> Members<P> {
         Ok(Some(Merged { before, is_news, has_new_profile, has_new_name }))
     }
 
+    /// Lets a record of the last incarnation replace the entry of this address, unless that is alive.
+    pub(super) fn make_refutable(&mut self, peer: &P) {
+        let place = self.places.position(&self.peers, peer);
+        if let Some(place) = place.filter(|&place| self.list[place].state != State::Alive) {
+            self.change(place, |member| member.incarnation = member.incarnation.min(u32::MAX - 1));
+        }
+    }
+
     /// Changes an entry, and what depends on it.
     fn change(&mut self, place: usize, change: impl FnOnce(&mut Member<P>)) {
         let member = &mut self.list[place];

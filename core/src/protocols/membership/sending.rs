@@ -1,5 +1,4 @@
-//! What a process writes into its messages: line 14 of the [pseudo-code](super), news, and pieces of
-//! the list.
+//! What a process writes into its messages: news, corrections, and pieces of the list.
 
 use alloc::vec::Vec;
 
@@ -50,20 +49,6 @@ impl<P: Peer> Membership<P> {
             let limit = self.settings.copies(self.members.live());
             self.news.take(&self.members, records, room, (copies, limit));
         }
-    }
-
-    /// Line 14: what a process should refute, if it is not alive in the list. This may be a later life
-    /// of its address. Where only its earlier life is known, it is as unknown as any other: another
-    /// layer has heard from it first.
-    pub(super) fn doubt(&self, peer: &P) -> Option<Record<P>> {
-        if peer.is_contact() {
-            return None;
-        }
-        let known = self.members.at_place_of(peer).filter(|known| !peer.supersedes(&known.peer));
-        let Some(member) = known else {
-            return Some(Record::new(*peer, 0, State::Failed));
-        };
-        (member.peer != *peer || member.state != State::Alive).then(|| member.record(false))
     }
 
     /// What is known, if a record is outdated. A failure corrects nothing: after a split, each half

@@ -14,6 +14,8 @@ use crate::counting::allocations;
 pub(super) struct Group {
     pub(super) settings: Settings,
     pub(super) members: BTreeMap<u32, Process>,
+    /// The most other members of a process.
+    pub(super) capacity: u32,
     /// In percent of the messages.
     pub(super) loss: u32,
     /// Messages between processes below this number and the others are lost.
@@ -52,6 +54,7 @@ impl Group {
         Self {
             settings,
             members: BTreeMap::new(),
+            capacity: 2000,
             loss: 0,
             split: None,
             cut: None,
@@ -82,7 +85,7 @@ impl Group {
     pub(super) fn start(&mut self, me: u32, contacts: &[u32]) {
         let profile = Profile::new(&format!("node-{me}"), [("role", "test")]).expect("a profile");
         let protocol = Membership::new(self.settings.clone(), profile, contacts.iter().copied());
-        let node = Node::new(Neighborhood::new(me, 2000), protocol);
+        let node = Node::new(Neighborhood::new(me, self.capacity), protocol);
         let process = Process { node, notices: Vec::new(), armed: BTreeMap::new() };
         assert!(self.members.insert(me, process).is_none());
         self.handle(me, Event::Start);
@@ -178,7 +181,7 @@ impl Group {
         self.effects = effects;
     }
 
-    fn send(&mut self, from: u32, to: u32, message: &Message<u32>) {
+    pub(super) fn send(&mut self, from: u32, to: u32, message: &Message<u32>) {
         self.sent += 1;
         self.records += message.records.len() as u64;
         let is_cut = self.split.is_some_and(|split| (from < split) != (to < split));

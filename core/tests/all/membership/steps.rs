@@ -252,13 +252,17 @@ fn a_process_that_others_see_at_another_address_is_told_once() {
     let mut machine = started(me, [witness], small());
     let ping = Kind::Ping { number: 0, prober: None };
     let ping = Message { kind: ping, digest: 0, records: vec![Record::new(me, 1, State::Alive)] };
-    let answer = sent(&started(witness, [], small()).receive(seen, ping));
+    let answer = sent(&started(witness, [], small()).receive(seen, ping.clone()));
     let [(to, answer)] = &answer[..] else { panic!("{answer:?}") };
     assert_eq!(to[..], [seen]);
     let effects = machine.receive(witness, answer.clone());
     assert_eq!(notices(&effects), [Notice::SeenElsewhere(seen), Notice::Described(witness)]);
     assert_eq!(notices(&machine.receive(witness, answer.clone())), []);
     assert_eq!(machine.node.protocol.member(&seen), None, "it does not list itself twice");
+    assert!(machine.node.protocol.is_unlisted());
+    machine.receive(witness, ping);
+    assert_eq!(notices(&machine.receive(witness, answer.clone())), []);
+    assert!(!machine.node.protocol.is_unlisted(), "only a member on the list is pinged");
 }
 
 fn records() -> impl Strategy<Value = Record<u32>> {
