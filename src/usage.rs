@@ -4,6 +4,7 @@ use std::ffi::{OsStr, OsString};
 
 use clap::error::ErrorKind;
 use clap::{CommandFactory, FromArgMatches};
+use rumormill::node::KeyRing;
 
 /// Reads the arguments of the process.
 pub(crate) fn parse<A: CommandFactory + FromArgMatches>() -> Result<A, clap::Error> {
@@ -42,7 +43,14 @@ pub(crate) fn in_a_line(error: &clap::Error) -> Option<String> {
             | ErrorKind::DisplayVersion
             | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand
     );
-    (!help).then(|| flatten(&error.render().to_string()))
+    (!help).then(|| flatten(&without_keys(&error.render().to_string())))
+}
+
+/// The text with a remark in the place of each key. An error repeats the wrong argument, and may end up in a log.
+pub(crate) fn without_keys(text: &str) -> String {
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric());
+    let keys = words.filter(|word| word.parse::<KeyRing>().is_ok());
+    keys.fold(text.into(), |text: String, key| text.replace(key, "<64 digits, not shown>"))
 }
 
 /// Joins the paragraphs to one line, and leaves out the one that repeats the usage.

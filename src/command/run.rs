@@ -122,7 +122,7 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     let _stopped = node.try_request(Request::leave());
     let finished = node.shutdown().await?;
     let saved = match (&settings.record, &finished.trace) {
-        (Some(path), Some(trace)) => save(path, trace),
+        (Some(path), Some(trace)) => save(path, trace, settings.keys.is_some()),
         _ => Ok(()),
     };
     talked?;
@@ -165,8 +165,11 @@ fn configuration(settings: &Settings) -> Config {
     config
 }
 
-fn save(path: &Path, trace: &[u8]) -> Result<()> {
-    file::write(path, trace)?;
+fn save(path: &Path, trace: &[u8], is_secret: bool) -> Result<()> {
+    match is_secret {
+        true => file::write_secret(path, trace)?,
+        false => file::write(path, trace)?,
+    }
     let command = env::args().next().unwrap_or_else(|| "rumormill".into());
     say_aside(format_args!("recorded; replay it with `{command} replay {}`", path.display()));
     Ok(())

@@ -85,3 +85,28 @@ fn nodes_with_the_key_understand_each_other_and_others_are_reported() {
         assert!(!format!("{node:?}").contains(&key[..8]), "the key is printed");
     }
 }
+
+#[test]
+fn a_key_on_the_command_line_is_refused_and_not_repeated() {
+    let printed = finish(&["keygen"]);
+    let key = printed.out.trim_end();
+    for line in [
+        "run",
+        "run --key-file",
+        "run --http 127.0.0.1:0 --http-token-file",
+        "keys rotate",
+        "keys rotate --to",
+    ] {
+        let refused = finish(&line.split(' ').chain([key]).collect::<Vec<_>>());
+        assert!(!refused.error().contains(&key[..8]), "{refused:?}");
+    }
+}
+
+#[test]
+fn only_its_owner_can_read_the_recording_of_a_node_with_a_key() {
+    let folder = folder("secret-recording");
+    let [key, trace] = ["key", "trace"].map(|name| folder.join(name).display().to_string());
+    finish(&["keygen", &key]);
+    node(&["--key-file", &key, "--record", &trace]).0.end("TERM");
+    assert_eq!(fs::metadata(&trace).expect("it exists").permissions().mode() & 0o777, 0o600);
+}

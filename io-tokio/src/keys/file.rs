@@ -24,6 +24,11 @@ pub enum KeyFileError {
         /// The error of the operating system.
         source: io::Error,
     },
+    /// Its name is a key, and there is no such file. The error does not contain the key.
+    #[error(
+        "a key was given as the name of a file; put it into a file that only you can read, and name that"
+    )]
+    KeyAsPath,
     /// Other users may read or write it.
     #[error(transparent)]
     NotSecret(#[from] NotSecret),
@@ -45,6 +50,9 @@ impl KeyRing {
     pub fn read(path: &Path) -> Result<Self, KeyFileError> {
         let unreadable = |source| KeyFileError::Unreadable { path: path.into(), source };
         let unusable = |source| KeyFileError::Unusable { path: path.into(), source };
+        if !path.exists() && path.to_string_lossy().parse::<Self>().is_ok() {
+            return Err(KeyFileError::KeyAsPath);
+        }
         let file = File::open(path).map_err(unreadable)?;
         check_secrecy(path, &file.metadata().map_err(unreadable)?)?;
         contents(file).map_err(unreadable)?.parse().map_err(unusable)

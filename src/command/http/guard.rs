@@ -22,6 +22,7 @@ use subtle::ConstantTimeEq;
 
 use crate::command::run::Operation;
 use crate::command::text;
+use crate::usage::without_keys;
 
 /// The environment variable with the token.
 const TOKEN: &str = "RUMORMILL_HTTP_TOKEN";
@@ -179,7 +180,7 @@ impl Token {
     fn of(settings: &Operation) -> Result<Option<Self>> {
         let (token, place) = match &settings.http_token_file {
             Some(path) => {
-                let place = path.display().to_string();
+                let place = without_keys(&path.to_string_lossy());
                 let about = fs::metadata(path);
                 let about = about.with_context(|| format!("cannot read {place}"))?;
                 check_secrecy(path, &about)?;

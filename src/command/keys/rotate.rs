@@ -43,7 +43,7 @@ pub(super) struct Arguments {
     #[command(flatten)]
     target: Target,
     /// The name of the next key, if the members have several
-    #[arg(long, value_name = "KEY", conflicts_with = "file")]
+    #[arg(long, value_name = "NAME", conflicts_with = "file")]
     to: Option<KeyId>,
     /// Leave out a member that is gone for ever; may be repeated
     #[arg(long, value_name = "IP:PORT", value_parser = address)]

@@ -10,17 +10,24 @@ use tempfile::{Builder, NamedTempFile, PersistError};
 
 /// Writes a whole file, as [`NewFile`] does.
 pub(in crate::command) fn write(path: &Path, content: impl AsRef<[u8]>) -> Result<()> {
-    let mut file = NewFile::create(path)?;
-    file.write_all(content.as_ref()).with_context(|| cannot_write(path))?;
-    file.keep()
+    NewFile::create(path)?.keep_with(content.as_ref())
 }
+
+/// As [`write()`]. Only its owner can read the file, unless it replaces one with other permissions.
+pub(in crate::command) fn write_secret(path: &Path, content: &[u8]) -> Result<()> {
+    NewFile::with_mode(path, SECRET)?.keep_with(content)
+}
+
+/// The permissions of new files on Unix, before the umask.
+const PUBLIC: u32 = 0o666;
+const SECRET: u32 = 0o600;
 
 /// Checks that a file can be written, and leaves nothing behind. A missing folder is created only with the file.
 pub(in crate::command) fn check(path: &Path) -> Result<()> {
     let exists = |folder: &Path| folder.as_os_str().is_empty() || folder.exists();
     // The file, or the first folder that is missing.
     let first = path.ancestors().find(|path| path.parent().is_none_or(exists));
-    let created = Content::create(first.unwrap_or(path));
+    let created = Content::create(first.unwrap_or(path), SECRET);
     created.map(drop).with_context(|| cannot_write(path))
 }
 
@@ -52,8 +59,17 @@ enum Content {
 impl NewFile {
     /// Creates the file, and its folder if there is none.
     pub(in crate::command) fn create(path: &Path) -> Result<Self> {
-        let content = Content::create(path).with_context(|| cannot_write(path))?;
+        Self::with_mode(path, PUBLIC)
+    }
+
+    fn with_mode(path: &Path, mode: u32) -> Result<Self> {
+        let content = Content::create(path, mode).with_context(|| cannot_write(path))?;
         Ok(Self { path: path.to_owned(), content: BufWriter::new(content) })
+    }
+
+    fn keep_with(mut self, content: &[u8]) -> Result<()> {
+        self.write_all(content).with_context(|| cannot_write(&self.path))?;
+        self.keep()
     }
 
     /// Ends the file and puts it at its path. Without this call nothing is left of it.
@@ -75,7 +91,7 @@ impl Write for NewFile {
 }
 
 impl Content {
-    fn create(path: &Path) -> io::Result<Self> {
+    fn create(path: &Path, mode: u32) -> io::Result<Self> {
         let (target, exists) = target(path)?;
         if exists && !target.is_file() {
             return File::options().write(true).open(&target).map(Self::Device);
@@ -86,7 +102,7 @@ impl Content {
         let mut builder = Builder::new();
         builder.prefix(".rumormill-").suffix(".part");
         #[cfg(unix)]
-        builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o666));
+        builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(mode));
         let file = builder.tempfile_in(folder)?;
         if exists {
             file.as_file().set_permissions(fs::metadata(&target)?.permissions())?;
