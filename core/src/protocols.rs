@@ -10,6 +10,7 @@ pub mod neighbor_management;
 pub mod periodic_gossip;
 pub mod random_walk;
 pub mod reach;
+pub mod rendezvous;
 pub mod renyi_erdos;
 pub mod sample_and_collide;
 pub mod search;

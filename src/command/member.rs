@@ -7,6 +7,7 @@ use rumormill::node::{Handle, Stopped};
 use rumormill::protocols::averaging::counts_within;
 use rumormill::protocols::membership::guest::Guest;
 use rumormill::protocols::membership::{self, Membership, Profile};
+use rumormill::protocols::rendezvous::Rendezvous;
 use rumormill::protocols::search::{self, Search};
 use rumormill::protocols::{cyclon, reach, streams};
 use rumormill::reach::Millionths;
@@ -85,6 +86,11 @@ pub(super) fn has_copied(node: &Node<SocketPeer, Machine>) -> bool {
         Provider::Guest(guest) => guest.is_complete(),
         Provider::Overlay(_) => false,
     }
+}
+
+/// Whether the others cannot list the node, since they see it at another address.
+pub(super) fn is_unlisted(node: &Node<SocketPeer, Machine>) -> bool {
+    matches!(&node.protocol.neighbors, Provider::List(membership) if membership.is_unlisted())
 }
 
 /// What a guest has copied, once it has the whole list.
@@ -225,7 +231,8 @@ impl Ways {
             Some(value) => Census::new(settings, value),
             None => Census::aside(settings),
         };
-        Crowd::new(part.size, Overlay::new(self.overlay(part.view), contacts), census)
+        let rendezvous = Rendezvous::new(self.upkeep, contacts.iter().copied());
+        Crowd::new(part.size, Overlay::new(self.overlay(part.view), contacts), census, rendezvous)
     }
 
     /// The limits of searches.

@@ -53,7 +53,6 @@ use mistakes::Mistakes;
 pub(super) use operation::Operation;
 use reloading::Reloading;
 pub(super) use seeds::Seed;
-use seeds::look_up_once;
 use services::Services;
 pub(crate) use settings::Arguments;
 pub(super) use settings::Settings;
@@ -136,11 +135,7 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
 
 /// Starts a node that joins its group through the addresses in the settings.
 pub(super) async fn start(settings: &Settings) -> Result<Handle<Machine>> {
-    let contacts = match settings.is_overlay() {
-        true => look_up_once(&settings.join).await?,
-        false => seeds::addresses(&settings.join),
-    };
-    let contacts = contacts.into_iter().map(SocketPeer::contact).collect();
+    let contacts = seeds::addresses(&settings.join).into_iter().map(SocketPeer::contact).collect();
     let bound = Bound::bind(configuration(settings)).await?.with_keys(settings.keys.clone())?;
     let bound = bound.with_key_file(settings.key_file.clone());
     let machine = settings.ways.machine(bound.peer(), contacts);

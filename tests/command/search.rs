@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use rumormill::node::catalogue::{Desk, Memory};
 use rumormill::node::{Config, Handle, Notices, spawn};
+use rumormill::protocols::rendezvous::Rendezvous;
 use rumormill::protocols::search::{self, MAX_QUERY, Search};
 use rumormill::protocols::{reach, streams};
 use rumormill::reach::Millionths;
@@ -143,8 +144,9 @@ fn member(contacts: Vec<SocketPeer>) -> Machine {
     };
     let crowd = Crowd::new(
         NODES as u32,
-        Overlay::new(overlay::Settings::keeping(VIEW, PERIOD), contacts),
+        Overlay::new(overlay::Settings::keeping(VIEW, PERIOD), contacts.clone()),
         Census::new(census::Settings::every(PERIOD, NODES as u32), 0),
+        Rendezvous::new(PERIOD, contacts),
     );
     let search = Search::new(search::Settings::over(VIEW, PERIOD));
     Standard::new(Provider::Overlay(crowd), Delivery::new(broadcast, reach), search)

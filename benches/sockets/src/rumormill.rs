@@ -8,6 +8,7 @@ use anyhow::{Context, Result};
 use bytes::Bytes;
 use rumormill::node::{Config, Handle, Notices, spawn};
 use rumormill::protocols::averaging::counts_within;
+use rumormill::protocols::rendezvous::Rendezvous;
 use rumormill::protocols::search::{self, Search};
 use rumormill::protocols::{reach, streams};
 use rumormill::reach::Millionths;
@@ -99,9 +100,10 @@ fn machine(me: SocketPeer, contact: Option<SocketAddr>) -> Node<SocketPeer, Mach
     let counts = &mut census.averaging.counts;
     *counts = counts_within(max_message).min(*counts);
     let contacts = contact.map(SocketPeer::contact).into_iter().collect();
+    let rendezvous = Rendezvous::new(UPKEEP, contact.map(SocketPeer::contact));
     let overlay = Overlay::new(overlay::Settings::keeping(VIEW, UPKEEP), contacts);
     let machine = Standard::new(
-        Provider::Overlay(Crowd::new(SIZE, overlay, Census::new(census, 0))),
+        Provider::Overlay(Crowd::new(SIZE, overlay, Census::new(census, 0), rendezvous)),
         Delivery::new(streams, reach),
         Search::new(search::Settings::over(VIEW, UPKEEP)),
     );

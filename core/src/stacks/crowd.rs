@@ -12,11 +12,15 @@
 //! ```
 //!
 //! Other layers assume a configured size until the group has counted itself. From then on they use
-//! the upper end of the measured size.
+//! the upper end of the measured size. It passes through the [`rendezvous`], which joins overlays
+//! that share a contact.
+
+use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
 use crate::protocols::fixed_size::{self, FixedSize};
+use crate::protocols::rendezvous::{self, Rendezvous};
 use crate::protocols::sample_and_collide::{self, Request as Sample};
 use crate::protocols::{averaging, random_walk, system_size};
 use crate::stacks::census::{self, Census};
@@ -25,11 +29,12 @@ use crate::stacks::overlay::{self, Overlay};
 use crate::{Peer, Route, stack};
 
 stack! {
-    /// The overlay, and the census over its view.
+    /// The overlay, and the census and the rendezvous over its view.
     pub struct Crowd<P> notifies Notice<P> {
         overlay: Overlay(Overlay<P>) => route_overlay,
         size: Size(FixedSize) => route_size,
         census: Census(Census<P>) => route_census,
+        rendezvous: Rendezvous(Rendezvous<P>) => route_rendezvous,
     }
 }
 
@@ -43,17 +48,24 @@ pub enum Notice<P: Peer> {
     Census(census::Notice<P>),
     /// For other layers: the group has at most so many processes.
     AtMost(u32),
+    /// This contact has never answered. It is called again for ever.
+    SilentContact(P),
 }
 
 /// The tag of the walks that sample for the census. The application uses other tags.
 const SAMPLE: u8 = LAST_TAG + 1;
 
 impl<P: Peer> Crowd<P> {
-    /// A process with this overlay and census. `size` is the approximate number of processes, used
+    /// A process with these layers. `size` is the approximate number of processes, used
     /// until the group has counted itself.
     #[must_use]
-    pub fn new(size: u32, overlay: Overlay<P>, census: Census<P>) -> Self {
-        Self { overlay, size: FixedSize { size }, census }
+    pub fn new(
+        size: u32,
+        overlay: Overlay<P>,
+        census: Census<P>,
+        rendezvous: Rendezvous<P>,
+    ) -> Self {
+        Self { overlay, size: FixedSize { size }, census, rendezvous }
     }
 }
 
@@ -76,6 +88,12 @@ impl<P: Peer> Request<P> {
     #[must_use]
     pub fn estimate_size() -> Self {
         sampled(Sample::Estimate)
+    }
+
+    /// Replaces the contacts that the rendezvous calls.
+    #[must_use]
+    pub fn contacts(contacts: Vec<P>) -> Self {
+        Self::Rendezvous(rendezvous::Request::Contacts(contacts))
     }
 
     /// This process leaves: informs the processes that know it. Stop the process afterwards.
@@ -103,12 +121,19 @@ fn route_size<P: Peer>(size: fixed_size::Notice) -> Route<Request<P>, Notice<P>>
 fn route_census<P: Peer>(notice: census::Notice<P>) -> Route<Request<P>, Notice<P>> {
     match notice {
         census::Notice::Size(system_size::Notice::AtMost(size)) => {
-            Route::Application(Notice::AtMost(size))
+            Route::Layer(Request::Rendezvous(rendezvous::Request::Size(size)))
         }
         census::Notice::Sampling(sample_and_collide::Notice::Wanted) => {
             Route::Layer(Request::Overlay(overlay::Request::random_node(SAMPLE)))
         }
         other => Route::Application(Notice::Census(other)),
+    }
+}
+
+fn route_rendezvous<P: Peer>(notice: rendezvous::Notice<P>) -> Route<Request<P>, Notice<P>> {
+    match notice {
+        rendezvous::Notice::Size(size) => Route::Application(Notice::AtMost(size)),
+        rendezvous::Notice::Silent(contact) => Route::Application(Notice::SilentContact(contact)),
     }
 }
 

@@ -11,6 +11,8 @@
 //! processes of a group need the same provider. One that receives a message of another provider says
 //! so to the sender, and both report it.
 
+use alloc::vec::Vec;
+
 use serde::{Deserialize, Serialize};
 
 use crate::protocols::membership::guest::{self, Guest};
@@ -66,6 +68,8 @@ pub enum Request<P: Peer> {
     Overlay(crowd::Request<P>),
     /// This process leaves: informs the group. Stop the process afterwards.
     Leave,
+    /// Replaces the contacts of the list, or of the overlay.
+    Contacts(Vec<P>),
 }
 
 /// What is reported.
@@ -215,6 +219,14 @@ impl<P: Peer> Protocol<P> for Provider<P> {
             }
             (Self::List(it), Request::Leave) => {
                 list(context, |context| it.on_request(context, membership::Request::Leave));
+            }
+            (Self::List(it), Request::Contacts(peers)) => {
+                list(context, |context| {
+                    it.on_request(context, membership::Request::Contacts(peers))
+                });
+            }
+            (Self::Overlay(it), Request::Contacts(peers)) => {
+                overlay(context, |context| it.on_request(context, crowd::Request::contacts(peers)));
             }
             (Self::Overlay(it), Request::Overlay(request)) => {
                 overlay(context, |context| it.on_request(context, request));

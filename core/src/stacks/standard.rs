@@ -100,10 +100,10 @@ impl<P: Peer> Request<P> {
         Self::Neighbors(provider::Request::List(membership::Request::Describe(profile)))
     }
 
-    /// With the list: replaces the contacts, for example after their host names were resolved again.
+    /// Replaces the contacts, for example after their host names were resolved again.
     #[must_use]
     pub fn contacts(contacts: Vec<P>) -> Self {
-        Self::Neighbors(provider::Request::List(membership::Request::Contacts(contacts)))
+        Self::Neighbors(provider::Request::Contacts(contacts))
     }
 
     /// With the overlay: sets the value of this process ([`crowd::Request::supply`]).

@@ -20,6 +20,7 @@ mod periodic_gossip;
 mod random_walk;
 mod reach;
 mod renaming;
+mod rendezvous;
 mod renyi_erdos;
 mod search;
 mod seen;

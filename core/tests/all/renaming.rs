@@ -12,6 +12,7 @@ use rumormill_core::protocols::neighbor_management::{self, NeighborManagement};
 use rumormill_core::protocols::periodic_gossip::{self, Mode, PeriodicGossip, Removal, Response};
 use rumormill_core::protocols::random_walk::{self, RandomWalk};
 use rumormill_core::protocols::reach::Among;
+use rumormill_core::protocols::rendezvous::{self, Rendezvous};
 use rumormill_core::protocols::renyi_erdos::{self, RenyiErdos};
 use rumormill_core::protocols::search::{self, Search};
 use rumormill_core::protocols::streams::{self, Streams};
@@ -24,7 +25,7 @@ use rumormill_core::stacks::delivery::{self, Delivery};
 use rumormill_core::stacks::member::{self, Member};
 use rumormill_core::stacks::overlay::Overlay;
 use rumormill_core::trace::{Record, ReplayError, replay};
-use rumormill_core::{Context, Neighborhood, Never, Node, Peer, Protocol};
+use rumormill_core::{Context, Neighborhood, Never, Node, Peer, Protocol, Ticks};
 use serde::{Deserialize, Serialize, Serializer, de::DeserializeOwned};
 
 use crate::common::{
@@ -183,6 +184,16 @@ fn the_membership_ignores_names() {
     for seed in 0..10 {
         let trace = run_recorded(with_views(&protocol), seed, 1000, ask);
         replayed::<Membership<Named>>(&trace, seed).expect("the same run");
+    }
+}
+
+#[test]
+fn the_rendezvous_ignores_names() {
+    let protocol = Rendezvous::new(Ticks(10), [Named(0), Named(1)]);
+    let ask = |step: u32| rendezvous::Request::Contacts(vec![Named(step as u8 % GROUP)]);
+    for seed in 0..10 {
+        let trace = run_recorded(with_views(&protocol), seed, 1000, ask);
+        replayed::<Rendezvous<Named>>(&trace, seed).expect("the same run");
     }
 }
 

@@ -29,6 +29,7 @@ mod random_walk;
 mod reach;
 mod reference;
 mod released_names;
+mod rendezvous;
 mod renyi_erdos;
 mod report;
 mod sampling;
@@ -103,6 +104,7 @@ pub fn catalogue() -> Vec<Suite> {
         member::suites(),
         standard::suites(),
         membership::suites(),
+        rendezvous::suites(),
         reference::suites(),
     ];
     protocols.into_iter().flatten().collect()

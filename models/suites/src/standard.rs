@@ -3,6 +3,7 @@
 
 use rumormill_core::protocols::membership::{self, Membership, Profile};
 use rumormill_core::protocols::reach::{self, Among};
+use rumormill_core::protocols::rendezvous::Rendezvous;
 use rumormill_core::protocols::renyi_erdos::Fanout;
 use rumormill_core::protocols::search::{Mode, Search};
 use rumormill_core::protocols::streams;
@@ -162,7 +163,9 @@ fn machine(neighbors: Provider<ModelPeer>) -> Machine {
 fn over_overlay(contacts: &[ModelPeer], tickets: u32) -> Machine {
     let overlay = Overlay::new(member::overlay(), contacts.to_vec());
     let census = Census::new(member::census(tickets), 0);
-    machine(Provider::Overlay(Crowd::new(GUESS, overlay, census)))
+    // Calls would multiply the states. They have a world of their own.
+    let rendezvous = Rendezvous::new(Ticks(1), []);
+    machine(Provider::Overlay(Crowd::new(GUESS, overlay, census, rendezvous)))
 }
 
 /// Nodes with these views in lockstep, and their first requests.

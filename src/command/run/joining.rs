@@ -1,15 +1,14 @@
 //! Reports whether a node has joined its group.
 
-use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::Duration;
 use std::{future, mem};
 
 use anyhow::Result;
+use rumormill::SocketPeer;
 use rumormill::node::Handle;
 use rumormill::protocols::{cyclon, neighbor_management};
 use rumormill::stacks::overlay;
-use rumormill::{Epoch, SocketPeer};
 use tokio::time::{Instant, sleep_until};
 
 use super::settings::Settings;
@@ -25,8 +24,6 @@ pub(super) struct Joining {
     due: Option<Instant>,
     /// Whether the node had neighbours at the last count. The first node of a group needs none.
     is_in: bool,
-    /// The addresses that were reported as not answering.
-    silent: BTreeSet<SocketAddr>,
 }
 
 impl Joining {
@@ -34,7 +31,7 @@ impl Joining {
     pub(super) fn new(settings: &Settings, contacts: usize) -> Self {
         let (label, pause) = (settings.label.as_str().into(), settings.upkeep());
         let due = (contacts > 0 && settings.is_overlay()).then(|| Instant::now() + pause);
-        Self { label, pause, due, is_in: contacts == 0, silent: BTreeSet::new() }
+        Self { label, pause, due, is_in: contacts == 0 }
     }
 
     /// Waits until the neighbours must be counted again. Never returns while all of them answer.
@@ -59,29 +56,22 @@ impl Joining {
         Ok(())
     }
 
-    /// Reports once for each address of `--join` that it does not answer, except for `strangers`, which do. Every
-    /// failure of a neighbour leads to a new count.
-    pub(super) fn handle(
-        &mut self,
-        notice: &overlay::Notice<SocketPeer>,
-        strangers: &BTreeSet<SocketAddr>,
-    ) {
-        let (overlay::Notice::Neighbors(
-            neighbor_management::Notice::Failed(peer) | neighbor_management::Notice::Left(peer),
-        )
-        | overlay::Notice::Shuffle(cyclon::Notice::Failed(peer))) = notice
-        else {
-            return;
-        };
-        let is_silent = peer.epoch() == Epoch::UNKNOWN && !strangers.contains(&peer.address());
-        if !self.is_in && is_silent && self.silent.insert(peer.address()) {
-            warn_aside(format_args!(
-                "cannot join through {}: no node of the cluster `{}` answers there; check that it runs with --overlay, \
-                 too; the node keeps trying",
-                peer.address(),
-                self.label
-            ));
+    /// Every failure of a neighbour leads to a new count.
+    pub(super) fn handle(&mut self, notice: &overlay::Notice<SocketPeer>) {
+        use neighbor_management::Notice::{Failed, Left};
+        if let overlay::Notice::Neighbors(Failed(_) | Left(_))
+        | overlay::Notice::Shuffle(cyclon::Notice::Failed(_)) = notice
+        {
+            self.due.get_or_insert_with(|| Instant::now() + self.pause);
         }
-        self.due.get_or_insert_with(|| Instant::now() + self.pause);
+    }
+
+    /// Reports an address of `--join` that does not answer.
+    pub(super) fn say_silent(&self, contact: SocketAddr) {
+        warn_aside(format_args!(
+            "cannot join through {contact}: no node of the cluster `{}` answers there; check that it runs with --overlay, \
+             too; the node keeps trying",
+            self.label
+        ));
     }
 }

@@ -58,7 +58,9 @@ fn reason_of_crowd(notice: &crowd::Notice<SocketPeer>) -> Option<String> {
             refusal,
             ..
         })) => Some(refusal.to_string()),
-        crowd::Notice::Census(_) | crowd::Notice::AtMost(_) => None,
+        crowd::Notice::Census(_) | crowd::Notice::AtMost(_) | crowd::Notice::SilentContact(_) => {
+            None
+        }
     }
 }
 

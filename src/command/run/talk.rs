@@ -115,12 +115,10 @@ impl Talk {
         let mut printer = Printer::new(form, monitor.feed.clone());
         printer.start(me, share.titles)?;
         printer.print().await;
-        // With the overlay, names are looked up before the node starts.
-        let names = if settings.is_overlay() { &[][..] } else { &settings.join };
         Ok(Self {
             me,
             news: News::new(settings, me, contacts),
-            seeds: Seeds::look_up(names, settings.bind, me),
+            seeds: Seeds::look_up(&settings.join, settings.bind, me),
             bind: settings.bind,
             identity: settings.identity.clone(),
             longest: settings.ways.longest_profile(),
@@ -347,10 +345,14 @@ impl Talk {
         match notice {
             // The user knows why.
             provider::Notice::List(membership::Notice::SilentContact(peer))
+            | provider::Notice::Overlay(crowd::Notice::SilentContact(peer))
                 if self.strangers.contains(&peer.address()) => {}
             provider::Notice::List(notice) => self.news.add(notice),
             provider::Notice::Overlay(crowd::Notice::Overlay(notice)) => {
-                self.joining.handle(&notice, &self.strangers);
+                self.joining.handle(&notice);
+            }
+            provider::Notice::Overlay(crowd::Notice::SilentContact(peer)) => {
+                self.joining.say_silent(peer.address());
             }
             provider::Notice::Overlay(crowd::Notice::Census(notice)) => {
                 self.sizes.handle(&notice);

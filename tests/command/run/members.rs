@@ -127,3 +127,19 @@ fn a_seed_that_starts_late_becomes_a_member() {
         node.says("here I am");
     }
 }
+
+#[test]
+fn a_seed_that_starts_late_joins_an_overlay_with_full_views() {
+    let (free, late) = node(&[]);
+    free.end("TERM");
+    let (_first, at) = node(&["--overlay", "--view", "2"]);
+    let name = at.replace("127.0.0.1", "localhost");
+    let seeds = ["--overlay", "--view", "2", "--join", &name, "--join", &late];
+    let mut others: Vec<_> = (0..4).map(|_| node(&seeds).0).collect();
+    for node in &mut others {
+        node.says_aside(&format!("cannot join through {late}: no node "));
+    }
+    let mut seed =
+        start(&["run", "--overlay", "--bind", &late, "--upkeep-ms=50", "--period-ms=50"]);
+    seed.says_aside("has 6 nodes");
+}

@@ -24,6 +24,7 @@ const RANDOM_WALK: &str = "protocols/random_walk.rs";
 const ADOPTION: &str = "protocols/adoption.rs";
 const NEIGHBORS: &str = "stacks/neighbors.rs";
 const CYCLON: &str = "protocols/cyclon.rs";
+const RENDEZVOUS: &str = "protocols/rendezvous.rs";
 const SEARCH: &str = "protocols/search.rs";
 const AVERAGING: &str = "protocols/averaging.rs";
 const SAMPLE_AND_COLLIDE: &str = "protocols/sample_and_collide.rs";
@@ -855,5 +856,19 @@ pub const BUGS: &[Bug] = &[
         file: MEMBER_LIST,
         right: "!was_live && self.live >= most {",
         wrong: "!was_live && self.live > most {",
+    },
+    Bug {
+        name: "calls_only_with_room",
+        thought: "a process with a full view needs no contact",
+        file: RENDEZVOUS,
+        right: "if view.is_oneself(peer) ||",
+        wrong: "if view.room() == 0 || view.is_oneself(peer) ||",
+    },
+    Bug {
+        name: "admits_only_with_room",
+        thought: "a contact with a full view needs no caller",
+        file: RENDEZVOUS,
+        right: "if view.is_oneself(&peer) ||",
+        wrong: "if view.room() == 0 || view.is_oneself(&peer) ||",
     },
 ];
