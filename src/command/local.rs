@@ -28,7 +28,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// The running node to ask.
 #[derive(Args)]
 pub(super) struct Target {
-    /// The node, by the address on which it listens; needed if several nodes of this user run here
+    /// The node, by its address (that of --advertise, if it has one); needed if several nodes of this user run here
     #[arg(long, value_name = "HOST:PORT", value_parser = seed)]
     node: Option<Seed>,
 }

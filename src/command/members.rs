@@ -10,7 +10,7 @@ use super::Outcome;
 use super::local::{Target, unexpected};
 use super::monitor::now;
 use super::monitor::protocol::{Answer, Nothing, Request};
-use super::monitor::status::Member;
+use super::monitor::status::{Member, State};
 use super::numbers::counted;
 use super::output::{Output, printable, say_aside};
 use super::run::typed::{by_key, tag};
@@ -24,6 +24,9 @@ pub(crate) struct Arguments {
     /// List only the members with this tag; may be repeated
     #[arg(long, value_name = "KEY=VALUE", value_parser = tag)]
     tag: Vec<(String, String)>,
+    /// List only the members in this state; may be repeated
+    #[arg(long)]
+    state: Vec<State>,
     /// Print one JSON document to the standard output
     #[arg(long)]
     json: bool,
@@ -45,6 +48,7 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
         let tags: Vec<_> = tags.iter().map(|(key, value)| format!("{key}={value}")).collect();
         say_aside(format_args!("no member has the tag {}", tags.join(" and the tag ")));
     }
+    members.retain(|member| arguments.state.is_empty() || arguments.state.contains(&member.state));
     if !arguments.json {
         let own = node.node.to_string();
         let width = members.iter().map(|member| address(member).len()).max().unwrap_or_default();
@@ -94,7 +98,6 @@ mod tests {
     use rumormill::SocketPeer;
 
     use super::*;
-    use crate::command::monitor::status::State;
 
     #[test]
     fn text_of_members_is_harmless() {

@@ -43,7 +43,7 @@ pub(crate) struct Arguments {
     /// Send as a guest of the group, which joins for a moment through this node and is not counted; may be repeated
     #[arg(long, value_name = "HOST:PORT", value_parser = seed, conflicts_with = "node")]
     via: Vec<Seed>,
-    /// The share of the members that must have the message [default: 1]
+    /// The share of the members that must have the message [default with a proof: 1]
     #[arg(long, value_name = "SHARE", allow_negative_numbers = true)]
     share: Option<f64>,
     /// The greatest probability that the answer is wrong; with 0, each member is counted [default: 0]

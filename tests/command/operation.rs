@@ -145,7 +145,24 @@ fn members_are_listed_by_address_and_chosen_by_tags() {
     assert!(none.json() == Value::Array(vec![]), "{none:?}");
     assert!(none.err.contains("no member has the tag role=web and the tag zone=a"), "{none:?}");
     b.end("TERM");
+    nodes.wait_for(&at_a, "its leave", |status| members(status, "left") == 1);
+    for (state, at) in [("alive", &at_a), ("left", &at_b)] {
+        let listed = nodes.ask(&["members", "--node", &at_a, "--state", state], "").out;
+        assert!(listed.lines().count() == 1 && listed.starts_with(at), "{listed}");
+    }
     a.end("TERM");
+}
+
+#[test]
+fn a_node_that_advertises_a_wrong_address_is_not_ready() {
+    let nodes = Nodes::of("wrong-address");
+    let (_first, at) = nodes.node(&[]);
+    let unused = std::net::UdpSocket::bind("127.0.0.1:0").expect("a free port");
+    let wrong = unused.local_addr().expect("its address").to_string();
+    let (mut node, _) = nodes.node(&["--join", &at, "--advertise", &wrong]);
+    node.says_aside("check --advertise");
+    let status = nodes.wait_for(&wrong, "the list", |status| members(status, "alive") == 2);
+    assert_eq!(status["ready"], false);
 }
 
 /// Host names are looked up after the start.

@@ -68,7 +68,7 @@ impl Member {
 }
 
 /// The state of a member, as this node sees it.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, clap::ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub(in crate::command) enum State {
     Alive,

@@ -127,7 +127,9 @@ impl News {
         self.say_joined(&mut joined, live.len());
         say_left(&mut left, live.len());
         if live.len() == 1 && has_failed {
-            warn_aside("all neighbours are lost; the node keeps trying to reach them");
+            warn_aside(
+                "all neighbours are lost; the node keeps trying to reach them; if they run, check firewalls and routes for UDP",
+            );
         } else if live.len() == 1 && has_left && self.has_contacts {
             // The first node of a group needs no others.
             warn_aside("all neighbours have left; the node keeps trying to join again");
@@ -226,7 +228,7 @@ impl News {
         let named = self.seeds.get(&contact).map(|name| format!("{name}, which is "));
         warn_aside(format_args!(
             "cannot join through {}{contact}: no node of the cluster `{}` answers there; does it run, and has it the \
-             same --label and the same key? This node keeps trying",
+             same --label, the same key, and no other address in --advertise? This node keeps trying",
             named.unwrap_or_default(),
             self.cluster
         ));

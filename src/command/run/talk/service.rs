@@ -8,7 +8,7 @@ use rumormill::stacks::standard::Request;
 use super::super::seeds::{Seeds, addresses, contacts as others};
 use super::Talk;
 use super::keys::replace_keys;
-use crate::command::member::{Machine, copied, known};
+use crate::command::member::{Machine, copied, is_unlisted, known};
 use crate::command::monitor::status::{Status, Totals};
 use crate::command::monitor::{Duty, Order, Sent};
 
@@ -57,7 +57,8 @@ impl Talk {
             peer: self.me.to_string(),
             started: self.started,
             encrypted: self.is_encrypted,
-            ready: self.observer.reaches_group(!self.has_contacts),
+            ready: self.observer.reaches_group(!self.has_contacts)
+                && !node.look(is_unlisted).await?,
             members: self.observer.members().values().cloned().collect(),
             messages: self.observer.messages(),
             totals: Totals {
