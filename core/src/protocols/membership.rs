@@ -231,7 +231,7 @@ impl<P: Peer> Membership<P> {
                 self.health.improve();
                 context.cancel_timer(Timer::TimeOut);
             }
-            Some(_) if is_direct => self.health.worsen(self.settings.slowdown),
+            Some(_) if is_direct => self.health.note_late(self.settings.slowdown),
             _ => {}
         }
         if self.members.note_route(&member, is_direct, self.settings.detours) {

@@ -102,7 +102,7 @@ fn membership() {
             membership::Request::Describe(profile.expect("a profile"))
         }
     });
-    assert_eq!(hash, 0x542d_8bcc_99b8_ef89, "{hash:#018x}");
+    assert_eq!(hash, 0x4821_c248_5621_7c75, "{hash:#018x}");
 }
 
 #[test]

@@ -116,6 +116,20 @@ fn an_answer_ends_the_probe() {
 }
 
 #[test]
+fn only_late_answers_in_a_row_slow_down_a_process() {
+    let mut machine = member([1]);
+    let answers = [(true, 1), (false, 1), (true, 1), (true, 2), (false, 1)];
+    for (number, (is_late, slowdown)) in (0..).zip(answers) {
+        pass_periods(&mut machine, 1);
+        if is_late {
+            machine.act(Event::Timer(Timer::TimeOut), &mut source(1));
+        }
+        machine.receive(1, Message { kind: Kind::Ack { number, prober: None }, ..news([]) });
+        assert_eq!(machine.node.protocol.slowdown(), slowdown, "after answer {number}");
+    }
+}
+
+#[test]
 fn a_member_that_only_others_reach_is_reported() {
     let mut machine = member([1, 2]);
     let mut reported = Vec::new();
