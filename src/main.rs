@@ -40,6 +40,6 @@ fn main() -> ExitCode {
 }
 
 fn fail(reason: impl Display) -> ExitCode {
-    command::fail_aside(reason);
+    command::fail_aside(usage::without_keys(&reason.to_string()));
     ExitCode::from(2)
 }

@@ -43,7 +43,7 @@ pub(crate) fn in_a_line(error: &clap::Error) -> Option<String> {
             | ErrorKind::DisplayVersion
             | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand
     );
-    (!help).then(|| flatten(&without_keys(&error.render().to_string())))
+    (!help).then(|| flatten(&error.render().to_string()))
 }
 
 /// The text with a remark in the place of each key. An error repeats the wrong argument, and may end up in a log.

@@ -93,6 +93,7 @@ fn a_key_on_the_command_line_is_refused_and_not_repeated() {
     for line in [
         "run",
         "run --key-file",
+        "run --config",
         "run --http 127.0.0.1:0 --http-token-file",
         "keys rotate",
         "keys rotate --to",
@@ -107,6 +108,7 @@ fn only_its_owner_can_read_the_recording_of_a_node_with_a_key() {
     let folder = folder("secret-recording");
     let [key, trace] = ["key", "trace"].map(|name| folder.join(name).display().to_string());
     finish(&["keygen", &key]);
+    fs::write(&trace, "an earlier one").expect("a file of the test");
     node(&["--key-file", &key, "--record", &trace]).0.end("TERM");
     assert_eq!(fs::metadata(&trace).expect("it exists").permissions().mode() & 0o777, 0o600);
 }

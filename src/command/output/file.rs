@@ -13,7 +13,7 @@ pub(in crate::command) fn write(path: &Path, content: impl AsRef<[u8]>) -> Resul
     NewFile::create(path)?.keep_with(content.as_ref())
 }
 
-/// As [`write()`]. Only its owner can read the file, unless it replaces one with other permissions.
+/// As [`write()`]. Only its owner can read the file, whatever the permissions of the previous one.
 pub(in crate::command) fn write_secret(path: &Path, content: &[u8]) -> Result<()> {
     NewFile::with_mode(path, SECRET)?.keep_with(content)
 }
@@ -104,7 +104,7 @@ impl Content {
         #[cfg(unix)]
         builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(mode));
         let file = builder.tempfile_in(folder)?;
-        if exists {
+        if exists && mode != SECRET {
             file.as_file().set_permissions(fs::metadata(&target)?.permissions())?;
         }
         BESIDE.lock().unwrap_or_else(PoisonError::into_inner).push(file.path().to_owned());
