@@ -56,7 +56,7 @@ struct Contact<P: Peer> {
     peer: P,
     /// The mean number of periods until the next call.
     pause: u32,
-    /// How often it was called; `None` once it has answered, or was reported.
+    /// How often it was called; `None` once it has answered, was a neighbour, or was reported.
     calls: Option<u8>,
 }
 
@@ -160,6 +160,7 @@ impl<P: Peer> Rendezvous<P> {
             let view = context.neighborhood();
             let is_it = |known: &P| !known.is_contact() && known.answers_for(peer);
             if view.is_oneself(peer) || view.peers().iter().any(is_it) {
+                *calls = None;
                 continue;
             }
             if calls.take_if(|calls| *calls >= PATIENCE).is_some() {

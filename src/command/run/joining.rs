@@ -69,8 +69,8 @@ impl Joining {
     /// Reports an address of `--join` that does not answer.
     pub(super) fn say_silent(&self, contact: SocketAddr) {
         warn_aside(format_args!(
-            "cannot join through {contact}: no node of the cluster `{}` answers there; check that it runs with --overlay, \
-             too; the node keeps trying",
+            "cannot join through {contact}: no node of the cluster `{}` answers there; does it run with --overlay, \
+             and has it the same --label, the same key, and no other address in --advertise? This node keeps trying",
             self.label
         ));
     }
