@@ -47,8 +47,14 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     if members.is_empty() {
         let tags: Vec<_> = tags.iter().map(|(key, value)| format!("{key}={value}")).collect();
         say_aside(format_args!("no member has the tag {}", tags.join(" and the tag ")));
+    } else if !arguments.state.is_empty() {
+        members.retain(|member| arguments.state.contains(&member.state));
+        if members.is_empty() {
+            let states: Vec<_> = arguments.state.iter().map(|state| state.name()).collect();
+            let tagged = if tags.is_empty() { "" } else { " with these tags" };
+            say_aside(format_args!("no member{tagged} has the state {}", states.join(" or ")));
+        }
     }
-    members.retain(|member| arguments.state.is_empty() || arguments.state.contains(&member.state));
     if !arguments.json {
         let own = node.node.to_string();
         let width = members.iter().map(|member| address(member).len()).max().unwrap_or_default();
