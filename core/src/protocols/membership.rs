@@ -206,10 +206,6 @@ impl<P: Peer> Membership<P> {
         self.health.factor()
     }
 
-    fn has_left(&self, me: &P) -> bool {
-        self.members.get(me).is_some_and(|member| member.state == State::Left)
-    }
-
     /// Returns whether the sender of a message is a member. The neighbourhood has replaced an
     /// earlier life of the sender, and so does the list.
     fn meet(&mut self, context: &mut Context<'_, P, Self>, sender: P) -> bool {
@@ -314,6 +310,7 @@ impl<P: Peer> Membership<P> {
     }
 
     /// Lets the neighbourhood follow the list, and arms the timers that are needed.
+    #[inline]
     fn settle(&mut self, context: &mut Context<'_, P, Self>) {
         for _ in 0..CHANGES {
             let Some(change) = self.changes.front() else { break };
@@ -411,7 +408,7 @@ impl<P: Peer> Protocol<P> for Membership<P> {
                 self.take(context, &record, Cause::Report, spreads);
             }
         }
-        let has_left = self.has_left(&me);
+        let has_left = self.members.has_left(&me);
         match kind {
             Kind::Ping { number, prober } if !has_left => {
                 if self.seen == Seen::Elsewhere {
@@ -452,7 +449,7 @@ impl<P: Peer> Protocol<P> for Membership<P> {
     }
 
     fn on_timer(&mut self, context: &mut Context<'_, P, Self>, timer: Timer) {
-        let has_left = self.has_left(&context.me());
+        let has_left = self.members.has_left(&context.me());
         match timer {
             Timer::Period if !has_left => {
                 self.is_full = false;

@@ -148,6 +148,7 @@ impl<P: Peer> Members<P> {
 
     /// What is known of this process, or of another life of it.
     #[must_use]
+    #[inline]
     pub fn at_place_of(&self, peer: &P) -> Option<&Member<P>> {
         self.places.position(&self.peers, peer).map(|place| &self.list[place])
     }
@@ -156,6 +157,13 @@ impl<P: Peer> Members<P> {
     #[must_use]
     pub fn is_live(&self, peer: &P) -> bool {
         self.get(peer).is_some_and(|member| member.state.is_live())
+    }
+
+    /// Whether this process has left. Usually none has, and no look-up is needed.
+    #[must_use]
+    pub fn has_left(&self, peer: &P) -> bool {
+        self.list.len() > (self.live + self.failed) as usize
+            && self.get(peer).is_some_and(|member| member.state == State::Left)
     }
 
     /// Takes what is new in a record; `None` if there is nothing. The list holds at most `most`

@@ -42,6 +42,7 @@ impl<P: Peer> Membership<P> {
     }
 
     /// Fills a message that goes to so many members with news.
+    #[inline]
     pub(super) fn add_news(&mut self, records: &mut Vec<Record<P>>, copies: u8) {
         if !self.news.is_empty() {
             let used: usize = records.iter().map(Record::length).sum();
