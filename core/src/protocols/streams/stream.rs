@@ -224,14 +224,25 @@ impl<P: Peer> Stream<P> {
     pub fn drop_one(&mut self) {
         if self.parts.len() as u64 > self.needed() {
             self.parts.pop_front();
+            self.release_room();
         } else {
             self.ahead.pop_last();
+        }
+    }
+
+    /// Frees most of the unused room for parts. Otherwise each origin that has ever sent would keep
+    /// the memory of its longest time. The margin keeps a stream of steady length from allocating.
+    fn release_room(&mut self) {
+        let margin = self.parts.len() / 8 + 4;
+        if self.parts.capacity() > self.parts.len() + 2 * margin {
+            self.parts.shrink_to(self.parts.len() + margin);
         }
     }
 
     /// Drops all parts, and goes on with this number.
     pub fn skip_to(&mut self, next: u64) {
         self.parts.clear();
+        self.release_room();
         self.ahead.clear();
         (self.next, self.copied) = (next, next);
         self.end_message();

@@ -312,6 +312,21 @@ fn a_relay_allocates_nothing_in_the_steady_state() {
     assert!(sent.iter().sum::<usize>() >= 900);
 }
 
+/// Each origin fills as much of the store as it gets, and then makes way for the next.
+#[test]
+fn origins_that_have_stopped_do_not_keep_their_room() {
+    let mut process = process(Settings { store: 1000, streams: 21, ..small() });
+    for origin in 5..25 {
+        for number in 0..1000 {
+            process.receive(1, part(origin, number));
+        }
+    }
+    let parts = process.node.protocol.streams().iter().map(|stream| stream.parts());
+    assert_eq!(parts.clone().map(|parts| parts.len()).sum::<usize>(), 1000);
+    let room: usize = parts.map(|parts| parts.capacity()).sum();
+    assert!(room <= 1500, "{room}");
+}
+
 /// A message of two pieces, and the next message.
 #[test]
 fn a_key_comes_with_a_message_and_is_reported_when_it_is_complete() {
