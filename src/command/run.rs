@@ -38,6 +38,8 @@ use rumormill::SocketPeer;
 use rumormill::node::{Bound, Config, Handle, Loss, Recording};
 use rumormill::stacks::standard::Request;
 use rumormill::trace::Title;
+use tokio::runtime::{Builder, Runtime};
+use tokio::task::block_in_place;
 use tokio::time::timeout;
 
 use super::Outcome;
@@ -67,8 +69,15 @@ const REQUESTS: usize = 1024;
 /// Our choice: as many as a datagram has bytes. On a busy host some thousand come at once.
 const NOTICES: usize = 1 << 16;
 
+/// The driver gets a thread of its own. Allocators keep memory for each thread, so a driver that moves between threads would
+/// leave room for its stored messages in each of them.
+pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
+    let driver = Builder::new_multi_thread().worker_threads(1).enable_all().build();
+    serve(arguments, &driver.context("cannot start the thread of the node")?)
+}
+
 #[tokio::main]
-pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
+async fn serve(arguments: &Arguments, driver: &Runtime) -> Result<Outcome> {
     let mut mistakes = Mistakes::default();
     let settings = Settings::noting(arguments, &mut mistakes).inspect_err(|_| {
         // The error in the file is the one to report.
@@ -98,7 +107,7 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     let http = services::bind(&settings.operation).await?;
     let guard = http.as_ref().map(|http| Arc::clone(&http.guard));
     let mut reloading = Reloading::listen(arguments, &settings)?;
-    let mut node = start(&settings).await?;
+    let mut node = block_in_place(|| driver.block_on(start(&settings)))?;
     let mut notices = node.notices().context("the notices of a new node were taken before")?;
     let mut lines = lines::of_standard_input(MAX_PAYLOAD);
     let (monitor, duties) = Monitor::new();
