@@ -33,7 +33,7 @@ use crate::{Epoch, Never};
 pub const MAGIC: [u8; 2] = *b"rm";
 
 /// The version of the format. A frame of another version is refused.
-pub const VERSION: u8 = 2;
+pub const VERSION: u8 = 3;
 
 /// The longest label, in bytes.
 pub const MAX_LABEL: usize = 32;

@@ -66,7 +66,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::protocols::renyi_erdos::Fanout;
 use crate::rumor::{Id, PayloadTooLong, Rumor};
-use crate::{Context, MAX_FANOUT, Peer, Protocol};
+use crate::{Context, MAX_FANOUT, Neighborhood, Peer, Protocol};
 
 mod catching_up;
 pub mod message;
@@ -197,7 +197,8 @@ impl<P: Peer> Streams<P> {
     }
 
     fn take_own(&mut self, context: &mut Context<'_, P, Self>, content: Content) {
-        let Stream { sequence, key, .. } = &mut self.streams[OWN];
+        let Stream { sequence, key, silence, .. } = &mut self.streams[OWN];
+        *silence = 0;
         let (sequence, key) = (sequence.unwrap_or_default(), key.take());
         self.take(context, OWN, Part { sequence, key, content });
     }
@@ -214,7 +215,7 @@ impl<P: Peer> Streams<P> {
             return false;
         }
         let stream = &mut self.streams[place];
-        let (origin, number) = (stream.origin, stream.next);
+        let Stream { origin, next: number, silence, .. } = *stream;
         stream.push(part.clone());
         if place != OWN {
             (stream.copied, stream.key) = (stream.next, part.key.or(stream.key));
@@ -222,23 +223,23 @@ impl<P: Peer> Streams<P> {
         if number == 0 {
             let fanout = self.fanout.whole() + usize::from(context.flip(self.fanout.fraction()));
             let part = part.clone();
-            context.send_to_neighbors(Message::Part { origin, number, part }, fanout);
+            context.send_to_neighbors(Message::Part { origin, number, silence, part }, fanout);
         }
         self.send_parts(context, place);
         self.deliver(context, place, &part);
         true
     }
 
-    /// Drops a part that is not needed if the store is full, from the stream that has the most.
-    /// Returns whether there is room for another part.
+    /// Drops a part that is not needed if the store is full: from the stream that has the most, and
+    /// first from those that are no longer told. Returns whether there is room for another part.
     fn make_room(&mut self) -> bool {
         let stored: usize = self.streams.iter().map(Stream::stored).sum();
         if stored < self.settings.store as usize {
             return true;
         }
-        let longest = self.streams.iter_mut().max_by_key(|stream| stream.spare());
-        let longest = longest.filter(|stream| stream.spare() > 0);
-        longest.map(Stream::drop_one).is_some()
+        let spare = self.streams.iter_mut().filter(|stream| stream.spare() > 0);
+        let chosen = spare.max_by_key(|stream| (!stream.is_told(&self.settings), stream.spare()));
+        chosen.map(Stream::drop_one).is_some()
     }
 
     /// Sends stored parts to the subscribers that have credit for them.
@@ -288,6 +289,7 @@ impl<P: Peer> Streams<P> {
         context: &mut Context<'_, P, Self>,
         from: P,
         (origin, number): (P, u64),
+        silence: u16,
         part: Part,
     ) {
         if origin == context.me() || number >= LAST || part.sequence >= LAST {
@@ -309,6 +311,7 @@ impl<P: Peer> Streams<P> {
             }
             return;
         }
+        stream.silence = silence;
         if number == stream.next {
             let before = stream.sequence;
             self.take_all(context, place, part);
@@ -445,7 +448,7 @@ impl<P: Peer> Streams<P> {
             let stream = &mut self.streams[place];
             stream.count_period(&self.settings);
             stream.subscribers.retain(|it| it.stalled / 2 <= patience);
-            if is_crowded && stream.quiet >= u16::from(patience) {
+            if is_crowded && stream.quiet >= patience {
                 stream.drop_pieces();
             }
             self.repeat_first(context, place);
@@ -514,7 +517,9 @@ impl<P: Peer> Streams<P> {
         if known.is_some() {
             return known;
         }
-        if self.streams.len() >= usize::from(self.settings.streams) && !self.forget_one() {
+        if self.streams.len() >= usize::from(self.settings.streams)
+            && !self.forget_one(context.neighborhood())
+        {
             context.notify(Notice::TurnedAway(origin));
             return None;
         }
@@ -522,12 +527,13 @@ impl<P: Peer> Streams<P> {
         Some(self.streams.len() - 1)
     }
 
-    /// Forgets the stream that was quiet for the longest time, if one may be forgotten.
-    fn forget_one(&mut self) -> bool {
+    /// Forgets the stream that was silent for the longest time, if one may be forgotten. Those of
+    /// neighbours come last, since they may go on.
+    fn forget_one(&mut self, neighborhood: &Neighborhood<P>) -> bool {
         let others = self.streams.iter().enumerate().skip(OWN + 1);
-        let quiet = others.filter(|(_, stream)| stream.may_be_forgotten(&self.settings));
-        let quietest = quiet.max_by_key(|(_, stream)| stream.quiet).map(|(place, _)| place);
-        quietest.map(|place| self.streams.remove(place)).is_some()
+        let old = others.filter(|(_, stream)| stream.may_be_forgotten(&self.settings));
+        let oldest = old.max_by_key(|(_, it)| (!neighborhood.contains(&it.origin), it.silence));
+        oldest.map(|(place, _)| place).map(|place| self.streams.remove(place)).is_some()
     }
 }
 
@@ -539,7 +545,8 @@ fn send_part<P: Peer>(
     to: &[P],
 ) {
     if let Some(part) = stream.part(number).cloned() {
-        context.send(Message::Part { origin: stream.origin, number, part }, to);
+        let Stream { origin, silence, .. } = *stream;
+        context.send(Message::Part { origin, number, silence, part }, to);
     }
 }
 
@@ -583,8 +590,8 @@ impl<P: Peer> Protocol<P> for Streams<P> {
 
     fn on_message(&mut self, context: &mut Context<'_, P, Self>, from: P, message: Message<P>) {
         match message {
-            Message::Part { origin, number, part } => {
-                self.on_part(context, from, (origin, number), part);
+            Message::Part { origin, number, silence, part } => {
+                self.on_part(context, from, (origin, number), silence, part);
             }
             Message::Want { origin, next, credit, lost } => {
                 self.on_want(context, from, (origin, next), credit, lost);

@@ -1,5 +1,6 @@
 //! Streams: single steps, groups with losses, and the wire format.
 
+mod ageing;
 mod group;
 mod groups;
 mod steps;

@@ -212,7 +212,12 @@ fn adversary<X: Protocol<ModelPeer>>() -> Case<X, Listener> {
     let (victim, stranger) = (ModelPeer(0), ModelPeer(9));
     let part = |(number, sequence)| {
         let content = Content::Messages(Bytes::from_static(b"\x01\0x"));
-        Message::Part { origin: stranger, number, part: Part { sequence, key: None, content } }
+        Message::Part {
+            origin: stranger,
+            number,
+            silence: 0,
+            part: Part { sequence, key: None, content },
+        }
     };
     let want = |next| Message::Want { origin: victim, next, credit: u16::MAX, lost: 1 };
     let head = |(origin, oldest, next)| {

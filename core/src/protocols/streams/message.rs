@@ -16,7 +16,7 @@ pub const MAX_HEADS: usize = 20;
 
 /// The most bytes of a message besides the content of its part. It holds for peers that encode in
 /// at most 30 bytes.
-pub const PART_OVERHEAD: u32 = 1 + 30 + 10 + 10 + 11 + 5 + 5 + 3;
+pub const PART_OVERHEAD: u32 = 1 + 30 + 10 + 3 + 10 + 11 + 5 + 5 + 3;
 
 /// The most bytes of a [`Head`], for the same peers.
 pub const HEAD_BYTES: u32 = 30 + 1 + 10 + 10;
@@ -34,6 +34,8 @@ pub enum Message<P: Peer> {
         origin: P,
         /// The number of the part.
         number: u64,
+        /// The [silence](super::Stream::silence) of the stream at the sender.
+        silence: u16,
         /// The part.
         part: Part,
     },
@@ -86,18 +88,20 @@ const HEADS: u8 = 4;
 impl<P: Peer> Wire for Message<P> {
     fn encode(&self, frame: &mut Writer<'_>) {
         match self {
-            Self::Part { origin, number, part: Part { sequence, key, content } } => match content {
-                Content::Messages(bytes) => {
-                    frame.byte(MESSAGES);
-                    frame.value(&(origin, number, sequence, key));
-                    frame.payload(bytes);
+            Self::Part { origin, number, silence, part: Part { sequence, key, content } } => {
+                match content {
+                    Content::Messages(bytes) => {
+                        frame.byte(MESSAGES);
+                        frame.value(&(origin, number, silence, sequence, key));
+                        frame.payload(bytes);
+                    }
+                    Content::Piece { index, count, bytes } => {
+                        frame.byte(PIECE);
+                        frame.value(&(origin, number, silence, sequence, key, index, count));
+                        frame.payload(bytes);
+                    }
                 }
-                Content::Piece { index, count, bytes } => {
-                    frame.byte(PIECE);
-                    frame.value(&(origin, number, sequence, key, index, count));
-                    frame.payload(bytes);
-                }
-            },
+            }
             Self::Want { origin, next, credit, lost } => {
                 frame.byte(WANT);
                 frame.value(&(origin, next, credit, lost));
@@ -117,14 +121,14 @@ impl<P: Peer> Wire for Message<P> {
     fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
         match frame.byte()? {
             MESSAGES => {
-                let (origin, number, sequence, key) = frame.value()?;
+                let (origin, number, silence, sequence, key) = frame.value()?;
                 let content = Content::Messages(frame.payload(MAX_PAYLOAD)?);
-                Ok(Self::Part { origin, number, part: Part { sequence, key, content } })
+                Ok(Self::Part { origin, number, silence, part: Part { sequence, key, content } })
             }
             PIECE => {
-                let (origin, number, sequence, key, index, count) = frame.value()?;
+                let (origin, number, silence, sequence, key, index, count) = frame.value()?;
                 let content = Content::Piece { index, count, bytes: frame.payload(MAX_PAYLOAD)? };
-                Ok(Self::Part { origin, number, part: Part { sequence, key, content } })
+                Ok(Self::Part { origin, number, silence, part: Part { sequence, key, content } })
             }
             WANT => {
                 let (origin, next, credit, lost) = frame.value()?;

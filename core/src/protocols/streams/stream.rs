@@ -39,8 +39,12 @@ pub struct Stream<P: Peer> {
     pub copied: u64,
     /// For how many periods this process has known the stream.
     pub age: u8,
-    /// For how many periods no part has come.
-    pub quiet: u16,
+    /// For how many periods no part has come, up to `patience`.
+    pub quiet: u8,
+    /// For how many periods the origin has sent no new part, up to `forget_after`. A process takes
+    /// this number from the sender of a part. Otherwise each new process would renew all streams,
+    /// and bring them back to the processes that have forgotten them.
+    pub silence: u16,
     /// The processes that receive the stream from this one.
     #[serde(serialize_with = "as_set")]
     pub subscribers: Vec<Subscriber<P>>,
@@ -148,6 +152,7 @@ impl<P: Peer> Stream<P> {
             copied: next,
             age: 0,
             quiet: 0,
+            silence: 0,
             subscribers: Vec::new(),
             supply,
         }
@@ -267,24 +272,29 @@ impl<P: Peer> Stream<P> {
     }
 
     /// Whether other processes are told of the stream: it has begun, and will not be forgotten soon.
+    /// Without a part, its silence is unknown.
     #[must_use]
     pub fn is_told(&self, settings: &Settings) -> bool {
-        self.next > 0 && settings.forget_after.is_none_or(|after| self.quiet < after / 2)
+        let is_recent = |after| self.silence < after / 2 && !self.parts.is_empty();
+        self.next > 0 && settings.forget_after.is_none_or(is_recent)
     }
 
     /// Whether the stream may make way for another one: nothing came of it, or nothing for long.
     #[must_use]
     pub fn may_be_forgotten(&self, settings: &Settings) -> bool {
-        let never_came = self.next == 0 && self.quiet >= u16::from(settings.patience);
-        never_came || settings.forget_after.is_some_and(|after| self.quiet >= after)
+        let never_came = self.next == 0 && self.quiet >= settings.patience;
+        never_came || settings.forget_after.is_some_and(|after| self.silence >= after)
     }
 
     /// Counts a period. No counter exceeds the limit to which it is compared.
     pub fn count_period(&mut self, settings: &Settings) {
         let Settings { patience, forget_after, young, .. } = *settings;
         self.age = young.min(self.age.saturating_add(1));
-        let longest = forget_after.unwrap_or_default().max(patience.into());
-        self.quiet = longest.min(self.quiet.saturating_add(1));
+        self.quiet = patience.min(self.quiet.saturating_add(1));
+        // The origin tells of its parts until another process has them.
+        if self.copied == self.next {
+            self.silence = forget_after.unwrap_or_default().min(self.silence.saturating_add(1));
+        }
         for subscriber in &mut self.subscribers {
             let lacks_parts = subscriber.acknowledged < self.next;
             let stalled = subscriber.stalled.saturating_add(2);

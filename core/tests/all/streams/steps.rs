@@ -36,6 +36,7 @@ fn part(origin: u32, number: u64) -> Message<u32> {
     Message::Part {
         origin,
         number,
+        silence: 0,
         part: Part { sequence: number, key: None, content: Content::Messages(block) },
     }
 }
@@ -74,7 +75,10 @@ fn the_first_message_is_sent_at_once_and_further_ones_share_a_part() {
     let effects = fire(&mut process, Timer::Tick);
     let content = Content::Messages(Bytes::from_static(b"\x01\0b\x01\0c"));
     let part = Part { sequence: 1, key: None, content };
-    assert_eq!(sent(&effects), [(vec![1], Message::Part { origin: 0, number: 1, part })]);
+    assert_eq!(
+        sent(&effects),
+        [(vec![1], Message::Part { origin: 0, number: 1, silence: 0, part })]
+    );
     let payloads = notices(&effects).into_iter().map(|notice| match notice {
         Notice::Delivered(Rumor { id, payload }) => (id.sequence, payload),
         other => panic!("{other:?}"),
@@ -283,6 +287,20 @@ fn there_is_a_limit_on_streams() {
     assert_eq!(notices(&process.receive(1, part(7, 0))), [delivered(7, 0)]);
 }
 
+/// A neighbour may send again, and its earlier messages would then be delivered once more.
+#[test]
+fn the_stream_of_a_neighbor_is_the_last_to_be_forgotten() {
+    for origins in [[1, 5], [5, 1]] {
+        let mut process = process(Settings { forget_after: Some(1), ..small() });
+        for origin in origins {
+            process.receive(1, part(origin, 0));
+        }
+        fire(&mut process, Timer::Period);
+        assert_eq!(notices(&process.receive(1, part(7, 0))), [delivered(7, 0)]);
+        assert_eq!(notices(&process.receive(1, part(1, 0))), []);
+    }
+}
+
 /// Parts are received, delivered and passed on to a subscriber, while old ones are dropped.
 #[test]
 fn a_relay_allocates_nothing_in_the_steady_state() {
@@ -342,7 +360,7 @@ fn a_key_comes_with_a_message_and_is_reported_when_it_is_complete() {
     process.start();
     let mut has = |number, sequence, key, content| {
         let part = Part { sequence, key, content };
-        let message = Message::Part { origin: 1, number, part };
+        let message = Message::Part { origin: 1, number, silence: 0, part };
         let notices = notices(&process.receive(1, message));
         notices.into_iter().find(|notice| matches!(notice, Notice::Has { .. }))
     };
@@ -368,10 +386,11 @@ fn contents() -> impl Strategy<Value = Content> {
 
 fn forged() -> impl Strategy<Value = Message<u32>> {
     let origins = || 0..6_u32;
-    let part = (origins(), numbers(), numbers(), contents()).prop_map(
-        |(origin, number, sequence, content)| Message::Part {
+    let part = (origins(), numbers(), any::<u16>(), numbers(), contents()).prop_map(
+        |(origin, number, silence, sequence, content)| Message::Part {
             origin,
             number,
+            silence,
             part: Part { sequence, key: None, content },
         },
     );

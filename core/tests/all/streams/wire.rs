@@ -39,8 +39,12 @@ fn messages() -> impl Strategy<Value = Message<SocketPeer>> {
             let again = index % 2 == 0;
             let key = again.then_some(sequence);
             let head = Head { origin, age: port as u8, oldest: number, next: sequence };
-            let part =
-                |content| Message::Part { origin, number, part: Part { sequence, key, content } };
+            let part = |content| Message::Part {
+                origin,
+                number,
+                silence: port,
+                part: Part { sequence, key, content },
+            };
             match kind {
                 0 => part(Content::Messages(bytes)),
                 1 => part(Content::Piece { index, count, bytes }),
@@ -111,9 +115,10 @@ fn the_longest_messages_fit_into_a_datagram() {
     let head = Head { origin, age: 255, oldest: u64::MAX, next: u64::MAX };
     let heads = vec![head; settings.heads()];
     assert_eq!((settings.part() as u32, heads.len()), (1100 - PART_OVERHEAD, MAX_HEADS));
-    for message in
-        [Message::Part { origin, number: u64::MAX, part }, Message::Heads { heads, answer: true }]
-    {
+    for message in [
+        Message::Part { origin, number: u64::MAX, silence: u16::MAX, part },
+        Message::Heads { heads, answer: true },
+    ] {
         let mut encoded = Vec::new();
         encode_message(&message, &mut encoded);
         assert!(encoded.len() <= 1100, "{} bytes", encoded.len());

@@ -1,0 +1,50 @@
+//! Groups that outlive many origins.
+
+use rumormill_core::protocols::streams::Settings;
+
+use super::group::{Faults, Group};
+use super::settings;
+
+/// A stream is told for 10 s, and may be forgotten after 20 s.
+fn forgetful() -> Settings {
+    Settings { forget_after: Some(100), young: 0, ..settings() }
+}
+
+/// Every four seconds, a process starts and sends a message. Each learns the streams of the earlier
+/// ones. The group asserts that no stream is turned away, and that no message comes twice.
+#[test]
+fn new_processes_do_not_keep_old_streams_alive() {
+    for young in [0, 50] {
+        let settings = Settings { streams: 8, young, ..forgetful() };
+        let mut group = Group::with_latecomers(1, 20, settings, Faults::default(), 1);
+        for place in 1..=20 {
+            group.join();
+            group.broadcast(place, 1, 10);
+            group.run(4000, |_| false);
+        }
+        assert_eq!(group.members[0].delivered, 20);
+    }
+}
+
+#[test]
+fn the_messages_of_a_lone_process_wait_for_any_time() {
+    let mut group = Group::with_latecomers(1, 1, forgetful(), Faults::default(), 1);
+    group.broadcast(0, 3, 1000);
+    group.run(60_000, |_| false);
+    group.join();
+    assert!(group.run(1000, |group| group.members[1].delivered == 3));
+}
+
+/// With equal shares of the store, only 20 of the 80 messages would be kept for the new process.
+#[test]
+fn old_streams_leave_the_store_to_current_ones() {
+    let settings = Settings { store: 100, max_payload: 1000, ..forgetful() };
+    let mut group = Group::with_latecomers(5, 1, settings, Faults::default(), 1);
+    (0..5).for_each(|place| group.broadcast(place, 20, 1000));
+    group.run(15_000, |_| false);
+    group.broadcast(0, 60, 1000);
+    assert!(group.run(1000, |group| group.all_have(160)));
+    group.join();
+    group.run(5000, |_| false);
+    assert_eq!((group.members[5].delivered, &group.members[5].missed[..]), (80, &[][..]));
+}
