@@ -444,7 +444,8 @@ impl<P: Peer> Streams<P> {
         let patience = self.settings.patience;
         self.age = self.settings.young.min(self.age.saturating_add(1));
         for place in 0..self.streams.len() {
-            let is_crowded = self.free() < self.settings.most_pieces().into();
+            let is_crowded =
+                self.streams[place].pieces > 0 && self.free() < self.settings.most_pieces().into();
             let stream = &mut self.streams[place];
             stream.count_period(&self.settings);
             stream.subscribers.retain(|it| it.stalled / 2 <= patience);

@@ -11,7 +11,7 @@ use crate::{Context, Peer};
 impl<P: Peer> Streams<P> {
     /// Lines 22 to 24.
     pub(super) fn catch_up(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
-        if self.credit(place) == 0 {
+        if self.streams[place].supply.offer.is_none() || self.credit(place) == 0 {
             return;
         }
         let most = self.most_failures();
