@@ -1,6 +1,5 @@
 //! Reports whether a node has joined its group.
 
-use std::net::SocketAddr;
 use std::time::Duration;
 use std::{future, mem};
 
@@ -18,7 +17,6 @@ use crate::command::output::{say_aside, warn_aside};
 
 /// The state of joining an overlay, as it was last reported.
 pub(super) struct Joining {
-    label: String,
     pause: Duration,
     /// When to count the neighbours again. `None` after a neighbour has answered, until one fails.
     due: Option<Instant>,
@@ -29,9 +27,9 @@ pub(super) struct Joining {
 impl Joining {
     /// A node that joins through this number of addresses.
     pub(super) fn new(settings: &Settings, contacts: usize) -> Self {
-        let (label, pause) = (settings.label.as_str().into(), settings.upkeep());
+        let pause = settings.upkeep();
         let due = (contacts > 0 && settings.is_overlay()).then(|| Instant::now() + pause);
-        Self { label, pause, due, is_in: contacts == 0 }
+        Self { pause, due, is_in: contacts == 0 }
     }
 
     /// Waits until the neighbours must be counted again. Never returns while all of them answer.
@@ -64,14 +62,5 @@ impl Joining {
         {
             self.due.get_or_insert_with(|| Instant::now() + self.pause);
         }
-    }
-
-    /// Reports an address of `--join` that does not answer.
-    pub(super) fn say_silent(&self, contact: SocketAddr) {
-        warn_aside(format_args!(
-            "cannot join through {contact}: no node of the cluster `{}` answers there; does it run with --overlay, \
-             and has it the same --label, the same key, and no other address in --advertise? This node keeps trying",
-            self.label
-        ));
     }
 }

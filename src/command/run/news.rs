@@ -32,6 +32,7 @@ pub(super) struct News {
     cluster: String,
     /// Whether the user has chosen the name of the cluster.
     is_named: bool,
+    is_overlay: bool,
     has_contacts: bool,
     /// The host names of the seeds, by their addresses.
     seeds: BTreeMap<SocketAddr, String>,
@@ -51,6 +52,7 @@ impl News {
             me,
             cluster: settings.label.as_str().into(),
             is_named: settings.has_label,
+            is_overlay: settings.is_overlay(),
             has_contacts: contacts > 0,
             seeds: BTreeMap::new(),
             waiting: Vec::new(),
@@ -210,7 +212,10 @@ impl News {
                  list; check --advertise, and routers that translate addresses",
                 peer.address()
             )),
-            Notice::SilentContact(peer) => self.say_silent(peer.address(), known),
+            // Nothing is new if a member was there, and has failed or left.
+            Notice::SilentContact(peer)
+                if known.keys().any(|it| it.address() == peer.address()) => {}
+            Notice::SilentContact(peer) => self.say_silent(peer.address()),
             Notice::TurnedAway(peer) => warn_aside(format_args!(
                 "no room for {} on the list of {} members; run larger clusters with --overlay",
                 peer.address(),
@@ -220,15 +225,13 @@ impl News {
         }
     }
 
-    /// Nothing is new if a member was there, and has failed or left.
-    fn say_silent(&self, contact: SocketAddr, known: &BTreeMap<SocketPeer, Member>) {
-        if known.keys().any(|peer| peer.address() == contact) {
-            return;
-        }
+    /// Reports an address of `--join` that does not answer.
+    pub(super) fn say_silent(&self, contact: SocketAddr) {
+        let how = if self.is_overlay { " with --overlay" } else { "" };
         let named = self.seeds.get(&contact).map(|name| format!("{name}, which is "));
         warn_aside(format_args!(
-            "cannot join through {}{contact}: no node of the cluster `{}` answers there; does it run, and has it the \
-             same --label, the same key, and no other address in --advertise? This node keeps trying",
+            "cannot join through {}{contact}: no node of the cluster `{}` answers there; does it run{how}, and has it \
+             the same --label, the same key, and no other address in --advertise? This node keeps trying",
             named.unwrap_or_default(),
             self.cluster
         ));

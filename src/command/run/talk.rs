@@ -352,7 +352,7 @@ impl Talk {
                 self.joining.handle(&notice);
             }
             provider::Notice::Overlay(crowd::Notice::SilentContact(peer)) => {
-                self.joining.say_silent(peer.address());
+                self.news.say_silent(peer.address());
             }
             provider::Notice::Overlay(crowd::Notice::Census(notice)) => {
                 self.sizes.handle(&notice);
