@@ -112,6 +112,10 @@ pub(in crate::command) fn check_length(length: usize) -> Result<()> {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
+    use proptest::prelude::*;
+
     use super::*;
 
     fn read(line: &str) -> Result<Bytes> {
@@ -132,6 +136,29 @@ mod tests {
             assert!(read(&line)? == message);
         }
         Ok(())
+    }
+
+    /// Numbers in and beyond all ranges, and values of other types.
+    const VALUE: &str = r#"[01]|0\.[0-9]{1,9}|[1-9][0-9]{0,21}|-?1e-?[0-9]{1,3}|null|"\PC{0,8}""#;
+
+    proptest! {
+        #[test]
+        fn a_wish_is_refused_or_within_its_ranges(share in VALUE, doubt in VALUE, time in VALUE) {
+            let line = format!(r#"{{"share":{share},"doubt":{doubt},"within_ms":{time}}}"#);
+            if let Ok(wish) = serde_json::from_str::<Wish>(&line)
+                && wish.wanted().in_ticks(Duration::from_millis(1)).is_ok()
+            {
+                prop_assert!((0.0..=1.0).contains(&wish.share) && (0.0..=1.0).contains(&wish.doubt));
+            }
+        }
+
+        #[test]
+        fn a_request_is_read_as_it_was_written_or_refused_if_cut(message: Vec<u8>, cut in 1..20_usize) {
+            let line = serde_json::to_string(&Request::Send(Payload::of(&message)))?;
+            prop_assert!(read(&line).is_ok_and(|read| read == message));
+            let short = &line.as_bytes()[..line.len() - cut];
+            prop_assert!(serde_json::from_slice::<Request>(short).is_err());
+        }
     }
 
     #[test]
