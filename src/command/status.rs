@@ -10,7 +10,7 @@ use super::local::{Target, unexpected};
 use super::members::duration;
 use super::monitor::now;
 use super::monitor::protocol::{Answer, Nothing, Request};
-use super::monitor::status::{Member, State, Totals};
+use super::monitor::status::{Member, Obstacle, State, Totals};
 use super::numbers::{count, counted};
 use super::output::Output;
 use super::signals::end_when_asked;
@@ -33,6 +33,7 @@ struct Shown {
     /// Nodes of earlier releases do not say it.
     encrypted: Option<bool>,
     ready: bool,
+    obstacle: Option<Obstacle>,
     members: Vec<Member>,
     totals: Totals,
 }
@@ -56,6 +57,9 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
             None => "",
         };
         output.say(format_args!("{address} in `{cluster}`: {state}; started {since} ago{secrecy}"));
+        if let Some(obstacle) = shown.obstacle {
+            output.say(format_args!("reason: {obstacle}"));
+        }
         output.say(format_args!("members: {}", members(&shown.members)));
         output.say(format_args!("messages: {}", messages(&shown.totals)));
     }

@@ -197,6 +197,8 @@ fn the_first_node_is_ready_alone_until_all_others_have_failed() {
     assert_eq!(failed["ready"], false);
     let text = nodes.ask(&["status", "--node", &at], "");
     assert!(text.code == Some(1) && text.out.contains(": not connected; started "), "{text:?}");
+    assert_eq!((left.get("obstacle"), &failed["obstacle"]), (None, &"deserted".into()));
+    assert!(text.out.contains("\nreason: the other members have failed; "), "{text:?}");
     assert!(first.says_aside("failed: ").contains(" WARN "));
     first.says_aside("all neighbours are lost");
 

@@ -22,6 +22,9 @@ pub(in crate::command) struct Status {
     pub(in crate::command) encrypted: bool,
     /// Whether the node reaches its group. The first node of a group is ready without others, unless they have failed.
     pub(in crate::command) ready: bool,
+    /// Why it is not ready.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(in crate::command) obstacle: Option<Obstacle>,
     /// The members that the node knows, itself included.
     pub(in crate::command) members: Vec<Member>,
     /// The latest messages.
@@ -30,6 +33,20 @@ pub(in crate::command) struct Status {
     /// How often the protocols refused a message, by reason.
     pub(in crate::command) refused: BTreeMap<String, u64>,
     pub(in crate::command) counters: Counters,
+}
+
+/// Why a node does not reach its group.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, thiserror::Error)]
+#[serde(rename_all = "lowercase")]
+pub(in crate::command) enum Obstacle {
+    #[error("no node of --join answers; check that one runs, with the same --label and key")]
+    Joining,
+    #[error("the other members have failed; if they run, check firewalls and routes for UDP")]
+    Deserted,
+    #[error("nothing arrives from the other members; check firewalls and routes for UDP")]
+    Silence,
+    #[error("other nodes see this one at another address than it advertises; check --advertise")]
+    Unlisted,
 }
 
 /// A member of the group.

@@ -18,10 +18,10 @@ use tokio::time::{Instant, sleep_until};
 use super::observed::Observed;
 use super::prediction::Prediction;
 use super::settings::Settings;
-use crate::command::member::{Machine, list};
+use crate::command::member::{Machine, is_unlisted, list};
 use crate::command::monitor::feed::Feed;
 use crate::command::monitor::now;
-use crate::command::monitor::status::{Links, Member, Message, State};
+use crate::command::monitor::status::{Links, Member, Message, Obstacle, State};
 
 /// How many of the latest messages are observed.
 const MESSAGES: usize = 20;
@@ -47,6 +47,8 @@ pub(super) struct Observer {
     live: Arc<[SocketPeer]>,
     /// Whether no other member is live, and one has failed.
     is_deserted: bool,
+    /// Whether the others cannot add this node to their lists.
+    is_unlisted: bool,
     /// How many datagrams the node has accepted, and when this last grew.
     heard: (u64, Instant),
     messages: VecDeque<Observed>,
@@ -61,6 +63,7 @@ pub(super) struct Observer {
 pub(super) struct Sight {
     /// All members, if the node has a list of them.
     list: Option<Vec<membership::Member<SocketPeer>>>,
+    is_unlisted: bool,
     links: HashMap<SocketPeer, Links>,
     /// For each observed message: the members that receive it from this node, and whether they have it.
     receivers: Vec<Vec<(SocketPeer, bool)>>,
@@ -84,6 +87,7 @@ impl Observer {
             members: BTreeMap::from([(me, Member::new(me))]),
             live: [me].into(),
             is_deserted: false,
+            is_unlisted: false,
             heard: (0, Instant::now()),
             messages: VecDeque::new(),
             proven: VecDeque::new(),
@@ -107,13 +111,19 @@ impl Observer {
         &self.members
     }
 
-    /// Whether the node reaches its group. The first node of a group is one alone, unless others have failed.
-    pub(super) fn reaches_group(&self, is_first: bool) -> bool {
-        if self.members.values().any(|member| member.links.neighbor) {
+    /// Why the node does not reach its group. The first node of a group is one alone, unless others have failed.
+    pub(super) fn obstacle(&self, is_first: bool) -> Option<Obstacle> {
+        if self.is_unlisted {
+            Some(Obstacle::Unlisted)
+        } else if self.members.values().any(|member| member.links.neighbor) {
             let (_, heard) = self.heard;
-            return heard.elapsed() < (SILENCE * self.pause).max(SHORTEST_SILENCE);
+            let is_silent = heard.elapsed() >= (SILENCE * self.pause).max(SHORTEST_SILENCE);
+            is_silent.then_some(Obstacle::Silence)
+        } else if self.is_deserted {
+            Some(Obstacle::Deserted)
+        } else {
+            (!is_first).then_some(Obstacle::Joining)
         }
-        is_first && !self.is_deserted
     }
 
     fn hear(&mut self, accepted: u64) {
@@ -178,7 +188,8 @@ impl Observer {
     }
 
     /// Takes what the machine shows.
-    pub(super) fn see(&mut self, Sight { list, links, receivers }: Sight) {
+    pub(super) fn see(&mut self, Sight { list, is_unlisted, links, receivers }: Sight) {
+        self.is_unlisted = is_unlisted;
         let knows_all = list.is_some();
         match list {
             Some(list) => self.see_list(&list, &links),
@@ -297,7 +308,12 @@ impl Sight {
             stream.map(|stream| receivers(stream, id.sequence)).unwrap_or_default()
         };
         let list = list(node).map(<[_]>::to_vec);
-        Self { list, links, receivers: messages.iter().map(receivers).collect() }
+        Self {
+            list,
+            is_unlisted: is_unlisted(node),
+            links,
+            receivers: messages.iter().map(receivers).collect(),
+        }
     }
 }
 
@@ -332,16 +348,22 @@ mod tests {
             [1, 2].map(|port| SocketPeer::new(([127, 0, 0, 1], port).into(), Epoch(1)));
         let settings = Settings::visiting(me.address(), &[], None, None, None, false)?;
         let mut observer = Observer::new(&settings, me, Feed::default());
-        assert!(observer.reaches_group(true) && !observer.reaches_group(false));
+        assert_eq!(
+            [true, false].map(|is_first| observer.obstacle(is_first)),
+            [None, Some(Obstacle::Joining)]
+        );
         let neighbor = Links { neighbor: true, ..Links::default() };
         let links = HashMap::from([(other, neighbor)]);
-        observer.see(Sight { list: None, links, receivers: Vec::new() });
+        observer.see(Sight { list: None, is_unlisted: false, links, receivers: Vec::new() });
         for accepted in [1, 2] {
             observer.hear(accepted);
-            assert!(observer.reaches_group(false));
+            assert_eq!(observer.obstacle(false), None);
             sleep(SILENCE * observer.pause).await;
             observer.hear(accepted);
-            assert!(!observer.reaches_group(false) && !observer.reaches_group(true));
+            assert_eq!(
+                [true, false].map(|is_first| observer.obstacle(is_first)),
+                [Some(Obstacle::Silence); 2]
+            );
         }
         Ok(())
     }

@@ -8,7 +8,7 @@ use rumormill::stacks::standard::Request;
 use super::super::seeds::{Seeds, addresses, contacts as others};
 use super::Talk;
 use super::keys::replace_keys;
-use crate::command::member::{Machine, copied, is_unlisted, known};
+use crate::command::member::{Machine, copied, known};
 use crate::command::monitor::status::{Status, Totals};
 use crate::command::monitor::{Duty, Order, Sent};
 
@@ -51,14 +51,15 @@ impl Talk {
 
     async fn status(&self, node: &Handle<Machine>) -> Result<Status, Stopped> {
         let (slow_clients, refused_clients) = self.unserved.counts();
+        let obstacle = self.observer.obstacle(!self.has_contacts);
         Ok(Status {
             version: env!("CARGO_PKG_VERSION"),
             cluster: self.cluster.clone(),
             peer: self.me.to_string(),
             started: self.started,
             encrypted: self.is_encrypted,
-            ready: self.observer.reaches_group(!self.has_contacts)
-                && !node.look(is_unlisted).await?,
+            ready: obstacle.is_none(),
+            obstacle,
             members: self.observer.members().values().cloned().collect(),
             messages: self.observer.messages(),
             totals: Totals {
