@@ -7,12 +7,16 @@ import selectors
 import signal
 import socket
 import subprocess
+import sys
 import time
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
+
+COMMAND = Path(__file__).parents[2] / "target/release/rumormill"
+"""The optimised command."""
 
 STEP = 0.005
 """The seconds between two looks at what the nodes print."""
@@ -130,7 +134,7 @@ class Group:
         elif kind == "message":
             origin, number = event["origin"], event["sequence"]
             due = run.next.get(origin, 0)
-            if number != due or event["text"] != message(origin, number):
+            if number != due or event["text"] != self.text(origin, number):
                 self.problems.append(f"{run.peer} printed {event} instead of message {due}")
             run.next[origin] = number + 1
         elif kind == "missed":
@@ -144,12 +148,16 @@ class Group:
             self.problems.append(f"{run.peer} lacks messages: {event}")
         run.next[origin] = last + 1
 
+    def text(self, origin: str, number: int) -> str:
+        """The text of a message."""
+        return f"{origin} {number} ".ljust(LENGTH, ".")
+
     def send(self, number: int) -> None:
         """Lets a node broadcast a message, unless it does not run."""
         run = self.runs[number]
         if run.stopped_by is None and run.peer:
             assert run.process.stdin
-            run.process.stdin.write(f"{message(run.peer, len(run.sent))}\n".encode())
+            run.process.stdin.write(f"{self.text(run.peer, len(run.sent))}\n".encode())
             run.sent.append(time.monotonic())
 
     def stop(self, number: int, by: signal.Signals) -> None:
@@ -244,6 +252,11 @@ def address(number: int) -> str:
     return f"127.0.0.1:{FIRST_PORT + number}"
 
 
-def message(origin: str, number: int) -> str:
-    """The text of a message."""
-    return f"{origin} {number} ".ljust(LENGTH, ".")
+def enter_own_network() -> None:
+    """Starts this program again in a network of its own, unless it runs in one."""
+    if "RUMORMILL_SOAK" not in os.environ:
+        network = ["unshare", "--user", "--net", "--map-root-user", sys.executable, *sys.argv]
+        os.execvpe(network[0], network, {**os.environ, "RUMORMILL_SOAK": "1"})
+    # Without segments, each datagram is a packet of its own in the recording.
+    subprocess.run(["ip", "link", "set", "lo", "up", "gso_max_segs", "1"], check=True)
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit("ended by a signal"))

@@ -12,7 +12,6 @@ nothing. The nodes run on this host, in a network of their own, for which the pr
 
 import argparse
 import json
-import os
 import shutil
 import signal
 import subprocess
@@ -27,12 +26,9 @@ from sched import scheduler
 from statistics import linear_regression, mean
 from typing import Any
 
-from group import Group
+from group import COMMAND, Group, enter_own_network
 from recording import Recording
 from replay import MOST_GROWTH, check_replay
-
-COMMAND = Path(__file__).parents[2] / "target/release/rumormill"
-"""The optimised command."""
 
 STORE = 8000
 """Somewhat more messages than a node stores. Then its memory has its full size."""
@@ -190,12 +186,7 @@ def main() -> int:
     parser.add_argument("--without-key", action="store_true", help="to see that the replay fails")
     parser.add_argument("--json", action="store_true", help="print one JSON document")
     chosen = parser.parse_args()
-    if "RUMORMILL_SOAK" not in os.environ:
-        network = ["unshare", "--user", "--net", "--map-root-user", sys.executable, *sys.argv]
-        os.execvpe(network[0], network, {**os.environ, "RUMORMILL_SOAK": "1"})
-    # Without segments, each datagram is a packet of its own in the recording.
-    subprocess.run(["ip", "link", "set", "lo", "up", "gso_max_segs", "1"], check=True)
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit("ended by a signal"))
+    enter_own_network()
 
     folder = Path(tempfile.mkdtemp(prefix="soak-"))
     options = ["--label=soak", f"--loss={chosen.loss}"]
