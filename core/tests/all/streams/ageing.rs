@@ -14,8 +14,9 @@ fn forgetful() -> Settings {
 /// ones. The group asserts that no stream is turned away, and that no message comes twice.
 #[test]
 fn new_processes_do_not_keep_old_streams_alive() {
-    for young in [0, 50] {
-        let settings = Settings { streams: 8, young, ..forgetful() };
+    // A young process may learn of a stream after 10 s, get no part, and keep it for 20 s more.
+    for (young, streams) in [(0, 8), (50, 10)] {
+        let settings = Settings { streams, young, ..forgetful() };
         let mut group = Group::with_latecomers(1, 20, settings, Faults::default(), 1);
         for place in 1..=20 {
             group.join();
