@@ -448,7 +448,7 @@ impl<P: Peer> Streams<P> {
                 self.streams[place].pieces > 0 && self.free() < self.settings.most_pieces().into();
             let stream = &mut self.streams[place];
             stream.count_period(&self.settings);
-            stream.subscribers.retain(|it| it.stalled / 2 <= patience);
+            stream.subscribers.retain(|it| it.stalled / 2 <= u16::from(patience));
             if is_crowded && stream.quiet >= patience {
                 stream.drop_pieces();
             }

@@ -66,7 +66,7 @@ pub struct Subscriber<P: Peer> {
     pub limit: u64,
     /// Counts the periods without progress, although parts are missing: each twice, or once if the
     /// process says that it has no room.
-    pub stalled: u8,
+    pub stalled: u16,
 }
 
 /// How a process receives a stream.

@@ -208,6 +208,20 @@ fn subscribers_at_the_same_position_share_a_message_and_a_silent_one_is_removed(
     assert_eq!(subscribers(&process), 1);
 }
 
+#[test]
+fn a_silent_subscriber_is_removed_after_any_patience() {
+    for patience in 0..=u8::MAX {
+        let mut process = process(Settings { patience, ..small() });
+        process.receive(1, part(5, 0));
+        process.receive(2, want(5, 0, 4, 0));
+        let waited = (0..1000).take_while(|_| {
+            fire(&mut process, Timer::Period);
+            !process.node.protocol.streams()[1].subscribers.is_empty()
+        });
+        assert_eq!(waited.count(), usize::from(patience));
+    }
+}
+
 /// Process 1 has parts 3 and 4. The origin is asked in each period, before the others are skipped.
 #[test]
 fn missing_messages_are_reported_once_when_no_process_has_them() {

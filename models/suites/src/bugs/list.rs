@@ -679,7 +679,7 @@ pub const BUGS: &[Bug] = &[
         name: "waits_for_the_dead",
         thought: "a slow subscriber will answer",
         file: STREAMS,
-        right: "stream.subscribers.retain(|it| it.stalled / 2 <= patience);",
+        right: "stream.subscribers.retain(|it| it.stalled / 2 <= u16::from(patience));",
         wrong: "",
     },
     Bug {
