@@ -58,7 +58,7 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
         };
         output.say(format_args!("{address} in `{cluster}`: {state}; started {since} ago{secrecy}"));
         if let Some(obstacle) = shown.obstacle {
-            output.say(format_args!("reason: {obstacle}"));
+            output.say(format_args!("reason: {obstacle}; the log of the node may tell more"));
         }
         output.say(format_args!("members: {}", members(&shown.members)));
         output.say(format_args!("messages: {}", messages(&shown.totals)));

@@ -39,11 +39,15 @@ pub(in crate::command) struct Status {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, thiserror::Error)]
 #[serde(rename_all = "lowercase")]
 pub(in crate::command) enum Obstacle {
-    #[error("no node of --join answers; check that one runs, with the same --label and key")]
+    #[error(
+        "no node of --join answers; check that one runs with the same --label, key and --overlay, and its --advertise"
+    )]
     Joining,
-    #[error("the other members have failed; if they run, check firewalls and routes for UDP")]
+    #[error(
+        "the other members have failed; check that a seed runs, and the key, firewalls and routes for UDP"
+    )]
     Deserted,
-    #[error("nothing arrives from the other members; check firewalls and routes for UDP")]
+    #[error("nothing arrives from the other members; check the key, firewalls and routes for UDP")]
     Silence,
     #[error("other nodes see this one at another address than it advertises; check --advertise")]
     Unlisted,
