@@ -45,7 +45,8 @@
 //!   subscriber slows down the origin, for at most `patience` periods: then it is removed, and must
 //!   catch up from what is stored. The origin refuses messages while it has no room
 //!   ([`Streams::has_room`]). It keeps what no other process has yet. A process with a slow
-//!   application grants no credit ([`Request::Accept`]).
+//!   application grants no credit ([`Request::Accept`]). One with a full store asks its source to
+//!   wait half as long again, so that it outlasts the subscriber that blocks it.
 //! - **A late start.** A process that has no message of a stream does not search for dropped parts:
 //!   it goes on without them as soon as the origin says that it lacks them, too. `ANY` subscribes to
 //!   what is stored when it arrives. So nothing is dropped between the answer and the subscription.
@@ -424,10 +425,12 @@ impl<P: Peer> Streams<P> {
         self.renew_credit(context, place);
     }
 
-    /// Grants new credit to a source that has none left.
+    /// Grants new credit to a source that has none left. The source has not caused the delay, so
+    /// earlier offers are no reason to leave it.
     fn renew_credit(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
         let stream = &self.streams[place];
         if stream.next >= stream.supply.limit && self.credit(place) > 0 {
+            self.streams[place].supply.offer = None;
             self.want(context, place, false);
         }
     }
@@ -453,14 +456,23 @@ impl<P: Peer> Streams<P> {
                 stream.drop_pieces();
             }
             self.repeat_first(context, place);
+            self.renew_credit(context, place);
             self.catch_up(context, place);
-            if self.streams[place].next >= self.streams[place].supply.limit {
-                self.want(context, place, false);
-            }
+            self.ask_to_wait(context, place);
         }
         let heads = self.next_heads();
         context.send_to_neighbors(Message::Heads { heads, answer: false }, 1);
         context.set_timer(self.settings.period, Timer::Period);
+    }
+
+    /// Asks a source without credit to wait for room in the store. Each `Want` renews the
+    /// subscription, so these must end: otherwise processes would take turns in blocking the source.
+    fn ask_to_wait(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
+        let Stream { next, quiet, supply, .. } = &self.streams[place];
+        let expects_room = self.accepts && *quiet < self.settings.patience;
+        if *next >= supply.limit && expects_room {
+            self.want(context, place, false);
+        }
     }
 
     /// Sends the first part that a subscriber has not acknowledged once more. If only the

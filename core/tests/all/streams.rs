@@ -4,6 +4,7 @@ mod ageing;
 mod group;
 mod groups;
 mod steps;
+mod unread;
 mod wire;
 
 use rumormill_core::Ticks;

@@ -27,6 +27,7 @@ const ALL_RECEIVE: &str = "every live node receives every message that was sent"
 const BOUNDED: &str = "the store, the streams and their subscribers are bounded";
 const NO_FALSE_LOSS: &str = "no loss is reported of a message that its origin still stores";
 const GOES_ON: &str = "no node waits for a subscriber that has crashed";
+const NOT_BLOCKED: &str = "nodes that accept no messages do not block their source";
 
 pub(super) fn suites() -> Vec<Suite> {
     vec![
@@ -35,6 +36,7 @@ pub(super) fn suites() -> Vec<Suite> {
         relayed_suite(),
         flooded_suite(),
         crash_suite(),
+        unread_suite(),
         claims_suite(),
         adversary_suite(),
     ]
@@ -69,6 +71,13 @@ fn crash_suite() -> Suite {
     let about = "streams: two messages from one of two nodes, in rounds; a node crashes";
     Suite::new("streams-crash-2", about, crash::<Machine>)
         .with_bugs(crash::<Seeded>, &[("waits_for_the_dead", GOES_ON)])
+}
+
+fn unread_suite() -> Suite {
+    let about = "streams: two messages from one of three nodes, in rounds; the applications of the \
+                 others accept no messages; a message between the nodes is lost";
+    Suite::new("streams-unread-3", about, unread::<Machine>)
+        .with_bugs(unread::<Seeded>, &[("asks_for_patience_for_ever", NOT_BLOCKED)])
 }
 
 fn claims_suite() -> Suite {
@@ -195,6 +204,19 @@ fn crash<X: Protocol<ModelPeer>>() -> Case<X, Listener> {
         })
     });
     Case { setting, properties: vec![in_order(), goes_on] }
+}
+
+/// The lost message lets the two subscriptions begin in different periods.
+fn unread<X: Protocol<ModelPeer>>() -> Case<X, Listener> {
+    let mut setting = setting(3, &[b"a", b"b"], Scheduler::Rounds);
+    setting.nodes = knowing(&[&[1, 2], &[], &[]], 2, &Machine::new(tiny()));
+    setting.faults.loss = Fault::AtMost(1);
+    let refusals = [1, 2].map(|node| (ModelPeer(node), recast(&Request::Accept(false))));
+    setting.first_requests.extend(refusals);
+    let not_blocked = Claim::new(NOT_BLOCKED, Notion::AgainIfFair, |at| {
+        at.alive().all(|local| machine(local).streams().iter().all(|it| it.subscribers.is_empty()))
+    });
+    Case { setting, properties: vec![in_order(), not_blocked] }
 }
 
 /// A stranger claims to have part 1 of the stream, but not part 0.

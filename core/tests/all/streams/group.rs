@@ -124,6 +124,11 @@ impl Group {
         self.request(place);
     }
 
+    /// The application of a process accepts messages, or does not.
+    pub(super) fn accept(&mut self, place: usize, accepts: bool) {
+        self.handle(place, Event::Request(Request::Accept(accepts)));
+    }
+
     /// A process stops for so many milliseconds.
     pub(super) fn pause(&mut self, place: usize, duration: u64) {
         self.members[place].paused_until = self.now + duration;

@@ -179,6 +179,20 @@ fn a_process_with_a_slow_application_grants_no_credit_until_it_accepts_messages_
     assert!(matches!(sent(&effects)[..], [(_, Message::Want { next: 3, credit: 1.., .. })]));
 }
 
+/// Its subscriber keeps the store full. Each `Want` would renew the subscription at the source.
+#[test]
+fn a_process_without_room_asks_its_source_to_wait_for_a_limited_time() {
+    let mut process = process(Settings { patience: 4, ..small() });
+    process.receive(1, part(5, 0));
+    process.receive(2, want(5, 0, 0, 0));
+    (1..8).for_each(|number| drop(process.receive(1, part(5, number))));
+    let asks = [(); 6].map(|()| {
+        process.receive(2, want(5, 0, 0, 0));
+        sent(&fire(&mut process, Timer::Period)).contains(&(vec![1], want(5, 8, 0, 0)))
+    });
+    assert_eq!(asks, [true, true, true, false, false, false]);
+}
+
 #[test]
 fn a_process_that_is_not_the_source_is_stopped_and_its_parts_are_used() {
     let mut process = process(small());

@@ -683,6 +683,13 @@ pub const BUGS: &[Bug] = &[
         wrong: "",
     },
     Bug {
+        name: "asks_for_patience_for_ever",
+        thought: "the source removes a subscriber that makes no progress",
+        file: STREAMS,
+        right: "let expects_room = self.accepts && *quiet < self.settings.patience;",
+        wrong: "let expects_room = *quiet <= self.settings.patience;",
+    },
+    Bug {
         name: "takes_the_question_for_the_message",
         thought: "a node that is asked about a message knows that there is one",
         file: REACH,
