@@ -127,6 +127,7 @@ where
                     self.take_requests(self.ends.requests.len());
                     match question {
                         Question::Look(look) => look(&self.node),
+                        Question::Request(request) => self.serve(request),
                         Question::Keys(change) => {
                             change(self.sealing.has_key().then_some(&mut self.sealing));
                         }

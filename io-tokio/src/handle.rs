@@ -35,6 +35,8 @@ pub struct Handle<X: Protocol<SocketPeer>> {
 /// What the driver does between two events.
 pub(crate) enum Question<X: Protocol<SocketPeer>> {
     Look(Look<X>),
+    /// Passes a request to the machine, ahead of those that wait for room.
+    Request(X::Request),
     Keys(ChangeKeys),
     /// Writes to a node about keys.
     Write(SocketPeer, Letter),
@@ -132,6 +134,21 @@ impl<X: Protocol<SocketPeer>> Handle<X> {
             TrySendError::Full(_) => RequestError::Busy,
             TrySendError::Closed(_) => RequestError::Stopped(Stopped),
         })
+    }
+
+    /// Sends a request that overtakes those that wait for room, and does not wait for room itself. Use it for requests
+    /// on which the room may depend, such as new contacts. Later calls of [`request`](Self::request) may overtake it.
+    ///
+    /// # Errors
+    /// When the node has stopped.
+    pub async fn request_now(&self, request: X::Request) -> Result<(), Stopped> {
+        self.questions.send(Question::Request(request)).await.map_err(|_| Stopped)
+    }
+
+    /// The number of requests in the queue. One more may wait for room in the machine.
+    #[must_use]
+    pub fn queued_requests(&self) -> usize {
+        self.requests.max_capacity() - self.requests.capacity()
     }
 
     /// Calls `look` with the state of the machine, after all earlier requests for which the machine has room. The node

@@ -28,7 +28,7 @@ use feed::Feed;
 use keys::{Keys, Rotate, Rotation};
 use status::Status;
 
-/// How many questions and orders may wait for the node. Further clients wait with theirs.
+/// How many duties of each kind may wait for the node. Further clients wait with theirs.
 const WAITING: usize = 16;
 
 /// Access to a running node. Clones share it.
@@ -36,6 +36,7 @@ const WAITING: usize = 16;
 pub(super) struct Monitor {
     questions: mpsc::Sender<oneshot::Sender<Status>>,
     orders: mpsc::Sender<Order>,
+    broadcasts: mpsc::Sender<Broadcast>,
     /// What happens in the node.
     pub(super) feed: Feed,
     /// The clients that were not served to the end.
@@ -46,6 +47,7 @@ pub(super) struct Monitor {
 pub(super) struct Duties {
     questions: mpsc::Receiver<oneshot::Sender<Status>>,
     orders: mpsc::Receiver<Order>,
+    broadcasts: mpsc::Receiver<Broadcast>,
 }
 
 /// One of the duties.
@@ -54,14 +56,20 @@ pub(super) enum Duty {
     Report(oneshot::Sender<Status>),
     /// Carry out an order.
     Order(Order),
+    /// Send a message to the group.
+    Broadcast(Broadcast),
+}
+
+/// The message of a client.
+pub(super) enum Broadcast {
+    /// The client waits until the node has accepted it.
+    Plain(Bytes, oneshot::Sender<Sent>),
+    /// The client waits for the proof of how far it has spread.
+    Proven(Bytes, Wish, Prover),
 }
 
 /// What changes the node or its group.
 pub(super) enum Order {
-    /// Broadcast a message.
-    Send(Bytes, oneshot::Sender<Sent>),
-    /// Broadcast a message, and prove how far it has spread.
-    Prove(Bytes, Wish, Prover),
     /// Have this name, these tags and this value from now on.
     Describe(Identity),
     /// Join through these nodes from now on.
@@ -119,9 +127,10 @@ impl Monitor {
     pub(super) fn new() -> (Self, Duties) {
         let (questions, asked) = mpsc::channel(WAITING);
         let (orders, ordered) = mpsc::channel(WAITING);
+        let (broadcasts, to_broadcast) = mpsc::channel(WAITING);
         let (feed, unserved) = (Feed::default(), Arc::default());
-        let duties = Duties { questions: asked, orders: ordered };
-        (Self { questions, orders, feed, unserved }, duties)
+        let duties = Duties { questions: asked, orders: ordered, broadcasts: to_broadcast };
+        (Self { questions, orders, broadcasts, feed, unserved }, duties)
     }
 
     /// The present status.
@@ -134,7 +143,7 @@ impl Monitor {
     /// Broadcasts a message. Waits while the group is slower.
     pub(super) async fn send(&self, message: Bytes) -> Result<Sent, Ended> {
         let (answer, answered) = oneshot::channel();
-        self.order(Order::Send(message, answer)).await?;
+        self.broadcasts.send(Broadcast::Plain(message, answer)).await.map_err(|_| Ended)?;
         answered.await.map_err(|_| Ended)
     }
 
@@ -144,7 +153,8 @@ impl Monitor {
         const STEP: u64 = 50;
         loop {
             let (answer, answered) = oneshot::channel();
-            self.order(Order::Prove(message.clone(), wish.clone(), answer)).await?;
+            let broadcast = Broadcast::Proven(message.clone(), wish.clone(), answer);
+            self.broadcasts.send(broadcast).await.map_err(|_| Ended)?;
             match answered.await.map_err(|_| Ended)? {
                 Err(Unsent::Joining) if wish.within_ms > STEP => {
                     wish.within_ms -= STEP;
@@ -161,11 +171,12 @@ impl Monitor {
 }
 
 impl Duties {
-    /// The next duty. An order waits while the node `is_busy`, and questions do not.
+    /// The next duty. Only messages wait while the node `is_busy`: new seeds or keys may be what it needs.
     pub(super) async fn next(&mut self, is_busy: bool) -> Duty {
         tokio::select! {
             Some(answer) = self.questions.recv() => Duty::Report(answer),
-            Some(order) = self.orders.recv(), if !is_busy => Duty::Order(order),
+            Some(order) = self.orders.recv() => Duty::Order(order),
+            Some(message) = self.broadcasts.recv(), if !is_busy => Duty::Broadcast(message),
             else => std::future::pending().await,
         }
     }

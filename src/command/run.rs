@@ -61,7 +61,7 @@ pub(super) use settings::Settings;
 use share::Share;
 use talk::Talk;
 
-/// How many requests may wait for the node, so that an answer to a search has a place while lines wait.
+/// How many requests may wait for the node. Lines take fewer places, so passing one on never blocks.
 const REQUESTS: usize = 1024;
 
 /// How many notices may wait to be handled. They are handled at once, even if they cannot be printed.

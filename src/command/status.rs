@@ -77,11 +77,7 @@ fn members(members: &[Member]) -> String {
 /// Losses are named only if there are any.
 fn messages(totals: &Totals) -> String {
     let mut text = format!("{} sent, {} received", count(totals.sent), count(totals.delivered));
-    for (number, what) in [
-        (totals.unconfirmed, "not confirmed yet"),
-        (totals.missed, "missed"),
-        (totals.dropped_requests, "dropped because the node had too many requests"),
-    ] {
+    for (number, what) in [(totals.unconfirmed, "not confirmed yet"), (totals.missed, "missed")] {
         if number > 0 {
             text += &format!(", {} {what}", count(number));
         }

@@ -107,3 +107,17 @@ async fn a_request_without_room_delays_neither_questions_nor_the_end() {
     }
     assert_eq!(notices.next().await, None);
 }
+
+#[tokio::test]
+async fn a_request_for_now_overtakes_only_those_without_room() {
+    let mut node = clerk(Ticks(u32::MAX)).await;
+    let mut notices = node.notices().expect("the first to take them");
+    for number in 0..4 {
+        soon(node.request(number)).await.expect("it runs");
+    }
+    soon(node.request_now(9)).await.expect("it runs");
+    for notice in [Notice::Served(0), Notice::Served(1), Notice::Refused(9)] {
+        assert_eq!(soon(notices.next()).await, Some(notice));
+    }
+    assert_eq!(node.queued_requests(), 1);
+}

@@ -43,7 +43,6 @@ pub(super) fn of(status: &Status) -> String {
             "Parts of messages without a place in this node.",
             totals.turned_away,
         ),
-        ("dropped_requests", "Requests to the machine without a place.", totals.dropped_requests),
         ("slow_clients", "Clients that were cut off because they were slow.", totals.slow_clients),
         ("refused_clients", "Clients and requests that were refused.", totals.refused_clients),
         ("received_datagrams", "Datagrams that arrived.", incoming.datagrams),

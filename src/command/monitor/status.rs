@@ -183,8 +183,6 @@ pub(in crate::command) struct Totals {
     pub(in crate::command) missed: u64,
     /// Parts of messages that this node had no place for.
     pub(in crate::command) turned_away: u64,
-    /// Requests to the machine that were dropped because too many waited.
-    pub(in crate::command) dropped_requests: u64,
     /// Clients of the local socket and of HTTP that were cut off because they were too slow.
     pub(in crate::command) slow_clients: u64,
     /// Clients and requests there that were refused.

@@ -4,9 +4,8 @@ use std::future;
 use std::time::Duration;
 
 use anyhow::Result;
-use rumormill::SocketPeer;
 use rumormill::bytes::Bytes;
-use rumormill::node::{Handle, RequestError, Stopped};
+use rumormill::node::{Handle, Stopped};
 use rumormill::stacks::standard::Request;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -14,9 +13,8 @@ use crate::command::member::{Machine, copied, known};
 use crate::command::numbers::counted;
 use crate::command::output::say_aside;
 
-/// How many requests may wait for the node before it gets another line. The rest of its queue is for requests that
-/// cannot wait, such as answers to searches.
-const AHEAD: u64 = 64;
+/// How many lines may wait for the node.
+const AHEAD: usize = 64;
 
 /// How many bytes the waiting lines have about. A longer line waits alone.
 const BYTES_AHEAD: usize = 1 << 20;
@@ -24,10 +22,8 @@ const BYTES_AHEAD: usize = 1 << 20;
 /// How often the lines are counted that no other node has, when the node is asked to end.
 const STEP: Duration = Duration::from_millis(10);
 
-/// The requests to the node.
+/// The lines on their way to the node.
 pub(super) struct Sending {
-    /// The number of requests that the node got.
-    requests: u64,
     /// The number of lines to broadcast, with the next one.
     lines: u64,
     /// The next line, while the node has no place for it.
@@ -37,28 +33,12 @@ pub(super) struct Sending {
     due: Option<Instant>,
     /// Whether the user knows that lines are kept.
     is_said: bool,
-    /// The number of requests without a place in the queue.
-    pub(super) dropped: u64,
 }
 
 impl Sending {
-    /// No requests yet. `pause` is the time between two counts.
+    /// No lines yet. `pause` is the time between two counts.
     pub(super) fn new(pause: Duration) -> Self {
-        Self { requests: 0, lines: 0, next: None, pause, due: None, is_said: false, dropped: 0 }
-    }
-
-    /// Sends a request that cannot wait.
-    pub(super) fn ask(
-        &mut self,
-        node: &Handle<Machine>,
-        request: Request<SocketPeer>,
-    ) -> Result<(), Stopped> {
-        match node.try_request(request) {
-            Ok(()) => self.requests += 1,
-            Err(RequestError::Busy) => self.dropped += 1,
-            Err(RequestError::Stopped(stopped)) => return Err(stopped),
-        }
-        Ok(())
+        Self { lines: 0, next: None, pause, due: None, is_said: false }
     }
 
     /// Broadcasts a line when the node has a place for it. Until then, [`is_waiting`](Self::is_waiting). Returns the
@@ -87,13 +67,14 @@ impl Sending {
     /// Waits until the node has a place for the next line.
     pub(super) async fn has_place(&self, node: &Handle<Machine>) {
         let length = self.next.as_ref().map_or(0, Bytes::len).max(1);
-        let ahead = ((BYTES_AHEAD / length) as u64).clamp(1, AHEAD);
-        node.counters_once(|counters| self.requests < counters.work.requests + ahead).await;
+        let ahead = (BYTES_AHEAD / length).clamp(1, AHEAD);
+        node.counters_once(|_| node.queued_requests() < ahead).await;
     }
 
     /// Passes the next line to the node.
-    pub(super) fn pass_on(&mut self, node: &Handle<Machine>) -> Result<(), Stopped> {
-        self.next.take().map_or(Ok(()), |line| self.ask(node, Request::broadcast(line)))
+    pub(super) async fn pass_on(&mut self, node: &Handle<Machine>) -> Result<(), Stopped> {
+        let Some(line) = self.next.take() else { return Ok(()) };
+        node.request(Request::broadcast(line)).await
     }
 
     /// Waits until the lines must be counted again that no other node has.

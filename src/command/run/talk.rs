@@ -173,7 +173,7 @@ impl Talk {
                     None => more_lines = false,
                 },
                 () = self.sending.has_place(node), if self.sending.is_waiting() => {
-                    self.sending.pass_on(node)?;
+                    self.sending.pass_on(node).await?;
                 }
                 () = self.sending.is_due() => self.sending.count(node).await?,
                 () = self.joining.is_due() => self.joining.count(node).await?,
@@ -183,14 +183,14 @@ impl Talk {
                 seeds = self.seeds.next() => {
                     self.has_contacts = seeds.has_others;
                     self.news.name_seeds(seeds.names);
-                    self.sending.ask(node, Request::contacts(seeds.contacts))?;
+                    node.request_now(Request::contacts(seeds.contacts)).await?;
                 }
                 duty = self.duties.next(is_sending) => self.fulfil(node, duty).await?,
                 () = self.printer.print(), if self.is_behind || !self.printer.is_done() => {
                     self.go_on(node, notices).await?;
                 }
                 notice = notices.next() => match notice {
-                    Some(notice) => self.take_notices(node, notice, notices)?,
+                    Some(notice) => self.take_notices(node, notice, notices).await?,
                     None => bail!("the node has stopped by itself; start it again"),
                 },
             }
@@ -230,7 +230,7 @@ impl Talk {
     ) -> Result<()> {
         if self.is_behind {
             self.is_behind = false;
-            self.sending.ask(node, Request::accept(true))?;
+            node.request_now(Request::accept(true)).await?;
         }
         let dropped = self.dropped + notices.missed();
         if dropped > self.listed {
@@ -238,7 +238,7 @@ impl Talk {
             let delivered = node.look(next_messages).await?;
             // By now, the notices of these messages are in the queue, or were dropped.
             if let Some(notice) = notices.try_next() {
-                self.take_notices(node, notice, notices)?;
+                self.take_notices(node, notice, notices).await?;
             }
             self.list_unread(delivered)?;
         }
@@ -280,12 +280,15 @@ impl Talk {
             self.sending.broadcast(line);
             None
         };
-        Ok(request.map_or(Ok(()), |request| self.sending.ask(node, request))?)
+        if let Some(request) = request {
+            node.request_now(request).await?;
+        }
+        Ok(())
     }
 
     /// Handles a notice and those that wait behind it. If the reader is too slow, or this task, the node accepts no further
     /// messages.
-    fn take_notices(
+    async fn take_notices(
         &mut self,
         node: &Handle<Machine>,
         first: Notice<SocketPeer>,
@@ -295,11 +298,11 @@ impl Talk {
         while let Some(notice) = next {
             let waiting = notices.waiting() * length(&notice);
             if let Some(request) = self.handle(notice)? {
-                self.sending.ask(node, request)?;
+                node.request_now(request).await?;
             }
             if !self.is_behind && (waiting >= ENOUGH || self.printer.is_behind()) {
                 self.is_behind = true;
-                self.sending.ask(node, Request::accept(false))?;
+                node.request_now(Request::accept(false)).await?;
             }
             next = notices.try_next();
         }
@@ -463,7 +466,6 @@ impl Talk {
             (incoming.refused.total(), "refused"),
             (self.missed, "messages missed"),
             (self.turned_away, "parts of messages not accepted"),
-            (self.sending.dropped, "requests dropped because the node had too many"),
             (work.missed, "notices dropped because too many came at once"),
             (work.unrecorded, "steps not recorded because the trace is full"),
             (asked.queries, "queries received"),

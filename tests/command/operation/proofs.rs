@@ -1,6 +1,10 @@
 //! Messages whose reach is proven.
 
+use std::io::{BufRead, BufReader, Write};
 use std::net::UdpSocket;
+use std::os::unix::net::UnixStream;
+
+use serde_json::json;
 
 use super::Nodes;
 
@@ -92,4 +96,27 @@ fn a_wish_that_cannot_be_met_is_refused_with_the_reason() {
         let refused = nodes.ask(&[&["send", "hello"][..], flags].concat(), "");
         assert!(refused.error().contains(reason), "{refused:?}");
     }
+}
+
+/// There are more proofs than places in the queue of requests, and the long lines fill the store.
+#[test]
+fn lines_wait_for_room_after_any_number_of_proofs() {
+    const PROOFS: u64 = 1100;
+    const LINES: usize = 2000;
+    let nodes = Nodes::of("many-proofs");
+    let (mut sender, at) = nodes.node(&[]);
+    let mut client = BufReader::new(UnixStream::connect(nodes.socket(&at)).expect("it listens"));
+    let request = json!({"send": {"text": "a", "wanted": {"share": 1, "within_ms": 100}}});
+    for _ in 0..PROOFS {
+        let mut answer = String::new();
+        writeln!(client.get_mut(), "{request}").expect("it reads");
+        client.read_line(&mut answer).expect("it answers");
+        assert!(answer.contains("proven"), "{answer}");
+    }
+    sender.hears(&[&vec![b'x'; 1 << 20][..], b"\n"].concat().repeat(5));
+    sender.hears(("short\n".repeat(LINES) + "the last line\n").as_bytes());
+    nodes.wait_for(&at, "lines", |status| status["totals"]["sent"].as_u64() > Some(PROOFS + 60));
+    let (mut receiver, _) = nodes.node(&["--join", &at]);
+    receiver.says("the last line");
+    assert_eq!(receiver.end("TERM").out.matches("short").count(), LINES);
 }

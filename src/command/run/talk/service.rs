@@ -10,7 +10,7 @@ use super::Talk;
 use super::keys::replace_keys;
 use crate::command::member::{Machine, copied, known};
 use crate::command::monitor::status::{Status, Totals};
-use crate::command::monitor::{Duty, Order, Sent};
+use crate::command::monitor::{Broadcast, Duty, Order, Sent};
 
 impl Talk {
     /// Fulfils a duty. A client that has gone gets no answer.
@@ -20,23 +20,23 @@ impl Talk {
                 self.look(node).await?;
                 let _gone = answer.send(self.status(node).await?);
             }
-            Duty::Order(Order::Send(message, answer)) => {
+            Duty::Broadcast(Broadcast::Plain(message, answer)) => {
                 let sequence = self.sending.broadcast(message);
                 let (origin, neighbors) = (self.me.to_string(), known(node).await?);
                 let _gone = answer.send(Sent { origin, sequence, neighbors });
             }
-            Duty::Order(Order::Prove(message, wish, client)) => {
+            Duty::Broadcast(Broadcast::Proven(message, wish, client)) => {
                 self.prove(node, message, &wish, client).await?;
             }
             Duty::Order(Order::Describe(identity)) => {
                 let request = self.describe(identity)?;
-                self.sending.ask(node, request)?;
+                node.request_now(request).await?;
             }
             Duty::Order(Order::Join(seeds)) => {
                 let contacts = addresses(&seeds).into_iter().map(SocketPeer::contact).collect();
                 self.has_contacts = others(&seeds, self.me) > 0;
                 self.seeds = Seeds::look_up(&seeds, self.bind, self.me);
-                self.sending.ask(node, Request::contacts(contacts))?;
+                node.request_now(Request::contacts(contacts)).await?;
             }
             Duty::Order(Order::Keys(client)) => self.list_keys(node, client).await?,
             Duty::Order(Order::Rotate(rotate, client)) => {
@@ -68,7 +68,6 @@ impl Talk {
                 delivered: self.delivered,
                 missed: self.missed,
                 turned_away: self.turned_away,
-                dropped_requests: self.sending.dropped,
                 slow_clients,
                 refused_clients,
             },
