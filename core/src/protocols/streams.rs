@@ -72,11 +72,13 @@ use crate::{Context, MAX_FANOUT, Neighborhood, Peer, Protocol};
 mod catching_up;
 pub mod message;
 pub mod part;
+pub mod parts;
 pub mod settings;
 pub mod stream;
 
 pub use crate::protocols::streams::message::{ANY, Head, MAX_HEADS, Message, PART_OVERHEAD};
 pub use crate::protocols::streams::part::{Content, LENGTH, Part, append, messages, pieces};
+pub use crate::protocols::streams::parts::Parts;
 pub use crate::protocols::streams::settings::{NotSent, Notice, Request, Settings, Timer};
 pub use crate::protocols::streams::stream::{Offer, Stream, Subscriber};
 

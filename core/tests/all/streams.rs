@@ -3,6 +3,7 @@
 mod ageing;
 mod group;
 mod groups;
+mod parts;
 mod steps;
 mod unread;
 mod wire;

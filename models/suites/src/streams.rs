@@ -298,7 +298,7 @@ fn no_false_loss<X: Protocol<ModelPeer>>() -> Claim<X> {
         let origins = at.locals().map(|local| (local.node.me(), machine(local)));
         let stored: Vec<(ModelPeer, u64)> = origins
             .flat_map(|(me, machine)| {
-                let own = machine.streams().first().into_iter().flat_map(|own| own.parts());
+                let own = machine.streams().first().into_iter().flat_map(|own| own.parts().iter());
                 own.map(|part| (me, part.sequence)).collect::<Vec<_>>()
             })
             .collect();

@@ -1,7 +1,7 @@
 //! The stream of one origin: its latest parts, the process that sends them, and those that receive
 //! them.
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::ops::Range;
 
@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::protocols::streams::message::Head;
 use crate::protocols::streams::part::Part;
+use crate::protocols::streams::parts::Parts;
 use crate::protocols::streams::settings::Settings;
 use crate::{Peer, Peers, as_set};
 
@@ -28,7 +29,7 @@ pub struct Stream<P: Peer> {
     /// A key that waits: for the next part of this process, or for the end of a message of another.
     pub key: Option<u64>,
     /// The latest parts, up to `next`.
-    parts: VecDeque<Part>,
+    parts: Parts,
     /// Parts after a missing one, by their numbers.
     ahead: BTreeMap<u64, Part>,
     /// How many of the latest parts are pieces of a message that is not complete.
@@ -145,7 +146,7 @@ impl<P: Peer> Stream<P> {
             sequence,
             unbroken: sequence.unwrap_or_default(),
             key: None,
-            parts: VecDeque::new(),
+            parts: Parts::default(),
             ahead: BTreeMap::new(),
             pieces: 0,
             reserved: 0,
@@ -160,7 +161,7 @@ impl<P: Peer> Stream<P> {
 
     /// The stored parts.
     #[must_use]
-    pub fn parts(&self) -> &VecDeque<Part> {
+    pub fn parts(&self) -> &Parts {
         &self.parts
     }
 
@@ -218,7 +219,7 @@ impl<P: Peer> Stream<P> {
 
     /// Appends the next part.
     pub fn push(&mut self, part: Part) {
-        self.parts.push_back(part);
+        self.parts.push(part);
         self.next += 1;
         self.quiet = 0;
         (self.supply.gap, self.supply.lacking) = (0, 0);
@@ -228,26 +229,24 @@ impl<P: Peer> Stream<P> {
     /// Drops a part that is not needed: the oldest, or else the last that came ahead.
     pub fn drop_one(&mut self) {
         if self.parts.len() as u64 > self.needed() {
-            self.parts.pop_front();
-            self.release_room();
+            self.parts.drop_oldest();
         } else {
             self.ahead.pop_last();
         }
     }
 
-    /// Frees most of the unused room for parts. Otherwise each origin that has ever sent would keep
-    /// the memory of its longest time. The margin keeps a stream of steady length from allocating.
-    fn release_room(&mut self) {
-        let margin = self.parts.len() / 8 + 4;
-        if self.parts.capacity() > self.parts.len() + 2 * margin {
-            self.parts.shrink_to(self.parts.len() + margin);
+    /// Frees the memory that only further parts would need. Otherwise each origin that has ever sent
+    /// would keep it.
+    fn shrink(&mut self) {
+        self.parts.shrink();
+        if self.ahead.is_empty() {
+            self.ahead = BTreeMap::new();
         }
     }
 
     /// Drops all parts, and goes on with this number.
     pub fn skip_to(&mut self, next: u64) {
-        self.parts.clear();
-        self.release_room();
+        self.parts = Parts::default();
         self.ahead.clear();
         (self.next, self.copied) = (next, next);
         self.end_message();
@@ -291,6 +290,9 @@ impl<P: Peer> Stream<P> {
         let Settings { patience, forget_after, young, .. } = *settings;
         self.age = young.min(self.age.saturating_add(1));
         self.quiet = patience.min(self.quiet.saturating_add(1));
+        if self.quiet == patience {
+            self.shrink();
+        }
         // The origin tells of its parts until another process has them.
         if self.copied == self.next {
             self.silence = forget_after.unwrap_or_default().min(self.silence.saturating_add(1));
@@ -332,7 +334,7 @@ impl<P: Peer> Stream<P> {
 
     /// Drops the pieces of an incomplete message. They are the next parts again.
     pub fn drop_pieces(&mut self) {
-        self.parts.truncate(self.parts.len() - self.pieces as usize);
+        (0..self.pieces).for_each(|_| self.parts.drop_latest());
         self.next -= u64::from(self.pieces);
         self.copied = self.copied.min(self.next);
         for subscriber in &mut self.subscribers {
@@ -351,8 +353,8 @@ impl<P: Peer> Stream<P> {
     /// The message of which the latest parts are the pieces.
     #[must_use]
     pub fn joined(&self) -> Bytes {
-        let first = self.parts.len() - self.pieces as usize;
-        let pieces = self.parts.iter().skip(first).map(Part::bytes);
+        let numbers = self.next - u64::from(self.pieces)..self.next;
+        let pieces = numbers.filter_map(|number| self.part(number)).map(Part::bytes);
         let mut message = Vec::with_capacity(pieces.clone().map(Bytes::len).sum());
         pieces.for_each(|piece| message.extend_from_slice(piece));
         message.into()

@@ -269,7 +269,7 @@ impl Member {
         assert!(streams.len() <= usize::from(settings.streams));
         for stream in streams {
             assert!(stream.subscribers.len() <= usize::from(settings.subscribers));
-            let longest = stream.parts().back().map_or(0, |part| part.bytes().len());
+            let longest = stream.parts().iter().next_back().map_or(0, |part| part.bytes().len());
             assert!(longest <= (settings.max_message - PART_OVERHEAD) as usize);
         }
     }

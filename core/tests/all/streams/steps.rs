@@ -367,6 +367,7 @@ fn origins_that_have_stopped_do_not_keep_their_room() {
             process.receive(1, part(origin, number));
         }
     }
+    fire(&mut process, Timer::Period);
     let parts = process.node.protocol.streams().iter().map(|stream| stream.parts());
     assert_eq!(parts.clone().map(|parts| parts.len()).sum::<usize>(), 1000);
     let room: usize = parts.map(|parts| parts.capacity()).sum();

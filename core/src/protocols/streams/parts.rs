@@ -1,0 +1,142 @@
+//! The stored parts of a stream: a queue in small blocks.
+//!
+//! Streams grow and shrink as origins come and go. One buffer for each would need ever new room in
+//! the heap, since the holes that dropped parts leave are too small for it. A block fits into one.
+
+use alloc::collections::VecDeque;
+use core::hash::{Hash, Hasher};
+use core::{fmt, mem};
+
+use serde::ser::SerializeSeq;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use crate::protocols::streams::part::Part;
+
+/// The most parts in a block. It then takes about as much memory as a datagram.
+const BLOCK: usize = 16;
+
+/// Parts, the oldest first. Only they are compared and serialised, and not the blocks.
+#[derive(Clone, Default)]
+pub struct Parts {
+    /// None is empty. All but the first and the last are full.
+    blocks: VecDeque<VecDeque<Part>>,
+    /// An empty block. It keeps a queue of steady length from allocating.
+    spare: VecDeque<Part>,
+    len: usize,
+}
+
+impl Parts {
+    /// The number of parts.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.len
+    }
+
+    /// Whether there is no part.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.len == 0
+    }
+
+    /// For how many parts there is memory.
+    #[must_use]
+    pub fn capacity(&self) -> usize {
+        self.blocks.iter().chain([&self.spare]).map(VecDeque::capacity).sum()
+    }
+
+    /// The part in this place.
+    #[must_use]
+    pub fn get(&self, place: usize) -> Option<&Part> {
+        let first = self.blocks.front()?;
+        match place.checked_sub(first.len()) {
+            None => first.get(place),
+            Some(later) => self.blocks.get(1 + later / BLOCK)?.get(later % BLOCK),
+        }
+    }
+
+    /// All parts.
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = &Part> {
+        self.blocks.iter().flatten()
+    }
+
+    /// Appends a part.
+    pub fn push(&mut self, part: Part) {
+        self.len += 1;
+        match self.blocks.back_mut() {
+            Some(last) if last.len() < BLOCK => last.push_back(part),
+            last => {
+                self.spare.reserve_exact(if last.is_some() { BLOCK } else { 1 });
+                self.spare.push_back(part);
+                self.blocks.push_back(mem::take(&mut self.spare));
+            }
+        }
+    }
+
+    /// Drops the oldest part, if there is one.
+    pub fn drop_oldest(&mut self) {
+        let dropped = self.blocks.front_mut().and_then(VecDeque::pop_front);
+        self.len -= usize::from(dropped.is_some());
+        if let Some(empty) = self.blocks.pop_front_if(|first| first.is_empty()) {
+            self.spare = empty;
+        }
+    }
+
+    /// Drops the latest part, if there is one.
+    pub fn drop_latest(&mut self) {
+        let dropped = self.blocks.back_mut().and_then(VecDeque::pop_back);
+        self.len -= usize::from(dropped.is_some());
+        self.blocks.pop_back_if(|last| last.is_empty());
+    }
+
+    /// Frees the memory that only further parts would need.
+    pub fn shrink(&mut self) {
+        self.spare.shrink_to_fit();
+        self.blocks.shrink_to_fit();
+        if self.len == 1 {
+            self.blocks[0].shrink_to_fit();
+        }
+    }
+}
+
+impl FromIterator<Part> for Parts {
+    fn from_iter<I: IntoIterator<Item = Part>>(parts: I) -> Self {
+        let mut queue = Self::default();
+        parts.into_iter().for_each(|part| queue.push(part));
+        queue
+    }
+}
+
+impl PartialEq for Parts {
+    fn eq(&self, other: &Self) -> bool {
+        self.iter().eq(other.iter())
+    }
+}
+
+impl Eq for Parts {}
+
+impl Hash for Parts {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.len.hash(state);
+        self.iter().for_each(|part| part.hash(state));
+    }
+}
+
+impl fmt::Debug for Parts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.iter()).finish()
+    }
+}
+
+impl Serialize for Parts {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut parts = serializer.serialize_seq(Some(self.len))?;
+        self.iter().try_for_each(|part| parts.serialize_element(part))?;
+        parts.end()
+    }
+}
+
+impl<'de> Deserialize<'de> for Parts {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        VecDeque::<Part>::deserialize(deserializer).map(Self::from_iter)
+    }
+}

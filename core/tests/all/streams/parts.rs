@@ -1,0 +1,41 @@
+//! The queue of stored parts.
+
+use std::collections::VecDeque;
+use std::hash::{BuildHasher, RandomState};
+
+use proptest::collection::vec;
+use proptest::prelude::*;
+use rumormill_core::bytes::Bytes;
+use rumormill_core::protocols::streams::{Content, Part, Parts};
+
+proptest! {
+    #[test]
+    fn it_behaves_as_a_queue_without_blocks(changes in vec((0..5_u8, 1..40_u8), 0..30)) {
+        let (mut parts, mut plain) = (Parts::default(), VecDeque::new());
+        let steps = changes.iter().flat_map(|&(change, times)| (0..times).map(move |_| change));
+        for (sequence, step) in (0..).zip(steps) {
+            let part = Part { sequence, key: None, content: Content::Messages(Bytes::new()) };
+            match step {
+                0 => parts.shrink(),
+                1 => {
+                    parts.drop_oldest();
+                    plain.pop_front();
+                }
+                2 => {
+                    parts.drop_latest();
+                    plain.pop_back();
+                }
+                _ => {
+                    parts.push(part.clone());
+                    plain.push_back(part);
+                }
+            }
+            prop_assert_eq!(parts.len(), plain.len());
+        }
+        prop_assert!((0..=plain.len()).all(|place| parts.get(place) == plain.get(place)));
+        let bytes = postcard::to_allocvec(&parts)?;
+        prop_assert_eq!(&bytes, &postcard::to_allocvec(&plain)?);
+        let (read, hasher): (Parts, _) = (postcard::from_bytes(&bytes)?, RandomState::new());
+        prop_assert_eq!((hasher.hash_one(&read), &read), (hasher.hash_one(&parts), &parts));
+    }
+}
