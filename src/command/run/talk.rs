@@ -4,7 +4,7 @@ mod keys;
 mod proving;
 mod service;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, IsTerminal};
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -200,6 +200,11 @@ impl Talk {
     /// Looks at the node, and prints what has happened to the members.
     async fn look(&mut self, node: &Handle<Machine>) -> Result<()> {
         self.observer.look(node).await?;
+        if self.received.has_grown() {
+            let streams = BTreeMap::from_iter(node.look(next_messages).await?);
+            let members = self.observer.members();
+            self.received.forget(|it| streams.contains_key(it) || members.contains_key(it));
+        }
         if self.is_overlay {
             return Ok(());
         }
