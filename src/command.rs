@@ -35,6 +35,7 @@ mod simulate;
 #[cfg(unix)]
 mod status;
 mod text;
+mod wish;
 
 use anyhow::Result;
 use clap::Subcommand;

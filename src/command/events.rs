@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::Outcome;
 use super::local::{Connection, Target};
-use super::monitor::protocol::{Nothing, Request};
+use super::monitor::request::{Nothing, Request};
 use super::output::{Output, nothing_is_printed, printable, say_aside};
 use super::proof::Proof;
 

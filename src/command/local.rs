@@ -14,7 +14,8 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 use tokio::time::timeout;
 
-use super::monitor::protocol::{Answer, Nothing, Request};
+use super::monitor::protocol::Answer;
+use super::monitor::request::{Nothing, Request};
 use super::monitor::socket;
 use super::output::quoted;
 use super::run::seeds::{Seed, look_up_once, seed};

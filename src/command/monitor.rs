@@ -6,6 +6,7 @@ pub(super) mod feed;
 pub(super) mod keys;
 #[cfg(unix)]
 pub(super) mod protocol;
+pub(super) mod request;
 #[cfg(unix)]
 pub(super) mod server;
 #[cfg(unix)]
@@ -22,10 +23,12 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::sleep;
 
-use super::proof::{Proof, Wish};
+use super::proof::Proof;
 use super::run::{Identity, Seed};
+use super::wish::Wish;
 use feed::Feed;
-use keys::{Keys, Rotate, Rotation};
+use keys::{Keys, Rotation};
+use request::Rotate;
 use status::Status;
 
 /// How many duties of each kind may wait for the node. Further clients wait with theirs.

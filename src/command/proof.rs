@@ -1,33 +1,16 @@
 //! How far a message has spread, for people and for programs.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
 use rumormill::SocketPeer;
-use rumormill::protocols::membership::Profile;
-use rumormill::reach::{Millionths, Outcome, Reach, Wanted};
+use rumormill::reach::{Millionths, Outcome, Reach};
 use serde::{Deserialize, Serialize};
 
 use super::numbers::{counted, seconds};
 
 /// How many silent members are named in a line.
 const NAMED: usize = 8;
-
-/// What is wanted of a message.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(super) struct Wish {
-    /// The share of the audience that must have it.
-    pub(super) share: f64,
-    /// The greatest probability that the answer is wrong.
-    #[serde(default)]
-    pub(super) doubt: f64,
-    pub(super) within_ms: u64,
-    /// The tags of the audience. Without any, it consists of all members.
-    #[serde(default)]
-    pub(super) tags: BTreeMap<String, String>,
-}
 
 /// The outcome of a message.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
@@ -59,30 +42,6 @@ pub(super) enum Kind {
     Met,
     Open,
     Missed,
-}
-
-impl Wish {
-    /// All members, without doubt.
-    pub(super) fn of_all(within: Duration) -> Self {
-        let within_ms = u64::try_from(within.as_millis()).unwrap_or(u64::MAX);
-        Self { share: 1.0, doubt: 0.0, within_ms, tags: BTreeMap::new() }
-    }
-
-    pub(super) fn wanted(&self) -> Wanted {
-        let within = Duration::from_millis(self.within_ms);
-        Wanted { share: self.share, doubt: self.doubt, within }
-    }
-
-    /// Whether a member belongs to the audience.
-    pub(super) fn includes(&self, profile: &Profile) -> bool {
-        self.tags.iter().all(|(key, value)| profile.tag(key) == Some(value))
-    }
-
-    /// Why the audience is empty.
-    pub(super) fn no_audience(&self) -> String {
-        let tags: Vec<_> = self.tags.iter().map(|(key, value)| format!("{key}={value}")).collect();
-        format!("no live member has the tag {}", tags.join(" and the tag "))
-    }
 }
 
 impl Proof {

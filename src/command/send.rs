@@ -16,14 +16,16 @@ use super::Outcome;
 use super::local::{Connection, Target, unexpected};
 use super::member::MAX_PAYLOAD;
 use super::monitor::Sent;
-use super::monitor::protocol::{Answer, Payload, Request, check_length};
+use super::monitor::protocol::Answer;
+use super::monitor::request::{Payload, Request, check_length};
 use super::numbers::counted;
 use super::output::{Output, say_aside};
-use super::proof::{Kind, Proof, Wish};
+use super::proof::{Kind, Proof};
 use super::run::lines::{Line, Lines};
 use super::run::seeds::{Seed, seed};
 use super::run::typed::{by_key, duration, tag};
 use super::signals::end_when_asked;
+use super::wish::Wish;
 use guest::Guest;
 
 /// Broadcast a message, or each line of the standard input, and prove how many members have it

@@ -12,7 +12,8 @@ use tokio::time::Instant;
 use super::super::member::TICK;
 use super::super::numbers::{counted, seconds};
 use super::super::output::{Output, mark};
-use super::super::proof::{Kind, Proof, Wish};
+use super::super::proof::{Kind, Proof};
+use super::super::wish::Wish;
 use super::Arguments;
 use super::members::Members;
 

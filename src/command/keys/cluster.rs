@@ -8,7 +8,8 @@ use super::rotate;
 use crate::command::Outcome;
 use crate::command::local::{Target, unexpected};
 use crate::command::monitor::keys::{Keys, Use};
-use crate::command::monitor::protocol::{Answer, Nothing, Request};
+use crate::command::monitor::protocol::Answer;
+use crate::command::monitor::request::{Nothing, Request};
 use crate::command::output::Output;
 use crate::command::signals::end_when_asked;
 

@@ -1,14 +1,12 @@
 //! Questions and orders about the keys of the cluster.
 
-use std::fmt;
-use std::net::SocketAddr;
-
 use anyhow::Result;
 use rumormill::node::rotation::Progress;
 use rumormill::node::{KeyId, KeyRing};
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 
+use super::request::Rotate;
 use super::{Ended, Monitor, Order};
 
 /// The keys of all members.
@@ -33,27 +31,6 @@ pub(in crate::command) struct Use {
     pub(in crate::command) stored: usize,
 }
 
-/// Replace the key of all members: take the next step.
-#[derive(Clone, Default, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub(in crate::command) struct Rotate {
-    /// The next key. Without it, the one to which the members change already, or else one that the node creates.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(in crate::command) to: Option<KeyId>,
-    /// The next key itself.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(in crate::command) key: Option<Secret>,
-    /// The members that are left out.
-    pub(in crate::command) without: Vec<SocketAddr>,
-    /// Leave out all members that have failed or left.
-    pub(in crate::command) without_failed: bool,
-}
-
-/// The text of a key, which is never printed.
-#[derive(Clone, Serialize, Deserialize)]
-#[serde(transparent)]
-pub(in crate::command) struct Secret(pub(in crate::command) String);
-
 /// How far the members have changed to the next key.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(in crate::command) struct Rotation {
@@ -70,12 +47,6 @@ pub(in crate::command) struct Rotation {
     /// A member that has stored the next key, and will use it after a restart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(in crate::command) stored_by: Option<String>,
-}
-
-impl fmt::Debug for Secret {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Secret")
-    }
 }
 
 impl Monitor {

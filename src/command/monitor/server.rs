@@ -14,7 +14,8 @@ use tokio::sync::Semaphore;
 use tokio::time::{error::Elapsed, sleep, timeout};
 
 use super::Monitor;
-use super::protocol::{Answer, LONGEST, Request};
+use super::protocol::Answer;
+use super::request::{LONGEST, Request};
 use super::socket::Socket;
 use super::status::Status;
 

@@ -17,7 +17,7 @@ use tokio::time::Instant;
 use super::lines::beginning;
 use crate::command::member::{Machine, has_copied, list};
 use crate::command::monitor::{Prover, Unsent};
-use crate::command::proof::Wish;
+use crate::command::wish::Wish;
 
 /// The messages whose reach is followed.
 #[derive(Default)]

@@ -1,5 +1,6 @@
 //! The conversation with a node: lines that are typed, and messages that are printed.
 
+mod ending;
 mod keys;
 mod proving;
 mod service;
@@ -13,34 +14,32 @@ use std::sync::Arc;
 use anyhow::{Result, bail};
 use bytes::Bytes;
 use rumormill::SocketPeer;
-use rumormill::node::catalogue::Asked;
-use rumormill::node::{Counters, Finished, Handle, Notices};
+use rumormill::node::{Handle, Notices};
 use rumormill::protocols::{membership, streams};
 use rumormill::stacks::standard::{Notice, Request};
 use rumormill::stacks::{crowd, delivery, provider};
-use serde::Serialize;
 use tokio::sync::mpsc;
 
 use super::identity::{Identity, value_of};
 use super::joining::Joining;
 use super::lines::{Line, beginning};
 use super::news::News;
-use super::observer::{Observer, Sight};
+use super::observer::Observer;
 use super::places::with_interface;
 use super::printer::{Cause, ENOUGH, Form, Printer};
 use super::proofs::Proofs;
 use super::received::{Gap, Received};
 use super::refusals::Refusals;
-use super::searches::{self, Counted, Searches};
+use super::searches::{self, Searches};
 use super::seeds::{Seeds, contacts};
 use super::sending::Sending;
 use super::settings::{MOST_NODES, Settings};
 use super::share::Share;
 use super::sizes::{self, Sizes};
 use super::values::{self, Values};
-use crate::command::member::{MAX_PAYLOAD, Machine, copied, next_messages};
+use crate::command::member::{MAX_PAYLOAD, Machine, next_messages};
 use crate::command::monitor::{Duties, Monitor, Unserved, now};
-use crate::command::numbers::{count, counted};
+use crate::command::numbers::counted;
 use crate::command::output::{say_aside, warn_aside};
 
 /// The most nodes with another provider of neighbours of which the user is warned.
@@ -420,75 +419,6 @@ impl Talk {
             ));
         }
     }
-
-    /// Prints the remaining notices of the node after it has stopped, and the summary.
-    pub(super) async fn finish(
-        mut self,
-        notices: &mut Notices<Machine>,
-        finished: &Finished<Machine>,
-    ) -> Result<()> {
-        while let Some(notice) = notices.try_next() {
-            // The node has stopped, so no request can be sent.
-            let _request = self.handle(notice)?;
-            if self.printer.is_behind() {
-                self.printer.print().await;
-            }
-        }
-        self.observer.see(Sight::of(&finished.node, &[]));
-        self.news.tell(self.observer.members(), &mut self.printer)?;
-        self.list_unread(next_messages(&finished.node))?;
-        let kept = self.sending.kept(copied(&finished.node));
-        if kept > 0 {
-            let lines = counted(kept as usize, "line", "lines");
-            warn_aside(format_args!("not sent: no other node has confirmed the last {lines}"));
-        }
-        let counters = &finished.counters;
-        self.printer.end(&Sums {
-            asked: self.searches.asked(),
-            searches: self.searches.counted(),
-            size: &self.sizes,
-            values: &self.values,
-            refused: &self.refusals,
-            missed: self.missed,
-            not_sent: kept,
-            counters,
-        })?;
-        self.printer.print().await;
-        if self.printer.is_for_people() {
-            self.sum_up(counters);
-        }
-        Ok(())
-    }
-
-    /// Prints the counters of the node. Those of dropped messages are printed only if they are not zero.
-    fn sum_up(&self, counters: &Counters) {
-        let Counters { incoming, outgoing, work } = counters;
-        let asked = self.searches.asked();
-        let [sent, received] = [outgoing.sent, incoming.accepted].map(count);
-        let mut line = format!("{sent} datagrams sent, {received} received");
-        for (number, what) in [
-            (outgoing.failures.total() + outgoing.too_long, "not sent"),
-            (incoming.refused.total(), "refused"),
-            (self.missed, "messages missed"),
-            (self.turned_away, "parts of messages not accepted"),
-            (work.missed, "notices dropped because too many came at once"),
-            (work.unrecorded, "steps not recorded because the trace is full"),
-            (asked.queries, "queries received"),
-            (asked.answered, "queries answered"),
-            (asked.left_out, "results not sent because they were too many or too late"),
-            (asked.refused.not_text, "queries refused because they were not text"),
-            (asked.refused.no_words, "queries refused because they had no words"),
-        ] {
-            if number > 0 {
-                line += &format!(", {} {what}", count(number));
-            }
-        }
-        if let Some(reason) = self.refusals.most_frequent() {
-            let refused = counted(self.refusals.total() as usize, "refusal", "refusals");
-            line += &format!(", {refused} by the protocol (most often: {reason})");
-        }
-        say_aside(line);
-    }
 }
 
 /// Where the node listens, and the address by which others reach it if that is another.
@@ -498,19 +428,6 @@ fn place(node: &Handle<Machine>, bind: SocketAddr) -> String {
         true => with_interface(advertised, bind).to_string(),
         false => format!("{local}, advertised as {advertised}"),
     }
-}
-
-/// The end of the JSON document.
-#[derive(Serialize)]
-struct Sums<'a> {
-    asked: Asked,
-    searches: Counted,
-    size: &'a Sizes,
-    values: &'a Values,
-    refused: &'a Refusals,
-    missed: u64,
-    not_sent: u64,
-    counters: &'a Counters,
 }
 
 /// About how much text the notice takes; 0 if it is no message.

@@ -15,10 +15,11 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::command::member::{Machine, copied_list};
 use crate::command::numbers::seconds;
 use crate::command::output::printable;
-use crate::command::proof::{Proof, Wish};
+use crate::command::proof::Proof;
 use crate::command::run::seeds::Seed;
 use crate::command::run::{Settings, start};
 use crate::command::search::visitor;
+use crate::command::wish::Wish;
 
 /// How long to wait for the list of members, if the message may take longer.
 const PATIENCE: Duration = Duration::from_secs(10);

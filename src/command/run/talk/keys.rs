@@ -16,7 +16,8 @@ use super::super::proofs::complete_list;
 use super::Talk;
 use crate::command::member::Machine;
 use crate::command::monitor::Unsent;
-use crate::command::monitor::keys::{Keys, Rotate, Rotation, Use};
+use crate::command::monitor::keys::{Keys, Rotation, Use};
+use crate::command::monitor::request::Rotate;
 use crate::command::output::file;
 
 /// A member on the list.

@@ -13,7 +13,8 @@ use super::Talk;
 use crate::command::member::Machine;
 use crate::command::monitor::{Prover, Unsent};
 use crate::command::output::{say_aside, warn_aside};
-use crate::command::proof::{Proof, Wish};
+use crate::command::proof::Proof;
+use crate::command::wish::Wish;
 
 /// How long the reach of a typed line is followed.
 const PATIENCE: Duration = Duration::from_secs(10);
