@@ -6,7 +6,8 @@
 
 Each origin is a guest that sends one message. A node has places for 1000 origins, and the periods
 are 50 times shorter than usual, so the nodes forget origins within the run. Each message must
-arrive once, and no origin may be turned away. The nodes run in a network of their own.
+arrive once, and no origin may be turned away. The nodes send, too, so their stores are full. They
+run in a network of their own.
 """
 
 import argparse
@@ -37,7 +38,7 @@ TEXT = "from a guest ".ljust(1000, ".")
 
 
 class Visited(Group):
-    """A group whose messages come from guests. A guest does not know its name in advance."""
+    """A group with messages of guests. A guest does not know its name in advance."""
 
     def text(self, origin: str, number: int) -> str:
         """The text of each message."""
@@ -71,6 +72,8 @@ def age(group: Visited, origins: int) -> None:
     group.watch(2)
     for count in range(1, origins + 1):
         group.visit()
+        for number in range(NODES):
+            group.send(number)
         if count % BETWEEN_RESTARTS == 0:
             group.restart(1 + count // BETWEEN_RESTARTS % (NODES - 1))
         if count % BETWEEN_ROWS == 0 or group.problems:
@@ -79,8 +82,9 @@ def age(group: Visited, origins: int) -> None:
             return
     group.watch(2)
     group.check_places(0)
-    if len(first.next) != origins:
-        group.problems.append(f"{first.peer} has {len(first.next)} of {origins} messages")
+    guests = len(first.next.keys() - {run.peer for run in [*group.runs, *group.former]})
+    if guests != origins:
+        group.problems.append(f"{first.peer} has {guests} of {origins} messages of guests")
 
 
 def main() -> int:

@@ -3,6 +3,7 @@
 import json
 import os
 import resource
+import select
 import selectors
 import signal
 import socket
@@ -33,7 +34,7 @@ QUIET = 5
 """After so many seconds without an event, nothing is under way."""
 
 PATIENCE = 120
-"""For how many seconds the group may settle after the last fault."""
+"""For how many seconds the group may settle after the last fault, or block a sender."""
 
 
 @dataclass(eq=False)
@@ -115,6 +116,7 @@ class Group:
         text = os.read(run.process.stdout.fileno(), 1 << 20)
         if not text:
             self.selector.unregister(run.process.stdout)
+            run.process.stdout.close()
             if run.stopped_by is None:
                 run.stopped_by = signal.SIGCHLD
                 self.problems.append(f"{run.peer} has ended by itself")
@@ -157,8 +159,18 @@ class Group:
         run = self.runs[number]
         if run.stopped_by is None and run.peer:
             assert run.process.stdin
+            self._await_room(run.process.stdin.fileno(), run.peer)
             run.process.stdin.write(f"{self.text(run.peer, len(run.sent))}\n".encode())
             run.sent.append(time.monotonic())
+
+    def _await_room(self, pipe: int, peer: str) -> None:
+        """Ends the program if a node does not read its input."""
+        room, end = select.poll(), time.monotonic() + PATIENCE
+        room.register(pipe, select.POLLOUT)
+        while not room.poll(0):
+            if time.monotonic() > end:
+                sys.exit(f"problem: {peer} has not read its input for {PATIENCE} s")
+            self.watch(STEP)
 
     def stop(self, number: int, by: signal.Signals) -> None:
         """Kills or pauses a node, or lets it leave."""
@@ -177,6 +189,8 @@ class Group:
             run.process.send_signal(signal.SIGCONT)
         else:
             run.process.wait()
+            assert run.process.stdin
+            run.process.stdin.close()
             self.former.append(run)
             self.runs[number] = self._start(number)
 
