@@ -60,12 +60,15 @@ async fn list(arguments: &List) -> Result<Outcome> {
         return Err(unexpected());
     };
     if !arguments.json {
-        let Keys { members, keys, silent } = &keys;
+        let Keys { members, keys, silent, failed } = &keys;
         output.say(format_args!("key       active  accepted  stored  of {members} members"));
         for Use { key, active, accepted, stored } in keys {
             output.say(format_args!("{key}  {active:>6}  {accepted:>8}  {stored:>6}"));
         }
-        silent.iter().for_each(|member| output.say(format_args!("no answer: {member}")));
+        for member in silent {
+            let state = if failed.contains(member) { ", which has failed" } else { "" };
+            output.say(format_args!("no answer: {member}{state}"));
+        }
     }
     output.document(&keys)?;
     Ok(Outcome::Holds)

@@ -18,6 +18,8 @@ pub(in crate::command) struct Keys {
     pub(in crate::command) keys: Vec<Use>,
     /// The members that have not answered: their addresses, and their names in parentheses.
     pub(in crate::command) silent: Vec<String>,
+    /// The members that count as failed, in the same form.
+    pub(in crate::command) failed: Vec<String>,
 }
 
 /// How many members have a key.

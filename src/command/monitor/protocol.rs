@@ -6,7 +6,7 @@
 //! {"send":{"text":"hello"}}   {"sent":{"origin":"127.0.0.1:7101#1797617858900","sequence":0,"neighbors":2}}
 //! {"send":{"text":"hello","wanted":{"share":1,"within_ms":10000}}}
 //!                             {"proven":{"outcome":"met","have":3,"of":3,…}}
-//! {"keys":{}}                 {"keys":{"members":3,"keys":[{"key":"5e6f7a8b","active":3,…}],"silent":[]}}
+//! {"keys":{}}                 {"keys":{"members":3,"keys":[{"key":"5e6f7a8b","active":3,…}],"silent":[],…}}
 //! {"rotate":{}}               {"rotation":{"key":"5e6f7a8b","members":3,"progress":"accepts",…}}
 //! {"events":{}}               {"event":"message",…}, and a line for each further event
 //! anything else               {"error":"…"}

@@ -221,6 +221,19 @@ fn a_member_that_has_left_keeps_the_previous_key_in_use_until_it_is_back_or_left
 }
 
 #[test]
+fn the_list_of_keys_marks_a_failed_member() {
+    let nodes = Nodes::of("failed-keys");
+    let file = key(&folder("failed-key-files"), "group.key");
+    let (mut a, at_a) = nodes.node(&["--key-file", text(&file)]);
+    let (b, at_b) = nodes.node(&["--key-file", text(&file), "--join", &at_a]);
+    a.says_aside("joined: ");
+    drop(b);
+    a.says_aside("failed: ");
+    let listed = nodes.ask(&["keys", "--node", &at_a], "");
+    assert!(listed.out.ends_with(&format!("no answer: {at_b}, which has failed\n")), "{listed:?}");
+}
+
+#[test]
 fn a_node_says_whether_it_encrypts_and_whether_others_can_read_its_key() {
     let (nodes, folder) = (Nodes::of("encrypted"), folder("encrypted-keys"));
     let file = key(&folder, "group.key");

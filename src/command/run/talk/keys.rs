@@ -95,7 +95,9 @@ async fn list_keys(coordinator: &Coordinator<Machine>, list: Vec<Listed>) -> Res
     }
     let mut keys: Vec<_> = uses.into_values().collect();
     keys.sort_by_key(|it| std::cmp::Reverse((it.active, it.accepted, it.stored)));
-    Ok(Keys { members: members.len(), keys, silent })
+    let failed = members.iter().filter(|member| member.state == State::Failed);
+    let failed = failed.map(|member| member.name.clone()).collect();
+    Ok(Keys { members: members.len(), keys, silent, failed })
 }
 
 async fn rotate_keys(
