@@ -1,6 +1,7 @@
 //! The machine of `rumormill run`, `rumormill search` and `rumormill cluster`.
 
 use std::num::NonZeroU16;
+use std::time::Duration;
 
 use clap::ValueEnum;
 use rumormill::node::{Handle, Stopped};
@@ -233,6 +234,11 @@ impl Ways {
         };
         let rendezvous = Rendezvous::new(self.upkeep, contacts.iter().copied());
         Crowd::new(part.size, Overlay::new(self.overlay(part.view), contacts), census, rendezvous)
+    }
+
+    /// For how long the messages of a silent origin are offered to nodes that lack them.
+    pub(super) fn offered_for(&self) -> Duration {
+        Duration::from_millis(u64::from(self.period.0) * u64::from(FORGET_AFTER / 2))
     }
 
     /// The limits of searches.

@@ -20,6 +20,7 @@ mod reloading;
 mod searches;
 pub(super) mod seeds;
 mod sending;
+mod separations;
 mod services;
 mod settings;
 mod share;

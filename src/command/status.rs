@@ -87,5 +87,8 @@ fn messages(totals: &Totals) -> String {
         let parts = counted(totals.turned_away as usize, "part", "parts");
         text += &format!(", {parts} not accepted");
     }
+    if totals.separations > 0 {
+        text += "; some may be missing after a long separation";
+    }
     text
 }

@@ -10,7 +10,8 @@ use std::io::{BufRead, BufReader, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
-use std::time::Instant;
+use std::thread;
+use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
@@ -313,4 +314,22 @@ impl Nodes {
             assert!(since.elapsed() < LIMIT, "the places of clients are not free again");
         }
     }
+}
+
+/// With these periods, messages are offered for 1.8 s. The pause lasts at least so long.
+#[test]
+fn both_sides_report_a_long_separation() {
+    let nodes = Nodes::of("separated-nodes");
+    let run = ["run", "--bind", "127.0.0.1:0", "--period-ms", "1", "--upkeep-ms", "50"];
+    let mut a = nodes.start(&run);
+    let at_a = address(&mut a);
+    let mut b = nodes.start(&[&run[..], &["--join", &at_a]].concat());
+    a.says_aside("joined: ");
+    b.signal("STOP");
+    a.says_aside("failed: ");
+    thread::sleep(Duration::from_millis(1800));
+    b.signal("CONT");
+    assert!(b.says_aside("long separation: ").contains(&at_a));
+    a.says_aside("long separation: ");
+    nodes.wait_for(&at_a, "the count", |status| status["totals"]["separations"].as_u64() > Some(0));
 }

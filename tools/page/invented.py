@@ -58,7 +58,7 @@ def status(members: list[Status], messages: list[Status], **more: Any) -> Status
         "members": {it["peer"]: it for it in members},
         "messages": {f"{it['origin']} {it['sequence']}": it for it in messages},
         "totals": dict.fromkeys(
-            ("sent", "unconfirmed", "delivered", "missed", "turned_away",
+            ("sent", "unconfirmed", "delivered", "missed", "turned_away", "separations",
              "slow_clients", "refused_clients"), 0),
         "refused": {},
         "counters": {

@@ -43,6 +43,7 @@ pub(super) fn of(status: &Status) -> String {
             "Parts of messages without a place in this node.",
             totals.turned_away,
         ),
+        ("separations", "Members that returned after a long separation.", totals.separations),
         ("slow_clients", "Clients that were cut off because they were slow.", totals.slow_clients),
         ("refused_clients", "Clients and requests that were refused.", totals.refused_clients),
         ("received_datagrams", "Datagrams that arrived.", incoming.datagrams),

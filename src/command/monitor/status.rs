@@ -183,6 +183,8 @@ pub(in crate::command) struct Totals {
     pub(in crate::command) missed: u64,
     /// Parts of messages that this node had no place for.
     pub(in crate::command) turned_away: u64,
+    /// Members that returned after so long that messages may be missing, and not counted as missed.
+    pub(in crate::command) separations: u64,
     /// Clients of the local socket and of HTTP that were cut off because they were too slow.
     pub(in crate::command) slow_clients: u64,
     /// Clients and requests there that were refused.

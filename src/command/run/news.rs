@@ -12,7 +12,9 @@ use tokio::time::{Instant, sleep_until};
 
 use super::identity::limit_of;
 use super::printer::{Change, Printer};
+use super::separations::Separations;
 use super::settings::Settings;
+use crate::command::monitor::now;
 use crate::command::monitor::status::{Member, State};
 use crate::command::numbers::counted;
 use crate::command::output::{printable, say_aside, warn_aside};
@@ -41,6 +43,7 @@ pub(super) struct News {
     due: Option<Instant>,
     /// The list when notices were last printed.
     known: BTreeMap<SocketPeer, Member>,
+    separations: Separations,
     next_refutation: Instant,
     /// The longest datagram that this node sends. `None` if the user knows that a member accepts less.
     max_datagram: Option<usize>,
@@ -58,6 +61,7 @@ impl News {
             waiting: Vec::new(),
             due: None,
             known: BTreeMap::from([(me, Member::new(me))]),
+            separations: Separations::new(me, settings.ways.offered_for()),
             next_refutation: Instant::now(),
             max_datagram: Some(settings.ways.max_datagram),
         }
@@ -128,6 +132,7 @@ impl News {
         }
         self.say_joined(&mut joined, live.len());
         say_left(&mut left, live.len());
+        self.warn_of_separations(members);
         if live.len() == 1 && has_failed {
             warn_aside(
                 "all neighbours are lost; the node keeps trying to reach them; if they run, check firewalls and routes for UDP",
@@ -137,6 +142,26 @@ impl News {
             warn_aside("all neighbours have left; the node keeps trying to join again");
         }
         Ok(())
+    }
+
+    /// How many members have returned from a long separation.
+    pub(super) fn separations(&self) -> u64 {
+        self.separations.count
+    }
+
+    fn warn_of_separations(&mut self, members: &BTreeMap<SocketPeer, Member>) {
+        // The neighbours in an overlay change without a separation.
+        if self.is_overlay {
+            return;
+        }
+        let returned = self.separations.see(live(members), now());
+        if !returned.is_empty() {
+            let names = listed(&mut returned.iter().map(|&peer| named(peer, members)).collect());
+            warn_aside(format_args!(
+                "long separation: this node had no contact with {names}; both sides may lack messages of that time \
+                 that are no longer offered; send again what they must have"
+            ));
+        }
     }
 
     fn say_joined(&mut self, joined: &mut Vec<String>, size: usize) {

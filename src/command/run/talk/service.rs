@@ -68,6 +68,7 @@ impl Talk {
                 delivered: self.delivered,
                 missed: self.missed,
                 turned_away: self.turned_away,
+                separations: self.news.separations(),
                 slow_clients,
                 refused_clients,
             },
