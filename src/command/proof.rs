@@ -128,16 +128,4 @@ mod tests {
             open.ends_with("may still spread; silent: 20, 21, 22, 23, 24, 25, 26, 27 and 2 others")
         );
     }
-
-    #[test]
-    fn an_audience_has_all_tags_of_the_wish() {
-        let profile =
-            |tags: &[(&str, &str)]| Profile::new("a", tags.iter().copied()).expect("tags");
-        let mut wish = Wish::of_all(Duration::from_secs(1));
-        assert!(wish.includes(&profile(&[])));
-        wish.tags = [("role", "web"), ("zone", "a")].map(|(k, v)| (k.into(), v.into())).into();
-        assert!(wish.includes(&profile(&[("role", "web"), ("zone", "a"), ("x", "y")])));
-        assert!(!wish.includes(&profile(&[("role", "web")])));
-        assert!(!wish.includes(&profile(&[("role", "web"), ("zone", "b")])));
-    }
 }

@@ -45,3 +45,20 @@ impl Wish {
         format!("no live member has the tag {}", tags.join(" and the tag "))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_audience_has_all_tags_of_the_wish() {
+        let profile =
+            |tags: &[(&str, &str)]| Profile::new("a", tags.iter().copied()).expect("tags");
+        let mut wish = Wish::of_all(Duration::from_secs(1));
+        assert!(wish.includes(&profile(&[])));
+        wish.tags = [("role", "web"), ("zone", "a")].map(|(k, v)| (k.into(), v.into())).into();
+        assert!(wish.includes(&profile(&[("role", "web"), ("zone", "a"), ("x", "y")])));
+        assert!(!wish.includes(&profile(&[("role", "web")])));
+        assert!(!wish.includes(&profile(&[("role", "web"), ("zone", "b")])));
+    }
+}
