@@ -40,6 +40,7 @@ mod wish;
 use anyhow::Result;
 use clap::Subcommand;
 
+pub(crate) use output::aside::finish_aside;
 pub(crate) use output::fail_aside;
 
 /// How a subcommand ended, which decides on the exit code.
@@ -102,7 +103,10 @@ impl Command {
             true if matches!(outcome, Outcome::Interrupted) => signals::end_interrupted(),
             true => Ok(outcome),
             // The process was asked to end before its output was read.
-            false if ends_when_asked => Ok(Outcome::Holds),
+            false if ends_when_asked => {
+                output::warn_of_unwritten();
+                Ok(Outcome::Holds)
+            }
             false => signals::end_interrupted(),
         }
     }

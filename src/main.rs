@@ -29,14 +29,16 @@ fn main() -> ExitCode {
             None => error.exit(),
         },
     };
-    match arguments.command.run() {
+    let code = match arguments.command.run() {
         Ok(command::Outcome::Holds | command::Outcome::Interrupted) => ExitCode::SUCCESS,
         Ok(command::Outcome::Fails) => ExitCode::from(1),
         Ok(command::Outcome::Incomplete) => ExitCode::from(3),
         #[cfg(unix)]
         Ok(command::Outcome::Open) => ExitCode::from(4),
         Err(error) => fail(format_args!("{error:#}")),
-    }
+    };
+    command::finish_aside();
+    code
 }
 
 fn fail(reason: impl Display) -> ExitCode {

@@ -1,8 +1,8 @@
 //! The log, on the standard error.
 
+use std::env;
 use std::fmt::Display;
 use std::sync::OnceLock;
-use std::{env, io};
 
 use anyhow::{Context, Result};
 use clap::ValueEnum;
@@ -11,6 +11,8 @@ use tracing::Level;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::prelude::*;
 use tracing_subscriber::{fmt, registry, reload};
+
+use super::output::aside::Aside;
 
 /// The environment variable that selects what is logged.
 const FILTER: &str = "RUMORMILL_LOG";
@@ -47,7 +49,7 @@ pub(super) fn begin_with(
     usual: LevelFilter,
 ) -> Result<()> {
     let wanted = filter.map_or_else(of_environment, |filter| Ok(Some(filter)));
-    let log = fmt::layer().with_writer(io::stderr).log_internal_errors(false);
+    let log = fmt::layer().with_writer(|| Aside).log_internal_errors(false);
     let log = match form {
         Some(Form::Json) => log.json().flatten_event(true).boxed(),
         Some(Form::Text) => log.boxed(),

@@ -236,6 +236,11 @@ impl Ways {
         Crowd::new(part.size, Overlay::new(self.overlay(part.view), contacts), census, rendezvous)
     }
 
+    /// For how long a source waits for a node that accepts no messages.
+    pub(super) fn patience(&self) -> Duration {
+        Duration::from_millis(u64::from(self.period.0) * u64::from(self.broadcast().patience))
+    }
+
     /// For how long the messages of a silent origin are offered to nodes that lack them.
     pub(super) fn offered_for(&self) -> Duration {
         Duration::from_millis(u64::from(self.period.0) * u64::from(FORGET_AFTER / 2))

@@ -1,5 +1,6 @@
 //! What people read, and what programs read.
 
+pub(super) mod aside;
 pub(super) mod file;
 pub(super) mod progress;
 mod standard;
@@ -16,6 +17,7 @@ use serde::Serialize;
 use tracing::Level;
 
 use super::logs;
+use super::numbers::counted;
 use super::signals::end_interrupted;
 
 pub(super) use standard::{PATIENCE, hurry};
@@ -102,6 +104,7 @@ impl Output {
         say_aside(format_args!("interrupted; {rest}"));
         // The process ends, whether its output is read or not.
         let _written = standard::finish();
+        aside::finish_aside();
         file::remove_incomplete();
         end();
     }
@@ -130,6 +133,19 @@ pub(super) fn print_at_once(text: &mut String) -> bool {
         standard::hand_over(mem::take(text));
     }
     has_room
+}
+
+/// Prints the last text of a node, however much waits for the reader.
+pub(super) fn print_last(text: String) {
+    standard::hand_over_at_once(text);
+}
+
+/// Says how much of the standard output is lost if the process ends now.
+pub(super) fn warn_of_unwritten() {
+    let lines = counted(standard::unwritten(), "line", "lines");
+    warn_aside(format_args!(
+        "not printed: the last {lines}; the standard output is read too slowly"
+    ));
 }
 
 /// Returns when the standard output can no longer be written, with the reason.
@@ -172,7 +188,7 @@ pub(crate) fn fail_aside(reason: impl Display) {
 fn print_aside(line: impl Display) {
     progress::clear();
     // A closed standard error has no reader.
-    let _gone = writeln!(io::stderr(), "{line}");
+    let _gone = aside::Aside.write_all(format!("{line}\n").as_bytes());
 }
 
 /// A command line for hints, which a user can copy: this program as it was called, and these arguments. After

@@ -48,7 +48,7 @@ use super::machines::STANDARD;
 use super::member::{MAX_PAYLOAD, Machine};
 use super::monitor::Monitor;
 use super::output::file;
-use super::output::{Output, PATIENCE, nothing_is_printed, say_aside, warn_aside};
+use super::output::{Output, PATIENCE, aside, nothing_is_printed, say_aside, warn_aside};
 use super::signals::{Signals, end_at_last_when_asked};
 pub(super) use identity::Identity;
 use lines::Line;
@@ -73,6 +73,7 @@ const NOTICES: usize = 1 << 16;
 /// The driver gets a thread of its own. Allocators keep memory for each thread, so a driver that moves between threads would
 /// leave room for its stored messages in each of them.
 pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
+    aside::never_wait();
     let driver = Builder::new_multi_thread().worker_threads(1).enable_all().build();
     serve(arguments, &driver.context("cannot start the thread of the node")?)
 }
@@ -135,11 +136,7 @@ async fn serve(arguments: &Arguments, driver: &Runtime) -> Result<Outcome> {
         _ => Ok(()),
     };
     talked?;
-    // The reader of the standard output may have stopped reading.
-    match timeout(PATIENCE, talk.finish(&mut notices, &finished)).await {
-        Ok(finished) => finished?,
-        Err(_unread) => {}
-    }
+    talk.finish(&mut notices, &finished).await?;
     saved.map(|()| Outcome::Holds)
 }
 

@@ -99,7 +99,7 @@ pub(super) fn end_when_asked_after(
 }
 
 /// For commands that end by themselves when they are asked to, with exit code 0: if something holds them
-/// up, such as a standard error that is not read, the process ends after [`LONGEST_END`].
+/// up, such as a disk that does not answer, the process ends after [`LONGEST_END`].
 pub(super) fn end_at_last_when_asked() -> Result<()> {
     when_asked(|| {
         thread::sleep(LONGEST_END);

@@ -44,6 +44,7 @@ pub(super) fn of(status: &Status) -> String {
             totals.turned_away,
         ),
         ("separations", "Members that returned after a long separation.", totals.separations),
+        ("dropped_log_lines", "Lines of the log without a reader.", totals.dropped_log_lines),
         ("slow_clients", "Clients that were cut off because they were slow.", totals.slow_clients),
         ("refused_clients", "Clients and requests that were refused.", totals.refused_clients),
         ("received_datagrams", "Datagrams that arrived.", incoming.datagrams),

@@ -185,6 +185,8 @@ pub(in crate::command) struct Totals {
     pub(in crate::command) turned_away: u64,
     /// Members that returned after so long that messages may be missing, and not counted as missed.
     pub(in crate::command) separations: u64,
+    /// Lines that were dropped because the standard error was read too slowly.
+    pub(in crate::command) dropped_log_lines: u64,
     /// Clients of the local socket and of HTTP that were cut off because they were too slow.
     pub(in crate::command) slow_clients: u64,
     /// Clients and requests there that were refused.

@@ -5,8 +5,8 @@ use std::collections::VecDeque;
 use std::io::{self, Write};
 use std::pin::pin;
 use std::sync::{Condvar, LazyLock, Mutex, MutexGuard, PoisonError};
-use std::thread;
 use std::time::{Duration, Instant};
+use std::{iter, thread};
 
 use tokio::sync::Notify;
 
@@ -17,6 +17,9 @@ const WAITING: usize = 64;
 
 /// The bytes of texts that wait for the reader, after which a task hands no further text over.
 const ENOUGH: usize = 1 << 20;
+
+/// A pipe takes so many bytes as a whole or not at all (`PIPE_BUF` of Linux).
+const ATOMIC: usize = 4096;
 
 /// How long the process waits for the reader once it is asked to end.
 ///
@@ -41,6 +44,8 @@ struct Standard {
 struct Queue {
     /// The first text keeps its place, empty, while it is written.
     texts: VecDeque<String>,
+    /// The number of lines that are not written, or only in part.
+    unwritten: usize,
     /// Nothing is written after a failure.
     failure: Option<io::Error>,
     /// Whether the process is asked to end, so that the reader has only [`PATIENCE`] left.
@@ -54,6 +59,17 @@ pub(super) fn hand_over(text: String) {
     let queue = STANDARD.changed.wait_while(STANDARD.lock(), is_full);
     queue.unwrap_or_else(PoisonError::into_inner).push(text);
     STANDARD.changed.notify_all();
+}
+
+/// As [`hand_over`], with or without room.
+pub(super) fn hand_over_at_once(text: String) {
+    STANDARD.lock().push(text);
+    STANDARD.changed.notify_all();
+}
+
+/// The number of lines that wait for the reader.
+pub(super) fn unwritten() -> usize {
+    STANDARD.lock().unwritten
 }
 
 /// As [`hand_over`], within a task. The task can be cancelled while it waits.
@@ -133,7 +149,8 @@ impl Standard {
             let is_empty = |queue: &mut Queue| queue.texts.is_empty();
             let queue = self.changed.wait_while(self.lock(), is_empty);
             let text = queue.unwrap_or_else(PoisonError::into_inner).first();
-            let written = write(&text);
+            let written = pieces(&text)
+                .try_for_each(|piece| write(piece).map(|()| self.lock().unwritten -= lines(piece)));
             self.lock().close(written);
             self.changed.notify_all();
             self.written.notify_waiters();
@@ -148,6 +165,7 @@ impl Queue {
 
     fn push(&mut self, text: String) {
         if self.failure.is_none() {
+            self.unwritten += lines(&text);
             self.texts.push_back(text);
         }
     }
@@ -166,6 +184,20 @@ impl Queue {
     }
 }
 
+/// Whole lines of at most [`ATOMIC`] bytes together, or one longer line. So the end of the process cuts no short line.
+fn pieces(mut text: &str) -> impl Iterator<Item = &str> {
+    iter::from_fn(move || {
+        let end = text[..text.floor_char_boundary(ATOMIC)].rfind('\n').or_else(|| text.find('\n'));
+        let (piece, rest) = text.split_at(end.map_or(text.len(), |end| end + 1));
+        text = rest;
+        Some(piece).filter(|piece| !piece.is_empty())
+    })
+}
+
+fn lines(text: &str) -> usize {
+    text.matches('\n').count()
+}
+
 fn write(text: &str) -> io::Result<()> {
     let mut out = io::stdout().lock();
     out.write_all(text.as_bytes()).and_then(|()| out.flush())
@@ -174,4 +206,22 @@ fn write(text: &str) -> io::Result<()> {
 /// A copy of the error.
 fn copied(error: &io::Error) -> io::Error {
     error.raw_os_error().map_or_else(|| error.kind().into(), io::Error::from_raw_os_error)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn a_text_is_cut_between_its_lines(lengths in prop::collection::vec(0..2000_usize, 0..9)) {
+            let text = lengths.iter().map(|&it| "€".repeat(it)).collect::<Vec<_>>().join("\n");
+            let pieces: Vec<_> = pieces(&text).collect();
+            prop_assert!(pieces.concat() == text);
+            prop_assert!(pieces.iter().rev().skip(1).all(|piece| piece.ends_with('\n')));
+            prop_assert!(pieces.iter().all(|it| it.len() <= ATOMIC || it.lines().count() == 1));
+        }
+    }
 }

@@ -16,7 +16,9 @@ use crate::command::found;
 use crate::command::monitor::feed::Feed;
 use crate::command::monitor::now;
 use crate::command::monitor::status::{Links, Member, State};
-use crate::command::output::{print_at_once, print_in_turn, printable, say_aside, warn_aside};
+use crate::command::output::{
+    print_at_once, print_in_turn, print_last, printable, say_aside, warn_aside,
+};
 use crate::command::proof::Proof;
 
 /// With so many bytes that are not printed, a node accepts no further messages.
@@ -178,6 +180,11 @@ impl Printer {
         if !self.text.is_empty() {
             print_in_turn(&mut self.text).await;
         }
+    }
+
+    /// Prints all that was collected, without waiting for the reader. Only for a node that has stopped.
+    pub(super) fn print_last(&mut self) {
+        print_last(std::mem::take(&mut self.text));
     }
 
     /// Whether all that was collected is printed.

@@ -10,6 +10,7 @@ use std::io::{self, IsTerminal};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 use bytes::Bytes;
@@ -70,6 +71,10 @@ pub(super) struct Talk {
     turned_away: u64,
     /// Whether the node accepts no messages because the reader is slow.
     is_behind: bool,
+    /// Since when, unless the user was warned of it.
+    behind_since: Option<Instant>,
+    /// For how long the others wait for this node.
+    patience: Duration,
     /// The number of messages that were dropped because too many waited for the reader.
     dropped: u64,
     /// How many messages and notices had been dropped when the missing messages were last listed.
@@ -132,6 +137,8 @@ impl Talk {
             missed: 0,
             turned_away: 0,
             is_behind: false,
+            behind_since: None,
+            patience: settings.ways.patience(),
             dropped: 0,
             listed: 0,
             refusals: Refusals::default(),
@@ -199,6 +206,11 @@ impl Talk {
     /// Looks at the node, and prints what has happened to the members.
     async fn look(&mut self, node: &Handle<Machine>) -> Result<()> {
         self.observer.look(node).await?;
+        if self.behind_since.take_if(|since| since.elapsed() > self.patience).is_some() {
+            warn_aside(
+                "the standard output is not read; the other nodes go on, and this one may miss messages",
+            );
+        }
         if self.received.has_grown() {
             let streams = BTreeMap::from_iter(node.look(next_messages).await?);
             let members = self.observer.members();
@@ -233,7 +245,7 @@ impl Talk {
         notices: &mut Notices<Machine>,
     ) -> Result<()> {
         if self.is_behind {
-            self.is_behind = false;
+            (self.is_behind, self.behind_since) = (false, None);
             node.request_now(Request::accept(true)).await?;
         }
         let dropped = self.dropped + notices.missed();
@@ -305,7 +317,7 @@ impl Talk {
                 node.request_now(request).await?;
             }
             if !self.is_behind && (waiting >= ENOUGH || self.printer.is_behind()) {
-                self.is_behind = true;
+                (self.is_behind, self.behind_since) = (true, Some(Instant::now()));
                 node.request_now(Request::accept(false)).await?;
             }
             next = notices.try_next();

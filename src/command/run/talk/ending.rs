@@ -4,6 +4,7 @@ use anyhow::Result;
 use rumormill::node::catalogue::Asked;
 use rumormill::node::{Counters, Finished, Notices};
 use serde::Serialize;
+use tokio::time::timeout;
 
 use super::super::observer::Sight;
 use super::super::refusals::Refusals;
@@ -13,7 +14,7 @@ use super::super::values::Values;
 use super::Talk;
 use crate::command::member::{Machine, copied, next_messages};
 use crate::command::numbers::{count, counted};
-use crate::command::output::{say_aside, warn_aside};
+use crate::command::output::{PATIENCE, say_aside, warn_aside};
 
 /// The end of the JSON document.
 #[derive(Serialize)]
@@ -35,11 +36,12 @@ impl Talk {
         notices: &mut Notices<Machine>,
         finished: &Finished<Machine>,
     ) -> Result<()> {
+        let _unread = timeout(PATIENCE, self.printer.print()).await;
         while let Some(notice) = notices.try_next() {
             // The node has stopped, so no request can be sent.
             let _request = self.handle(notice)?;
             if self.printer.is_behind() {
-                self.printer.print().await;
+                self.printer.print_last();
             }
         }
         self.observer.see(Sight::of(&finished.node, &[]));
@@ -61,7 +63,7 @@ impl Talk {
             not_sent: kept,
             counters,
         })?;
-        self.printer.print().await;
+        self.printer.print_last();
         if self.printer.is_for_people() {
             self.sum_up(counters);
         }

@@ -11,6 +11,7 @@ use super::keys::replace_keys;
 use crate::command::member::{Machine, copied, known};
 use crate::command::monitor::status::{Status, Totals};
 use crate::command::monitor::{Broadcast, Duty, Order, Sent};
+use crate::command::output::aside;
 
 impl Talk {
     /// Fulfils a duty. A client that has gone gets no answer.
@@ -69,6 +70,7 @@ impl Talk {
                 missed: self.missed,
                 turned_away: self.turned_away,
                 separations: self.news.separations(),
+                dropped_log_lines: aside::dropped(),
                 slow_clients,
                 refused_clients,
             },

@@ -1,0 +1,94 @@
+//! The standard error. In a node, a thread of its own writes it, so a reader that stalls does not stop the node.
+
+use std::io::{self, Write};
+use std::sync::{Condvar, Mutex, MutexGuard, Once, PoisonError};
+use std::{mem, thread};
+
+use super::{PATIENCE, warn_aside};
+use crate::command::numbers::counted;
+
+/// With so many bytes that wait for the reader, further lines are dropped.
+///
+/// Our choice: some thousand lines, which a node logs when a large cluster fails.
+const ENOUGH: usize = 1 << 20;
+
+static THREAD: Once = Once::new();
+static QUEUE: Mutex<Queue> = Mutex::new(Queue { lines: Vec::new(), is_written: true, dropped: 0 });
+static CHANGED: Condvar = Condvar::new();
+
+struct Queue {
+    lines: Vec<u8>,
+    /// Whether no line waits, here or in the thread.
+    is_written: bool,
+    dropped: u64,
+}
+
+/// Takes a whole line in each call.
+pub(in crate::command) struct Aside;
+
+impl Write for Aside {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        if !THREAD.is_completed() {
+            return io::stderr().write_all(line).map(|()| line.len());
+        }
+        let mut queue = queue();
+        if queue.lines.len() < ENOUGH {
+            queue.lines.extend_from_slice(line);
+            queue.is_written = false;
+            CHANGED.notify_all();
+        } else {
+            queue.dropped += 1;
+        }
+        Ok(line.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// From now on, no caller waits for the reader. The process must call [`finish_aside`] before it ends.
+pub(in crate::command) fn never_wait() {
+    THREAD.call_once(|| drop(thread::spawn(write_on)));
+}
+
+/// The number of lines that were dropped.
+pub(in crate::command) fn dropped() -> u64 {
+    queue().dropped
+}
+
+/// Waits until the standard error is written, for [`PATIENCE`] at the most.
+pub(crate) fn finish_aside() {
+    drop(CHANGED.wait_timeout_while(queue(), PATIENCE, |queue| !queue.is_written));
+}
+
+fn queue() -> MutexGuard<'static, Queue> {
+    QUEUE.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// The loop of the writing thread.
+fn write_on() {
+    let mut reported = 0;
+    loop {
+        let (lines, dropped) = next_lines();
+        if dropped > reported {
+            let lost = counted((dropped - reported) as usize, "line", "lines");
+            warn_aside(format_args!("not logged: {lost}; the standard error was read too slowly"));
+            reported = dropped;
+        }
+        // One write for each line keeps it whole in a pipe with other writers.
+        for line in lines.split_inclusive(|&byte| byte == b'\n') {
+            let _closed = io::stderr().write_all(line);
+        }
+    }
+}
+
+/// Waits for lines. Returns them with the number of all that were dropped so far.
+fn next_lines() -> (Vec<u8>, u64) {
+    let mut queue = queue();
+    queue.is_written = queue.lines.is_empty();
+    CHANGED.notify_all();
+    let queue = CHANGED.wait_while(queue, |queue| queue.lines.is_empty());
+    let mut queue = queue.unwrap_or_else(PoisonError::into_inner);
+    (mem::take(&mut queue.lines), queue.dropped)
+}
