@@ -41,6 +41,9 @@ const MOST_HEADERS: usize = 64;
 /// How long the server waits for a client that neither writes nor reads.
 const PATIENCE: Duration = Duration::from_secs(10);
 
+/// How long a message waits for room: less than [`PATIENCE`], and longer than a group waits for a failed node by default.
+const ROOM_WITHIN: Duration = Duration::from_secs(8);
+
 /// A node that does not answer for so long is not live.
 ///
 /// Our choice: it answers within a millisecond, and probes wait for a second or more.
@@ -156,7 +159,7 @@ async fn respond(
         "/metrics" => metrics(monitor).await,
         "/status" => status(monitor).await,
         "/updates" => Ok(updates(monitor, progress)),
-        _ => send(body, monitor).await,
+        _ => send(body, monitor, progress).await,
     };
     response.unwrap_or_else(|error| text(StatusCode::SERVICE_UNAVAILABLE, &format!("{error:#}")))
 }
@@ -204,7 +207,7 @@ fn updates(monitor: &Monitor, progress: &Arc<Notify>) -> Response<Body> {
 }
 
 /// Broadcasts the body of the request as a message.
-async fn send(body: Incoming, monitor: &Monitor) -> Result<Response<Body>> {
+async fn send(body: Incoming, monitor: &Monitor, progress: &Notify) -> Result<Response<Body>> {
     let Ok(message) = Limited::new(body, MAX_PAYLOAD as usize).collect().await else {
         let reason = format!("the message is cut off, or longer than {MAX_PAYLOAD} bytes");
         return Ok(text(StatusCode::PAYLOAD_TOO_LARGE, &reason));
@@ -213,7 +216,8 @@ async fn send(body: Incoming, monitor: &Monitor) -> Result<Response<Body>> {
     if message.is_empty() {
         return Ok(text(StatusCode::BAD_REQUEST, "the message is empty; nothing was sent"));
     }
-    let sent = monitor.send(message).await?;
+    progress.notify_one();
+    let sent = monitor.send(message, ROOM_WITHIN).await?;
     Ok(content("application/json", serde_json::to_string(&sent)? + "\n"))
 }
 

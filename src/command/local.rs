@@ -1,9 +1,10 @@
 //! Asks a running node of this user.
 
 use std::net::SocketAddr;
-use std::path::Path;
-use std::slice;
+use std::path::{Path, PathBuf};
+use std::pin::pin;
 use std::time::Duration;
+use std::{mem, slice};
 
 use anyhow::{Context, Result, anyhow, bail};
 use clap::Args;
@@ -15,9 +16,9 @@ use tokio::net::UnixStream;
 use tokio::time::timeout;
 
 use super::monitor::protocol::Answer;
-use super::monitor::request::{Nothing, Request};
+use super::monitor::request::{Nothing, Payload, Request};
 use super::monitor::socket;
-use super::output::quoted;
+use super::output::{quoted, say_aside};
 use super::run::seeds::{Seed, look_up_once, seed};
 
 /// How long to wait for the first answer. A node answers at once, unless it is stopped.
@@ -38,6 +39,7 @@ pub(super) struct Target {
 pub(super) struct Connection {
     /// The address of the node.
     pub(super) node: SocketAddr,
+    path: PathBuf,
     stream: BufReader<UnixStream>,
 }
 
@@ -77,11 +79,11 @@ impl Connection {
     async fn open(node: SocketAddr, path: &Path) -> Result<Self> {
         let stream = UnixStream::connect(path).await;
         let stream = stream.with_context(|| format!("cannot reach the node at {node}"))?;
-        let mut connection = Self { node, stream: BufReader::new(stream) };
+        let mut connection = Self { node, path: path.into(), stream: BufReader::new(stream) };
         // A stopped node accepts connections, too.
         let request = Request::Members(Nothing {});
         let first = timeout(FIRST, connection.exchange::<Value>(&request)).await;
-        first.map_err(|_| anyhow!("the node at {node} does not answer; is it stopped?"))??;
+        first.map_err(|_| silent(node))??;
         Ok(connection)
     }
 
@@ -99,18 +101,40 @@ impl Connection {
         request: &Request,
         time: Duration,
     ) -> Result<Answer<S>> {
-        let later = match request {
-            Request::Send(_) => " It sends the message when it goes on.",
-            _ => "",
-        };
         let answer = timeout(time.saturating_add(PATIENCE), self.exchange(request)).await;
-        answer.map_err(|_| {
-            anyhow!("the node at {} does not answer; is it stopped?{later}", self.node)
-        })?
+        answer.map_err(|_| silent(self.node))?
+    }
+
+    /// The answer to a message. Without a wish, it waits for room as long as the node answers other requests.
+    pub(super) async fn send(&mut self, payload: Payload) -> Result<Answer<Value>> {
+        let (node, path) = (self.node, self.path.clone());
+        let within = payload.wanted.as_ref().map(|wish| wish.wanted().within);
+        // The node waits so long for room, and then for the members.
+        let time = within.unwrap_or_default().saturating_mul(2).saturating_add(PATIENCE);
+        let request = Request::Send(payload);
+        let mut answer = pin!(self.exchange(&request));
+        let mut is_said = false;
+        loop {
+            if let Ok(answer) = timeout(time, &mut answer).await {
+                return answer;
+            }
+            Self::open(node, &path).await.context("the message may still be sent")?;
+            if within.is_some() {
+                bail!(
+                    "the group has no room for the message yet; the node keeps it, and sends it later"
+                );
+            }
+            if !mem::replace(&mut is_said, true) {
+                say_aside(
+                    "waiting: the group has no room for the message yet; Ctrl-C withdraws it",
+                );
+            }
+        }
     }
 
     async fn exchange<S: DeserializeOwned>(&mut self, request: &Request) -> Result<Answer<S>> {
-        self.write(request).await?;
+        // A node that refuses the client closes the connection, and leaves its reason.
+        let _closed = self.write(request).await;
         let line = self.next_line().await?.context("the node has ended")?;
         match serde_json::from_str(&line)? {
             Answer::Error(reason) => bail!("the node at {} refuses: {reason}", self.node),
@@ -129,6 +153,10 @@ impl Connection {
         let length = self.stream.read_line(&mut line).await?;
         Ok((length > 0).then(|| line.trim_end().into()))
     }
+}
+
+fn silent(node: SocketAddr) -> anyhow::Error {
+    anyhow!("the node at {node} does not answer; is it stopped?")
 }
 
 /// The node sent another answer than the one to the request.

@@ -20,8 +20,8 @@ use std::time::{Duration, SystemTime};
 use bytes::Bytes;
 use rumormill::node::KeyRing;
 use serde::{Deserialize, Serialize};
-use tokio::sync::{mpsc, oneshot};
-use tokio::time::sleep;
+use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::time::{sleep, timeout};
 
 use super::proof::Proof;
 use super::run::{Identity, Seed};
@@ -34,12 +34,19 @@ use status::Status;
 /// How many duties of each kind may wait for the node. Further clients wait with theirs.
 const WAITING: usize = 16;
 
+/// How many clients may wait with a message at the same time. The servers have more places, which remain for questions.
+const SENDERS: usize = 48;
+
+/// Tells a client that the node takes its message. If that fails, the client has withdrawn the message.
+type Turn = oneshot::Sender<()>;
+
 /// Access to a running node. Clones share it.
 #[derive(Clone)]
 pub(super) struct Monitor {
     questions: mpsc::Sender<oneshot::Sender<Status>>,
     orders: mpsc::Sender<Order>,
-    broadcasts: mpsc::Sender<Broadcast>,
+    broadcasts: mpsc::Sender<(Broadcast, Turn)>,
+    senders: Arc<Semaphore>,
     /// What happens in the node.
     pub(super) feed: Feed,
     /// The clients that were not served to the end.
@@ -50,7 +57,7 @@ pub(super) struct Monitor {
 pub(super) struct Duties {
     questions: mpsc::Receiver<oneshot::Sender<Status>>,
     orders: mpsc::Receiver<Order>,
-    broadcasts: mpsc::Receiver<Broadcast>,
+    broadcasts: mpsc::Receiver<(Broadcast, Turn)>,
 }
 
 /// One of the duties.
@@ -88,7 +95,7 @@ pub(super) enum Order {
 /// Gets the outcome of a message, or the reason why it is not sent.
 pub(super) type Prover = oneshot::Sender<Result<Proof, Unsent>>;
 
-/// Why a message with a wish is not sent.
+/// Why the message of a client is not sent.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Unsent {
     /// The node does not know all members yet.
@@ -96,6 +103,10 @@ pub(super) enum Unsent {
         "it does not reach its cluster, so it does not know the members; see `rumormill status`"
     )]
     Joining,
+    #[error("the group has no room for the message, so it was not sent; try again later")]
+    NoRoom,
+    #[error("{SENDERS} other messages wait, so this one was not sent; try again later")]
+    TooMany,
     #[error("{0}")]
     Refused(String),
 }
@@ -133,7 +144,8 @@ impl Monitor {
         let (broadcasts, to_broadcast) = mpsc::channel(WAITING);
         let (feed, unserved) = (Feed::default(), Arc::default());
         let duties = Duties { questions: asked, orders: ordered, broadcasts: to_broadcast };
-        (Self { questions, orders, broadcasts, feed, unserved }, duties)
+        let senders = Arc::new(Semaphore::new(SENDERS));
+        (Self { questions, orders, broadcasts, senders, feed, unserved }, duties)
     }
 
     /// The present status.
@@ -143,21 +155,23 @@ impl Monitor {
         answered.await.map_err(|_| Ended)
     }
 
-    /// Broadcasts a message. Waits while the group is slower.
-    pub(super) async fn send(&self, message: Bytes) -> Result<Sent, Ended> {
+    /// Broadcasts a message. Waits for at most so long while the group is slower.
+    pub(super) async fn send(&self, message: Bytes, patience: Duration) -> anyhow::Result<Sent> {
+        let _place = self.senders.try_acquire().map_err(|_| Unsent::TooMany)?;
         let (answer, answered) = oneshot::channel();
-        self.broadcasts.send(Broadcast::Plain(message, answer)).await.map_err(|_| Ended)?;
-        answered.await.map_err(|_| Ended)
+        self.hand_in(Broadcast::Plain(message, answer), patience).await?;
+        Ok(answered.await.map_err(|_| Ended)?)
     }
 
     /// Broadcasts a message, and waits for the outcome. A node that is joining gets some of the time for it.
     #[cfg(unix)]
     pub(super) async fn prove(&self, message: Bytes, mut wish: Wish) -> anyhow::Result<Proof> {
         const STEP: u64 = 50;
+        let _place = self.senders.try_acquire().map_err(|_| Unsent::TooMany)?;
         loop {
             let (answer, answered) = oneshot::channel();
             let broadcast = Broadcast::Proven(message.clone(), wish.clone(), answer);
-            self.broadcasts.send(broadcast).await.map_err(|_| Ended)?;
+            self.hand_in(broadcast, wish.wanted().within.max(Duration::from_secs(1))).await?;
             match answered.await.map_err(|_| Ended)? {
                 Err(Unsent::Joining) if wish.within_ms > STEP => {
                     wish.within_ms -= STEP;
@@ -168,6 +182,21 @@ impl Monitor {
         }
     }
 
+    /// Waits until the node takes a message. If this fails, or is cancelled before, the message is never sent.
+    async fn hand_in(&self, broadcast: Broadcast, patience: Duration) -> anyhow::Result<()> {
+        let (turn, mut taken) = oneshot::channel();
+        let waiting = async {
+            self.broadcasts.send((broadcast, turn)).await.map_err(|_| Ended)?;
+            (&mut taken).await.map_err(|_| Ended)
+        };
+        if let Ok(result) = timeout(patience, waiting).await {
+            return Ok(result?);
+        }
+        // The node may have taken it at the last moment.
+        taken.close();
+        Ok(taken.try_recv().map_err(|_| Unsent::NoRoom)?)
+    }
+
     pub(super) async fn order(&self, order: Order) -> Result<(), Ended> {
         self.orders.send(order).await.map_err(|_| Ended)
     }
@@ -176,11 +205,17 @@ impl Monitor {
 impl Duties {
     /// The next duty. Only messages wait while the node `is_busy`: new seeds or keys may be what it needs.
     pub(super) async fn next(&mut self, is_busy: bool) -> Duty {
-        tokio::select! {
-            Some(answer) = self.questions.recv() => Duty::Report(answer),
-            Some(order) = self.orders.recv() => Duty::Order(order),
-            Some(message) = self.broadcasts.recv(), if !is_busy => Duty::Broadcast(message),
-            else => std::future::pending().await,
+        loop {
+            tokio::select! {
+                Some(answer) = self.questions.recv() => return Duty::Report(answer),
+                Some(order) = self.orders.recv() => return Duty::Order(order),
+                Some((message, turn)) = self.broadcasts.recv(), if !is_busy => {
+                    if turn.send(()).is_ok() {
+                        return Duty::Broadcast(message);
+                    }
+                }
+                else => std::future::pending().await,
+            }
         }
     }
 }

@@ -10,14 +10,13 @@ use std::time::Duration;
 use anyhow::{Result, bail};
 use clap::Args;
 use serde::Serialize;
-use serde_json::Value;
 
 use super::Outcome;
 use super::local::{Connection, Target, unexpected};
 use super::member::MAX_PAYLOAD;
 use super::monitor::Sent;
 use super::monitor::protocol::Answer;
-use super::monitor::request::{Payload, Request, check_length};
+use super::monitor::request::{Payload, check_length};
 use super::numbers::counted;
 use super::output::{Output, say_aside};
 use super::proof::{Kind, Proof};
@@ -171,9 +170,7 @@ impl Way {
             }
             (Self::Guest(_), None) => bail!("a guest always proves its messages"),
             (Self::Local(node), wish) => {
-                let request = Request::Send(Payload::of(message).wanting(wish.cloned()));
-                let time = wish.map_or(Duration::ZERO, |wish| wish.wanted().within);
-                match (node.ask_for::<Value>(&request, time).await?, wish) {
+                match (node.send(Payload::of(message).wanting(wish.cloned())).await?, wish) {
                     (Answer::Sent(sent), None) => Ok(Message::Accepted(sent)),
                     (Answer::Proven(proof), Some(_)) => Ok(Message::Proven(proof)),
                     _ => Err(unexpected()),

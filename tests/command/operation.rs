@@ -4,6 +4,7 @@ mod http;
 mod proofs;
 mod rotation;
 mod signals;
+mod stalls;
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
@@ -300,8 +301,9 @@ fn bad_requests_get_the_reason_and_the_node_runs_on() {
     assert!(two.len() == 2 && two[1].contains("\"refused_clients\":7"), "{two:?}");
 
     // More clients than places. The node knows that one has gone soon after its connection is closed.
-    let idle: Vec<_> = (0..40).map(|_| UnixStream::connect(&socket).expect("a node")).collect();
+    let idle: Vec<_> = (0..70).map(|_| UnixStream::connect(&socket).expect("a node")).collect();
     assert!(raw(&socket, b"{\"members\":{}}\n")[0].contains("too many clients"));
+    assert!(nodes.ask(&["send", "a"], "").error().contains("too many clients"));
     drop(idle);
     nodes.wait_for_place(&at);
     node.end("TERM");

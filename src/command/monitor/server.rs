@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::Result;
 use nix::unistd::geteuid;
 use serde::Serialize;
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, Interest};
 use tokio::net::UnixStream;
 use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::sync::Semaphore;
@@ -20,7 +20,7 @@ use super::socket::Socket;
 use super::status::Status;
 
 /// The most clients at the same time.
-const CLIENTS: usize = 32;
+const CLIENTS: usize = 64;
 
 /// How long the node waits for a client that does not write its request, or does not read the answer.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -28,11 +28,20 @@ const PATIENCE: Duration = Duration::from_secs(10);
 /// How long to wait after an error, such as too many open files, before the next client is accepted.
 const PAUSE: Duration = Duration::from_millis(100);
 
+/// How often the node checks that a waiting client is still there, and the file of its socket.
+const BETWEEN_CHECKS: Duration = Duration::from_secs(1);
+
 /// Serves clients until it is cancelled.
-pub(in crate::command) async fn serve(socket: Socket, monitor: Monitor) {
+pub(in crate::command) async fn serve(mut socket: Socket, monitor: Monitor) {
     let places = Arc::new(Semaphore::new(CLIENTS));
     loop {
-        let client = match socket.listener.accept().await {
+        let Ok(accepted) = timeout(BETWEEN_CHECKS, socket.listener.accept()).await else {
+            if let Err(error) = socket.restore() {
+                tracing::debug!(%error, "cannot restore the local socket");
+            }
+            continue;
+        };
+        let client = match accepted {
             Ok((client, _)) => client,
             Err(error) => {
                 tracing::debug!(%error, "cannot accept a local client");
@@ -81,13 +90,27 @@ impl Client {
                 Ok(request) => request,
                 Err(error) => return self.refuse(monitor, &error.to_string()).await,
             };
-            match answer(monitor, request).await {
+            let answered = tokio::select! {
+                answered = answer(monitor, request) => answered,
+                gone = self.has_gone() => return gone,
+            };
+            match answered {
                 Ok(Some(answer)) => self.write(&answer).await?,
                 Ok(None) => return self.pass_on_events(monitor).await,
                 Err(error) => return self.refuse(monitor, &error.to_string()).await,
             }
         }
         Ok(())
+    }
+
+    /// Returns when the client can read no answer any more. The end of its requests does not mean this.
+    async fn has_gone(&self) -> Result<()> {
+        loop {
+            sleep(BETWEEN_CHECKS).await;
+            if self.output.ready(Interest::WRITABLE).await?.is_write_closed() {
+                return Ok(());
+            }
+        }
     }
 
     /// The next request, or the beginning of one that is too long.
@@ -143,7 +166,7 @@ async fn answer(monitor: &Monitor, request: Request) -> Result<Option<Answer<Sta
         Request::Status(_) => Answer::Status(monitor.status().await?),
         Request::Send(mut payload) => match payload.wanted.take() {
             Some(wish) => Answer::Proven(monitor.prove(payload.message()?, wish).await?),
-            None => Answer::Sent(monitor.send(payload.message()?).await?),
+            None => Answer::Sent(monitor.send(payload.message()?, Duration::MAX).await?),
         },
         Request::Keys(_) => Answer::Keys(monitor.keys().await?),
         Request::Rotate(rotate) => Answer::Rotation(monitor.rotate(rotate).await?),

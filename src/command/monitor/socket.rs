@@ -27,13 +27,25 @@ pub(in crate::command) struct Socket {
 impl Socket {
     /// Makes the socket of the node with this address. A socket that an earlier process left behind is replaced.
     pub(in crate::command) fn open(node: SocketAddr) -> Result<Self> {
+        let path = folder().join(format!("{node}{ENDING}"));
+        Ok(Self { listener: Self::listen(&path)?, path })
+    }
+
+    /// Makes the socket again if its file was removed, as old files in `/tmp` are.
+    pub(super) fn restore(&mut self) -> Result<()> {
+        if !self.path.exists() {
+            self.listener = Self::listen(&self.path)?;
+        }
+        Ok(())
+    }
+
+    fn listen(path: &Path) -> Result<UnixListener> {
         let folder = folder();
         DirBuilder::new().recursive(true).mode(0o700).create(&folder).with_context(|| {
             format!("cannot create {}; set {FOLDER} to another folder", folder.display())
         })?;
         check(&folder)?;
-        let path = folder.join(format!("{node}{ENDING}"));
-        if UnixStream::connect(&path).is_ok() {
+        if UnixStream::connect(path).is_ok() {
             bail!("another node answers at {}; set {FOLDER} to another folder", path.display());
         }
         // It has its name only when it listens, so no client takes it for one that was left behind.
@@ -42,8 +54,8 @@ impl Socket {
         let listener = UnixListener::bind(&unnamed).with_context(|| {
             format!("cannot listen at {}; set {FOLDER} to another folder", unnamed.display())
         })?;
-        fs::rename(&unnamed, &path)?;
-        Ok(Self { listener, path })
+        fs::rename(&unnamed, path)?;
+        Ok(listener)
     }
 }
 

@@ -1,11 +1,11 @@
 //! The HTTP server of a node.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
+use std::{fs, process, thread};
 
 use serde_json::Value;
 
@@ -17,7 +17,7 @@ const TOKEN: &str = "0123456789abcdef0123456789abcdef";
 
 /// A node with a token, and the address of its server.
 fn server(nodes: &Nodes, arguments: &[&str]) -> (Running, String, String) {
-    let token = token_file(&format!("token-{}", std::process::id()), 0o600);
+    let token = token_file(&format!("token-{:?}-{}", thread::current().id(), process::id()), 0o600);
     let token = token.to_str().expect("a path of ASCII");
     let http = ["--http", "127.0.0.1:0", "--http-token-file", token];
     let mut node = nodes.start_node(&[&http[..], arguments].concat());
@@ -221,4 +221,14 @@ fn metrics_follow_the_rules_of_prometheus_and_stand_in_the_manual() {
     let documented: BTreeSet<_> = names.map(|name| format!("rumormill_{name}")).collect();
     assert_eq!(documented, families.into_keys().collect());
     node.end("TERM");
+}
+
+#[test]
+fn a_message_without_room_is_refused() {
+    let nodes = Nodes::of("no-room-by-http");
+    let (mut full, at, site) = server(&nodes, &[]);
+    nodes.fill(&mut full, &at);
+    let headers = format!("Host: {site}\r\nAuthorization: Bearer {TOKEN}\r\n");
+    let (code, _, reason) = ask(&site, "POST /messages", &headers, "a message");
+    assert!(code == 503 && reason.contains("it was not sent"), "{code}: {reason}");
 }

@@ -32,16 +32,14 @@ fn a_hang_up_reloads_the_settings_that_can_change() {
     assert!(!ended.err.contains("no setting has changed"), "{ended:?}");
 }
 
-/// The store takes four of the lines. The others wait in each queue on the way to the machine.
 #[test]
 fn a_node_whose_lines_wait_for_room_joins_through_new_seeds() {
     let nodes = Nodes::of("full-reloading");
     let file = folder("full-reloaded-settings").join("node.toml");
     fs::write(&file, "").expect("a file of the test");
     let (mut full, at) = nodes.node(&["--config", file.to_str().expect("a path of ASCII")]);
-    full.hears(&[&vec![b'x'; 1 << 20][..], b"\n"].concat().repeat(8));
+    nodes.fill(&mut full, &at);
     full.hears(b"the last line\n");
-    nodes.wait_for(&at, "a full store", |status| status["totals"]["sent"].as_u64() >= Some(6));
     let (mut seed, at_seed) = nodes.node(&[]);
     fs::write(&file, format!("join = [\"{at_seed}\"]")).expect("our file");
     full.signal("HUP");

@@ -124,6 +124,7 @@ fn a_slow_reader_gets_the_list_of_the_lines_that_it_missed() {
     sender.hears(&lines.collect::<Vec<_>>());
     quick.says(&format!(" {LINES}\n"));
 
+    slow.says_aside("the standard output is not read");
     let (mut next, mut missed) = (0, 0);
     for line in BufReader::new(reader).lines() {
         let event: Value = serde_json::from_str(&line.expect("a text")).expect("an object");

@@ -1,0 +1,125 @@
+//! A node can be operated while its readers, its group or its clients stall.
+
+use std::fs;
+use std::io::{self, BufRead, BufReader, Write};
+use std::net::{Shutdown, UdpSocket};
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
+use std::time::Instant;
+
+use super::Nodes;
+use crate::process::{LIMIT, Lines, Running, command, folder, full_stream};
+use crate::run::address;
+
+impl Nodes {
+    /// Lets a lone node accept no further message. Its store takes four of the lines, and each queue one.
+    pub(super) fn fill(&self, node: &mut Running, at: &str) {
+        node.hears(&[&vec![b'x'; 1 << 20][..], b"\n"].concat().repeat(8));
+        self.wait_for(at, "a full store", |status| status["totals"]["sent"].as_u64() >= Some(7));
+    }
+
+    /// The address of the only node, as soon as it answers.
+    fn only(&self) -> String {
+        let since = Instant::now();
+        loop {
+            let asked = self.ask(&["status", "--json"], "");
+            if asked.code == Some(0) {
+                let peer = &asked.json()["peer"];
+                return peer.as_str().and_then(|it| it.split('#').next()).expect("a peer").into();
+            }
+            assert!(since.elapsed() < LIMIT, "{asked:?}");
+        }
+    }
+
+    /// A node whose standard error has no room, and the reading end of that stream.
+    fn with_unread_log(&self, arguments: &[&str]) -> (Running, UnixStream) {
+        let (full, unread) = full_stream();
+        let mut node = command(&[&["run"], arguments].concat());
+        node.env("RUMORMILL_SOCKETS", &self.sockets).stderr(OwnedFd::from(full));
+        (Running::of(node), unread)
+    }
+}
+
+#[test]
+fn a_node_with_an_unread_log_receives_messages_and_writes_its_recording() {
+    let nodes = Nodes::of("unread-log");
+    let trace = folder("unread-log-trace").join("node.trace");
+    let trace = trace.to_str().expect("a path of ASCII");
+    let (mut node, _unread) = nodes.with_unread_log(&["--log-format", "text", "--record", trace]);
+    let (mut other, _) = nodes.node(&["--join", &nodes.only()]);
+    other.hears(b"a line\n");
+    node.says("a line");
+    node.end("TERM");
+    assert_eq!(nodes.ask(&["replay", trace], "").code, Some(0));
+}
+
+#[test]
+fn dropped_lines_of_the_log_are_counted_and_reported() {
+    let nodes = Nodes::of("dropped-log");
+    let (_node, unread) = nodes.with_unread_log(&["--log-format", "json", "--log-level", "debug"]);
+    let (at, stranger) = (nodes.only(), UdpSocket::bind("127.0.0.1:0").expect("a socket"));
+    nodes.wait_for(&at, "a dropped line", |status| {
+        for _ in 0..500 {
+            stranger.send_to(b"no frame", &at).expect("it is sent");
+        }
+        status["totals"]["dropped_log_lines"].as_u64() > Some(0)
+    });
+    Lines::of(unread).wait_for("not logged: ");
+}
+
+#[test]
+fn each_received_line_is_printed_or_counted_at_the_end() {
+    const LINES: usize = 5000;
+    let nodes = Nodes::of("unprinted-lines");
+    let (reader, writer) = io::pipe().expect("a pipe");
+    let mut unread = command(&["run"]);
+    unread.env("RUMORMILL_SOCKETS", &nodes.sockets).stdout(writer);
+    let mut unread = Running::of(unread);
+    let at = address(&mut unread);
+    let (mut sender, _) = nodes.node(&["--join", &at]);
+    sender.hears(&b"a line of some length\n".repeat(LINES));
+    nodes.wait_for(&at, "all lines", |status| status["totals"]["delivered"] == LINES);
+    let ended = unread.end("TERM");
+    let printed = io::read_to_string(reader).expect("a text").matches('\n').count();
+    let warning = format!("not printed: the last {} lines", LINES - printed);
+    assert!(ended.err.replace(',', "").contains(&warning), "{warning} is not in {ended:?}");
+}
+
+#[test]
+fn waiting_messages_leave_places_for_questions_and_are_withdrawn_with_their_clients() {
+    let nodes = Nodes::of("waiting-clients");
+    let (mut full, at) = nodes.node(&[]);
+    nodes.fill(&mut full, &at);
+    let send = |text| {
+        let mut client = UnixStream::connect(nodes.socket(&at)).expect("a node");
+        writeln!(client, r#"{{"send":{{"text":"{text}"}}}}"#).expect("it reads");
+        client
+    };
+    let waiting: Vec<_> = (0..50).map(|_| send("withdrawn")).collect();
+    nodes.wait_for(&at, "two refusals", |status| status["totals"]["refused_clients"] == 2);
+    assert!(nodes.ask(&["send", "withdrawn"], "").error().contains("48 other messages wait"));
+    drop(waiting);
+    let since = Instant::now();
+    let hurried = ["send", "withdrawn", "--within", "3s"];
+    while !nodes.ask(&hurried, "").error().contains("no room for the message, so it was not") {
+        assert!(since.elapsed() < LIMIT, "the places are not free again");
+    }
+
+    let patient = send("the patient one");
+    patient.shutdown(Shutdown::Write).expect("our socket");
+    let mut waiting = nodes.start(&["send", "the last one"]);
+    waiting.says_aside("waiting: the group has no room");
+    let (mut other, _) = nodes.node(&["--join", &at]);
+    other.says("the last one");
+    assert!(other.has_said("the patient one") && !other.has_said("withdrawn"));
+    assert!(BufReader::new(patient).lines().any(|line| line.is_ok_and(|it| it.contains("origin"))));
+    assert_eq!(waiting.finish().code, Some(0));
+}
+
+#[test]
+fn a_removed_socket_is_restored() {
+    let nodes = Nodes::of("removed-socket");
+    let (_node, at) = nodes.node(&[]);
+    fs::remove_dir_all(&nodes.sockets).expect("our folder");
+    assert_eq!(nodes.only(), at);
+}
