@@ -93,6 +93,7 @@ fn revoke(
         credit: 10,
         subscribers: 32,
         streams: 10,
+        for_neighbors: 0,
         forget_after: None,
         young: 0,
     };

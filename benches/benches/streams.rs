@@ -23,6 +23,7 @@ const SETTINGS: Settings = Settings {
     credit: 256,
     subscribers: 32,
     streams: ORIGINS as u16 + 1,
+    for_neighbors: 0,
     forget_after: Some(3600),
     young: 0,
 };

@@ -37,8 +37,8 @@ pub(super) const MAX_PAYLOAD: u32 = 1 << 20;
 /// The bytes of messages that a node stores, so that others can request them: enough for eight of the longest.
 const STORE: usize = 8 << 20;
 
-/// The most origins that a node remembers.
-const ORIGINS: u16 = 1000;
+/// The most origins that a node remembers. Guests do not get the last fifth of the places.
+const ORIGINS: u16 = 1250;
 
 /// After how many periods without a message an origin may be forgotten.
 ///
@@ -287,12 +287,14 @@ impl Ways {
             credit: CREDIT,
             subscribers: MAX_FANOUT as u8,
             streams: 0,
+            for_neighbors: 0,
             forget_after: Some(FORGET_AFTER),
             young: 0,
         };
         settings.store = (STORE / settings.part()) as u32;
         settings.streams =
             if is_guest { 1 } else { u32::from(ORIGINS).min(settings.store / 2) as u16 };
+        settings.for_neighbors = settings.streams / 5;
         settings
     }
 

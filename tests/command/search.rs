@@ -129,6 +129,7 @@ fn member(contacts: Vec<SocketPeer>) -> Machine {
         credit: 10,
         subscribers: 10,
         streams: 10,
+        for_neighbors: 0,
         forget_after: None,
         young: 0,
     };

@@ -82,6 +82,7 @@ fn machine(me: SocketPeer, contact: Option<SocketAddr>) -> Node<SocketPeer, Mach
         credit: 256,
         subscribers: MAX_FANOUT as u8,
         streams: ORIGINS,
+        for_neighbors: 0,
         forget_after: Some(3600),
         young: 0,
     };

@@ -532,14 +532,23 @@ impl<P: Peer> Streams<P> {
         if known.is_some() {
             return known;
         }
-        if self.streams.len() >= usize::from(self.settings.streams)
-            && !self.forget_one(context.neighborhood())
-        {
+        if !self.make_place(origin, context.neighborhood()) {
             context.notify(Notice::TurnedAway(origin));
             return None;
         }
         self.streams.push(Stream::new(origin, next, sequence, self.settings.first_credit()));
         Some(self.streams.len() - 1)
+    }
+
+    /// Forgets old streams until any origin has a place. Returns whether this one has.
+    fn make_place(&mut self, origin: P, neighborhood: &Neighborhood<P>) -> bool {
+        let Settings { streams, for_neighbors, .. } = self.settings;
+        while self.streams.len() >= streams.saturating_sub(for_neighbors).into() {
+            if !self.forget_one(neighborhood) {
+                return self.streams.len() < streams.into() && neighborhood.contains(&origin);
+            }
+        }
+        true
     }
 
     /// Forgets the stream that was silent for the longest time, if one may be forgotten. Those of

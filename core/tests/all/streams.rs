@@ -24,6 +24,7 @@ pub(crate) fn settings() -> Settings {
         credit: 1024,
         subscribers: 32,
         streams: 64,
+        for_neighbors: 0,
         forget_after: None,
         young: 50,
     }

@@ -65,6 +65,7 @@ pub(crate) fn machine(contact: Option<SocketPeer>) -> Machine {
         credit: 256,
         subscribers: 32,
         streams: 1000,
+        for_neighbors: 0,
         forget_after: None,
         young: 0,
     };

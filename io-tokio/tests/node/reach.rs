@@ -27,6 +27,7 @@ fn machine() -> Machine {
         credit: 100,
         subscribers: 32,
         streams: 100,
+        for_neighbors: 0,
         forget_after: None,
         young: 0,
     };

@@ -144,6 +144,7 @@ pub(super) fn tiny() -> Settings {
         credit: 2,
         subscribers: 2,
         streams: 2,
+        for_neighbors: 0,
         forget_after: None,
         young: 0,
     }

@@ -19,7 +19,7 @@ pub(super) struct Gap<P: Peer = SocketPeer> {
 
 /// So many of the latest origins are remembered even if they are gone: a node that was paused may offer them again.
 ///
-/// Our choice: twice as many as the machine remembers.
+/// Our choice: well more than the machine remembers.
 const LATEST: u64 = 2000;
 
 /// After so many new origins it is time to forget others.

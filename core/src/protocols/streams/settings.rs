@@ -40,6 +40,9 @@ pub struct Settings {
     pub subscribers: u8,
     /// The most streams; fewer than `store`. Each process that ever sent a message has one.
     pub streams: u16,
+    /// Only neighbours get a place while no more than so many are free. So a flood of other origins
+    /// does not shut out a new neighbour.
+    pub for_neighbors: u16,
     /// After how many periods without a new part a stream may be forgotten, if another one needs
     /// its place; never if `None`. When a forgotten stream goes on, it is a new one: a process that
     /// was silent for half of this time may receive messages again, or miss them without a notice.

@@ -358,6 +358,18 @@ fn a_relay_allocates_nothing_in_the_steady_state() {
     assert!(sent.iter().sum::<usize>() >= 900);
 }
 
+#[test]
+fn the_last_places_are_for_neighbours_and_are_freed_first() {
+    let mut process = process(Settings { for_neighbors: 1, forget_after: Some(1), ..small() });
+    let hear = |process: &mut Process, origin| notices(&process.receive(1, part(origin, 0)));
+    assert_eq!(hear(&mut process, 5), [delivered(5, 0)]);
+    assert_eq!(hear(&mut process, 6), [Notice::TurnedAway(6)]);
+    assert_eq!(hear(&mut process, 1), [delivered(1, 0)]);
+    fire(&mut process, Timer::Period);
+    assert_eq!(hear(&mut process, 6), [delivered(6, 0)]);
+    assert_eq!(process.node.protocol.streams().len(), 2);
+}
+
 /// Each origin fills as much of the store as it gets, and then makes way for the next.
 #[test]
 fn origins_that_have_stopped_do_not_keep_their_room() {

@@ -73,6 +73,7 @@ impl Delivery {
             credit: 4,
             subscribers: 32,
             streams: 2,
+            for_neighbors: 0,
             forget_after: None,
             young: 50,
         };

@@ -43,6 +43,7 @@ impl Streams {
             credit: 1024,
             subscribers: 32,
             streams: 2,
+            for_neighbors: 0,
             forget_after: None,
             young: 50,
         })
