@@ -49,14 +49,19 @@ async fn print(node: &mut Connection, json: bool) -> Result<()> {
         }
         if event["event"] == "listening" {
             say_aside(format_args!("listening to the node at {}; Ctrl-C ends", node.node));
+        } else if event["event"] == "end" {
+            say_aside(format_args!("the node at {} has ended", node.node));
+            return Ok(());
         } else if json {
             output.say_in_turn(line).await;
         } else {
             output.say_in_turn(text(&event).context("the node runs another release")?).await;
         }
     }
-    say_aside(format_args!("the node at {} has ended", node.node));
-    Ok(())
+    bail!(
+        "events may be missing: they were read too slowly, or the node at {} has crashed",
+        node.node
+    )
 }
 
 /// The event as a line for people.

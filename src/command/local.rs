@@ -147,11 +147,11 @@ impl Connection {
         Ok(self.stream.write_all(line.as_bytes()).await?)
     }
 
-    /// The next line of the node; `None` at its end.
+    /// The next whole line of the node; `None` at the end of the connection.
     pub(super) async fn next_line(&mut self) -> Result<Option<String>> {
         let mut line = String::new();
-        let length = self.stream.read_line(&mut line).await?;
-        Ok((length > 0).then(|| line.trim_end().into()))
+        self.stream.read_line(&mut line).await?;
+        Ok(line.ends_with('\n').then(|| line.trim_end().into()))
     }
 }
 

@@ -31,10 +31,10 @@ pub(super) mod typed;
 mod values;
 
 use std::env;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use rumormill::SocketPeer;
 use rumormill::node::{Bound, Config, Handle, Loss, Recording};
 use rumormill::stacks::standard::Request;
@@ -90,6 +90,7 @@ async fn serve(arguments: &Arguments, driver: &Runtime) -> Result<Outcome> {
     let mut signals = Signals::listen()?;
     // A path that cannot be written is refused before the node runs.
     mistakes.note(settings.record.as_deref().map_or(Ok(()), file::check));
+    mistakes.note(check_record(&settings));
     let share = tokio::select! {
         () = signals.asked_to_end() => {
             Output { json: arguments.json }.end_early();
@@ -118,7 +119,7 @@ async fn serve(arguments: &Arguments, driver: &Runtime) -> Result<Outcome> {
     let mut talk = Talk::new(arguments.form(), &settings, &node, share, observed).await?;
     let talked = tokio::select! {
         () = signals.asked_to_end() => Ok(()),
-        () = reloading.asked_to_end(&monitor, guard.as_deref()) => Ok(()),
+        () = reloading.asked_to_end(&monitor, guard.as_ref()) => Ok(()),
         failed = talk.run(&node, &mut lines, &mut notices) => failed,
         failed = nothing_is_printed() => Err(failed),
     };
@@ -137,6 +138,7 @@ async fn serve(arguments: &Arguments, driver: &Runtime) -> Result<Outcome> {
     };
     talked?;
     talk.finish(&mut notices, &finished).await?;
+    monitor.feed.end().await;
     saved.map(|()| Outcome::Holds)
 }
 
@@ -165,6 +167,18 @@ fn configuration(settings: &Settings) -> Config {
         config.recording = Some(Recording::new(title));
     }
     config
+}
+
+/// Refuses a recording that would replace a secret of the node.
+fn check_record(settings: &Settings) -> Result<()> {
+    let real = |path: &Option<PathBuf>| path.as_ref()?.canonicalize().ok();
+    let secrets = [&settings.key_file, &settings.operation.http_token_file].map(real);
+    let record = real(&settings.record);
+    ensure!(
+        record.is_none() || !secrets.contains(&record),
+        "--record would overwrite the key or the token of the node; choose another file"
+    );
+    Ok(())
 }
 
 fn save(path: &Path, trace: &[u8], is_secret: bool) -> Result<()> {

@@ -24,6 +24,7 @@ pub(super) fn of(status: &Status) -> String {
     text.head("rumormill_start_time_seconds", "gauge", "When the node started, since 1970.");
     text.sample("rumormill_start_time_seconds", &[], started);
     text.gauge("rumormill_ready", "Whether the node reaches its group.", status.ready.into());
+    text.gauge("rumormill_behind", "Whether messages wait for the output.", status.behind.into());
     text.head("rumormill_members", "gauge", "Members that the node knows, itself included.");
     for state in State::ALL {
         let members = state.count(&status.members);

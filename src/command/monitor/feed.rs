@@ -3,14 +3,22 @@
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use serde::Serialize;
 use tokio::sync::watch;
+use tokio::time::timeout;
 
 /// The most bytes of events that wait for readers.
 ///
 /// Our choice: a few of the longest messages.
 const MOST: usize = 8 << 20;
+
+/// The last line of a node. A reader that does not get it may lack others, too.
+pub(in crate::command) const END: &str = "{\"event\":\"end\"}\n";
+
+/// How long a node that ends waits for the readers.
+const LAST_WAIT: Duration = Duration::from_secs(1);
 
 /// Events as lines of JSON. Clones share them.
 #[derive(Clone, Default)]
@@ -40,7 +48,7 @@ pub(in crate::command) struct Reader {
 
 /// The reader has lost events because it is too slow.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("{lost} events were lost because they were read too slowly")]
+#[error("at least {lost} events were lost because they were read too slowly")]
 pub(in crate::command) struct TooSlow {
     lost: u64,
 }
@@ -59,6 +67,13 @@ impl Feed {
         self.latest().push(line.into());
         self.0.next.send_modify(|next| *next += 1);
         Ok(())
+    }
+
+    /// Adds the last line, and gives the readers a moment to read it.
+    pub(in crate::command) async fn end(&self) {
+        self.latest().push(END.into());
+        self.0.next.send_modify(|next| *next += 1);
+        let _too_slow = timeout(LAST_WAIT, self.0.next.closed()).await;
     }
 
     pub(in crate::command) fn read(&self) -> Reader {

@@ -14,6 +14,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{error::Elapsed, sleep, timeout};
 
 use super::Monitor;
+use super::feed::END;
 use super::protocol::Answer;
 use super::request::{LONGEST, Request};
 use super::socket::Socket;
@@ -121,7 +122,7 @@ impl Client {
         Ok((!line.is_empty()).then_some(line))
     }
 
-    /// Writes each event when it happens, until the client goes.
+    /// Writes each event when it happens, until the client goes or the node ends.
     async fn pass_on_events(&mut self, monitor: &Monitor) -> Result<()> {
         let mut events = monitor.feed.read();
         self.write_line(b"{\"event\":\"listening\"}\n").await?;
@@ -129,6 +130,7 @@ impl Client {
             let mut byte = [0];
             tokio::select! {
                 event = events.next() => match event {
+                    Ok(line) if &*line == END => return self.write_line(END.as_bytes()).await,
                     Ok(line) => self.write_line(line.as_bytes()).await?,
                     Err(too_slow) => {
                         monitor.unserved.count_slow();

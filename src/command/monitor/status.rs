@@ -25,6 +25,8 @@ pub(in crate::command) struct Status {
     /// Why it is not ready.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(in crate::command) obstacle: Option<Obstacle>,
+    /// Whether the node accepts no messages because its standard output is behind.
+    pub(in crate::command) behind: bool,
     /// The members that the node knows, itself included.
     pub(in crate::command) members: Vec<Member>,
     /// The latest messages.

@@ -9,7 +9,7 @@ use tracing_subscriber::filter::{LevelFilter, Targets};
 use crate::command::logs;
 
 /// The settings of what surrounds a node.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(in crate::command) struct Operation {
     /// Where to serve HTTP.
     pub(in crate::command) http: Option<SocketAddr>,

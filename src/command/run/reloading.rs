@@ -4,7 +4,10 @@
 use std::fs::{self, File};
 use std::future::poll_fn;
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 use std::task::Poll;
+use std::thread;
+use std::time::Duration;
 
 use anyhow::{Context, Result};
 use nix::sys::signal::Signal as Known;
@@ -13,6 +16,8 @@ use rumormill::node::{KeyId, KeyRing};
 use serde_json::{Map, Value};
 use signal_hook::consts::{SIGALRM, SIGIO, SIGPROF, SIGUSR1, SIGUSR2, SIGVTALRM, SIGXFSZ};
 use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::sync::oneshot;
+use tokio::time::timeout;
 
 use super::settings::{Arguments, Settings};
 use crate::command::http::guard::Guard;
@@ -32,6 +37,9 @@ const IGNORED: [i32; 7] = [SIGUSR1, SIGUSR2, SIGALRM, SIGVTALRM, SIGPROF, SIGIO,
 
 /// Signals at which the node ends in order. Not every system has all of them.
 const ENDING: [&str; 5] = ["SIGABRT", "SIGPWR", "SIGQUIT", "SIGSTKFLT", "SIGXCPU"];
+
+/// After this time, a reload gives up a file.
+const LONGEST_READ: Duration = Duration::from_secs(5);
 
 /// What waits for signals.
 pub(super) struct Reloading<'a> {
@@ -69,7 +77,7 @@ impl<'a> Reloading<'a> {
 
     /// Reloads the settings at each SIGHUP. Returns when the terminal is closed, or at one of the
     /// signals that end the node.
-    pub(super) async fn asked_to_end(&mut self, monitor: &Monitor, guard: Option<&Guard>) {
+    pub(super) async fn asked_to_end(&mut self, monitor: &Monitor, guard: Option<&Arc<Guard>>) {
         loop {
             tokio::select! {
                 _ = self.hang_up.recv() => {}
@@ -88,10 +96,14 @@ impl<'a> Reloading<'a> {
     }
 
     /// Reloads the settings. Those that need a restart are named each time until then.
-    async fn reload(&mut self, monitor: &Monitor, guard: Option<&Guard>) -> Result<()> {
-        let (mut given, settings) = (self.arguments.given()?, Settings::of(self.arguments)?);
-        let read_token = |guard: &Guard| guard.read_token_again(&settings.operation);
-        let has_other_token = guard.map_or(Ok(false), read_token)?;
+    async fn reload(&mut self, monitor: &Monitor, guard: Option<&Arc<Guard>>) -> Result<()> {
+        let (arguments, guard) = (self.arguments.clone(), guard.cloned());
+        let (mut given, settings) =
+            read_apart(move || Ok((arguments.given()?, Settings::of(&arguments)?))).await?;
+        let operation = settings.operation.clone();
+        let has_other_token =
+            read_apart(move || guard.map_or(Ok(false), |it| it.read_token_again(&operation)))
+                .await?;
         let names = names(&self.given, &given);
         let (mut changed, fixed): (Vec<_>, Vec<_>) = names.into_iter().partition(|name| {
             let is_of_list = name == "join" && settings.is_overlay();
@@ -131,6 +143,16 @@ impl<'a> Reloading<'a> {
         }
         Ok(())
     }
+}
+
+/// Reads files in a thread of its own, so that one that blocks does not stop the node.
+async fn read_apart<T: Send + 'static>(
+    read: impl FnOnce() -> Result<T> + Send + 'static,
+) -> Result<T> {
+    let (answer, answered) = oneshot::channel();
+    thread::spawn(move || drop(answer.send(read())));
+    let late = "a file cannot be read in time; check that it is no pipe, and that its disk answers";
+    timeout(LONGEST_READ, answered).await.context(late)??
 }
 
 /// Returns after one of the signals.

@@ -28,7 +28,7 @@ use crate::command::member::{Neighbors, Part, Preset, Ways};
 use crate::command::{keys, logs};
 
 /// Run a node that broadcasts the lines of its standard input and prints the messages it receives
-#[derive(Args)]
+#[derive(Clone, Args)]
 pub(crate) struct Arguments {
     /// Read settings from a TOML file; its keys are the flags below, with _ instead of -, and `join` is
     /// a list; a flag overrides the file
@@ -80,7 +80,7 @@ impl Arguments {
 }
 
 /// The settings that can be given by a flag or in the file.
-#[derive(Args, Serialize, Deserialize, Default)]
+#[derive(Clone, Args, Serialize, Deserialize, Default)]
 #[serde(deny_unknown_fields)]
 struct Flags {
     /// The address on which the node listens; port 0 chooses a free port [default: 127.0.0.1:0]

@@ -208,7 +208,7 @@ impl Talk {
         self.observer.look(node).await?;
         if self.behind_since.take_if(|since| since.elapsed() > self.patience).is_some() {
             warn_aside(
-                "the standard output is not read; the other nodes go on, and this one may miss messages",
+                "the standard output is not read, so the node accepts no messages and may miss some",
             );
         }
         if self.received.has_grown() {
@@ -390,7 +390,7 @@ impl Talk {
                 false => ("with", "without"),
             };
             warn_aside(format_args!(
-                "{address} runs {other} --overlay, and this node {own} it, so they ignore each other; start all nodes \
+                "{address} runs {other} --overlay, and this node {own} it, so they form no cluster; start all nodes \
                  of a cluster with --overlay, or all without it"
             ));
         }

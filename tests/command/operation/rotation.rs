@@ -112,7 +112,8 @@ fn the_key_of_thirty_nodes_is_replaced_while_one_is_paused_and_no_line_is_lost()
     // A restarted node has the next key from its file.
     let restarted = running.pop().expect("it was paused").end("TERM");
     let (mut restarted_again, _) = start(1, &["--join", &places[0]]);
-    restarted_again.says_aside(&format!("has {NODES} nodes"));
+    // Its seed may still list the former process, which then leaves.
+    restarted_again.says_aside(&format!(" {NODES} nodes"));
 
     let next = fs::read_to_string(file(3)).expect("a key");
     assert_ne!(next, fs::read_to_string(&old).expect("a key"));
@@ -231,6 +232,13 @@ fn the_list_of_keys_marks_a_failed_member() {
     a.says_aside("failed: ");
     let listed = nodes.ask(&["keys", "--node", &at_a], "");
     assert!(listed.out.ends_with(&format!("no answer: {at_b}, which has failed\n")), "{listed:?}");
+}
+
+#[test]
+fn a_recording_does_not_overwrite_the_key() {
+    let file = key(&folder("recorded-key"), "group.key");
+    let both = ["run", "--check-config", "--key-file", text(&file), "--record", text(&file)];
+    assert!(finish(&both).error().contains("would overwrite the key"));
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::io::{self, BufRead, BufReader, Write};
 use std::net::{Shutdown, UdpSocket};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
+use std::process::Command;
 use std::time::Instant;
 
 use super::Nodes;
@@ -122,4 +123,49 @@ fn a_removed_socket_is_restored() {
     let (_node, at) = nodes.node(&[]);
     fs::remove_dir_all(&nodes.sockets).expect("our folder");
     assert_eq!(nodes.only(), at);
+}
+
+#[test]
+fn events_that_end_before_the_last_one_are_an_error() {
+    let nodes = Nodes::of("cut-events");
+    let (killed, _) = nodes.node(&[]);
+    let mut events = nodes.start(&["events"]);
+    events.says_aside("listening to");
+    drop(killed);
+    let cut = events.finish();
+    assert!(cut.code == Some(2) && cut.err.contains("events may be missing"), "{cut:?}");
+}
+
+#[test]
+fn a_node_shows_that_its_output_is_behind() {
+    let nodes = Nodes::of("output-behind");
+    let (_reader, writer) = io::pipe().expect("a pipe");
+    let mut unread = command(&["run"]);
+    unread.env("RUMORMILL_SOCKETS", &nodes.sockets).stdout(writer);
+    let mut unread = Running::of(unread);
+    let at = address(&mut unread);
+    nodes.wait_for(&at, "an idle output", |status| status["behind"] == false);
+    let (mut sender, _) = nodes.node(&["--join", &at]);
+    // One line is being written, one waits for that, and the third has no place.
+    for count in 1..=3 {
+        sender.hears(&[&vec![b'x'; 1 << 20][..], b"\n"].concat());
+        nodes.wait_for(&at, "the line", |status| status["totals"]["delivered"] == count);
+    }
+    unread.says_aside("the standard output is not read");
+    nodes.wait_for(&at, "a full output", |status| status["behind"] == true);
+    assert!(unread.end("TERM").err.contains("may not have accepted the latest messages"));
+}
+
+#[test]
+fn a_file_that_blocks_a_reload_does_not_stop_the_node() {
+    let nodes = Nodes::of("blocked-reload");
+    let file = folder("blocked-settings").join("node.toml");
+    fs::write(&file, "").expect("a file of the test");
+    let (mut node, at) = nodes.node(&["--config", file.to_str().expect("a path of ASCII")]);
+    fs::remove_file(&file).expect("our file");
+    assert!(Command::new("mkfifo").arg(&file).status().is_ok_and(|it| it.success()));
+    node.signal("HUP");
+    node.says_aside("the settings are unchanged: a file cannot be read in time");
+    assert_eq!(nodes.only(), at);
+    assert!(node.end("TERM").err.contains("datagrams sent"));
 }

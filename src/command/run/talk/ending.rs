@@ -47,6 +47,11 @@ impl Talk {
         self.observer.see(Sight::of(&finished.node, &[]));
         self.news.tell(self.observer.members(), &mut self.printer)?;
         self.list_unread(next_messages(&finished.node))?;
+        if self.is_behind {
+            warn_aside(
+                "the standard output was behind, so the node may not have accepted the latest messages",
+            );
+        }
         let kept = self.sending.kept(copied(&finished.node));
         if kept > 0 {
             let lines = counted(kept as usize, "line", "lines");

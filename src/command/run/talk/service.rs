@@ -61,6 +61,7 @@ impl Talk {
             encrypted: self.is_encrypted,
             ready: obstacle.is_none(),
             obstacle,
+            behind: self.is_behind,
             members: self.observer.members().values().cloned().collect(),
             messages: self.observer.messages(),
             totals: Totals {
