@@ -15,8 +15,10 @@ extern crate alloc;
 
 pub mod analysis;
 mod effects;
+pub mod endpoint;
 mod id;
 mod index;
+pub mod keys;
 mod neighborhood;
 mod node;
 mod peer;

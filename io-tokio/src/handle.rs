@@ -205,7 +205,7 @@ impl<X: Protocol<SocketPeer>> Handle<X> {
     /// # Errors
     /// When the node has no keys, or has stopped.
     pub async fn key_ring(&self) -> Result<KeyRing, KeysError> {
-        Question::keys(&self.questions, |sealing| Ok(sealing.held().ring.clone())).await
+        Question::keys(&self.questions, |sealing| Ok(sealing.0.held().ring.clone().into())).await
     }
 
     /// Lets the node have these keys, as after a restart with them. They count as stored: a

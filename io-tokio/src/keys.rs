@@ -1,116 +1,63 @@
-//! The secret keys of a group.
+//! What [`rumormill_core::keys`] needs of the operating system: files and random numbers.
 
-mod changes;
 mod file;
 mod secrecy;
 
-use std::fmt;
 use std::str::FromStr;
 
-use base16ct::{lower, mixed};
-use ring::hmac::{self, HMAC_SHA256};
-use ring::rand::{SystemRandom, generate};
-use serde::{Deserialize, Serialize};
-use zeroize::Zeroizing;
+use rumormill_core::keys::{self, KeyRefused};
 
 pub use file::KeyFileError;
+pub use rumormill_core::keys::{Key, KeyError, KeyId, MAX_KEYS, NotAnId};
 pub use secrecy::{NotSecret, check_secrecy};
 
-/// The most keys of a ring.
-pub const MAX_KEYS: usize = 16;
-
-/// A secret key that all nodes of a group have: 32 bytes, as text 64 hexadecimal digits.
-///
-/// It is removed from memory when it is dropped, and `Debug` prints only its [`KeyId`].
-#[derive(Clone)]
-pub struct Key(pub(crate) Zeroizing<[u8; 32]>);
-
-/// Names a key, and reveals nothing about it: the first bytes of a keyed hash.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(into = "String", try_from = "String")]
-pub struct KeyId(pub(crate) [u8; 4]);
-
-/// The keys of a node, at least one and at most [`MAX_KEYS`]. The first one is active: the node encrypts with it. It
-/// accepts datagrams that are encrypted with any of them.
+/// A [`keys::KeyRing`] that can be read from a file and written to one. `From` converts both ways.
 #[derive(Clone, Debug)]
-pub struct KeyRing(Vec<Key>);
-
-/// Why a text is not a ring of keys. The text itself is not quoted.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-pub enum KeyError {
-    /// There is no key.
-    #[error("there is no key; `rumormill keygen` creates one")]
-    Missing,
-    /// A line is not a key.
-    #[error("line {line} is not a key of 64 hexadecimal digits; `rumormill keygen` creates one")]
-    Malformed {
-        /// The number of the line, from 1.
-        line: usize,
-    },
-    /// A key occurs twice.
-    #[error("the key {id} is there twice; remove one of them")]
-    Twice {
-        /// The key.
-        id: KeyId,
-    },
-    /// There are too many keys.
-    #[error("there are more than {MAX_KEYS} keys; remove those that are out of use")]
-    TooMany,
-}
-
-impl Key {
-    /// Creates a key from random numbers of the operating system.
-    ///
-    /// # Panics
-    /// If the operating system has none.
-    #[must_use]
-    pub fn generate() -> Self {
-        Self(Zeroizing::new(random()))
-    }
-
-    /// The key as text. Treat it as a secret, too.
-    #[must_use]
-    pub fn to_text(&self) -> Zeroizing<String> {
-        let mut digits = Zeroizing::new([0; 64]);
-        let text = lower::encode_str(&self.0[..], &mut digits[..]);
-        Zeroizing::new(text.expect("two digits for each byte").into())
-    }
-
-    /// Its name.
-    #[must_use]
-    pub fn id(&self) -> KeyId {
-        let hash = hmac::sign(&self.root(), b"id");
-        KeyId(*hash.as_ref().first_chunk().expect("a hash is longer"))
-    }
-
-    /// The key from which all others are derived.
-    pub(crate) fn root(&self) -> hmac::Key {
-        hmac::Key::new(HMAC_SHA256, &self.0[..])
-    }
-}
+pub struct KeyRing(pub(crate) keys::KeyRing);
 
 /// Random bytes of the operating system.
 pub(crate) fn random() -> [u8; 32] {
-    let bytes = generate(&SystemRandom::new()).expect("the operating system has random numbers");
-    bytes.expose()
+    *Key::generate().as_bytes()
 }
 
 impl KeyRing {
     /// A ring with a single key.
     #[must_use]
     pub fn new(key: Key) -> Self {
-        Self(vec![key])
+        Self(keys::KeyRing::new(key))
     }
 
-    /// Of a node without a key.
-    pub(crate) fn none() -> Self {
-        Self(Vec::new())
-    }
-
-    /// The keys; the first one is active.
+    /// See [`keys::KeyRing::keys`].
     #[must_use]
     pub fn keys(&self) -> &[Key] {
-        &self.0
+        self.0.keys()
+    }
+
+    /// See [`keys::KeyRing::ids`].
+    #[must_use]
+    pub fn ids(&self) -> Vec<KeyId> {
+        self.0.ids()
+    }
+
+    /// See [`keys::KeyRing::key`].
+    #[must_use]
+    pub fn key(&self, id: KeyId) -> Option<&Key> {
+        self.0.key(id)
+    }
+
+    /// See [`keys::KeyRing::install`].
+    pub fn install(&mut self, key: &Key) -> Result<(), KeyRefused> {
+        self.0.install(key)
+    }
+
+    /// See [`keys::KeyRing::activate`].
+    pub fn activate(&mut self, id: KeyId) -> Result<(), KeyRefused> {
+        self.0.activate(id)
+    }
+
+    /// See [`keys::KeyRing::retire`].
+    pub fn retire(&mut self, id: KeyId) -> Result<(), KeyRefused> {
+        self.0.retire(id)
     }
 }
 
@@ -119,114 +66,18 @@ impl FromStr for KeyRing {
     type Err = KeyError;
 
     fn from_str(text: &str) -> Result<Self, KeyError> {
-        let mut keys = Vec::<Key>::new();
-        for (line, digits) in (1..).zip(text.lines().map(str::trim)) {
-            if digits.is_empty() || digits.starts_with('#') {
-                continue;
-            }
-            let mut bytes = Zeroizing::new([0; 32]);
-            let read = mixed::decode(digits, &mut bytes[..]).map(<[u8]>::len);
-            if read != Ok(bytes.len()) {
-                return Err(KeyError::Malformed { line });
-            }
-            let key = Key(bytes);
-            if keys.iter().any(|other| other.id() == key.id()) {
-                return Err(KeyError::Twice { id: key.id() });
-            }
-            if keys.len() == MAX_KEYS {
-                return Err(KeyError::TooMany);
-            }
-            keys.push(key);
-        }
-        if keys.is_empty() { Err(KeyError::Missing) } else { Ok(Self(keys)) }
+        text.parse().map(Self)
     }
 }
 
-impl fmt::Debug for Key {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Key({})", self.id())
+impl From<keys::KeyRing> for KeyRing {
+    fn from(ring: keys::KeyRing) -> Self {
+        Self(ring)
     }
 }
 
-impl fmt::Display for KeyId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:08x}", u32::from_be_bytes(self.0))
-    }
-}
-
-impl fmt::Debug for KeyId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, f)
-    }
-}
-
-/// Reads the eight digits that `Display` writes.
-impl FromStr for KeyId {
-    type Err = NotAnId;
-
-    fn from_str(text: &str) -> Result<Self, NotAnId> {
-        let mut id = [0; 4];
-        let read = mixed::decode(text, &mut id).map(<[u8]>::len);
-        if read == Ok(id.len()) { Ok(Self(id)) } else { Err(NotAnId) }
-    }
-}
-
-impl TryFrom<String> for KeyId {
-    type Error = NotAnId;
-
-    fn try_from(text: String) -> Result<Self, NotAnId> {
-        text.parse()
-    }
-}
-
-impl From<KeyId> for String {
-    fn from(id: KeyId) -> Self {
-        id.to_string()
-    }
-}
-
-/// A text is not the name of a key.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("the name of a key has 8 hexadecimal digits")]
-pub struct NotAnId;
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_key_survives_its_text_and_has_another_name_than_others() {
-        let (key, other) = (Key::generate(), Key::generate());
-        let text = format!("# the active key\n\n  {} \r\n{}\n", *key.to_text(), *other.to_text());
-        let ring: KeyRing = text.parse().expect("two keys");
-        let ids: Vec<_> = ring.keys().iter().map(Key::id).collect();
-        assert_eq!(ids, [key.id(), other.id()]);
-        assert_ne!(key.id(), other.id());
-        assert_eq!(key.id().to_string().parse(), Ok(key.id()));
-        assert_eq!("0123456".parse::<KeyId>(), Err(NotAnId));
-    }
-
-    #[test]
-    fn neither_debug_nor_an_error_nor_the_name_contains_the_key() {
-        let ring = KeyRing::new(Key::generate());
-        let text = ring.keys()[0].to_text();
-        let shown = format!("{ring:?} {:?}", ring.keys()[0].id());
-        let wrong = format!("{}0", *text).parse::<KeyRing>().expect_err("65 digits");
-        for shown in [shown, format!("{wrong} {wrong:?}")] {
-            assert!((0..=text.len() - 8).all(|at| !shown.contains(&text[at..at + 8])), "{shown}");
-        }
-    }
-
-    #[test]
-    fn a_text_that_is_not_a_ring_is_refused_with_its_line() {
-        let key = |byte: u8| format!("{byte:02x}").repeat(32);
-        let refused = |text: &str| text.parse::<KeyRing>().expect_err(text);
-        assert_eq!(refused("\n# none\n"), KeyError::Missing);
-        assert_eq!(refused(&format!("{}\nsecret", key(1))), KeyError::Malformed { line: 2 });
-        assert_eq!(refused(&key(1)[2..]), KeyError::Malformed { line: 1 });
-        let twice = refused(&format!("{}\n{}", key(0xab), key(0xab).to_uppercase()));
-        assert!(matches!(twice, KeyError::Twice { .. }));
-        let many: Vec<_> = (0..=MAX_KEYS as u8).map(key).collect();
-        assert_eq!(refused(&many.join("\n")), KeyError::TooMany);
+impl From<KeyRing> for keys::KeyRing {
+    fn from(ring: KeyRing) -> Self {
+        ring.0
     }
 }

@@ -150,7 +150,7 @@ impl<X: Protocol<SocketPeer>> Coordinator<X> {
 
     /// The key with this name, from this node or from a member that changes to it.
     async fn key(&self, id: KeyId, survey: &Survey) -> Result<Key, KeysError> {
-        let own = self.with_keys(move |sealing| Ok(sealing.held().ring.key(id).cloned())).await?;
+        let own = self.with_keys(move |sealing| Ok(sealing.0.held().ring.key(id).cloned())).await?;
         if let Some(key) = own {
             return Ok(key);
         }

@@ -74,7 +74,7 @@ impl KeyRing {
         let is_comment = |line: &&str| line.trim_start().starts_with('#');
         let comments = before.lines().filter(is_comment);
         comments.for_each(|line| text.extend([line, "\n"]));
-        self.keys().iter().for_each(|key| text.extend([&key.to_text()[..], "\n"]));
+        text.push_str(&self.0.to_text());
         if text.len() > LARGEST {
             return Err(io::Error::other("its comments leave no room for the keys"));
         }

@@ -14,7 +14,6 @@
 //! The last two answer the others, and have their number.
 
 use rumormill_core::wire::{self, Malformed, Reader, Wire, Writer};
-use zeroize::Zeroizing;
 
 use super::MemberKeys;
 use crate::{Key, KeyId, MAX_KEYS};
@@ -78,14 +77,14 @@ impl Wire for Letter {
         match self {
             Self::Order(_, Order::Show) => {}
             Self::Order(_, Order::Install(key)) | Self::Answer(_, Answer::Key(key)) => {
-                frame.value(&*key.0);
+                frame.value(key.as_bytes());
             }
             Self::Order(_, Order::Activate(id) | Order::Retire(id) | Order::Send(id)) => {
-                frame.value(&id.0);
+                frame.value(&<[u8; 4]>::from(*id));
             }
             Self::Answer(_, Answer::Keys(keys)) => {
                 for list in [&keys.accepted[..], &keys.stored, keys.latest.as_slice()] {
-                    frame.list(list, |frame, id| frame.value(&id.0));
+                    frame.list(list, |frame, id| frame.value(&<[u8; 4]>::from(*id)));
                 }
                 frame.number(keys.outdated as u64);
             }
@@ -116,11 +115,11 @@ impl Wire for Letter {
 }
 
 fn key(frame: &mut Reader<'_>) -> Result<Key, Malformed> {
-    Ok(Key(Zeroizing::new(frame.value()?)))
+    Ok(Key::from_bytes(frame.value()?))
 }
 
 fn id(frame: &mut Reader<'_>) -> Result<KeyId, Malformed> {
-    Ok(KeyId(frame.value()?))
+    Ok(frame.value::<[u8; 4]>()?.into())
 }
 
 /// Reads the letter in a frame, and writes it again: for the fuzzer.
@@ -151,7 +150,7 @@ mod tests {
 
     #[test]
     fn a_letter_survives_and_no_machine_takes_it_for_a_message() {
-        let (key, id) = (Key::generate(), KeyId([1, 2, 3, 4]));
+        let (key, id) = (Key::generate(), KeyId::from([1, 2, 3, 4]));
         let keys = MemberKeys {
             accepted: vec![id; MAX_KEYS],
             stored: vec![id, key.id()],

@@ -49,7 +49,7 @@ impl<X: Protocol<SocketPeer>> Service<X> {
         let neighbors = Question::look(questions, |node| node.neighborhood.peers().to_vec());
         let (neighbors, ordered) = (neighbors.await?, order.clone());
         let (before, held, outdated) = Question::keys(questions, move |sealing| {
-            let before = sealing.held().ring.ids();
+            let before = sealing.0.held().ring.ids();
             // The answer shows whether it was done.
             let _refused = match &ordered {
                 Order::Show | Order::Send(_) => Ok(()),
@@ -57,7 +57,7 @@ impl<X: Protocol<SocketPeer>> Service<X> {
                 Order::Activate(id) => sealing.activate(*id),
                 Order::Retire(id) => sealing.retire(*id),
             };
-            Ok((before, sealing.held().clone(), sealing.outdated(&neighbors)))
+            Ok((before, sealing.0.held().clone(), sealing.0.outdated(&neighbors)))
         })
         .await?;
         let accepted = held.ring.ids();
@@ -74,7 +74,7 @@ impl<X: Protocol<SocketPeer>> Service<X> {
         let stored = match self.file.clone() {
             None => held.stored,
             Some(file) => {
-                let store = move || store(&file, &order, &held.ring);
+                let store = move || store(&file, &order, &held.ring.into());
                 // It fails only when the runtime ends.
                 spawn_blocking(store).await.unwrap_or_default()
             }

@@ -1,12 +1,14 @@
 //! A session between two nodes: it encrypts the datagrams of one of them, and opens those of the other.
 
-use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
-use rumormill_core::wire::Malformed;
+use alloc::vec::Vec;
+
+use crate::wire::Malformed;
 
 use super::Barred;
+use super::aead::Aead;
 use super::format::{HEADER, Kind, Name, TAG, header, number};
 use super::window::Window;
-use crate::KeyId;
+use crate::keys::KeyId;
 
 /// The number of datagrams after which a session is replaced. Up to there, an attacker can distinguish encrypted from
 /// random data with a probability of at most 2^-57 (RFC 9001, appendix B.1).
@@ -25,17 +27,22 @@ pub(super) struct Session {
     pub(super) name: Name,
     /// The key of the ring from which it was derived.
     pub(super) key: KeyId,
-    cipher: LessSafeKey,
+    cipher: Aead,
     side: Side,
     next: u64,
     arrived: Window,
 }
 
 impl Session {
-    pub(super) fn new(name: Name, key: KeyId, secret: &[u8; 32], side: Side) -> Self {
-        let cipher = UnboundKey::new(&AES_256_GCM, secret).expect("it has the right length");
-        let cipher = LessSafeKey::new(cipher);
-        Self { name, key, cipher, side, next: 0, arrived: Window::default() }
+    pub(super) fn new(name: Name, key: KeyId, secret: &[u8; 32], side: Side) -> Option<Self> {
+        Aead::new(secret).map(|cipher| Self {
+            name,
+            key,
+            cipher,
+            side,
+            next: 0,
+            arrived: Window::default(),
+        })
     }
 
     /// Whether another one should replace it: it has encrypted too many datagrams, or this node has chosen its key and
@@ -53,9 +60,8 @@ impl Session {
         out.extend_from_slice(&header);
         let start = out.len();
         out.extend_from_slice(frame);
-        let tag =
-            self.cipher.seal_in_place_separate_tag(nonce, Aad::from(header), &mut out[start..]);
-        out.extend_from_slice(tag.expect("no frame is too long for the cipher").as_ref());
+        let tag = self.cipher.seal(nonce, &header, &mut out[start..]);
+        out.extend_from_slice(&tag);
     }
 
     /// Decrypts the datagram behind its header in place, and returns the length of its frame.
@@ -68,29 +74,28 @@ impl Session {
             return Err(Barred::Replayed);
         }
         let other = if self.side == Side::Caller { Side::Called } else { Side::Caller };
-        let opened = self.cipher.open_in_place(nonce(other, number), Aad::from(*header), body);
-        let length = opened.map_err(|_| Barred::Forged)?.len();
+        let length = self.cipher.open(nonce(other, number), header, body).ok_or(Barred::Forged)?;
         // A forged datagram must not take the place of the real one, so this comes last.
         self.arrived.insert(number);
         Ok(length)
     }
 }
 
-fn nonce(side: Side, number: u64) -> Nonce {
-    let mut nonce = [0; NONCE_LEN];
+fn nonce(side: Side, number: u64) -> [u8; 12] {
+    let mut nonce = [0; 12];
     nonce[0] = side as u8;
     nonce[4..].copy_from_slice(&number.to_be_bytes());
-    Nonce::assume_unique_for_key(nonce)
+    nonce
 }
 
-#[cfg(test)]
+#[cfg(all(test, feature = "encryption"))]
 mod tests {
     use super::*;
 
     #[test]
     fn a_session_is_replaced_in_time() {
         let (active, other) = (KeyId([1; 4]), KeyId([2; 4]));
-        let mut session = Session::new([0; 4], active, &[3; 32], Side::Called);
+        let mut session = Session::new([0; 4], active, &[3; 32], Side::Called).expect("a cipher");
         session.next = MOST - 1;
         assert!(!session.is_old(active) && !session.is_old(other));
         session.seal(b"the last one", &mut Vec::new());

@@ -1,12 +1,12 @@
-//! Changes the keys of a running node. [`Handle::install_key`](crate::Handle::install_key) says in which order a group does
-//! it without losses, and [`Coordinator`](crate::rotation::Coordinator) does it, and proves each step.
+//! Changes the keys of a running node.
 
-use rumormill_core::{Peer as _, SocketPeer};
+use alloc::vec::Vec;
+
+use crate::{Peer as _, SocketPeer};
 
 use super::format::ClusterKey;
-use super::{Peer, Sealing};
-use crate::keys::MAX_KEYS;
-use crate::{Key, KeyId, KeyRing};
+use super::{Peer, Sessions};
+use crate::keys::{Key, KeyId, KeyRefused, KeyRing};
 
 /// A key of a running node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -19,34 +19,16 @@ pub struct KeyState {
     pub sessions: usize,
 }
 
-/// Why the keys of a node were not changed.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-pub enum KeyRefused {
-    /// It does not have this key.
-    #[error("the node does not have the key {id}; install it first")]
-    Unknown {
-        /// The name of the key.
-        id: KeyId,
-    },
-    /// The node encrypts with this key.
-    #[error("the key {id} is active; activate another one first")]
-    Active {
-        /// The name of the key.
-        id: KeyId,
-    },
-    /// The node has [`MAX_KEYS`] keys.
-    #[error("the node has {MAX_KEYS} keys; retire one first")]
-    TooMany,
-}
-
 /// The keys of a node as they were given to it.
 #[derive(Clone, Debug)]
-pub(crate) struct Held {
-    pub(crate) ring: KeyRing,
+#[non_exhaustive]
+pub struct Held {
+    /// The keys, the active one first.
+    pub ring: KeyRing,
     /// The key that was installed last.
-    pub(crate) latest: Option<KeyId>,
+    pub latest: Option<KeyId>,
     /// The keys with which the application has started the node, or replaced them. It will do so again.
-    pub(crate) stored: Vec<KeyId>,
+    pub stored: Vec<KeyId>,
 }
 
 impl Held {
@@ -55,7 +37,7 @@ impl Held {
     }
 }
 
-impl Sealing {
+impl Sessions {
     /// The keys, the active one first.
     #[must_use]
     pub fn keys(&self) -> Vec<KeyState> {
@@ -67,12 +49,13 @@ impl Sealing {
         self.keys.iter().enumerate().map(state).collect()
     }
 
-    pub(crate) fn held(&self) -> &Held {
+    /// The keys themselves.
+    pub fn held(&self) -> &Held {
         &self.held
     }
 
     /// With how many of these nodes the latest session has another key than the active one.
-    pub(crate) fn outdated(&self, nodes: &[SocketPeer]) -> usize {
+    pub fn outdated(&self, nodes: &[SocketPeer]) -> usize {
         let latest = |node: &SocketPeer| self.peers.get(&node.to_contact())?.sessions.first();
         let active = self.keys[0].id;
         nodes.iter().filter_map(latest).filter(|session| session.key != active).count()
@@ -81,7 +64,7 @@ impl Sealing {
     /// Accepts another key, too.
     ///
     /// # Errors
-    /// When there are [`MAX_KEYS`] keys.
+    /// When there are [`MAX_KEYS`](crate::keys::MAX_KEYS) keys.
     pub fn install(&mut self, key: &Key) -> Result<(), KeyRefused> {
         self.held.ring.install(key)?;
         self.held.latest = Some(key.id());
@@ -130,7 +113,8 @@ impl Sealing {
         let is_old =
             |peer: &Peer| peer.sessions.first().is_none_or(|session| session.key != active);
         let old = self.peers.iter().filter(|(_, peer)| is_old(peer)).map(|(&place, _)| place);
-        let old: Vec<_> = old.collect();
+        let mut old: Vec<_> = old.collect();
+        old.sort_unstable();
         for place in self.attempts.begin_again(old) {
             let (token, hello) = self.hello();
             self.attempts.begin(place, token, hello);

@@ -1,7 +1,28 @@
 //! Changes of a ring of keys.
 
+use alloc::vec::Vec;
+
 use super::{Key, KeyId, KeyRing, MAX_KEYS};
-use crate::sealing::KeyRefused;
+
+/// Why the keys of a node were not changed.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum KeyRefused {
+    /// It does not have this key.
+    #[error("the node does not have the key {id}; install it first")]
+    Unknown {
+        /// The name of the key.
+        id: KeyId,
+    },
+    /// The node encrypts with this key.
+    #[error("the key {id} is active; activate another one first")]
+    Active {
+        /// The name of the key.
+        id: KeyId,
+    },
+    /// The node has [`MAX_KEYS`] keys.
+    #[error("the node has {MAX_KEYS} keys; retire one first")]
+    TooMany,
+}
 
 impl KeyRing {
     /// The names of the keys, that of the active one first.

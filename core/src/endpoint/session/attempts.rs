@@ -1,14 +1,15 @@
 //! The sessions on which this node tries to agree, and the datagrams that wait for them.
 
-use std::mem;
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::mem;
 
-use hashbrown::HashMap;
-use rumormill_core::SocketPeer;
+use crate::SocketPeer;
 
 use super::MOST_PEERS;
 use super::format::{Greeting, Name, Token};
 
-/// For how many [`tick`](super::Sealing::tick)s a node tries to reach another one.
+/// For how many [`tick`](super::Sessions::tick)s a node tries to reach another one.
 const TICKS: u8 = 16;
 
 /// The most bytes of datagrams that wait.
@@ -31,7 +32,7 @@ pub(super) struct Attempt {
 
 #[derive(Debug, Default)]
 pub(super) struct Attempts {
-    to: HashMap<SocketPeer, Attempt>,
+    to: BTreeMap<SocketPeer, Attempt>,
     bytes: usize,
 }
 

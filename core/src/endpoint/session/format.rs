@@ -9,12 +9,14 @@
 //! | Challenge, Answer | the name of the key (4), tokens a and b (32), a hash (32) |
 //! | Unknown | the name of the session (4) and the number (8) of the datagram that cannot be opened; nothing for a plain one |
 
+use alloc::vec;
+use alloc::vec::Vec;
+
+use crate::wire::{self, Label, Malformed, VERSION};
 use arrayvec::ArrayVec;
-use ring::hmac::{self, HMAC_SHA256};
-use rumormill_core::wire::{self, Label, Malformed, VERSION};
 
 use super::Barred;
-use crate::{Key, KeyId, KeyRing};
+use crate::keys::{Key, KeyId, KeyRing, Mac};
 
 const MAGIC: [u8; 2] = *b"rs";
 
@@ -93,7 +95,7 @@ pub(super) fn number(header: &[u8; HEADER]) -> u64 {
 #[derive(Debug)]
 pub(super) struct ClusterKey {
     pub(super) id: KeyId,
-    secret: hmac::Key,
+    secret: Mac,
 }
 
 impl ClusterKey {
@@ -103,14 +105,11 @@ impl ClusterKey {
 
     /// What a node has that has no key.
     pub(super) fn public(label: &Label) -> Self {
-        Self::bound(NO_KEY, &hmac::Key::new(HMAC_SHA256, b"no key"), label)
+        Self::bound(NO_KEY, &Mac::new(b"no key"), label)
     }
 
-    fn bound(id: KeyId, root: &hmac::Key, label: &Label) -> Self {
-        let mut bound = hmac::Context::with_key(root);
-        bound.update(b"label");
-        bound.update(label.as_str().as_bytes());
-        Self { id, secret: hmac::Key::new(HMAC_SHA256, bound.sign().as_ref()) }
+    fn bound(id: KeyId, root: &Mac, label: &Label) -> Self {
+        Self { id, secret: Mac::new(&root.sign(&[b"label", label.as_str().as_bytes()])) }
     }
 
     /// The keys of a ring, in its order. Without any, there is the public one.
@@ -123,8 +122,7 @@ impl ClusterKey {
 
     /// The secret of the session with these tokens.
     pub(super) fn session(&self, tokens: &[Token; 2]) -> [u8; 32] {
-        let hash = hmac::sign(&self.secret, &covered(Kind::Sealed, tokens));
-        *hash.as_ref().first_chunk().expect("a hash has this length")
+        self.secret.sign(&[&covered(Kind::Sealed, tokens)])
     }
 
     /// A greeting with these tokens.
@@ -133,8 +131,7 @@ impl ClusterKey {
         greeting.extend([MAGIC[0], MAGIC[1], VERSION, kind as u8]);
         greeting.extend(self.id.0);
         greeting.extend(tokens.as_flattened().iter().copied());
-        let hash = hmac::sign(&self.secret, &covered(kind, tokens));
-        greeting.extend(hash.as_ref().iter().copied());
+        greeting.extend(self.secret.sign(&[&covered(kind, tokens)]));
         greeting
     }
 
@@ -147,7 +144,7 @@ impl ClusterKey {
     ) -> Result<(), Barred> {
         let is_public = self.id == NO_KEY;
         let refused = if is_public { Malformed::Label.into() } else { Barred::Forged };
-        hmac::verify(&self.secret, &covered(kind, tokens), hash).map_err(|_| refused)
+        self.secret.verify(&[&covered(kind, tokens)], hash).then_some(()).ok_or(refused)
     }
 }
 

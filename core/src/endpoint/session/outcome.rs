@@ -1,13 +1,13 @@
 //! What can happen to a datagram.
 
-use std::ops::Range;
+use core::ops::Range;
 
-use rumormill_core::wire::Malformed;
+use crate::wire::Malformed;
 
 use super::Greeting;
-use crate::KeyId;
+use crate::keys::KeyId;
 
-/// Why a datagram does not reach the [`Gate`](crate::Gate).
+/// Why a datagram does not reach the protocol.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, thiserror::Error)]
 pub enum Barred {
     /// It is a greeting of this node, or comes from its address, or from one that no node can have.
@@ -59,9 +59,9 @@ pub enum Opened {
 pub enum Sealed {
     /// It was.
     Yes,
-    /// It was, and the session should be replaced: call [`Sealing::greet`](super::Sealing::greet).
+    /// It was, and the session should be replaced: call [`Sessions::greet`](super::Sessions::greet).
     Renew,
-    /// There is no session, and nothing was written: call [`Sealing::greet`](super::Sealing::greet) and
-    /// [`Sealing::wait`](super::Sealing::wait).
+    /// There is no session, and nothing was written: call [`Sessions::greet`](super::Sessions::greet) and
+    /// [`Sessions::wait`](super::Sessions::wait).
     No,
 }

@@ -1,0 +1,3 @@
+//! A node without I/O.
+
+pub mod session;

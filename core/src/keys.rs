@@ -1,0 +1,267 @@
+//! The secret keys of a cluster.
+
+mod changes;
+mod mac;
+
+use alloc::string::{String, ToString};
+use alloc::vec;
+use alloc::vec::Vec;
+use core::fmt;
+use core::str::FromStr;
+
+use base16ct::{lower, mixed};
+use serde::{Deserialize, Serialize};
+use zeroize::Zeroizing;
+
+pub use changes::KeyRefused;
+pub(crate) use mac::Mac;
+
+/// The most keys of a ring.
+pub const MAX_KEYS: usize = 16;
+
+/// A secret key that all nodes of a cluster have: 32 bytes, as text 64 hexadecimal digits.
+///
+/// It is removed from memory when it is dropped, and `Debug` prints only its [`KeyId`].
+#[derive(Clone)]
+pub struct Key(pub(crate) Zeroizing<[u8; 32]>);
+
+/// Names a key, and reveals nothing about it: the first bytes of a keyed hash.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
+pub struct KeyId(pub(crate) [u8; 4]);
+
+/// The keys of a node, at least one and at most [`MAX_KEYS`]. The first one is active: the node encrypts with it. It
+/// accepts datagrams that are encrypted with any of them.
+#[derive(Clone, Debug)]
+pub struct KeyRing(Vec<Key>);
+
+/// Why a text is not a ring of keys. The text itself is not quoted.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum KeyError {
+    /// There is no key.
+    #[error("there is no key; `rumormill keygen` creates one")]
+    Missing,
+    /// A line is not a key.
+    #[error("line {line} is not a key of 64 hexadecimal digits; `rumormill keygen` creates one")]
+    Malformed {
+        /// The number of the line, from 1.
+        line: usize,
+    },
+    /// A key occurs twice.
+    #[error("the key {id} is there twice; remove one of them")]
+    Twice {
+        /// The key.
+        id: KeyId,
+    },
+    /// There are too many keys.
+    #[error("there are more than {MAX_KEYS} keys; remove those that are out of use")]
+    TooMany,
+}
+
+impl Key {
+    /// Creates a key from random numbers of the operating system.
+    ///
+    /// This is the only function of the crate that is not pure, hence the feature `os-rng`. No state machine calls it. It
+    /// is here so that all crates share one type of key. Without an operating system, use [`Key::from_bytes`].
+    ///
+    /// # Panics
+    /// If the operating system has none.
+    #[cfg(feature = "os-rng")]
+    #[must_use]
+    pub fn generate() -> Self {
+        let mut key = Self::from_bytes([0; 32]);
+        getrandom::fill(&mut key.0[..]).expect("the operating system has random numbers");
+        key
+    }
+
+    /// Creates a key from the output of a cryptographically secure generator.
+    #[must_use]
+    pub fn from_bytes(bytes: [u8; 32]) -> Self {
+        Self(Zeroizing::new(bytes))
+    }
+
+    /// The secret bytes.
+    #[must_use]
+    pub fn as_bytes(&self) -> &[u8; 32] {
+        &self.0
+    }
+
+    /// The key as text. Treat it as a secret, too.
+    #[must_use]
+    pub fn to_text(&self) -> Zeroizing<String> {
+        let mut digits = Zeroizing::new([0; 64]);
+        let text = lower::encode_str(&self.0[..], &mut digits[..]);
+        Zeroizing::new(text.expect("two digits for each byte").into())
+    }
+
+    /// Its name.
+    #[must_use]
+    pub fn id(&self) -> KeyId {
+        let hash = self.root().sign(&[b"id"]);
+        KeyId(*hash.first_chunk().expect("a hash is longer"))
+    }
+
+    /// The key from which all others are derived.
+    pub(crate) fn root(&self) -> Mac {
+        Mac::new(&self.0[..])
+    }
+}
+
+impl From<[u8; 4]> for KeyId {
+    fn from(bytes: [u8; 4]) -> Self {
+        Self(bytes)
+    }
+}
+
+impl From<KeyId> for [u8; 4] {
+    fn from(id: KeyId) -> Self {
+        id.0
+    }
+}
+
+impl KeyRing {
+    /// A ring with a single key.
+    #[must_use]
+    pub fn new(key: Key) -> Self {
+        Self(vec![key])
+    }
+
+    /// Of a node without a key.
+    pub(crate) fn none() -> Self {
+        Self(Vec::new())
+    }
+
+    /// The keys; the first one is active.
+    #[must_use]
+    pub fn keys(&self) -> &[Key] {
+        &self.0
+    }
+
+    /// The keys as text, one in each line, as [`FromStr`] reads them. Treat it as a secret, too.
+    #[must_use]
+    pub fn to_text(&self) -> Zeroizing<String> {
+        // The buffer never grows, so no copy of it remains in memory.
+        let mut text = Zeroizing::new(String::with_capacity(65 * self.0.len()));
+        self.0.iter().for_each(|key| text.extend([&key.to_text()[..], "\n"]));
+        text
+    }
+}
+
+/// Reads a key for each line. Blank lines and those that begin with `#` are ignored.
+impl FromStr for KeyRing {
+    type Err = KeyError;
+
+    fn from_str(text: &str) -> Result<Self, KeyError> {
+        let mut keys = Vec::<Key>::new();
+        for (line, digits) in (1..).zip(text.lines().map(str::trim)) {
+            if digits.is_empty() || digits.starts_with('#') {
+                continue;
+            }
+            let mut bytes = Zeroizing::new([0; 32]);
+            let read = mixed::decode(digits, &mut bytes[..]).map(<[u8]>::len);
+            if read != Ok(bytes.len()) {
+                return Err(KeyError::Malformed { line });
+            }
+            let key = Key(bytes);
+            if keys.iter().any(|other| other.id() == key.id()) {
+                return Err(KeyError::Twice { id: key.id() });
+            }
+            if keys.len() == MAX_KEYS {
+                return Err(KeyError::TooMany);
+            }
+            keys.push(key);
+        }
+        if keys.is_empty() { Err(KeyError::Missing) } else { Ok(Self(keys)) }
+    }
+}
+
+impl fmt::Debug for Key {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Key({})", self.id())
+    }
+}
+
+impl fmt::Display for KeyId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:08x}", u32::from_be_bytes(self.0))
+    }
+}
+
+impl fmt::Debug for KeyId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+/// Reads the eight digits that `Display` writes.
+impl FromStr for KeyId {
+    type Err = NotAnId;
+
+    fn from_str(text: &str) -> Result<Self, NotAnId> {
+        let mut id = [0; 4];
+        let read = mixed::decode(text, &mut id).map(<[u8]>::len);
+        if read == Ok(id.len()) { Ok(Self(id)) } else { Err(NotAnId) }
+    }
+}
+
+impl TryFrom<String> for KeyId {
+    type Error = NotAnId;
+
+    fn try_from(text: String) -> Result<Self, NotAnId> {
+        text.parse()
+    }
+}
+
+impl From<KeyId> for String {
+    fn from(id: KeyId) -> Self {
+        id.to_string()
+    }
+}
+
+/// A text is not the name of a key.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("the name of a key has 8 hexadecimal digits")]
+pub struct NotAnId;
+
+#[cfg(test)]
+mod tests {
+    use alloc::format;
+
+    use super::*;
+
+    #[test]
+    fn a_key_survives_its_text_and_has_another_name_than_others() {
+        let (key, other) = (Key::from_bytes([1; 32]), Key::from_bytes([2; 32]));
+        let text = format!("# the active key\n\n  {} \r\n{}\n", *key.to_text(), *other.to_text());
+        let ring: KeyRing = text.parse().expect("two keys");
+        let ids: Vec<_> = ring.keys().iter().map(Key::id).collect();
+        assert_eq!(ids, [key.id(), other.id()]);
+        assert_ne!(key.id(), other.id());
+        assert_eq!(key.id().to_string().parse(), Ok(key.id()));
+        assert_eq!("0123456".parse::<KeyId>(), Err(NotAnId));
+    }
+
+    #[test]
+    fn neither_debug_nor_an_error_nor_the_name_contains_the_key() {
+        let ring = KeyRing::new(Key::from_bytes(core::array::from_fn(|at| 7 * at as u8)));
+        let text = ring.keys()[0].to_text();
+        let shown = format!("{ring:?} {:?}", ring.keys()[0].id());
+        let wrong = format!("{}0", *text).parse::<KeyRing>().expect_err("65 digits");
+        for shown in [shown, format!("{wrong} {wrong:?}")] {
+            assert!((0..=text.len() - 8).all(|at| !shown.contains(&text[at..at + 8])), "{shown}");
+        }
+    }
+
+    #[test]
+    fn a_text_that_is_not_a_ring_is_refused_with_its_line() {
+        let key = |byte: u8| format!("{byte:02x}").repeat(32);
+        let refused = |text: &str| text.parse::<KeyRing>().expect_err(text);
+        assert_eq!(refused("\n# none\n"), KeyError::Missing);
+        assert_eq!(refused(&format!("{}\nsecret", key(1))), KeyError::Malformed { line: 2 });
+        assert_eq!(refused(&key(1)[2..]), KeyError::Malformed { line: 1 });
+        let twice = refused(&format!("{}\n{}", key(0xab), key(0xab).to_uppercase()));
+        assert!(matches!(twice, KeyError::Twice { .. }));
+        let many: Vec<_> = (0..=MAX_KEYS as u8).map(key).collect();
+        assert_eq!(refused(&many.join("\n")), KeyError::TooMany);
+    }
+}
