@@ -44,6 +44,8 @@ fn module(core: &Path, file: &str, bugs: &Bugs<'_>) -> Result<String, Box<dyn Er
     let path = core.join(file);
     println!("cargo:rerun-if-changed={}", path.display());
     let text = fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
+    // A checkout may have CRLF, whereas rustc reads the line ends in the list of bugs as LF.
+    let text = text.replace("\r\n", "\n");
     let code = text.split("#[cfg(test)]").next().unwrap_or_default();
     let code = bugs.get(file).map_or_else(|| Ok(code.into()), |bugs| seeded(code, bugs))?;
     let folder = file.trim_end_matches(".rs");

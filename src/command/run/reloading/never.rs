@@ -1,6 +1,7 @@
 //! A system without SIGHUP: the settings change only by a restart.
 
 use std::future;
+use std::sync::Arc;
 
 use anyhow::Result;
 
@@ -15,7 +16,7 @@ impl Reloading {
         Ok(Self)
     }
 
-    pub(super) async fn asked_to_end(&mut self, _: &Monitor, _: Option<&Guard>) {
+    pub(super) async fn asked_to_end(&mut self, _: &Monitor, _: Option<&Arc<Guard>>) {
         future::pending().await
     }
 }
