@@ -1,14 +1,23 @@
 //! The subcommands, one file each.
 
+#[cfg(feature = "command")]
 mod bounds;
+#[cfg(feature = "command")]
 mod check;
+#[cfg(feature = "command")]
 mod cluster;
+#[cfg(feature = "command")]
 mod demo;
 #[cfg(unix)]
 mod events;
+#[cfg(feature = "command")]
 mod exact;
+#[cfg(feature = "command")]
 mod explore;
+#[cfg(feature = "command")]
+mod figure;
 mod found;
+#[cfg(feature = "command")]
 mod group;
 mod http;
 mod keys;
@@ -24,13 +33,16 @@ mod numbers;
 mod output;
 mod proof;
 mod replay;
+#[cfg(feature = "command")]
 mod replays;
+#[cfg(feature = "command")]
 mod report;
 mod run;
 mod search;
 #[cfg(unix)]
 mod send;
 mod signals;
+#[cfg(feature = "command")]
 mod simulate;
 #[cfg(unix)]
 mod status;
@@ -66,10 +78,15 @@ impl Outcome {
 
 #[derive(Subcommand)]
 pub(crate) enum Command {
+    #[cfg(feature = "command")]
     Demo(demo::Arguments),
+    #[cfg(feature = "command")]
     Check(check::Arguments),
+    #[cfg(feature = "command")]
     Exact(exact::Arguments),
+    #[cfg(feature = "command")]
     Simulate(Box<simulate::Arguments>),
+    #[cfg(feature = "command")]
     Explore(explore::Arguments),
     Run(Box<run::Arguments>),
     #[cfg(unix)]
@@ -84,6 +101,7 @@ pub(crate) enum Command {
     Keygen(keys::Arguments),
     #[cfg(unix)]
     Keys(keys::cluster::Arguments),
+    #[cfg(feature = "command")]
     Cluster(cluster::Arguments),
     Replay(replay::Arguments),
 }
@@ -95,7 +113,12 @@ impl Command {
         if !matches!(self, Self::Run(_)) {
             logs::begin()?;
         }
-        let ends_when_asked = matches!(self, Self::Explore(_) | Self::Run(_));
+        let ends_when_asked = match self {
+            #[cfg(feature = "command")]
+            Self::Explore(_) => true,
+            Self::Run(_) => true,
+            _ => false,
+        };
         let outcome = self.outcome();
         let is_written = output::finish();
         let outcome = outcome?;
@@ -113,10 +136,15 @@ impl Command {
 
     fn outcome(self) -> Result<Outcome> {
         match self {
+            #[cfg(feature = "command")]
             Self::Demo(arguments) => demo::run(&arguments),
+            #[cfg(feature = "command")]
             Self::Check(arguments) => check::run(&arguments),
+            #[cfg(feature = "command")]
             Self::Exact(arguments) => exact::run(&arguments),
+            #[cfg(feature = "command")]
             Self::Simulate(arguments) => simulate::run(&arguments),
+            #[cfg(feature = "command")]
             Self::Explore(arguments) => explore::run(&arguments),
             Self::Run(arguments) => run::run(&arguments),
             #[cfg(unix)]
@@ -131,6 +159,7 @@ impl Command {
             Self::Keygen(arguments) => keys::generate(&arguments),
             #[cfg(unix)]
             Self::Keys(arguments) => keys::cluster::run(&arguments),
+            #[cfg(feature = "command")]
             Self::Cluster(arguments) => cluster::run(&arguments),
             Self::Replay(arguments) => replay::run(&arguments),
         }

@@ -9,8 +9,9 @@
 //! - `models`, with the feature of that name: a model checker, exact answers and a simulator;
 //! - `suites`, with the feature of that name: the properties of the built-in protocols.
 //!
-//! The feature `command`, which is on by default, adds the command `rumormill`. A library that embeds the
-//! core uses `default-features = false`.
+//! The feature `command`, which is on by default, adds the command `rumormill`. With `cli` instead, it
+//! has only the subcommands that run and operate nodes. A library that embeds the core uses
+//! `default-features = false`.
 #![forbid(unsafe_code)]
 
 pub use rumormill_core::*;

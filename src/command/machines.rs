@@ -5,7 +5,6 @@ use rumormill::protocols::periodic_gossip::PeriodicGossip;
 use rumormill::stacks::broadcast::Broadcast;
 use rumormill::stacks::member::Member;
 use rumormill::stacks::standard::Standard;
-use rumormill::suites;
 use rumormill::trace::{ReplayError, Replayed, Title, replay};
 
 /// Periodic gossip alone, on sockets.
@@ -28,6 +27,9 @@ pub(super) fn replay_any(title: &Title, entries: &[u8]) -> Option<Result<Replaye
         BROADCAST => Some(replay::<SocketPeer, Broadcast<SocketPeer>>(entries)),
         MEMBER => Some(replay::<SocketPeer, Member<SocketPeer>>(entries)),
         STANDARD => Some(replay::<SocketPeer, Standard<SocketPeer>>(entries)),
-        _ => suites::replay(title, entries),
+        #[cfg(feature = "command")]
+        _ => rumormill::suites::replay(title, entries),
+        #[cfg(not(feature = "command"))]
+        _ => None,
     }
 }

@@ -1,18 +1,26 @@
 //! The command `rumormill`, from outside: what it prints, and how it ends.
 #![cfg(unix)]
 
+#[cfg(feature = "command")]
 mod as_printed;
+#[cfg(feature = "command")]
 mod check;
+#[cfg(feature = "command")]
 mod cluster;
+#[cfg(feature = "command")]
 mod demo;
+#[cfg(feature = "command")]
 mod exact;
+#[cfg(feature = "command")]
 mod explore;
 mod keys;
 mod operation;
 mod process;
 mod replay;
+#[cfg(feature = "command")]
 mod report;
 mod run;
 mod search;
+#[cfg(feature = "command")]
 mod simulate;
 mod usage;

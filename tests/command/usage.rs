@@ -2,10 +2,20 @@
 
 use crate::process::{Running, command, finish, folder};
 
+/// Whether this build leaves the subcommand out.
+fn is_left_out(subcommand: &str) -> bool {
+    !cfg!(feature = "command")
+        && ["check", "cluster", "demo", "exact", "explore", "simulate"].contains(&subcommand)
+}
+
 #[test]
 fn every_subcommand_explains_itself() {
     for subcommand in ["demo", "check", "simulate", "explore", "run", "search", "replay"] {
         let help = finish(&[subcommand, "--help"]);
+        if is_left_out(subcommand) {
+            assert!(help.error().contains("unrecognized subcommand"), "{help:?}");
+            continue;
+        }
         assert_eq!((help.code, &help.err[..]), (Some(0), ""));
         assert!(help.out.contains("--json"), "{}", help.out);
         assert!(finish(&["--help"]).out.contains(&format!("  {subcommand} ")));
@@ -52,7 +62,7 @@ fn an_error_is_one_line_that_says_what_to_do() {
         (&["run", "--max-datagram", "100"], "to 65507"),
         (&["run", "--max-datagram", "65508"], "to 65507"),
     ];
-    for (arguments, advice) in wrong {
+    for (arguments, advice) in wrong.iter().filter(|(arguments, _)| !is_left_out(arguments[0])) {
         let finished = finish(arguments);
         assert!(finished.error().contains(advice), "{arguments:?}: {finished:?}");
     }
@@ -61,14 +71,14 @@ fn an_error_is_one_line_that_says_what_to_do() {
 #[test]
 fn an_invalid_log_filter_is_an_error() {
     for wrong in ["((", "loud", "rumormill=loud"] {
-        let mut list = command(&["check", "--list"]);
-        list.env("RUMORMILL_LOG", wrong);
-        let refused = Running::of(list).finish();
+        let mut keygen = command(&["keygen"]);
+        keygen.env("RUMORMILL_LOG", wrong);
+        let refused = Running::of(keygen).finish();
         assert!(refused.error().contains(&format!("not a valid filter: {wrong};")), "{refused:?}");
     }
 }
 
-#[cfg(target_os = "linux")]
+#[cfg(all(target_os = "linux", feature = "command"))]
 #[test]
 fn an_output_that_cannot_be_written_is_an_error() {
     let commands: [&[&str]; 4] = [

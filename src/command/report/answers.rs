@@ -6,7 +6,8 @@ use rumormill::suites::{Goal, Report};
 
 use super::legend::notion;
 use super::{Answers, Chapter, MOST_TRANSITIONS, chart};
-use crate::command::numbers::{count, counted, figure, seconds};
+use crate::command::figure::figure;
+use crate::command::numbers::{count, counted, seconds};
 
 /// How many suites have exact answers, and how many do not, in a line.
 pub(super) fn summary(chapters: &[Chapter]) -> String {
