@@ -1,3 +1,19 @@
-//! A node without I/O.
+//! A node without I/O. [`Driver`] runs any protocol; the caller provides the socket and the clock.
 
+mod config;
+mod counters;
+mod driver;
+mod gate;
+mod mismatch;
+mod outbound;
+mod recording;
 pub mod session;
+mod timers;
+mod transmit;
+
+pub use config::{DriverConfig, DriverError, Loss, MAX_DATAGRAM, MIN_DATAGRAM, Recording};
+pub use counters::{Counters, Incoming, Outgoing, Refusals, SendFailures, Work};
+pub use driver::{Driver, Dropped};
+pub use gate::{Gate, Refused};
+pub use mismatch::Mismatch;
+pub use transmit::{SendFailure, Transmit};

@@ -4,13 +4,17 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
+use rumormill_core::endpoint::{Driver, DriverError};
 use rumormill_core::wire::Wire;
 use rumormill_core::{Epoch, Node, Protocol, SocketPeer};
 use tokio::runtime;
 use tokio::sync::{Mutex, Semaphore, mpsc, watch};
 
-use crate::driver::{Driver, Ends};
+use crate::driver::{Ends, Task};
+use crate::intake::Intake;
+use crate::keys::random;
 use crate::rotation::post;
 use crate::rotation::service::Service;
 use crate::sealing::OVERHEAD;
@@ -125,10 +129,10 @@ impl Bound {
     /// # Errors
     /// When the configuration is invalid, or the socket cannot be bound.
     pub async fn bind(config: Config) -> Result<Self, SpawnError> {
-        check(&config)?;
+        check(&config, None)?;
         let address = config.bind;
         let bound = Udp::bind(address).await;
-        let udp = bound.map_err(|source| refusal(address, source))?;
+        let mut udp = bound.map_err(|source| refusal(address, source))?;
         let advertised = config.advertise.unwrap_or(udp.address());
         if advertised.ip().is_unspecified() {
             return Err(SpawnError::NothingToAdvertise { address });
@@ -137,6 +141,7 @@ impl Bound {
         if peer.is_nowhere() {
             return Err(SpawnError::Nowhere { advertised });
         }
+        udp.send_from(advertised.ip());
         let runtime = runtime::Handle::current();
         Ok(Self { config, keys: None, key_file: None, udp, peer, runtime })
     }
@@ -147,10 +152,8 @@ impl Bound {
     /// # Errors
     /// When the largest encrypted datagram would be longer than [`MAX_DATAGRAM`].
     pub fn with_keys(self, keys: impl Into<Option<KeyRing>>) -> Result<Self, SpawnError> {
-        let (keys, given) = (keys.into(), self.config.max_datagram);
-        if keys.is_some() && given > MAX_DATAGRAM - OVERHEAD {
-            return Err(SpawnError::MaxDatagram { given });
-        }
+        let keys = keys.into();
+        check(&self.config, keys.clone())?;
         Ok(Self { keys, ..self })
     }
 
@@ -192,7 +195,7 @@ impl Bound {
             post,
             requests: requested,
             questions: asked,
-            notices: notify,
+            notices: Intake::new(notify),
             followed: Arc::new(Followed::new()),
             counters: count,
         };
@@ -202,7 +205,12 @@ impl Bound {
             runtime.spawn(service.run(orders));
         }
         let local_address = udp.address();
-        let task = runtime.spawn(Driver::new(&config, keys.as_ref(), udp, node, ends).run());
+        let config = config.driver(keys);
+        // The machine starts within the task, so that `Handle::shutdown` reports its panic.
+        let task = runtime.spawn(async move {
+            let driver = Driver::new(&config, node, &random(), Duration::ZERO);
+            Task::new(driver.expect("the settings were checked"), udp, ends).run().await
+        });
         let notices = Some(Notices { notices, counters: counters.clone() });
         let inbox = Arc::new(Mutex::new(inbox));
         Ok(Handle {
@@ -220,14 +228,13 @@ impl Bound {
     }
 }
 
-fn check(config: &Config) -> Result<(), SpawnError> {
-    if !(MIN_DATAGRAM..=MAX_DATAGRAM).contains(&config.max_datagram) {
-        return Err(SpawnError::MaxDatagram { given: config.max_datagram });
-    }
-    if config.epoch == Epoch::UNKNOWN || config.epoch > Epoch::LAST {
-        return Err(SpawnError::Epoch);
-    }
-    if config.tick.is_zero() { Err(SpawnError::Tick) } else { Ok(()) }
+fn check(config: &Config, keys: Option<KeyRing>) -> Result<(), SpawnError> {
+    config.driver(keys).validate(config.epoch).map_err(|error| match error {
+        DriverError::MaxDatagram { given } => SpawnError::MaxDatagram { given },
+        DriverError::Epoch => SpawnError::Epoch,
+        DriverError::Tick => SpawnError::Tick,
+        other => SpawnError::Socket { address: config.bind, source: io::Error::other(other) },
+    })
 }
 
 /// The nearest length that tokio allows for a queue.
@@ -235,7 +242,7 @@ fn queue(length: usize) -> usize {
     length.clamp(1, Semaphore::MAX_PERMITS)
 }
 
-fn refusal(address: SocketAddr, source: io::Error) -> SpawnError {
+pub(crate) fn refusal(address: SocketAddr, source: io::Error) -> SpawnError {
     match source.kind() {
         io::ErrorKind::AddrInUse => SpawnError::InUse { address },
         io::ErrorKind::AddrNotAvailable => SpawnError::NotHere { address },

@@ -4,15 +4,11 @@ use std::hash::{BuildHasher, Hasher, RandomState};
 use std::net::SocketAddr;
 use std::time::{Duration, SystemTime};
 
-use rumormill_core::trace::Title;
-use rumormill_core::wire::{DEFAULT_MAX_DATAGRAM, Label, MAX_OVERHEAD};
-use rumormill_core::{Bias, Epoch};
+use rumormill_core::Epoch;
+use rumormill_core::endpoint::{DriverConfig, Loss, Recording};
+use rumormill_core::wire::{DEFAULT_MAX_DATAGRAM, Label};
 
-/// The smallest value of [`Config::max_datagram`], in bytes: the overhead of a frame and a message of one byte.
-pub const MIN_DATAGRAM: usize = MAX_OVERHEAD + 1;
-
-/// The largest value of [`Config::max_datagram`], in bytes: the largest payload of a UDP datagram over IPv4.
-pub const MAX_DATAGRAM: usize = 65_507;
+use crate::KeyRing;
 
 /// The settings of the driver. The settings of the protocol belong to the machine.
 #[derive(Clone, Debug)]
@@ -31,8 +27,9 @@ pub struct Config {
     /// The length of one of the protocol's [`Ticks`](rumormill_core::Ticks), not zero. Timers have a resolution
     /// of a millisecond.
     pub tick: Duration,
-    /// The largest datagram that is sent or accepted, in bytes, from [`MIN_DATAGRAM`] to [`MAX_DATAGRAM`]. All nodes
-    /// of a group need the same limit: a node drops longer datagrams, and their sender does not notice it.
+    /// The largest datagram that is sent or accepted, in bytes, from [`MIN_DATAGRAM`](crate::MIN_DATAGRAM) to
+    /// [`MAX_DATAGRAM`](crate::MAX_DATAGRAM). All nodes of a cluster need the same limit: a node drops longer datagrams,
+    /// and their sender does not notice it.
     ///
     /// Encryption adds [`OVERHEAD`](crate::sealing::OVERHEAD) bytes, which are not part of this limit.
     pub max_datagram: usize,
@@ -54,41 +51,6 @@ pub struct Config {
     pub recording: Option<Recording>,
 }
 
-/// Injected loss: each outgoing datagram is dropped with this probability, independently of the others, and
-/// counted ([`Outgoing::lost`](crate::Outgoing::lost)).
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Loss {
-    /// The probability that a datagram is lost.
-    pub probability: Bias,
-    /// The seed that determines which datagrams are lost. The nodes of a group need different seeds; otherwise
-    /// their losses are not independent.
-    pub seed: u64,
-}
-
-impl Loss {
-    /// No injected loss.
-    pub const NONE: Self = Self { probability: Bias::NEVER, seed: 0 };
-}
-
-/// A trace to be recorded, for [`replay`](rumormill_core::trace::replay).
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Recording {
-    /// The machine and the description that the trace names.
-    pub title: Title,
-    /// The size in bytes at which recording ends. The trace up to there replays; later steps are counted
-    /// ([`Work::unrecorded`](crate::Work::unrecorded)). The trace is kept in memory and exceeds the limit by at
-    /// most one step and the state of the machine.
-    pub limit: usize,
-}
-
-impl Recording {
-    /// A trace of at most about 64 MiB.
-    #[must_use]
-    pub fn new(title: Title) -> Self {
-        Self { title, limit: 64 << 20 }
-    }
-}
-
 impl Config {
     /// A node that listens on `bind`, with these defaults: no label, the current time as epoch, ticks of a
     /// millisecond, datagrams of [`DEFAULT_MAX_DATAGRAM`] bytes, a random seed, no injected loss, queues of 64
@@ -108,6 +70,20 @@ impl Config {
             notices: 1024,
             recording: None,
         }
+    }
+
+    /// The settings that do not concern I/O.
+    pub(crate) fn driver(&self, keys: Option<KeyRing>) -> DriverConfig {
+        let mut driver = DriverConfig::default();
+        driver.label = self.label;
+        driver.tick = self.tick;
+        driver.max_datagram = self.max_datagram;
+        driver.rng_seed = self.seed;
+        driver.loss = self.loss;
+        driver.recording = self.recording.clone();
+        driver.accept_unvalidated = keys.is_none();
+        driver.keys = keys.map(Into::into);
+        driver
     }
 }
 

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use rumormill_core::endpoint::session::Sessions;
 use rumormill_core::{Node, Protocol, SocketPeer};
 use tokio::sync::mpsc::{self, error::TrySendError};
 use tokio::sync::{Mutex, oneshot, watch};
@@ -11,7 +12,7 @@ use tokio::task::{JoinError, JoinHandle};
 
 use crate::rotation::letter::Letter;
 use crate::rotation::post::Inbox;
-use crate::sealing::{KeyRefused, KeyState, Sealing};
+use crate::sealing::{KeyRefused, KeyState};
 use crate::sent::Followed;
 use crate::{Counters, Key, KeyId, KeyRing};
 
@@ -46,7 +47,7 @@ pub(crate) enum Question<X: Protocol<SocketPeer>> {
 type Look<X> = Box<dyn FnOnce(&Node<SocketPeer, X>) + Send>;
 
 /// Reads or changes the keys.
-type ChangeKeys = Box<dyn FnOnce(Option<&mut Sealing>) + Send>;
+type ChangeKeys = Box<dyn FnOnce(Option<&mut Sessions>) + Send>;
 
 /// The notices of the machine to the application, in order. At most
 /// [`Config::notices`](crate::Config::notices) of them wait; further ones are dropped and counted.
@@ -205,7 +206,7 @@ impl<X: Protocol<SocketPeer>> Handle<X> {
     /// # Errors
     /// When the node has no keys, or has stopped.
     pub async fn key_ring(&self) -> Result<KeyRing, KeysError> {
-        Question::keys(&self.questions, |sealing| Ok(sealing.0.held().ring.clone().into())).await
+        Question::keys(&self.questions, |sealing| Ok(sealing.held().ring.clone().into())).await
     }
 
     /// Lets the node have these keys, as after a restart with them. They count as stored: a
@@ -214,8 +215,8 @@ impl<X: Protocol<SocketPeer>> Handle<X> {
     /// # Errors
     /// When the node has no keys, or has stopped.
     pub async fn replace_keys(&self, keys: KeyRing) -> Result<(), KeysError> {
-        let replace = move |sealing: &mut Sealing| {
-            sealing.replace(&keys);
+        let replace = move |sealing: &mut Sessions| {
+            sealing.replace(&keys.into());
             Ok(())
         };
         Question::keys(&self.questions, replace).await
@@ -270,10 +271,10 @@ impl<X: Protocol<SocketPeer>> Question<X> {
     /// Reads or changes the keys.
     pub(crate) async fn keys<T: Send + 'static>(
         questions: &mpsc::Sender<Self>,
-        change: impl FnOnce(&mut Sealing) -> Result<T, KeyRefused> + Send + 'static,
+        change: impl FnOnce(&mut Sessions) -> Result<T, KeyRefused> + Send + 'static,
     ) -> Result<T, KeysError> {
         let (answer, answered) = oneshot::channel();
-        let change = move |sealing: Option<&mut Sealing>| {
+        let change = move |sealing: Option<&mut Sessions>| {
             let changed = sealing.ok_or(KeysError::None).and_then(|sealing| Ok(change(sealing)?));
             // The caller may have stopped waiting.
             let _unwanted = answer.send(changed);

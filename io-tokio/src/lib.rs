@@ -40,29 +40,26 @@
 mod bind;
 pub mod catalogue;
 mod config;
-mod counters;
 mod driver;
-mod gate;
 mod handle;
 mod intake;
 mod keys;
-mod outbound;
-mod recording;
 pub mod rotation;
 pub mod sealing;
 mod sent;
 mod text;
-mod timers;
 mod udp;
 mod warnings;
 
 pub use bind::{Bound, SpawnError, spawn};
-pub use config::{Config, Loss, MAX_DATAGRAM, MIN_DATAGRAM, Recording, epoch_now};
-pub use counters::{Counters, Incoming, Outgoing, Refusals, SendFailures, Work};
-pub use gate::{Gate, Refused};
+pub use config::{Config, epoch_now};
 pub use handle::{Aborted, Finished, Handle, KeysError, Notices, RequestError, Stopped};
 pub use keys::{
     Key, KeyError, KeyFileError, KeyId, KeyRing, MAX_KEYS, NotAnId, NotSecret, check_secrecy,
+};
+pub use rumormill_core::endpoint::{
+    Counters, Gate, Incoming, Loss, MAX_DATAGRAM, MIN_DATAGRAM, Outgoing, Recording, Refusals,
+    Refused, SendFailures, Work,
 };
 pub use sent::{Proving, SendError, Sent};
 pub use text::{NotText, decode_text};

@@ -50,12 +50,13 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rumormill_core::endpoint::session::Sessions;
 use rumormill_core::{Protocol, SocketPeer};
 use tokio::sync::{Mutex, mpsc};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::handle::Question;
-use crate::sealing::{KeyRefused, Sealing};
+use crate::sealing::KeyRefused;
 use crate::{Handle, Key, KeyId, KeysError, Stopped};
 use letter::{Answer, Letter, Order};
 use post::Inbox;
@@ -150,7 +151,7 @@ impl<X: Protocol<SocketPeer>> Coordinator<X> {
 
     /// The key with this name, from this node or from a member that changes to it.
     async fn key(&self, id: KeyId, survey: &Survey) -> Result<Key, KeysError> {
-        let own = self.with_keys(move |sealing| Ok(sealing.0.held().ring.key(id).cloned())).await?;
+        let own = self.with_keys(move |sealing| Ok(sealing.held().ring.key(id).cloned())).await?;
         if let Some(key) = own {
             return Ok(key);
         }
@@ -213,7 +214,7 @@ impl<X: Protocol<SocketPeer>> Coordinator<X> {
 
     async fn with_keys<T: Send + 'static>(
         &self,
-        change: impl FnOnce(&mut Sealing) -> Result<T, KeyRefused> + Send + 'static,
+        change: impl FnOnce(&mut Sessions) -> Result<T, KeyRefused> + Send + 'static,
     ) -> Result<T, KeysError> {
         let questions = self.questions.upgrade().ok_or(Stopped)?;
         Question::keys(&questions, change).await

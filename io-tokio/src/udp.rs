@@ -1,61 +1,65 @@
 //! The UDP socket: it sends and receives without waiting.
 
 mod buffers;
-#[cfg(any(target_os = "linux", target_os = "android"))]
-#[path = "udp/several.rs"]
-mod calls;
-#[cfg(not(any(target_os = "linux", target_os = "android")))]
-#[path = "udp/single.rs"]
-mod calls;
 
-use std::io::{self, IoSlice};
-use std::net::SocketAddr;
-use std::ops::Range;
+use std::io::{self, IoSliceMut};
+use std::net::{IpAddr, SocketAddr};
 
-use bytes::{Bytes, BytesMut};
-use rumormill_core::wire::DEFAULT_MAX_DATAGRAM;
+use quinn_udp::{RecvMeta, UdpSocketState};
+use rumormill_core::endpoint::{SendFailure, Transmit};
 use socket2::{Domain, Protocol, Socket, Type};
+use tokio::io::Interest;
 use tokio::net::UdpSocket;
 
-/// No datagram is larger, nor are several that one system call receives, in bytes.
+/// No datagram is larger, nor is a batch that one system call receives, in bytes.
 const LARGEST: usize = 1 << 16;
 
-/// Datagrams share an allocation of this size, in bytes; a longer datagram has its own. So a payload that the
-/// application keeps holds no more memory than its datagram, or than one of default length.
-const SHARED: usize = DEFAULT_MAX_DATAGRAM;
-
-/// A UDP socket, and the datagrams that it has received.
+/// A UDP socket that sends and receives in batches, where the system has segmentation offload.
 #[derive(Debug)]
 pub(crate) struct Udp {
     socket: UdpSocket,
+    state: UdpSocketState,
     address: SocketAddr,
-    inbox: calls::Inbox,
-    /// The datagrams in the inbox that have not been returned yet.
-    arrived: Option<Arrived>,
-    memory: BytesMut,
-}
-
-/// Datagrams of one sender that lie one after the other in the inbox.
-#[derive(Debug)]
-struct Arrived {
-    source: SocketAddr,
-    /// The length of each; the last may be shorter.
-    length: usize,
-    /// Where the remaining ones are. A single empty datagram takes no place.
-    waiting: Range<usize>,
+    /// The source address of datagrams, unless the system chooses it.
+    source: Option<IpAddr>,
+    /// As at the start: `state` gives up batching for all peers after an error on the route to one.
+    max_datagrams: usize,
+    /// The last batch, which has one sender.
+    buffer: Vec<u8>,
+    batch: RecvMeta,
+    /// How many of its bytes were returned.
+    consumed: usize,
 }
 
 impl Udp {
     /// Listens on `address`.
     pub(crate) async fn bind(address: SocketAddr) -> io::Result<Self> {
-        let socket = Socket::new(Domain::for_address(address), Type::DGRAM, Some(Protocol::UDP))?;
-        buffers::enlarge(&socket);
-        let socket = UdpSocket::from_std(bound(socket, address)?)?;
-        let address = socket.local_addr()?;
+        let socket = UdpSocket::from_std(bound(unbound(address)?, address)?)?;
+        // Without this option, which Linux has since 5.0, each call receives one datagram.
+        #[cfg(any(target_os = "linux", target_os = "android"))]
+        let _unsupported =
+            nix::sys::socket::setsockopt(&socket, nix::sys::socket::sockopt::UdpGroSegment, &true);
+        let state = capabilities(address)?;
         // tokio refuses to send until the socket has once been reported as writable.
         socket.writable().await?;
-        let inbox = calls::Inbox::new(&socket);
-        Ok(Self { socket, address, inbox, arrived: None, memory: BytesMut::new() })
+        Ok(Self {
+            address: socket.local_addr()?,
+            source: None,
+            max_datagrams: state.max_gso_segments(),
+            buffer: vec![0; LARGEST],
+            batch: RecvMeta::default(),
+            consumed: 0,
+            socket,
+            state,
+        })
+    }
+
+    /// Sends from `ip` if the socket listens on a wildcard address and the host has `ip`. Peers identify a node by its
+    /// source address, which the system would choose by the route.
+    pub(crate) fn send_from(&mut self, ip: IpAddr) {
+        let ip = ip.to_canonical();
+        let is_local = || std::net::UdpSocket::bind((ip, 0)).is_ok();
+        self.source = (self.address.ip().is_unspecified() && is_local()).then_some(ip);
     }
 
     /// Logs a warning if the system limits the buffers too much, once for each process.
@@ -70,62 +74,88 @@ impl Udp {
 
     /// Waits until a datagram may have arrived.
     pub(crate) async fn readable(&self) {
-        if self.arrived.is_none() {
+        if self.consumed == self.batch.len {
             // The next call of `try_receive` returns the error.
             let _ready = self.socket.readable().await;
         }
     }
 
-    /// Returns the place of a datagram in the inbox, and its source address.
-    pub(crate) fn try_receive(&mut self) -> io::Result<(Range<usize>, SocketAddr)> {
-        let mut arrived = match self.arrived.take() {
-            Some(arrived) => arrived,
-            None => self.inbox.receive(&self.socket)?,
+    /// Returns the next datagram and its source address, or fails with [`io::ErrorKind::WouldBlock`].
+    pub(crate) fn try_receive(&mut self) -> io::Result<(SocketAddr, &mut [u8])> {
+        let Self { socket, state, buffer, batch, consumed, .. } = self;
+        if *consumed == batch.len {
+            let mut received = [RecvMeta::default()];
+            socket.try_io(Interest::READABLE, || {
+                state.recv((&*socket).into(), &mut [IoSliceMut::new(buffer)], &mut received)
+            })?;
+            ([*batch], *consumed) = (received, 0);
+        }
+        let start = *consumed;
+        *consumed = batch.len.min(start + batch.stride);
+        Ok((batch.addr, &mut buffer[start..*consumed]))
+    }
+
+    /// How many datagrams one system call can send.
+    pub(crate) fn max_datagrams(&self) -> usize {
+        self.max_datagrams
+    }
+
+    /// Sends datagrams without waiting for space in the socket's buffer.
+    pub(crate) fn try_send(&self, transmit: &Transmit<'_>) -> Result<(), SendFailure> {
+        let Transmit { destination: peer, contents, segment_size, .. } = *transmit;
+        // A batch fails if the route has no segmentation offload, or if its datagrams need fragmentation.
+        if segment_size.is_some() && self.send(peer, contents, segment_size).is_ok() {
+            return Ok(());
+        }
+        transmit.datagrams().enumerate().try_for_each(|(sent, datagram)| {
+            self.send(peer, datagram, None).map_err(|error| {
+                tracing::debug!(%peer, %error, "not sent");
+                failure(&error).after(sent)
+            })
+        })
+    }
+
+    fn send(&self, to: SocketAddr, contents: &[u8], segment_size: Option<usize>) -> io::Result<()> {
+        let destination = destination(self.address, to);
+        let send = |src_ip| {
+            let transmit =
+                quinn_udp::Transmit { destination, ecn: None, contents, segment_size, src_ip };
+            let socket = &self.socket;
+            socket.try_io(Interest::WRITABLE, || self.state.try_send(socket.into(), &transmit))
         };
-        let Range { start, end } = arrived.waiting;
-        let next = end.min(start + arrived.length);
-        let source = arrived.source;
-        if next < end {
-            arrived.waiting = next..end;
-            self.arrived = Some(arrived);
+        match self.source.filter(|source| source.is_ipv4() == to.is_ipv4()) {
+            // The host may have lost the address, or have no route from it.
+            Some(source) => send(Some(source)).or_else(|_| send(None)),
+            None => send(None),
         }
-        Ok((start..next, source))
     }
+}
 
-    /// The datagram at this place of the inbox, until the next one is received.
-    pub(crate) fn inbox(&mut self, place: Range<usize>) -> &mut [u8] {
-        &mut self.inbox.bytes[place]
+fn failure(error: &io::Error) -> SendFailure {
+    use io::ErrorKind::{HostUnreachable, NetworkUnreachable, WouldBlock};
+    match error.kind() {
+        WouldBlock => SendFailure::BUFFER_FULL,
+        HostUnreachable | NetworkUnreachable => SendFailure::UNREACHABLE,
+        _ => SendFailure::OTHER,
     }
+}
 
-    /// Copies a datagram out of the inbox. The memory is used again if nothing of it was kept.
-    pub(crate) fn copy(&mut self, place: Range<usize>) -> Bytes {
-        let datagram = &self.inbox.bytes[place];
-        if datagram.len() > SHARED {
-            return Bytes::copy_from_slice(datagram);
-        }
-        if !self.memory.try_reclaim(datagram.len()) {
-            self.memory = BytesMut::with_capacity(SHARED);
-        }
-        self.memory.extend_from_slice(datagram);
-        self.memory.split().freeze()
+/// Detects what the system supports, on a socket of its own: `quinn-udp` forbids fragmentation on the socket that it
+/// examines, and a `max_datagram` above the path's MTU needs it.
+fn capabilities(mut address: SocketAddr) -> io::Result<UdpSocketState> {
+    let probe = unbound(address)?;
+    if cfg!(windows) {
+        // There, only a bound socket reveals its address family.
+        address.set_port(0);
+        return UdpSocketState::new((&bound(probe, address)?).into());
     }
+    UdpSocketState::new((&probe).into())
+}
 
-    /// Sends a datagram if the socket's buffer has room for it.
-    pub(crate) fn try_send(&self, datagram: &[u8], to: SocketAddr) -> io::Result<()> {
-        self.socket.try_send_to(datagram, destination(self.address, to)).map(|_| ())
-    }
-
-    /// Sends datagrams of the same length by one system call; the last of them may be shorter. They are at most 64,
-    /// and no longer than the largest datagram together.
-    ///
-    /// After an error, none was sent. The reason may be that the system cannot do it, or not on this route.
-    pub(crate) fn try_send_several(
-        &self,
-        datagrams: &[IoSlice<'_>],
-        to: SocketAddr,
-    ) -> io::Result<()> {
-        calls::send(&self.socket, datagrams, destination(self.address, to))
-    }
+fn unbound(address: SocketAddr) -> io::Result<Socket> {
+    let socket = Socket::new(Domain::for_address(address), Type::DGRAM, Some(Protocol::UDP))?;
+    buffers::enlarge(&socket);
+    Ok(socket)
 }
 
 /// Binds the socket to the address.
@@ -185,65 +215,39 @@ mod tests {
         assert_eq!(destination(own, v6), v6);
     }
 
-    async fn received(udp: &mut Udp) -> io::Result<(Bytes, SocketAddr)> {
+    async fn received(udp: &mut Udp) -> io::Result<(SocketAddr, Vec<u8>)> {
         loop {
             udp.readable().await;
             match udp.try_receive() {
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-                received => {
-                    return received.map(|(place, source)| (udp.copy(place), source));
-                }
+                received => return received.map(|(source, datagram)| (source, datagram.to_vec())),
             }
         }
     }
 
+    #[cfg(target_os = "linux")]
     #[tokio::test]
     async fn datagrams_that_are_sent_together_arrive_as_they_were() -> io::Result<()> {
         for host in ["127.0.0.1:0", "[::1]:0"] {
             let (sender, mut receiver) =
                 (Udp::bind(address(host)).await?, Udp::bind(address(host)).await?);
             let datagrams = [vec![1; 100], vec![2; 100], vec![3; 100], vec![4; 7]];
-            let together = datagrams.each_ref().map(|datagram| IoSlice::new(datagram));
-            if let Err(error) = sender.try_send_several(&together, receiver.address()) {
-                if cfg!(target_os = "linux") {
-                    return Err(error);
-                }
-                continue;
-            }
+            assert!(sender.max_datagrams() >= datagrams.len());
+            sender.send(receiver.address(), &datagrams.concat(), Some(100))?;
             for datagram in datagrams {
-                assert_eq!(received(&mut receiver).await?, (datagram.into(), sender.address()));
+                assert_eq!(received(&mut receiver).await?, (sender.address(), datagram));
             }
         }
         Ok(())
     }
 
-    /// A byte of each datagram is kept.
+    /// With the headers of IPv6, the largest datagram exceeds even the MTU of the loopback interface.
     #[tokio::test]
-    async fn a_payload_that_is_kept_holds_at_most_its_datagram_or_the_shared_memory()
-    -> io::Result<()> {
-        const DATAGRAMS: usize = 8;
-        /// What `Bytes` needs to share an allocation.
-        const OVERHEAD: usize = 64;
-        let mut receiver = Udp::bind(address("127.0.0.1:0")).await?;
-        let sender = std::net::UdpSocket::bind("127.0.0.1:0")?;
-        for (length, held) in [
-            (9000, DATAGRAMS * (9000 + OVERHEAD)),
-            (SHARED, DATAGRAMS * (SHARED + OVERHEAD)),
-            (SHARED / DATAGRAMS, SHARED + OVERHEAD),
-        ] {
-            for _ in 0..DATAGRAMS {
-                sender.send_to(&vec![0; length], receiver.address())?;
-            }
-            let mut kept = Vec::with_capacity(DATAGRAMS);
-            kept.push(received(&mut receiver).await?.0.slice(..1));
-            let allocated = allocation_counter::measure(|| {
-                while let Ok((place, _)) = receiver.try_receive() {
-                    kept.push(receiver.copy(place).slice(..1));
-                }
-            });
-            assert_eq!(kept.len(), DATAGRAMS);
-            assert!(allocated.bytes_current <= held as i64, "{length}: {allocated:?}");
-        }
+    async fn a_datagram_above_the_mtu_is_fragmented() -> io::Result<()> {
+        let mut udp = Udp::bind(address("[::1]:0")).await?;
+        let datagram = vec![7; crate::MAX_DATAGRAM];
+        udp.send(udp.address(), &datagram, None)?;
+        assert_eq!(received(&mut udp).await?.1, datagram);
         Ok(())
     }
 

@@ -13,12 +13,10 @@
 //!
 //! The last two answer the others, and have their number.
 
-use rumormill_core::wire::{self, Malformed, Reader, Wire, Writer};
+use rumormill_core::wire::{Malformed, Reader, Wire, Writer};
 
 use super::MemberKeys;
 use crate::{Key, KeyId, MAX_KEYS};
-
-const MAGIC: [u8; 2] = *b"rk";
 
 #[derive(Clone, Debug)]
 pub(crate) enum Letter {
@@ -45,20 +43,6 @@ pub(crate) enum Order {
 pub(crate) enum Answer {
     Keys(MemberKeys),
     Key(Key),
-}
-
-/// Makes a letter of a frame.
-pub(crate) fn mark(frame: &mut [u8]) {
-    frame[..MAGIC.len()].copy_from_slice(&MAGIC);
-}
-
-/// Makes a usual frame of a letter. Returns whether it was one.
-pub(crate) fn unmark(frame: &mut [u8]) -> bool {
-    let is_letter = frame.starts_with(&MAGIC);
-    if is_letter {
-        frame[..MAGIC.len()].copy_from_slice(&wire::MAGIC);
-    }
-    is_letter
 }
 
 impl Wire for Letter {
@@ -166,12 +150,7 @@ mod tests {
         ];
         let answers = [Answer::Keys(keys), Answer::Key(key)].map(|it| Letter::Answer(7, it));
         for letter in orders.map(|it| Letter::Order(u64::MAX, it)).iter().chain(&answers) {
-            let mut frame = written(letter);
-            mark(&mut frame);
-            let marked = Bytes::copy_from_slice(&frame);
-            let refused = decode_frame::<Letter>(&Label::default(), &marked);
-            assert_eq!(refused.map(drop), Err(Malformed::Foreign));
-            assert!(unmark(&mut frame) && !unmark(&mut frame));
+            let frame = written(letter);
             let (_, read) =
                 decode_frame::<Letter>(&Label::default(), &frame.clone().into()).expect("a letter");
             assert_eq!(written(&read), frame);

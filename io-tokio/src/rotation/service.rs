@@ -49,7 +49,7 @@ impl<X: Protocol<SocketPeer>> Service<X> {
         let neighbors = Question::look(questions, |node| node.neighborhood.peers().to_vec());
         let (neighbors, ordered) = (neighbors.await?, order.clone());
         let (before, held, outdated) = Question::keys(questions, move |sealing| {
-            let before = sealing.0.held().ring.ids();
+            let before = sealing.held().ring.ids();
             // The answer shows whether it was done.
             let _refused = match &ordered {
                 Order::Show | Order::Send(_) => Ok(()),
@@ -57,7 +57,7 @@ impl<X: Protocol<SocketPeer>> Service<X> {
                 Order::Activate(id) => sealing.activate(*id),
                 Order::Retire(id) => sealing.retire(*id),
             };
-            Ok((before, sealing.0.held().clone(), sealing.0.outdated(&neighbors)))
+            Ok((before, sealing.held().clone(), sealing.outdated(&neighbors)))
         })
         .await?;
         let accepted = held.ring.ids();

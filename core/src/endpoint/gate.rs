@@ -1,10 +1,11 @@
 //! The filter between the network and the machine: it turns a datagram into a message or a reason to drop it.
 
-use std::net::SocketAddr;
+use core::net::SocketAddr;
 
 use bytes::Bytes;
-use rumormill_core::wire::{Label, Malformed, Wire, decode_frame};
-use rumormill_core::{Epoch, SocketPeer};
+
+use crate::wire::{Label, Malformed, Wire, decode_frame};
+use crate::{Epoch, SocketPeer};
 
 /// Checks the datagrams that arrive at a node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -1,12 +1,10 @@
 //! The counters of a node. Everything that a node drops is counted.
 
-use std::io;
-
-use rumormill_core::wire::Malformed;
 use serde::Serialize;
 
-use crate::Refused;
-use crate::sealing::Barred;
+use super::Refused;
+use super::session::Barred;
+use crate::wire::Malformed;
 
 /// The counters of a node since its start. All of them are taken at the same moment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
@@ -26,12 +24,11 @@ pub struct Incoming {
     pub datagrams: u64,
     /// Their bytes.
     pub bytes: u64,
-    /// Datagrams with a message that was passed to the machine, and those about the keys of the group
-    /// ([`rotation`](crate::rotation)).
+    /// Datagrams with a message that was passed to the machine, and those of key rotation.
     pub accepted: u64,
     /// Datagrams that were dropped, by reason.
     pub refused: Refusals,
-    /// Datagrams by which nodes greet each other ([`sealing`](crate::sealing)). They are not in `datagrams`.
+    /// Handshake datagrams ([`session`](super::session)). They are not in `datagrams`.
     pub greetings: u64,
     /// Errors of the socket while receiving.
     pub failures: u64,
@@ -40,7 +37,7 @@ pub struct Incoming {
 /// Datagrams that were dropped, by reason: see [`Refused`], [`Malformed`] and [`Barred`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct Refusals {
-    /// Larger than [`Config::max_datagram`](crate::Config::max_datagram).
+    /// Larger than [`DriverConfig::max_datagram`](super::DriverConfig::max_datagram).
     pub oversized: u64,
     /// Not a frame of rumormill.
     pub foreign: u64,
@@ -74,7 +71,7 @@ pub struct Refusals {
     pub replayed: u64,
     /// Of a session that this node does not know, or of an address that has not answered. Their senders are notified.
     pub no_session: u64,
-    /// Greetings that answer no question of this node.
+    /// Handshake responses that this node did not ask for.
     pub unsolicited: u64,
 }
 
@@ -86,15 +83,15 @@ pub struct Outgoing {
     pub sent: u64,
     /// Their bytes.
     pub bytes: u64,
-    /// Datagrams that were lost on purpose ([`Loss`](crate::Loss)).
+    /// Datagrams that were lost on purpose ([`Loss`](super::Loss)).
     pub lost: u64,
     /// Messages that were not sent, once for each destination, because their frame exceeds
-    /// [`Config::max_datagram`](crate::Config::max_datagram).
+    /// [`DriverConfig::max_datagram`](super::DriverConfig::max_datagram).
     pub too_long: u64,
     /// Messages that were not sent because their destination has not answered, or has another key
-    /// ([`sealing`](crate::sealing)).
+    /// ([`session`](super::session)).
     pub unanswered: u64,
-    /// Datagrams by which nodes greet each other. They are in no other counter.
+    /// Handshake datagrams. They are in no other counter.
     pub greetings: u64,
     /// Datagrams that the operating system refused, by reason.
     pub failures: SendFailures,
@@ -103,7 +100,7 @@ pub struct Outgoing {
 /// Datagrams that the operating system refused, by reason.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct SendFailures {
-    /// The socket's buffer was full. The node does not wait for room; to a protocol it is a lost message.
+    /// The socket's buffer or the transmit queue was full. To a protocol it is a lost message.
     pub no_room: u64,
     /// There is no route to the destination.
     pub unreachable: u64,
@@ -125,10 +122,10 @@ pub struct Work {
     /// Notices that were dropped because the queue of the application was full.
     pub missed: u64,
     /// Steps that reached one of the limits of a step
-    /// ([`Effects::overflow`](rumormill_core::Effects::overflow)).
+    /// ([`Effects::overflow`](crate::Effects::overflow)).
     pub overflows: u64,
     /// Changes of the view that a layer undid within the same step. If there are any, two layers manage
-    /// the view against each other ([`Effects::undone_changes`](rumormill_core::Effects::undone_changes)).
+    /// the view against each other ([`Effects::undone_changes`](crate::Effects::undone_changes)).
     pub undone_changes: u64,
     /// Steps that were not recorded because the trace is full.
     pub unrecorded: u64,
@@ -148,7 +145,7 @@ impl Refusals {
         of_frames + of_messages + source + of_keys + replayed + no_session + unsolicited
     }
 
-    pub(crate) fn count(&mut self, reason: &Refused) {
+    pub(super) fn count(&mut self, reason: &Refused) {
         *match reason {
             Refused::Oversized { .. } => &mut self.oversized,
             Refused::Malformed(reason) => self.of_malformed(reason),
@@ -157,7 +154,7 @@ impl Refusals {
         } += 1;
     }
 
-    pub(crate) fn count_barred(&mut self, reason: &Barred) {
+    pub(super) fn count_barred(&mut self, reason: &Barred) {
         *match reason {
             Barred::Source => &mut self.source,
             Barred::Malformed(reason) => self.of_malformed(reason),
@@ -197,14 +194,5 @@ impl SendFailures {
     #[must_use]
     pub fn total(&self) -> u64 {
         self.no_room + self.unreachable + self.other
-    }
-
-    pub(crate) fn count(&mut self, error: &io::Error) {
-        use io::ErrorKind::{HostUnreachable, NetworkUnreachable, WouldBlock};
-        match error.kind() {
-            WouldBlock => self.no_room += 1,
-            HostUnreachable | NetworkUnreachable => self.unreachable += 1,
-            _ => self.other += 1,
-        }
     }
 }

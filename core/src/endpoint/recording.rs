@@ -1,14 +1,14 @@
 //! Records the steps of a machine in a trace.
 
-use std::borrow::Cow;
+use alloc::borrow::Cow;
+use alloc::vec::Vec;
 
-use rumormill_core::trace::Record;
-use rumormill_core::{Effects, Event, Node, Protocol, Randomness, SocketPeer};
+use super::Recording;
+use crate::trace::Record;
+use crate::{Effects, Event, Node, Protocol, Randomness, SocketPeer};
 
-use crate::Recording;
-
-/// A trace of one machine. It can be [finished](Tape::finish) after any step, and then replays.
-pub(crate) struct Tape {
+/// A trace of one machine. It can be [finished](TraceRecorder::finish) after any step, and then replays.
+pub(super) struct TraceRecorder {
     trace: Vec<u8>,
     limit: usize,
     full: bool,
@@ -17,9 +17,9 @@ pub(crate) struct Tape {
 /// The only machine of the trace.
 const NODE: u32 = 0;
 
-impl Tape {
+impl TraceRecorder {
     /// Begins a trace with the current state of the machine.
-    pub(crate) fn new<X: Protocol<SocketPeer>>(
+    pub(super) fn new<X: Protocol<SocketPeer>>(
         recording: &Recording,
         node: &Node<SocketPeer, X>,
     ) -> Self {
@@ -30,7 +30,7 @@ impl Tape {
     }
 
     /// Passes an event to the machine. Returns whether the step was recorded.
-    pub(crate) fn step<X: Protocol<SocketPeer>>(
+    pub(super) fn step<X: Protocol<SocketPeer>>(
         &mut self,
         node: &mut Node<SocketPeer, X>,
         event: Event<SocketPeer, X>,
@@ -49,7 +49,7 @@ impl Tape {
     }
 
     /// Ends the trace and returns it.
-    pub(crate) fn finish<X: Protocol<SocketPeer>>(mut self, node: &Node<SocketPeer, X>) -> Vec<u8> {
+    pub(super) fn finish<X: Protocol<SocketPeer>>(mut self, node: &Node<SocketPeer, X>) -> Vec<u8> {
         if !self.full {
             self.end(node);
         }

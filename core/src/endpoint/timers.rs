@@ -2,24 +2,25 @@
 //!
 //! Nodes that are started together must not act together in every period: their bursts would meet, and
 //! results for unsynchronised periods would not apply. So a timer that is armed in the step of
-//! [`Event::Start`](rumormill_core::Event::Start) fires after a uniform part of its delay. The driver does this
+//! [`Event::Start`](crate::Event::Start) fires after a uniform part of its delay. The driver does this
 //! because a protocol that drew its first delay would multiply the states of the model checker.
 //!
 //! A protocol that waits for an answer must not rely on a delay that was armed at the start: it sends its message
 //! when its first timer fires.
 
-use std::time::Duration;
+use alloc::vec::Vec;
+use core::time::Duration;
 
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
-use rumormill_core::Ticks;
-use tokio::time::Instant;
+
+use crate::Ticks;
 
 /// Longer delays are cut to this one, about ten years, which every clock can represent.
 const LONGEST_DELAY: Duration = Duration::from_secs(10 * 365 * 24 * 60 * 60);
 
 /// At most one deadline for each timer. A machine has few timers, so a list is enough.
-pub(crate) struct Timers<T> {
+pub(super) struct Timers<T> {
     tick: Duration,
     phases: Xoshiro256PlusPlus,
     armed: Vec<Fired<T>>,
@@ -27,14 +28,14 @@ pub(crate) struct Timers<T> {
 
 /// A timer and its deadline.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Fired<T> {
-    pub(crate) timer: T,
-    pub(crate) deadline: Instant,
+pub(super) struct Fired<T> {
+    pub(super) timer: T,
+    pub(super) deadline: Duration,
 }
 
 /// The step of the machine in which a timer is armed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Step<T> {
+pub(super) enum Step<T> {
     /// At the start of the machine.
     Start,
     /// The step that handles this timer.
@@ -45,7 +46,7 @@ pub(crate) enum Step<T> {
 
 impl<T: Copy + PartialEq> Timers<T> {
     /// No timer is armed. A tick lasts `tick`.
-    pub(crate) fn new(tick: Duration, seed: u64) -> Self {
+    pub(super) fn new(tick: Duration, seed: u64) -> Self {
         Self { tick, phases: Xoshiro256PlusPlus::seed_from_u64(seed), armed: Vec::new() }
     }
 
@@ -55,31 +56,31 @@ impl<T: Copy + PartialEq> Timers<T> {
     ///   may wait for an answer, so it always has its whole delay.
     /// - If it is armed in the step that handles it, its period does not drift: the next deadline is counted
     ///   from the last one, not from the current time. Periods that have ended by now are skipped.
-    pub(crate) fn arm(&mut self, timer: T, after: Ticks, now: Instant, step: Step<T>) -> u64 {
+    pub(super) fn arm(&mut self, timer: T, after: Ticks, now: Duration, step: Step<T>) -> u64 {
         let delay = self.tick.saturating_mul(after.0).min(LONGEST_DELAY);
         let (wait, skipped) = match step {
             Step::Start => (self.phase(delay), 0),
             Step::Timer(fired) if fired.timer == timer => {
-                rest_of_period(now.saturating_duration_since(fired.deadline), delay)
+                rest_of_period(now.saturating_sub(fired.deadline), delay)
             }
             Step::Timer(_) | Step::Other => (delay, 0),
         };
         self.disarm(timer);
-        self.armed.push(Fired { timer, deadline: now + wait });
+        self.armed.push(Fired { timer, deadline: now.saturating_add(wait) });
         skipped
     }
 
-    pub(crate) fn disarm(&mut self, timer: T) {
+    pub(super) fn disarm(&mut self, timer: T) {
         self.armed.retain(|armed| armed.timer != timer);
     }
 
     /// The earliest deadline.
-    pub(crate) fn next_deadline(&self) -> Option<Instant> {
+    pub(super) fn next_deadline(&self) -> Option<Duration> {
         self.armed.iter().map(|armed| armed.deadline).min()
     }
 
     /// Removes the timer with the earliest deadline that has passed, and returns it.
-    pub(crate) fn fire(&mut self, now: Instant) -> Option<Fired<T>> {
+    pub(super) fn fire(&mut self, now: Duration) -> Option<Fired<T>> {
         let due = self.armed.iter().enumerate().filter(|(_, armed)| armed.deadline <= now);
         let (place, _) = due.min_by_key(|(_, armed)| armed.deadline)?;
         Some(self.armed.remove(place))
@@ -108,13 +109,13 @@ mod tests {
 
     const SECOND: Duration = Duration::from_secs(1);
 
-    fn fire_all(timers: &mut Timers<u8>, now: Instant) -> Vec<u8> {
-        std::iter::from_fn(|| timers.fire(now)).map(|fired| fired.timer).collect()
+    fn fire_all(timers: &mut Timers<u8>, now: Duration) -> Vec<u8> {
+        core::iter::from_fn(|| timers.fire(now)).map(|fired| fired.timer).collect()
     }
 
     #[test]
     fn a_timer_has_one_deadline_and_is_removed_when_it_fires() {
-        let (mut timers, now) = (Timers::new(SECOND, 0), Instant::now());
+        let (mut timers, now) = (Timers::new(SECOND, 0), SECOND);
         timers.arm(1, Ticks(5), now, Step::Other);
         timers.arm(2, Ticks(3), now, Step::Other);
         timers.arm(1, Ticks(2), now, Step::Other);
@@ -128,7 +129,7 @@ mod tests {
 
     #[test]
     fn a_timer_armed_at_the_start_fires_within_its_delay_at_a_time_that_depends_on_the_seed() {
-        let now = Instant::now();
+        let now = SECOND;
         let phase = |seed| {
             let mut timers = Timers::new(SECOND, seed);
             timers.arm((), Ticks(10), now, Step::Start);
@@ -143,7 +144,7 @@ mod tests {
 
     #[test]
     fn a_period_does_not_drift_however_late_its_step_is() {
-        let (mut timers, start) = (Timers::new(SECOND, 0), Instant::now());
+        let (mut timers, start) = (Timers::new(SECOND, 0), SECOND);
         timers.arm(1, Ticks(10), start, Step::Other);
         for period in 1..100 {
             let due = start + 10 * period * SECOND;
@@ -156,7 +157,7 @@ mod tests {
 
     #[test]
     fn periods_that_have_ended_are_skipped_and_counted() {
-        let (mut timers, start) = (Timers::new(SECOND, 0), Instant::now());
+        let (mut timers, start) = (Timers::new(SECOND, 0), SECOND);
         timers.arm(1, Ticks(10), start, Step::Other);
         let late = start + 35 * SECOND;
         let fired = timers.fire(late).expect("it is due");
@@ -166,7 +167,7 @@ mod tests {
 
     #[test]
     fn another_timer_that_is_armed_when_one_fires_has_its_whole_delay() {
-        let (mut timers, start) = (Timers::new(SECOND, 0), Instant::now());
+        let (mut timers, start) = (Timers::new(SECOND, 0), SECOND);
         timers.arm(1, Ticks(1), start, Step::Other);
         let late = start + 3 * SECOND;
         let fired = timers.fire(late).expect("it is due");
@@ -176,7 +177,7 @@ mod tests {
 
     #[test]
     fn the_shortest_and_the_longest_delay_can_be_armed() {
-        let (mut timers, now) = (Timers::new(Duration::MAX, 0), Instant::now());
+        let (mut timers, now) = (Timers::new(Duration::MAX, 0), SECOND);
         timers.arm(1, Ticks(u32::MAX), now, Step::Start);
         timers.arm(2, Ticks(0), now, Step::Start);
         let fired = timers.fire(now).expect("its delay is zero");

@@ -1,0 +1,283 @@
+//! Runs a machine without I/O: datagrams, requests and the time go in; datagrams, a deadline and notices come out.
+
+mod inbound;
+
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+use core::fmt;
+use core::net::SocketAddr;
+use core::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+use rand::SeedableRng;
+use rand::rngs::Xoshiro256PlusPlus;
+
+use super::mismatch::Mismatches;
+use super::outbound::Outbound;
+use super::recording::TraceRecorder;
+use super::session::Sessions;
+use super::timers::{Step, Timers};
+use super::{Counters, DriverConfig, DriverError, Gate, Mismatch, SendFailure, Transmit};
+use crate::wire::{MAGIC, Wire};
+use crate::{Effect, Effects, Event, FromRng, Node, Protocol, SocketPeer};
+
+pub use inbound::Dropped;
+
+/// The most timers that fire in one call, so that a timer without a delay cannot starve other events.
+const MAX_TIMERS: usize = 64;
+
+/// The most notices that wait to be polled. Our choice: far more than one step reports.
+const MAX_NOTICES: usize = 1 << 20;
+
+/// The time between two calls of [`Sessions::tick`].
+const HANDSHAKE_TICK: Duration = Duration::from_millis(100);
+
+/// The first bytes of a frame of key rotation.
+const KEY_MAGIC: [u8; 2] = *b"rk";
+
+/// Runs any [`Protocol`] without I/O: framing, timers, the handshake, encryption, counters and recording.
+///
+/// Pass events to the `handle_*` methods. After one or several of them, call [`poll_transmit`](Self::poll_transmit)
+/// and [`poll_notice`](Self::poll_notice) until they return `None`, and wait no longer than until
+/// [`poll_timeout`](Self::poll_timeout). `now` is the time of a monotonic clock, from any origin.
+///
+/// The same settings, secret and calls give the same bytes.
+pub struct Driver<X: Protocol<SocketPeer>> {
+    node: Node<SocketPeer, X>,
+    random: FromRng<Xoshiro256PlusPlus>,
+    effects: Effects<SocketPeer, X>,
+    recorder: Option<TraceRecorder>,
+    timers: Timers<X::Timer>,
+    sessions: Sessions,
+    /// When handshakes are retransmitted, if any are under way.
+    handshake_deadline: Option<Duration>,
+    gate: Gate,
+    /// The memory that the payloads of received frames share.
+    frames: BytesMut,
+    outbound: Outbound,
+    notices: VecDeque<X::Notice>,
+    mismatches: Mismatches,
+    dropped: Option<Dropped>,
+    counters: Counters,
+    key_frame: Option<(SocketAddr, Bytes)>,
+}
+
+impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
+    /// Starts the machine.
+    ///
+    /// Take `secret` from a cryptographic random generator, for each start anew: the keys of sessions depend on it.
+    ///
+    /// # Errors
+    /// When a setting or the node's epoch is invalid.
+    pub fn new(
+        config: &DriverConfig,
+        node: Node<SocketPeer, X>,
+        secret: &[u8; 32],
+        now: Duration,
+    ) -> Result<Self, DriverError> {
+        let DriverConfig { label, max_datagram, .. } = *config;
+        let epoch = node.me().epoch();
+        config.validate(epoch)?;
+        let mut driver = Self {
+            random: FromRng(Xoshiro256PlusPlus::seed_from_u64(config.rng_seed)),
+            effects: Effects::new(),
+            recorder: config
+                .recording
+                .as_ref()
+                .map(|recording| TraceRecorder::new(recording, &node)),
+            // Another stream than the machine's, so that the machine's draws do not depend on its timers.
+            timers: Timers::new(config.tick, !config.rng_seed),
+            sessions: Sessions::new(config.keys.as_ref(), label, secret)?,
+            handshake_deadline: None,
+            gate: Gate { label, epoch, max_datagram },
+            frames: BytesMut::new(),
+            outbound: Outbound::new(config, epoch),
+            notices: VecDeque::new(),
+            mismatches: Mismatches::default(),
+            dropped: None,
+            counters: Counters::default(),
+            key_frame: None,
+            node,
+        };
+        driver.step(now, Event::Start, Step::Start);
+        Ok(driver)
+    }
+
+    /// Handles a datagram from `source`. It is decrypted in place.
+    pub fn handle_datagram(&mut self, now: Duration, source: SocketAddr, datagram: &mut [u8]) {
+        if let Some((from, message)) = self.receive(now, source, datagram) {
+            self.handle_message(now, from, message);
+        }
+    }
+
+    pub(crate) fn handle_message(&mut self, now: Duration, from: SocketPeer, message: X::Message) {
+        self.step(now, Event::Message { from, message }, Step::Other);
+    }
+
+    /// Passes a request to the machine. Check [`Node::has_room`] first; otherwise the machine may refuse it by a notice.
+    pub fn handle_request(&mut self, now: Duration, request: X::Request) {
+        self.counters.work.requests += 1;
+        self.step(now, Event::Request(request), Step::Other);
+    }
+
+    /// Fires the timers that are due. An early call does nothing.
+    pub fn handle_timeout(&mut self, now: Duration) {
+        if self.handshake_deadline.take_if(|deadline| *deadline <= now).is_some() {
+            self.outbound.retransmit_handshakes(&mut self.sessions, &mut self.counters.outgoing);
+            self.arm_handshake_timer(now);
+        }
+        for _ in 0..MAX_TIMERS {
+            let Some(fired) = self.timers.fire(now) else { return };
+            self.counters.work.timers += 1;
+            self.step(now, Event::Timer(fired.timer), Step::Timer(fired));
+        }
+    }
+
+    /// When to call [`handle_timeout`](Self::handle_timeout). Every event may change it.
+    #[must_use]
+    pub fn poll_timeout(&self) -> Option<Duration> {
+        self.timers.next_deadline().into_iter().chain(self.handshake_deadline).min()
+    }
+
+    /// The next datagrams to send, which count as sent. Pass 1 unless the socket supports segmentation offload.
+    #[must_use]
+    pub fn poll_transmit(&mut self, max_datagrams: usize) -> Option<Transmit<'_>> {
+        self.outbound.queue.pop(max_datagrams, &mut self.counters.outgoing)
+    }
+
+    /// Whether so much is queued that a caller that batches events should transmit before the next one.
+    #[must_use]
+    pub fn should_transmit(&self) -> bool {
+        self.outbound.queue.is_above_high_water()
+    }
+
+    /// Corrects the counters after the last [`Transmit`] has failed. To the machine, its datagrams are lost.
+    pub fn transmit_failed(&mut self, failure: SendFailure) {
+        self.outbound.queue.fail(failure, &mut self.counters.outgoing);
+    }
+
+    /// Counts an error of the socket while receiving.
+    pub fn receive_failed(&mut self) {
+        self.counters.incoming.failures += 1;
+    }
+
+    /// The next notice of the machine.
+    pub fn poll_notice(&mut self) -> Option<X::Notice> {
+        self.notices.pop_front()
+    }
+
+    /// The next peer whose settings differ. Each kind of mismatch is reported for at most four peers a minute.
+    pub fn poll_mismatch(&mut self) -> Option<(SocketAddr, Mismatch)> {
+        self.mismatches.poll()
+    }
+
+    /// Why the latest datagram was dropped, if it was.
+    #[must_use]
+    pub fn last_dropped(&self) -> Option<Dropped> {
+        self.dropped
+    }
+
+    /// Whether frames wait for a session.
+    #[must_use]
+    pub fn is_handshaking(&self) -> bool {
+        self.sessions.waiting() > 0
+    }
+
+    /// Whether the node has a key.
+    #[must_use]
+    pub fn is_encrypted(&self) -> bool {
+        self.sessions.has_key()
+    }
+
+    /// The machine.
+    #[must_use]
+    pub fn node(&self) -> &Node<SocketPeer, X> {
+        &self.node
+    }
+
+    /// The counters since the start.
+    #[must_use]
+    pub fn counters(&self) -> Counters {
+        self.counters
+    }
+
+    /// Ends the recording and returns its trace, if one was running.
+    pub fn take_trace(&mut self) -> Option<Vec<u8>> {
+        self.recorder.take().map(|recorder| recorder.finish(&self.node))
+    }
+
+    /// Returns the machine and the final counters. Frames that still wait for a session count as unanswered.
+    #[must_use]
+    pub fn finish(mut self) -> (Node<SocketPeer, X>, Counters) {
+        self.counters.outgoing.unanswered += self.sessions.waiting() as u64;
+        (self.node, self.counters)
+    }
+
+    /// Passes an event to the machine and carries out its effects in order.
+    fn step(&mut self, now: Duration, event: Event<SocketPeer, X>, step: Step<X::Timer>) {
+        let Self { node, random, effects, outbound, sessions, timers, notices, .. } = self;
+        let Counters { outgoing, work, .. } = &mut self.counters;
+        match &mut self.recorder {
+            None => node.handle(event, random, effects),
+            Some(recorder) => {
+                work.unrecorded += u64::from(!recorder.step(node, event, random, effects))
+            }
+        }
+        work.overflows += u64::from(effects.overflow());
+        work.undone_changes += u64::from(effects.undone_changes());
+        for effect in effects.drain() {
+            match effect {
+                Effect::Send { to, message } => {
+                    outbound.send(sessions, MAGIC, &to, &message, outgoing)
+                }
+                Effect::Arm { timer, after } => {
+                    work.skipped_periods += timers.arm(timer, after, now, step)
+                }
+                Effect::Disarm { timer } => timers.disarm(timer),
+                Effect::Notify(notice) => {
+                    work.notices += 1;
+                    if notices.len() < MAX_NOTICES {
+                        notices.push_back(notice);
+                    } else {
+                        work.missed += 1;
+                    }
+                }
+            }
+        }
+        self.arm_handshake_timer(now);
+    }
+
+    fn arm_handshake_timer(&mut self, now: Duration) {
+        if self.handshake_deadline.is_none() && self.sessions.is_greeting() {
+            self.handshake_deadline = Some(now.saturating_add(HANDSHAKE_TICK));
+        }
+    }
+}
+
+/// What key rotation needs while it runs outside the driver.
+#[doc(hidden)]
+impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
+    pub fn with_sessions(&mut self, now: Duration, change: impl FnOnce(Option<&mut Sessions>)) {
+        change(self.sessions.has_key().then_some(&mut self.sessions));
+        self.arm_handshake_timer(now);
+    }
+
+    pub fn send_key_message<M: Wire>(&mut self, now: Duration, to: SocketPeer, message: &M) {
+        if self.is_encrypted() {
+            let count = &mut self.counters.outgoing;
+            self.outbound.send(&mut self.sessions, KEY_MAGIC, &[to], message, count);
+            self.arm_handshake_timer(now);
+        }
+    }
+
+    pub fn poll_key_message<M: Wire>(&mut self, now: Duration) -> Option<(SocketPeer, M)> {
+        let (source, frame) = self.key_frame.take()?;
+        self.admit(now, source, &frame)
+    }
+}
+
+impl<X: Protocol<SocketPeer>> fmt::Debug for Driver<X> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Driver").field("me", &self.node.me()).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,120 @@
+//! Turns datagrams into messages: the handshake, decryption and decoding.
+
+use core::net::SocketAddr;
+use core::ops::Range;
+use core::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+
+use super::{Driver, KEY_MAGIC};
+use crate::endpoint::session::{Barred, Opened, Sessions};
+use crate::endpoint::{Mismatch, Refused};
+use crate::wire::{DEFAULT_MAX_DATAGRAM, MAGIC, Wire};
+use crate::{Peer, Protocol, SocketPeer};
+
+/// Frames share an allocation of this size, in bytes; a longer frame has its own. So a payload that the
+/// application keeps holds no more memory than its frame, or than one of default length.
+const SHARED: usize = DEFAULT_MAX_DATAGRAM;
+
+/// Why a datagram did not reach the machine.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Dropped {
+    /// It belongs to no session or handshake.
+    #[error(transparent)]
+    Session(Barred),
+    /// It contains no valid frame for this node.
+    #[error(transparent)]
+    Frame(Refused),
+}
+
+impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
+    /// Handles a datagram, and returns its message if it has one for the machine.
+    pub(crate) fn receive(
+        &mut self,
+        now: Duration,
+        source: SocketAddr,
+        datagram: &mut [u8],
+    ) -> Option<(SocketPeer, X::Message)> {
+        self.dropped = None;
+        let Some(opened) = self.open(now, source, datagram).transpose() else {
+            self.counters.incoming.greetings += 1;
+            return None;
+        };
+        self.counters.incoming.datagrams += 1;
+        self.counters.incoming.bytes += datagram.len() as u64;
+        let frame = opened.map_err(|why| self.reject(now, source, Dropped::Session(why))).ok()?;
+        let frame = &mut datagram[frame];
+        if self.is_encrypted() && frame.starts_with(&KEY_MAGIC) {
+            frame[..MAGIC.len()].copy_from_slice(&MAGIC);
+            self.key_frame = Some((source, Bytes::copy_from_slice(frame)));
+            return None;
+        }
+        let frame = copy(frame, &mut self.frames);
+        self.admit(now, source, &frame)
+    }
+
+    /// Returns the position of the frame in a datagram, or `None` for a handshake datagram.
+    fn open(
+        &mut self,
+        now: Duration,
+        source: SocketAddr,
+        datagram: &mut [u8],
+    ) -> Result<Option<Range<usize>>, Barred> {
+        let from = SocketPeer::contact(source);
+        if from.is_nowhere() || from == self.node.me().to_contact() {
+            return Err(Barred::Source);
+        }
+        let (reply, opened) = match self.sessions.open(datagram, source) {
+            Ok(Opened::Frame(frame)) => return Ok(Some(frame)),
+            Ok(Opened::Greeting { reply }) => (reply, Ok(None)),
+            Err(Barred::NoSession) => (Sessions::unknown(datagram), Err(Barred::NoSession)),
+            Err(reason) => (None, Err(reason)),
+        };
+        if let Some(reply) = reply {
+            self.outbound.queue.push_handshake(from, &reply);
+        }
+        self.outbound.send_waiting(&mut self.sessions, from);
+        self.arm_handshake_timer(now);
+        opened
+    }
+
+    /// Decodes a frame, unless the gate refuses it.
+    pub(super) fn admit<M: Wire>(
+        &mut self,
+        now: Duration,
+        source: SocketAddr,
+        frame: &Bytes,
+    ) -> Option<(SocketPeer, M)> {
+        let admitted = self.gate.admit(frame, source);
+        match &admitted {
+            Ok(_) => self.counters.incoming.accepted += 1,
+            Err(reason) => self.reject(now, source, Dropped::Frame(*reason)),
+        }
+        admitted.ok()
+    }
+
+    fn reject(&mut self, now: Duration, source: SocketAddr, reason: Dropped) {
+        let refused = &mut self.counters.incoming.refused;
+        match &reason {
+            Dropped::Session(reason) => refused.count_barred(reason),
+            Dropped::Frame(reason) => refused.count(reason),
+        }
+        if let Some(mismatch) = Mismatch::of(reason) {
+            self.mismatches.report(now, source, mismatch);
+        }
+        self.dropped = Some(reason);
+    }
+}
+
+/// Copies a frame out of the caller's buffer. The memory is used again if nothing of it was kept.
+fn copy(frame: &[u8], memory: &mut BytesMut) -> Bytes {
+    if frame.len() > SHARED {
+        return Bytes::copy_from_slice(frame);
+    }
+    if !memory.try_reclaim(frame.len()) {
+        *memory = BytesMut::with_capacity(SHARED);
+    }
+    memory.extend_from_slice(frame);
+    memory.split().freeze()
+}

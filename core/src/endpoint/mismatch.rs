@@ -1,0 +1,177 @@
+//! Datagrams that show a wrong setting. Their senders cannot notice that they are dropped, so the receiver reports them.
+
+use alloc::vec::Vec;
+use core::fmt::{self, Display};
+use core::mem::discriminant;
+use core::net::SocketAddr;
+use core::time::Duration;
+
+use super::session::Barred;
+use super::{Dropped, Refused};
+use crate::keys::KeyId;
+use crate::wire::{Malformed, VERSION};
+
+/// The shortest time between two reports of the same kind about the same peer.
+const INTERVAL: Duration = Duration::from_secs(60);
+
+/// The most peers with the same kind of mismatch that are reported in this time.
+///
+/// Our choice: enough to see that there are several, and too few to fill a log.
+const MAX_PEERS: usize = 4;
+
+/// A setting in which a peer differs from this node, so that they cannot work together.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Mismatch {
+    /// The limits of datagrams differ.
+    MaxDatagram {
+        /// The limit of this node, in bytes.
+        ours: usize,
+        /// The limit of the peer, if it has announced it.
+        theirs: Option<usize>,
+    },
+    /// Only one of the two runs the overlay.
+    Overlay {
+        /// Whether this node does.
+        ours: bool,
+    },
+    /// The labels differ.
+    Label,
+    /// Authentication with a common key failed: the labels differ, or the datagram was modified.
+    NotAuthentic,
+    /// Only one of the two has a key.
+    Encryption {
+        /// Whether this node has one.
+        ours: bool,
+    },
+    /// The peer uses a key that this node does not have.
+    Key {
+        /// The peer's key.
+        theirs: KeyId,
+    },
+    /// The versions of the wire format differ.
+    Version {
+        /// The peer's version.
+        theirs: u8,
+    },
+    /// The peer sends messages that this node's protocol does not have.
+    Protocol,
+}
+
+impl Mismatch {
+    /// The name of the setting.
+    #[must_use]
+    pub fn setting(&self) -> &'static str {
+        match self {
+            Self::MaxDatagram { .. } => "max-datagram",
+            Self::Overlay { .. } => "overlay",
+            Self::Label | Self::NotAuthentic => "label",
+            Self::Encryption { .. } | Self::Key { .. } => "key",
+            Self::Version { .. } => "version",
+            Self::Protocol => "protocol",
+        }
+    }
+
+    /// A warning that says what differs at `peer`, and what to do.
+    pub fn describe(self, peer: SocketAddr) -> impl Display {
+        fmt::from_fn(move |f| {
+            self.write_symptom(peer, f)?;
+            write!(f, "; {}", self.remedy())
+        })
+    }
+
+    fn write_symptom(self, peer: SocketAddr, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let dropped = format_args!("dropped a datagram of {peer}");
+        match self {
+            Self::MaxDatagram { ours, theirs: None } => {
+                write!(f, "{dropped} that is longer than {ours} bytes")
+            }
+            Self::MaxDatagram { ours, theirs: Some(theirs) } => {
+                write!(f, "{peer} has max-datagram {theirs}, and this node has {ours}")
+            }
+            Self::Overlay { ours: true } => {
+                write!(f, "this node runs the overlay, and {peer} does not")
+            }
+            Self::Overlay { ours: false } => {
+                write!(f, "{peer} runs the overlay, and this node does not")
+            }
+            Self::Label => write!(f, "{dropped} with another label"),
+            Self::NotAuthentic => write!(f, "{dropped} that is not authentic"),
+            Self::Encryption { ours: true } => write!(f, "{dropped} that is not encrypted"),
+            Self::Encryption { ours: false } => {
+                write!(f, "dropped an encrypted datagram of {peer}, since this node has no key")
+            }
+            Self::Key { theirs } => {
+                write!(f, "{dropped} that was made with another key ({theirs})")
+            }
+            Self::Version { theirs } => {
+                write!(f, "{dropped} in version {theirs} of the format, not {VERSION}")
+            }
+            Self::Protocol => write!(f, "{dropped} with a message of an unknown kind"),
+        }
+    }
+
+    fn remedy(self) -> &'static str {
+        match self {
+            Self::MaxDatagram { .. } => "set the same max-datagram on all nodes of the group",
+            Self::Overlay { .. } => "set overlay on all nodes of the group, or on none",
+            Self::Label | Self::NotAuthentic => "give all nodes of the group the same label",
+            Self::Encryption { ours: false } => "start it with the key of the group",
+            Self::Encryption { .. } | Self::Key { .. } => {
+                "give all nodes of the group the same key"
+            }
+            Self::Version { .. } => "run the same release on all nodes of the group",
+            Self::Protocol => "run the same release of the same program on all nodes of the group",
+        }
+    }
+
+    /// The mismatch that a dropped datagram shows, if any.
+    pub(super) fn of(reason: Dropped) -> Option<Self> {
+        Some(match reason {
+            Dropped::Frame(Refused::Oversized { limit }) => {
+                Self::MaxDatagram { ours: limit, theirs: None }
+            }
+            Dropped::Frame(Refused::Malformed(how)) | Dropped::Session(Barred::Malformed(how)) => {
+                match how {
+                    Malformed::Version { version } => Self::Version { theirs: version },
+                    Malformed::UnknownKind { .. } => Self::Protocol,
+                    Malformed::Label => Self::Label,
+                    _ => return None,
+                }
+            }
+            Dropped::Session(Barred::Encrypted) => Self::Encryption { ours: false },
+            Dropped::Session(Barred::NotEncrypted) => Self::Encryption { ours: true },
+            Dropped::Session(Barred::UnknownKey { id }) => Self::Key { theirs: id },
+            Dropped::Session(Barred::Forged) => Self::NotAuthentic,
+            _ => return None,
+        })
+    }
+}
+
+/// The reports of the last [`INTERVAL`]: at most [`MAX_PEERS`] of each kind.
+#[derive(Default)]
+pub(super) struct Mismatches(Vec<Report>);
+
+struct Report {
+    peer: SocketAddr,
+    mismatch: Mismatch,
+    at: Duration,
+    polled: bool,
+}
+
+impl Mismatches {
+    pub(super) fn report(&mut self, now: Duration, peer: SocketAddr, mismatch: Mismatch) {
+        self.0.retain(|report| now.saturating_sub(report.at) < INTERVAL);
+        let kind = discriminant(&mismatch);
+        let mut same = self.0.iter().filter(|report| discriminant(&report.mismatch) == kind);
+        if same.clone().count() < MAX_PEERS && same.all(|report| report.peer != peer) {
+            self.0.push(Report { peer, mismatch, at: now, polled: false });
+        }
+    }
+
+    pub(super) fn poll(&mut self) -> Option<(SocketAddr, Mismatch)> {
+        let report = self.0.iter_mut().find(|report| !report.polled)?;
+        report.polled = true;
+        Some((report.peer, report.mismatch))
+    }
+}

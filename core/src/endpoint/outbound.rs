@@ -1,0 +1,123 @@
+//! Turns messages into datagrams: framing, injected loss and encryption.
+
+use alloc::vec::Vec;
+
+use rand::SeedableRng;
+use rand::rngs::Xoshiro256PlusPlus;
+
+use super::session::{Sealed, Sessions};
+use super::transmit::Queue;
+use super::{DriverConfig, Loss, Outgoing};
+use crate::wire::{Wire, encode_addressee, encode_message, encode_sender};
+use crate::{Bias, Epoch, FromRng, SocketPeer};
+
+/// Encodes and queues the frames of a node.
+pub(super) struct Outbound {
+    /// The part of the header that all frames share.
+    sender: Vec<u8>,
+    max_datagram: usize,
+    loss: Lossy,
+    message: Vec<u8>,
+    frame: Vec<u8>,
+    pub(super) queue: Queue,
+}
+
+impl Outbound {
+    pub(super) fn new(config: &DriverConfig, epoch: Epoch) -> Self {
+        let mut sender = Vec::new();
+        encode_sender(&config.label, epoch, &mut sender);
+        Self {
+            sender,
+            max_datagram: config.max_datagram,
+            loss: Lossy::new(config.loss),
+            message: Vec::new(),
+            frame: Vec::new(),
+            queue: Queue::default(),
+        }
+    }
+
+    /// Queues the message for each of `to`, in frames that begin with `magic`. The message is encoded once; each
+    /// destination has its own header. With a key, it is encrypted for each of them, since a datagram that several nodes
+    /// accept could be recorded on its way to one and sent to another.
+    pub(super) fn send<M: Wire>(
+        &mut self,
+        sessions: &mut Sessions,
+        magic: [u8; 2],
+        to: &[SocketPeer],
+        message: &M,
+        count: &mut Outgoing,
+    ) {
+        self.sender[..magic.len()].copy_from_slice(&magic);
+        self.message.clear();
+        encode_message(message, &mut self.message);
+        for peer in to {
+            self.write_frame(peer.epoch());
+            if self.frame.len() > self.max_datagram {
+                count.too_long += 1;
+            } else if self.loss.happens() {
+                count.lost += 1;
+            } else if self.queue.is_full() {
+                count.failures.no_room += 1;
+            } else {
+                self.seal(sessions, *peer, count);
+            }
+        }
+    }
+
+    /// Encrypts the frame, if the node has a key. Without a session, it waits until there is one.
+    fn seal(&mut self, sessions: &mut Sessions, to: SocketPeer, count: &mut Outgoing) {
+        let sealed = self.queue.push(to, |out| sessions.seal(to, &self.frame, out));
+        if sealed == Sealed::Yes {
+            return;
+        }
+        if let Some(hello) = sessions.greet(to) {
+            self.queue.push_handshake(to, &hello);
+        }
+        if sealed == Sealed::No && !sessions.wait(to, &self.frame) {
+            count.unanswered += 1;
+        }
+    }
+
+    /// Queues the frames that have waited for a session.
+    pub(super) fn send_waiting(&mut self, sessions: &mut Sessions, to: SocketPeer) {
+        for frame in sessions.take_waiting(to) {
+            self.queue.push(to, |out| sessions.seal(to, &frame, out));
+        }
+    }
+
+    /// Repeats the handshake datagrams that were not answered.
+    pub(super) fn retransmit_handshakes(&mut self, sessions: &mut Sessions, count: &mut Outgoing) {
+        let mut peers = Vec::new();
+        let expired = sessions.tick(|to, datagram| {
+            self.queue.push_handshake(to, datagram);
+            peers.push(to);
+        });
+        count.unanswered += expired as u64;
+        // Their response may have come from another address.
+        peers.into_iter().for_each(|to| self.send_waiting(sessions, to));
+    }
+
+    fn write_frame(&mut self, to: Epoch) {
+        self.frame.clear();
+        self.frame.extend_from_slice(&self.sender);
+        encode_addressee(to, &mut self.frame);
+        self.frame.extend_from_slice(&self.message);
+    }
+}
+
+/// Chooses the datagrams that are lost on purpose.
+struct Lossy {
+    probability: Bias,
+    random: FromRng<Xoshiro256PlusPlus>,
+}
+
+impl Lossy {
+    fn new(loss: Loss) -> Self {
+        let random = FromRng(Xoshiro256PlusPlus::seed_from_u64(loss.seed));
+        Self { probability: loss.probability, random }
+    }
+
+    fn happens(&mut self) -> bool {
+        self.probability.happens(&mut self.random)
+    }
+}

@@ -1,0 +1,266 @@
+//! The transmit queue. It groups datagrams by destination, so that one system call can send several.
+
+use alloc::vec::Vec;
+use core::net::SocketAddr;
+use core::ops::Range;
+
+use hashbrown::HashMap;
+
+use super::{MAX_DATAGRAM, Outgoing};
+use crate::SocketPeer;
+
+/// The size from which the queue should be emptied before the next event, in bytes.
+const HIGH_WATER: usize = 256 << 10;
+
+/// The size from which datagrams are dropped, in bytes. Our choice: far more than one step sends.
+const CAPACITY: usize = 64 << 20;
+
+/// The group of handshake datagrams. They are sent first, one by one.
+const HANDSHAKES: usize = 0;
+
+/// One or more datagrams to the same destination.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Transmit<'a> {
+    /// Where to send them.
+    pub destination: SocketAddr,
+    /// The datagrams, one after the other.
+    pub contents: &'a [u8],
+    /// The length of each datagram, if there are several. The last one may be shorter.
+    pub segment_size: Option<usize>,
+}
+
+impl<'a> Transmit<'a> {
+    /// The datagrams, one by one.
+    pub fn datagrams(&self) -> impl Iterator<Item = &'a [u8]> + use<'a> {
+        self.contents.chunks(self.segment_size.unwrap_or(usize::MAX))
+    }
+}
+
+/// Why a [`Transmit`] was not sent completely.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct SendFailure {
+    cause: Cause,
+    sent: usize,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Cause {
+    BufferFull,
+    Unreachable,
+    Other,
+}
+
+impl SendFailure {
+    /// The socket's buffer was full.
+    pub const BUFFER_FULL: Self = Self { cause: Cause::BufferFull, sent: 0 };
+    /// There is no route to the destination.
+    pub const UNREACHABLE: Self = Self { cause: Cause::Unreachable, sent: 0 };
+    /// Any other error.
+    pub const OTHER: Self = Self { cause: Cause::Other, sent: 0 };
+
+    /// The same failure, after the first `sent` datagrams were sent.
+    #[must_use]
+    pub fn after(self, sent: usize) -> Self {
+        Self { sent, ..self }
+    }
+}
+
+/// Datagrams leave in rounds: all that are queued when a round begins, sorted by group.
+#[derive(Default)]
+pub(super) struct Queue {
+    /// The contents of all datagrams.
+    bytes: Vec<u8>,
+    datagrams: Vec<Datagram>,
+    /// Numbers the destinations of the next round, in the order of their first datagram.
+    groups: HashMap<SocketPeer, usize>,
+    /// The datagrams of this round that are left.
+    round: Range<usize>,
+    /// The datagrams of the last transmit, until a failure is reported.
+    last: Range<usize>,
+    /// The contents of the last transmit, if they were not adjacent.
+    gathered: Vec<u8>,
+}
+
+struct Datagram {
+    to: SocketPeer,
+    group: usize,
+    bytes: Range<usize>,
+}
+
+impl Queue {
+    pub(super) fn is_above_high_water(&self) -> bool {
+        self.bytes.len() >= HIGH_WATER
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.bytes.len() >= CAPACITY
+    }
+
+    /// Adds the datagram that `write` appends, if it appends one.
+    pub(super) fn push<T>(&mut self, to: SocketPeer, write: impl FnOnce(&mut Vec<u8>) -> T) -> T {
+        let start = self.bytes.len();
+        let written = write(&mut self.bytes);
+        let bytes = start..self.bytes.len();
+        if !bytes.is_empty() {
+            let next = HANDSHAKES + 1 + self.groups.len();
+            let group = *self.groups.entry(to).or_insert(next);
+            self.datagrams.push(Datagram { to, group, bytes });
+        }
+        written
+    }
+
+    /// Adds a handshake datagram. If the queue is full, a retransmission replaces it.
+    pub(super) fn push_handshake(&mut self, to: SocketPeer, datagram: &[u8]) {
+        if !self.is_full() {
+            let start = self.bytes.len();
+            self.bytes.extend_from_slice(datagram);
+            self.datagrams.push(Datagram { to, group: HANDSHAKES, bytes: start..self.bytes.len() });
+        }
+    }
+
+    /// Removes the next datagrams and counts them as sent. Those to the same peer keep their order.
+    pub(super) fn pop(
+        &mut self,
+        max_datagrams: usize,
+        count: &mut Outgoing,
+    ) -> Option<Transmit<'_>> {
+        if self.round.is_empty() {
+            self.begin_round();
+        }
+        let left = &self.datagrams[self.round.clone()];
+        let first = left.first()?;
+        let batch = &left[..batch_length(left, max_datagrams)];
+        self.last = self.round.start..self.round.start + batch.len();
+        self.round.start = self.last.end;
+        let length = total_length(batch);
+        let mut contents = &self.bytes[first.bytes.start..batch.last()?.bytes.end];
+        if contents.len() > length {
+            self.gathered.clear();
+            for datagram in batch {
+                self.gathered.extend_from_slice(&self.bytes[datagram.bytes.clone()]);
+            }
+            contents = &self.gathered;
+        }
+        if first.group == HANDSHAKES {
+            count.greetings += 1;
+        } else {
+            count.sent += batch.len() as u64;
+            count.bytes += length as u64;
+        }
+        let segment_size = (batch.len() > 1).then_some(first.bytes.len());
+        Some(Transmit { destination: first.to.address(), contents, segment_size })
+    }
+
+    /// Counts the unsent datagrams of the last transmit as failed.
+    pub(super) fn fail(&mut self, failure: SendFailure, count: &mut Outgoing) {
+        for datagram in self.datagrams[core::mem::take(&mut self.last)].iter().skip(failure.sent) {
+            if datagram.group == HANDSHAKES {
+                count.greetings -= 1;
+                continue;
+            }
+            count.sent -= 1;
+            count.bytes -= datagram.bytes.len() as u64;
+            *match failure.cause {
+                Cause::BufferFull => &mut count.failures.no_room,
+                Cause::Unreachable => &mut count.failures.unreachable,
+                Cause::Other => &mut count.failures.other,
+            } += 1;
+        }
+    }
+
+    fn begin_round(&mut self) {
+        self.datagrams.drain(..self.round.end);
+        let sent = self.datagrams.first().map_or(self.bytes.len(), |next| next.bytes.start);
+        self.bytes.drain(..sent);
+        for Datagram { bytes, .. } in &mut self.datagrams {
+            *bytes = bytes.start - sent..bytes.end - sent;
+        }
+        if self.bytes.is_empty() {
+            // Returns the memory of a burst.
+            self.bytes.shrink_to(4 * HIGH_WATER);
+        }
+        self.datagrams.sort_unstable_by_key(|datagram| (datagram.group, datagram.bytes.start));
+        self.groups.clear();
+        (self.round, self.last) = (0..self.datagrams.len(), 0..0);
+    }
+}
+
+fn total_length(datagrams: &[Datagram]) -> usize {
+    datagrams.iter().map(|datagram| datagram.bytes.len()).sum()
+}
+
+/// How many of the first datagrams one system call can send: those to the same peer that have the length of the first.
+/// The last of them may be shorter.
+fn batch_length(datagrams: &[Datagram], max_datagrams: usize) -> usize {
+    let (group, length) = (datagrams[0].group, datagrams[0].bytes.len());
+    if group == HANDSHAKES {
+        return 1;
+    }
+    let most = max_datagrams.min(MAX_DATAGRAM / length).max(1);
+    let equal = |datagram: &&Datagram| datagram.group == group && datagram.bytes.len() == length;
+    let equals = datagrams.iter().take(most).take_while(equal).count();
+    let shorter = |last: &Datagram| last.group == group && last.bytes.len() < length;
+    equals + usize::from(equals < most && datagrams.get(equals).is_some_and(shorter))
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec;
+
+    use super::*;
+
+    fn peer(port: u16) -> SocketPeer {
+        SocketPeer::contact(([192, 0, 2, 1], port).into())
+    }
+
+    fn push(queue: &mut Queue, port: u16, datagram: &[u8]) {
+        queue.push(peer(port), |bytes| bytes.extend_from_slice(datagram));
+    }
+
+    fn batches(datagrams: &[(u16, usize)]) -> Vec<usize> {
+        let (mut queue, mut count) = (Queue::default(), Outgoing::default());
+        datagrams.iter().for_each(|&(port, length)| push(&mut queue, port, &vec![0; length]));
+        core::iter::from_fn(|| Some(queue.pop(64, &mut count)?.datagrams().count())).collect()
+    }
+
+    #[test]
+    fn datagrams_of_one_length_to_one_peer_are_sent_together() {
+        assert_eq!(batches(&[(0, 9), (0, 9), (0, 9), (1, 9), (1, 9)]), [3, 2]);
+        assert_eq!(batches(&[(0, 9), (0, 9), (0, 5), (0, 5), (0, 5), (0, 7)]), [3, 2, 1]);
+        assert_eq!(batches(&[(0, 5), (0, 9), (1, 5)]), [1, 1, 1]);
+        assert_eq!(batches(&[(0, 9); 65]), [64, 1]);
+        assert_eq!(batches(&[(0, 30_000); 3]), [2, 1]);
+        assert_eq!(batches(&[(0, MAX_DATAGRAM), (0, 9)]), [1, 1]);
+    }
+
+    #[test]
+    fn handshakes_leave_first_and_datagrams_to_a_peer_keep_their_order() {
+        let (mut queue, count) = (Queue::default(), &mut Outgoing::default());
+        for (port, datagram) in [(2, b"a"), (1, b"b"), (2, b"c")] {
+            push(&mut queue, port, datagram);
+        }
+        queue.push_handshake(peer(1), b"h");
+        assert_eq!(queue.pop(64, count).map(|sent| sent.contents), Some(&b"h"[..]));
+        push(&mut queue, 1, b"d");
+        for (port, contents) in [(2, "ac"), (1, "b"), (1, "d")] {
+            let sent = queue.pop(64, count).expect("one is left");
+            assert_eq!((sent.destination.port(), sent.contents), (port, contents.as_bytes()));
+        }
+        assert_eq!(queue.pop(64, count), None);
+        assert_eq!((count.greetings, count.sent, queue.bytes.len()), (1, 4, 0));
+    }
+
+    #[test]
+    fn a_failure_is_counted_once_for_each_datagram_that_was_not_sent() {
+        let (mut queue, count) = (Queue::default(), &mut Outgoing::default());
+        ["abc", "def", "g"].iter().for_each(|datagram| push(&mut queue, 1, datagram.as_bytes()));
+        queue.pop(64, count);
+        queue.fail(SendFailure::BUFFER_FULL.after(1), count);
+        queue.fail(SendFailure::OTHER, count);
+        assert_eq!(
+            (count.sent, count.bytes, count.failures.no_room, count.attempted()),
+            (1, 3, 2, 3)
+        );
+    }
+}
