@@ -14,6 +14,7 @@
 extern crate alloc;
 
 pub mod analysis;
+pub mod cluster;
 mod effects;
 pub mod endpoint;
 mod id;

@@ -500,6 +500,12 @@ impl<P: Peer> Protocol<P> for Membership<P> {
         let Some(own) = self.members.get(&me) else { return };
         let (incarnation, version, most) = (own.incarnation, own.version, u32::MAX / 2);
         match request {
+            Request::Describe(profile) if profile == own.profile => {
+                // Without a digest, so that the receivers do not all copy this list.
+                let records = self.introduction(&me);
+                let announcement = Message { kind: Kind::News, digest: 0, records };
+                context.send_to_neighbors(announcement, MAX_FANOUT);
+            }
             Request::Describe(profile) => {
                 let profile = Some(Versioned { version: version.saturating_add(1), profile });
                 let record = Record { profile, ..Record::new(me, incarnation, State::Alive) };

@@ -148,7 +148,8 @@ impl Default for Settings {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Request<P: Peer> {
-    /// Sets the name and the tags of this process.
+    /// Sets the name and the tags of this process. If they are unchanged, announces them at once to
+    /// up to [`MAX_FANOUT`](crate::MAX_FANOUT) members, ahead of gossip.
     Describe(Profile),
     /// Replaces the contacts, for example after their host names were resolved again.
     Contacts(Vec<P>),

@@ -1,0 +1,125 @@
+//! Starts an [`Endpoint`].
+
+use alloc::vec::Vec;
+use core::net::SocketAddr;
+use core::time::Duration;
+
+use super::config::TICK;
+use super::{Config, ConfigError, Endpoint, MACHINE};
+use crate::endpoint::session::Parameters;
+use crate::endpoint::{Driver, DriverConfig, DriverError, Loss, Recording};
+use crate::keys::KeyRing;
+use crate::trace::Title;
+use crate::wire::Label;
+use crate::{Bias, Peer, SocketPeer};
+
+/// What an [`Endpoint`] needs besides its [`Config`]; see [`Endpoint::builder`].
+#[derive(Clone, Debug, Default)]
+#[must_use]
+pub struct EndpointBuilder {
+    config: Config,
+    seeds: Vec<SocketAddr>,
+    rng_seed: Option<u64>,
+    driver: DriverConfig,
+}
+
+/// Why an endpoint was not started.
+#[derive(Clone, PartialEq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum StartError {
+    /// A setting is invalid.
+    #[error(transparent)]
+    Config(#[from] ConfigError),
+    /// The settings do not suit the keys.
+    #[error(transparent)]
+    Driver(#[from] DriverError),
+    /// No node can have this identity.
+    #[error("no node can be {0}; give the address of one host, a port, and an epoch above 0")]
+    Identity(SocketPeer),
+    /// No node can be at the address of this seed.
+    #[error("no seed can be at {0}; give the address of one host, and a port")]
+    Seed(SocketAddr),
+    /// A client has no seed.
+    #[error("a client needs a seed; give the address of a member")]
+    NoSeed,
+}
+
+impl EndpointBuilder {
+    /// Replaces the default settings.
+    pub fn config(self, config: Config) -> Self {
+        Self { config, ..self }
+    }
+
+    /// Adds members to join through. A node without seeds founds a cluster.
+    pub fn seeds(mut self, seeds: impl IntoIterator<Item = SocketAddr>) -> Self {
+        self.seeds.extend(seeds);
+        self
+    }
+
+    /// Encrypts all datagrams. This needs the feature `encryption`.
+    pub fn keys(mut self, keys: KeyRing) -> Self {
+        self.driver.keys = Some(keys);
+        self
+    }
+
+    /// Records up to 64 MiB of the machine's steps under this description; see
+    /// [`Endpoint::take_trace`].
+    pub fn record(mut self, about: &str) -> Self {
+        let title = Title { machine: MACHINE.into(), about: about.into() };
+        self.driver.recording = Some(Recording::new(title));
+        self
+    }
+
+    /// Fixes the random choices of the protocols, for experiments. Each node needs its own seed.
+    pub fn rng_seed(self, seed: u64) -> Self {
+        Self { rng_seed: Some(seed), ..self }
+    }
+
+    /// Drops outgoing datagrams with this probability, for experiments.
+    pub fn inject_loss(mut self, probability: Bias) -> Self {
+        self.driver.loss.probability = probability;
+        self
+    }
+
+    /// Starts the node at the time `now`.
+    ///
+    /// `id` is the address at which others reach the node, with an epoch that grows at each restart:
+    /// use the milliseconds since 1970. `entropy` must be fresh bytes from a cryptographic generator,
+    /// since the session keys depend on it.
+    ///
+    /// # Errors
+    /// If a setting or an address is invalid.
+    pub fn start(
+        self,
+        id: SocketPeer,
+        entropy: &[u8; 32],
+        now: Duration,
+    ) -> Result<Endpoint, StartError> {
+        let Self { config, seeds, rng_seed, driver } = self;
+        let contacts = || seeds.iter().copied().map(SocketPeer::contact);
+        if id.names_no_process() {
+            return Err(StartError::Identity(id));
+        } else if let Some(seed) = contacts().find(SocketPeer::is_nowhere) {
+            return Err(StartError::Seed(seed.address()));
+        } else if config.client && seeds.is_empty() {
+            return Err(StartError::NoSeed);
+        }
+        let node = config.node(id, contacts())?;
+        // The draws may reveal these 64 bits. The other 192 remain secret.
+        let drawn = u64::from_le_bytes(*entropy.first_chunk().expect("it is longer"));
+        let rng_seed = rng_seed.unwrap_or(drawn);
+        let driver = DriverConfig {
+            label: Label::new(&config.label).map_err(ConfigError::from)?,
+            tick: TICK,
+            max_datagram: config.max_datagram,
+            rng_seed,
+            loss: Loss { seed: rng_seed.rotate_left(32), ..driver.loss },
+            parameters: Some(Parameters {
+                max_datagram: config.max_datagram as u16,
+                overlay: config.overlay.is_some(),
+            }),
+            ..driver
+        };
+        Ok(Endpoint::new(config, Driver::new(&driver, node, entropy, now)?, &seeds, now))
+    }
+}

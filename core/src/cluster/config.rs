@@ -1,0 +1,260 @@
+//! The settings of a node, and their validation.
+
+mod duration;
+mod layers;
+
+use alloc::collections::BTreeMap;
+use alloc::string::{String, ToString};
+use core::ops::RangeInclusive;
+use core::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::endpoint::MAX_DATAGRAM;
+use crate::protocols::membership::{BadProfile, Profile};
+use crate::wire::{DEFAULT_MAX_DATAGRAM, Label, LabelTooLong};
+
+pub(super) use layers::{BATCHING_DELAY, TICK};
+
+/// The longest message, in bytes.
+pub const MAX_MESSAGE: usize = 1 << 20;
+
+/// The most other members on a member list. Larger clusters need [`Config::overlay`].
+///
+/// Our choice: a new member copies such a list within a second on a local network.
+pub const MAX_MEMBERS: u32 = 5000;
+
+/// The tag that carries [`Config::value`], unless it is 0.
+pub(super) const VALUE_TAG: &str = "value";
+
+/// The tag that carries a [`Config::max_datagram`] above the default. Earlier releases announce it
+/// only here, and not in the handshake.
+pub(super) const MAX_DATAGRAM_TAG: &str = "max-datagram";
+
+/// The settings of a node. The defaults are those of `rumormill run`.
+///
+/// `label`, `max_datagram` and the presence of `overlay` must be the same on all nodes: the
+/// handshake fails otherwise, and names the setting. Everything else may differ.
+///
+/// With serde, every field is optional, and a duration is a text such as `"500ms"` or `"2s"`.
+///
+/// ```
+/// use rumormill_core::cluster::{Config, Preset};
+///
+/// let mut config = Config::from(Preset::Wide);
+/// config.label = "shop".into();
+/// assert!(config.validate().is_ok());
+/// ```
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Config {
+    /// The name of the cluster, at most 32 bytes. Default: `rumormill`.
+    pub label: String,
+    /// The name of this node on the member list. Default: none.
+    pub name: String,
+    /// The tags of this node. Together with the name they take at most 200 bytes.
+    pub tags: BTreeMap<String, String>,
+    /// What this node contributes to the cluster's [`Aggregate`](super::Aggregate). Default: 0.
+    pub value: f64,
+    /// The kind of network, which sets the timeouts of failure detection.
+    pub preset: Preset,
+    /// How often the node probes a member. The preset's other timeouts scale with it. Default: that
+    /// of the preset. In an overlay, a node with a longer interval than the others gets no size
+    /// estimate.
+    #[serde(with = "duration::optional")]
+    pub probe_interval: Option<Duration>,
+    /// How often the node compares message digests with a neighbour. Default: 500 ms.
+    #[serde(with = "duration")]
+    pub gossip_interval: Duration,
+    /// How long a sender waits for a member that makes no progress, and how long a node looks for a
+    /// missing message. Rounded up to gossip intervals, of which at most 255 count. Default: 5 s.
+    #[serde(with = "duration")]
+    pub stall_timeout: Duration,
+    /// The c in the fanout ln N + c with which a node's first message is flooded. Default: 4.
+    pub fanout_margin: f64,
+    /// The largest datagram in bytes, before encryption adds 32. Default: 1200.
+    pub max_datagram: usize,
+    /// Keep a partial view instead of the member list. Names, tags and confirmations need the list.
+    pub overlay: Option<OverlayConfig>,
+    /// Use the cluster briefly without becoming a member. A client copies the member list once, can
+    /// send and search, and is not counted.
+    pub client: bool,
+}
+
+/// The network between the nodes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Preset {
+    /// All nodes on one host: a probe every 500 ms.
+    OneHost,
+    /// A local network: a probe every second.
+    #[default]
+    Local,
+    /// Round trips of up to a second: a probe every two seconds.
+    Wide,
+}
+
+/// The settings of a partial view.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct OverlayConfig {
+    /// The number of neighbours. Default: 20.
+    pub view: u32,
+    /// The size that the node assumes until it has an estimate. Default: 1000.
+    pub initial_size: u32,
+}
+
+/// An invalid setting.
+#[derive(Clone, PartialEq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ConfigError {
+    /// A number or a duration is out of range.
+    #[error("`{setting}` is out of range; choose {allowed}")]
+    #[non_exhaustive]
+    OutOfRange {
+        /// The field of [`Config`].
+        setting: &'static str,
+        /// Its range.
+        allowed: &'static str,
+    },
+    /// The label is too long.
+    #[error(transparent)]
+    Label(#[from] LabelTooLong),
+    /// The name or a tag cannot be encoded.
+    #[error(transparent)]
+    Profile(#[from] BadProfile),
+    /// The name or a tag contains a control character.
+    #[error("{0:?} has a control character, such as a tab or a line break; remove it")]
+    ControlCharacter(String),
+    /// The node sets the tag with this key itself.
+    #[error("the tag `{0}` is reserved; use the setting of that name, or another key")]
+    ReservedTag(String),
+    /// Name and tags do not fit into a datagram.
+    #[error("name, tags and value take {length} bytes; at most {limit} fit with this max_datagram")]
+    #[non_exhaustive]
+    ProfileTooLong {
+        /// Their length in bytes.
+        length: usize,
+        /// The limit in bytes.
+        limit: usize,
+    },
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Preset::default().into()
+    }
+}
+
+impl From<Preset> for Config {
+    fn from(preset: Preset) -> Self {
+        Self {
+            label: "rumormill".into(),
+            name: String::new(),
+            tags: BTreeMap::new(),
+            value: 0.0,
+            preset,
+            probe_interval: None,
+            gossip_interval: Duration::from_millis(500),
+            stall_timeout: Duration::from_secs(5),
+            fanout_margin: 4.0,
+            max_datagram: DEFAULT_MAX_DATAGRAM,
+            overlay: None,
+            client: false,
+        }
+    }
+}
+
+impl OverlayConfig {
+    /// The range of [`view`](Self::view).
+    pub const VIEWS: RangeInclusive<u32> = 1..=250;
+}
+
+impl Default for OverlayConfig {
+    fn default() -> Self {
+        Self { view: 20, initial_size: 1000 }
+    }
+}
+
+impl Config {
+    /// The range of [`max_datagram`](Self::max_datagram). The smallest holds a membership message.
+    pub const DATAGRAMS: RangeInclusive<usize> = 233..=MAX_DATAGRAM;
+
+    /// The range of [`value`](Self::value). Its millionths fit into 64 bits.
+    pub const VALUES: RangeInclusive<f64> = -1e12..=1e12;
+
+    /// Checks all settings. A node does this when it starts.
+    ///
+    /// # Errors
+    /// The first invalid setting.
+    pub fn validate(&self) -> Result<(), ConfigError> {
+        let is_interval = |interval| (TICK..=TICK * u32::MAX).contains(&interval);
+        let overlay = self.overlay.unwrap_or_default();
+        for (setting, is_valid, allowed) in [
+            ("value", Self::VALUES.contains(&self.value), "-1e12 to 1e12"),
+            ("probe_interval", is_interval(self.probe_interval()), "1 ms to 49 days"),
+            ("gossip_interval", is_interval(self.gossip_interval), "1 ms to 49 days"),
+            ("stall_timeout", self.stall_timeout >= TICK, "at least 1 ms"),
+            ("fanout_margin", self.fanout_margin.abs() <= 32.0, "-32 to 32"),
+            ("max_datagram", Self::DATAGRAMS.contains(&self.max_datagram), "233 to 65507 bytes"),
+            ("overlay.view", OverlayConfig::VIEWS.contains(&overlay.view), "1 to 250"),
+            ("overlay.initial_size", overlay.initial_size > 0, "at least 1"),
+        ] {
+            if !is_valid {
+                return Err(ConfigError::OutOfRange { setting, allowed });
+            }
+        }
+        Label::new(&self.label)?;
+        self.profile().map(drop)
+    }
+
+    /// The probe interval in effect.
+    #[must_use]
+    pub fn probe_interval(&self) -> Duration {
+        self.probe_interval.unwrap_or_else(|| TICK * self.preset.membership().period.0)
+    }
+
+    /// The entry of this node on the member list. An overlay has none.
+    pub(super) fn profile(&self) -> Result<Profile, ConfigError> {
+        if self.overlay.is_some() {
+            return Ok(Profile::default());
+        }
+        let mut texts = self.tags.keys().chain(self.tags.values()).chain([&self.name]);
+        if let Some(text) = texts.find(|text| text.contains(char::is_control)) {
+            return Err(ConfigError::ControlCharacter(text.clone()));
+        }
+        let value = from_millionths(millionths(self.value));
+        let mut tags = self.tags.clone();
+        for (key, is_needed, text) in [
+            (VALUE_TAG, value != 0.0, value.to_string()),
+            (
+                MAX_DATAGRAM_TAG,
+                self.max_datagram > DEFAULT_MAX_DATAGRAM,
+                self.max_datagram.to_string(),
+            ),
+        ] {
+            if tags.contains_key(key) {
+                return Err(ConfigError::ReservedTag(key.into()));
+            }
+            tags.extend(is_needed.then(|| (key.into(), text)));
+        }
+        let profile = Profile::new(&self.name, tags.iter().map(|(key, value)| (&**key, &**value)))?;
+        let (length, limit) = (profile.length(), self.membership().longest_profile());
+        if length > limit {
+            return Err(ConfigError::ProfileTooLong { length, limit });
+        }
+        Ok(profile)
+    }
+}
+
+/// A value in the fixed-point form of the protocols.
+pub(super) fn millionths(value: f64) -> i64 {
+    libm::round(value * 1e6) as i64
+}
+
+pub(super) fn from_millionths(value: i64) -> f64 {
+    value as f64 / 1e6
+}

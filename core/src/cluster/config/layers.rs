@@ -1,0 +1,254 @@
+//! From a [`Config`] to the machine, and to the settings of each of its layers.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::{Config, ConfigError, MAX_MEMBERS, MAX_MESSAGE, OverlayConfig, Preset, millionths};
+use crate::protocols::averaging::counts_within;
+use crate::protocols::membership::guest::Guest;
+use crate::protocols::membership::{self, Membership};
+use crate::protocols::rendezvous::Rendezvous;
+use crate::protocols::search::{self, Search};
+use crate::protocols::{cyclon, reach, streams};
+use crate::reach::Millionths;
+use crate::stacks::census::{self, Census};
+use crate::stacks::crowd::Crowd;
+use crate::stacks::delivery::Delivery;
+use crate::stacks::overlay::{self, Overlay};
+use crate::stacks::provider::Provider;
+use crate::stacks::standard::Standard;
+use crate::wire::MAX_OVERHEAD;
+use crate::{MAX_FANOUT, Neighborhood, Node, Peer, Ticks};
+
+/// The length of a tick of the machine.
+pub(crate) const TICK: Duration = Duration::from_millis(1);
+
+/// How long short messages are batched, and acknowledgements delayed. Our choice: hardly noticed by
+/// a person who types.
+pub(crate) const BATCHING_DELAY: Duration = Duration::from_millis(10);
+
+/// The most bytes that the stacks add to the messages of their layers.
+const STACK_OVERHEAD: usize = 4;
+
+/// The bytes that a node stores for retransmission: eight of the longest messages.
+const STORE: usize = 8 * MAX_MESSAGE;
+
+/// The most origins that a node remembers. The last fifth of the slots is reserved for members.
+const ORIGINS: u16 = 1250;
+
+/// After how many idle gossip intervals an origin may be forgotten. Our choice: half an hour by
+/// default.
+const FORGET_AFTER: u16 = 3600;
+
+/// The most segments in flight from each origin. Our choice: they fit into a socket's buffer.
+const CREDIT: u16 = 256;
+
+/// The most confirmations in progress.
+const CONFIRMATIONS: u32 = 1000;
+
+/// The size up to which the estimate of an overlay has its full confidence.
+const LARGEST_OVERLAY: u32 = 1_000_000;
+
+impl Preset {
+    pub(super) fn membership(self) -> membership::Settings {
+        match self {
+            Self::OneHost => membership::Settings::one_host(),
+            Self::Local => membership::Settings::local_network(),
+            Self::Wide => membership::Settings::wide_area(),
+        }
+    }
+}
+
+/// For simulations, benchmarks and stacks of your own. A tick is a millisecond.
+impl Config {
+    /// The machine of a node that joins through `seeds`.
+    ///
+    /// # Errors
+    /// If a setting is [invalid](Self::validate).
+    pub fn node<P: Peer>(
+        &self,
+        me: P,
+        seeds: impl IntoIterator<Item = P>,
+    ) -> Result<Node<P, Standard<P>>, ConfigError> {
+        self.validate()?;
+        let provider = match self.overlay {
+            Some(overlay) => Provider::Overlay(self.crowd(overlay, seeds.into_iter().collect())),
+            None if self.client => Provider::Guest(Guest::new(self.probe_ticks(), seeds)),
+            None => Provider::List(Membership::new(self.membership(), self.profile()?, seeds)),
+        };
+        let delivery = Delivery::new(self.streams(), self.reach());
+        let machine = Standard::new(provider, delivery, Search::new(self.search()));
+        Ok(Node::new(Neighborhood::new(me, self.view()), machine))
+    }
+
+    /// The settings of membership.
+    #[must_use]
+    pub fn membership(&self) -> membership::Settings {
+        let (preset, period) = (self.preset.membership(), self.probe_ticks());
+        let scaled = |time: Ticks| {
+            let time = u64::from(time.0) * u64::from(period.0) / u64::from(preset.period.0);
+            ticks(Duration::from_millis(time))
+        };
+        membership::Settings {
+            period,
+            time_out: scaled(preset.time_out),
+            beat: scaled(preset.beat),
+            max_message: self.max_message() as u32,
+            ..preset
+        }
+    }
+
+    /// The settings of broadcast.
+    #[must_use]
+    pub fn streams(&self) -> streams::Settings {
+        let period = ticks(self.gossip_interval);
+        let intervals = self.stall_timeout.as_millis().div_ceil(period.0.into());
+        let mut settings = streams::Settings {
+            margin: libm::ceil(self.fanout_margin * 64.0) as i16,
+            tick: ticks(BATCHING_DELAY),
+            period,
+            patience: intervals.try_into().unwrap_or(u8::MAX),
+            max_message: self.max_message() as u32,
+            max_payload: MAX_MESSAGE as u32,
+            store: 0,
+            credit: CREDIT,
+            subscribers: MAX_FANOUT as u8,
+            streams: 1,
+            for_neighbors: 0,
+            forget_after: Some(FORGET_AFTER),
+            young: 0,
+        };
+        settings.store = (STORE / settings.part()) as u32;
+        // A client has only the slot of its own stream, unless it is in the views of an overlay.
+        if !self.client || self.overlay.is_some() {
+            settings.streams = u32::from(ORIGINS).min(settings.store / 2) as u16;
+            settings.for_neighbors = settings.streams / 5;
+        }
+        settings
+    }
+
+    /// The settings of confirmations.
+    #[must_use]
+    pub fn reach(&self) -> reach::Settings {
+        reach::Settings {
+            tick: ticks(BATCHING_DELAY),
+            period: ticks(self.gossip_interval),
+            at_once: 256,
+            asked: u32::MAX,
+            messages: CONFIRMATIONS,
+            origins: ORIGINS,
+            silence: Millionths::ZERO,
+            keys: u32::MAX,
+        }
+    }
+
+    /// The settings of search.
+    #[must_use]
+    pub fn search(&self) -> search::Settings {
+        search::Settings::over(self.view().min(*OverlayConfig::VIEWS.end()), self.probe_ticks())
+    }
+
+    /// For how long the messages of an idle origin are offered to nodes that lack them.
+    pub(crate) fn retention(&self) -> Duration {
+        self.gossip_interval * u32::from(FORGET_AFTER / 2)
+    }
+
+    pub(crate) fn census(&self) -> census::Settings {
+        let mut settings = census::Settings::every(self.probe_ticks(), LARGEST_OVERLAY);
+        let counts = &mut settings.averaging.counts;
+        *counts = counts_within(self.max_message()).min(*counts);
+        settings
+    }
+
+    fn crowd<P: Peer>(&self, overlay: OverlayConfig, seeds: Vec<P>) -> Crowd<P> {
+        let census = match self.client {
+            true => Census::aside(self.census()),
+            false => Census::new(self.census(), millionths(self.value)),
+        };
+        let rendezvous = Rendezvous::new(self.probe_ticks(), seeds.iter().copied());
+        let view = Overlay::new(self.partial_view(overlay.view), seeds);
+        Crowd::new(overlay.initial_size, view, census, rendezvous)
+    }
+
+    /// A shuffle fits into a datagram.
+    fn partial_view(&self, view: u32) -> overlay::Settings {
+        let mut settings = overlay::Settings::keeping(view, self.probe_ticks());
+        let length = &mut settings.shuffle.length;
+        *length = cyclon::entries_within(self.max_message()).min(*length);
+        settings
+    }
+
+    fn view(&self) -> u32 {
+        self.overlay.map_or(MAX_MEMBERS, |overlay| overlay.view)
+    }
+
+    fn probe_ticks(&self) -> Ticks {
+        ticks(self.probe_interval())
+    }
+
+    /// The longest message of a layer, in bytes.
+    fn max_message(&self) -> usize {
+        self.max_datagram.saturating_sub(MAX_OVERHEAD + STACK_OVERHEAD)
+    }
+}
+
+fn ticks(time: Duration) -> Ticks {
+    Ticks(time.as_millis().try_into().unwrap_or(u32::MAX).max(1))
+}
+
+#[cfg(test)]
+mod tests {
+    use core::net::{Ipv6Addr, SocketAddr};
+
+    use crate::protocols::cyclon::Entry;
+    use crate::stacks::standard::Message;
+    use crate::stacks::{crowd, provider};
+    use crate::wire::{DEFAULT_MAX_DATAGRAM, Header, Label, MAX_LABEL, encode_frame};
+    use crate::{Epoch, SocketPeer};
+
+    use super::*;
+
+    const MIN_DATAGRAM: usize = *Config::DATAGRAMS.start();
+
+    fn config(max_datagram: usize) -> Config {
+        Config { max_datagram, ..Config::default() }
+    }
+
+    fn longest_shuffle(length: u8) -> usize {
+        let last = SocketAddr::from((Ipv6Addr::from_bits(u128::MAX), u16::MAX));
+        let entry = Entry { peer: SocketPeer::new(last, Epoch::LAST), age: u8::MAX };
+        let entries = core::iter::repeat_n(entry, length.into()).collect();
+        let shuffle = cyclon::Message::Shuffle { number: u16::MAX, entries };
+        let label = Label::new(&"x".repeat(MAX_LABEL)).expect("a long label");
+        let header = Header { label, from: Epoch::LAST, to: Epoch::LAST };
+        let shuffle = crowd::Message::Overlay(overlay::Message::Shuffle(shuffle));
+        let mut frame = Vec::new();
+        let message = Message::Neighbors(provider::Message::Overlay(shuffle));
+        encode_frame(&header, &message, &mut frame);
+        frame.len()
+    }
+
+    #[test]
+    fn shuffles_fit_into_the_smallest_datagrams_and_have_their_full_length_in_usual_ones() {
+        let length = |max_datagram| config(max_datagram).partial_view(20).shuffle.length;
+        for max_datagram in MIN_DATAGRAM..=DEFAULT_MAX_DATAGRAM {
+            assert!(longest_shuffle(length(max_datagram)) <= max_datagram, "{max_datagram}");
+        }
+        assert!(length(MIN_DATAGRAM) > 1);
+        assert_eq!(length(DEFAULT_MAX_DATAGRAM), 8);
+    }
+
+    #[test]
+    fn the_smallest_datagrams_hold_the_messages_of_the_list_and_usual_ones_the_longest_profiles() {
+        let settings = |max_datagram| config(max_datagram).membership();
+        assert!(settings(MIN_DATAGRAM).max_message as usize >= membership::MIN_MESSAGE);
+        assert_eq!(settings(DEFAULT_MAX_DATAGRAM).longest_profile(), membership::MAX_PROFILE);
+    }
+
+    #[test]
+    fn the_times_of_the_list_follow_its_period() {
+        let config = Config { probe_interval: Some(50 * TICK), ..Config::default() };
+        let settings = config.membership();
+        assert_eq!((settings.time_out, settings.beat), (Ticks(25), Ticks(10)));
+    }
+}

@@ -1,0 +1,68 @@
+//! Suppresses the messages that the machine repeats after it has forgotten their origin.
+
+use alloc::collections::BTreeMap;
+
+use crate::SocketPeer;
+
+/// The number of latest origins that are remembered even if they are gone: a node that was paused
+/// may offer them again. Our choice: well more than the machine remembers.
+const LATEST: u64 = 2000;
+
+#[derive(Default)]
+pub(super) struct Duplicates {
+    origins: BTreeMap<SocketPeer, Origin>,
+    /// The number of origins so far.
+    count: u64,
+}
+
+struct Origin {
+    /// The number of origins up to this one.
+    rank: u64,
+    next: u64,
+}
+
+impl Duplicates {
+    /// Records the messages from `first` to `last`. Returns the first of them that is new.
+    pub(super) fn admit(&mut self, origin: SocketPeer, first: u64, last: u64) -> Option<u64> {
+        let Origin { next, .. } = self.origins.entry(origin).or_insert_with(|| {
+            self.count += 1;
+            Origin { rank: self.count, next: 0 }
+        });
+        let first = first.max(*next);
+        *next = (last + 1).max(*next);
+        (first <= last).then_some(first)
+    }
+
+    /// Forgets all origins but the latest, and those that may go on.
+    pub(super) fn forget(&mut self, may_go_on: impl Fn(SocketPeer) -> bool) {
+        self.origins.retain(|&id, origin| origin.rank + LATEST > self.count || may_go_on(id));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Epoch;
+
+    fn origin(number: u64) -> SocketPeer {
+        SocketPeer::new(([192, 0, 2, 1], 1).into(), Epoch(number))
+    }
+
+    #[test]
+    fn each_number_is_admitted_once() {
+        let mut seen = Duplicates::default();
+        let ranges = [(0, 0), (1, 4), (0, 0), (1, 6), (6, 6), (7, 7)];
+        let new = ranges.map(|(first, last)| seen.admit(origin(1), first, last));
+        assert_eq!(new, [Some(0), Some(1), None, Some(5), None, Some(7)]);
+    }
+
+    #[test]
+    fn old_origins_are_forgotten_unless_they_may_go_on() {
+        let mut seen = Duplicates::default();
+        for number in 1..=LATEST + 2 {
+            seen.admit(origin(number), 0, 0);
+        }
+        seen.forget(|id| id == origin(1));
+        assert_eq!([1, 2, 3].map(|it| seen.admit(origin(it), 0, 0)), [None, Some(0), None]);
+    }
+}

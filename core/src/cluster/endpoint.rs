@@ -1,0 +1,352 @@
+//! The state of a node, and the calls that drive it.
+
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::fmt;
+use core::net::SocketAddr;
+use core::time::Duration;
+
+use super::config::millionths;
+use super::duplicates::Duplicates;
+use super::leaving::Phase;
+use super::readiness::Connectivity;
+use super::recent::Recent;
+use super::roster::{self, Roster};
+use super::separations::Separations;
+use super::{
+    Aggregate, Config, ConfigError, EndpointBuilder, Event, EventQueue, Links, Machine, Member,
+    Metrics, Notice, Request, Size, Warning,
+};
+use crate::SocketPeer;
+use crate::endpoint::{Driver, SendFailure, Transmit};
+use crate::reach::Millionths;
+use crate::stacks::standard::Standard;
+
+/// A cluster node without I/O: datagrams, the time and requests go in; datagrams, a deadline and
+/// events come out.
+///
+/// `now` is the time on a monotonic clock, from any origin. After each call that takes it, or after
+/// a batch of them:
+///
+/// 1. handle the events of [`poll_event`](Self::poll_event);
+/// 2. send the datagrams of [`poll_transmit`](Self::poll_transmit);
+/// 3. wait for a datagram or for [`poll_timeout`](Self::poll_timeout), and call
+///    [`handle_datagram`](Self::handle_datagram) or [`handle_timeout`](Self::handle_timeout).
+///
+/// ```
+/// use std::time::Duration;
+/// use rumormill_core::cluster::{Endpoint, Event};
+/// use rumormill_core::{Epoch, SocketPeer};
+///
+/// let (a, b) = ("192.0.2.1:7101".parse()?, "192.0.2.2:7101".parse()?);
+/// let mut now = Duration::ZERO;
+/// // Fixed entropy suits only a simulation such as this one.
+/// let mut nodes = [
+///     Endpoint::builder().start(SocketPeer::new(a, Epoch(1)), &[1; 32], now)?,
+///     Endpoint::builder().seeds([a]).start(SocketPeer::new(b, Epoch(1)), &[2; 32], now)?,
+/// ];
+/// nodes[1].broadcast(now, "hello")?;
+/// let payload = loop {
+///     let [node, other] = &mut nodes;
+///     node.handle_timeout(now);
+///     if let Some(Event::Message { payload, .. }) = node.poll_event() {
+///         break payload;
+///     }
+///     let source = node.id().address();
+///     while let Some(transmit) = node.poll_transmit(1) {
+///         other.handle_datagram(now, source, &mut transmit.contents.to_vec());
+///     }
+///     nodes.reverse();
+///     now += Duration::from_millis(1);
+/// };
+/// assert_eq!(payload, "hello");
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+pub struct Endpoint {
+    pub(super) config: Config,
+    pub(super) driver: Driver<Standard<SocketPeer>>,
+    pub(super) phase: Phase,
+    /// The latest time that the caller has passed.
+    pub(super) now: Duration,
+    /// The same moment as the time since 1970.
+    pub(super) system_time: Duration,
+    next_review: Duration,
+
+    pub(super) events: EventQueue,
+    /// The bytes of events that wait in the application.
+    pub(super) backlog: usize,
+    /// When the senders stop waiting for a paused node.
+    pub(super) stalled_at: Option<Duration>,
+    pub(super) duplicates: Duplicates,
+
+    pub(super) roster: Roster,
+    pub(super) connectivity: Connectivity,
+    pub(super) separations: Separations,
+    /// The latest result of an overlay's estimator.
+    pub(super) estimate: Option<(Size, Aggregate)>,
+
+    /// The required share of each confirmed message without an outcome.
+    pub(super) confirming: BTreeMap<u64, Millionths>,
+    pub(super) recent: Recent,
+    pub(super) metrics: Metrics,
+}
+
+impl Endpoint {
+    /// Begins with the default settings, no seeds and no key.
+    pub fn builder() -> EndpointBuilder {
+        EndpointBuilder::default()
+    }
+
+    pub(super) fn new(
+        config: Config,
+        driver: Driver<Standard<SocketPeer>>,
+        seeds: &[SocketAddr],
+        now: Duration,
+    ) -> Self {
+        let id = driver.node().me();
+        let mut endpoint = Self {
+            driver,
+            phase: Phase::Running,
+            now,
+            system_time: Duration::from_millis(id.epoch().0),
+            next_review: now,
+            events: EventQueue::default(),
+            backlog: 0,
+            stalled_at: None,
+            duplicates: Duplicates::default(),
+            roster: Roster::default(),
+            connectivity: Connectivity::new(id, seeds, now),
+            separations: Separations::new(id, config.retention()),
+            estimate: None,
+            confirming: BTreeMap::new(),
+            recent: Recent::default(),
+            metrics: Metrics::default(),
+            config,
+        };
+        endpoint.handle_timeout(now);
+        endpoint
+    }
+
+    /// Processes a datagram, which is decrypted in place. An invalid one is counted and dropped.
+    pub fn handle_datagram(&mut self, now: Duration, source: SocketAddr, datagram: &mut [u8]) {
+        if self.is_closed() {
+            return;
+        }
+        self.advance(now);
+        self.adjust_flow();
+        if let Some((from, message)) = self.driver.receive(self.now, source, datagram) {
+            self.connectivity.heard = self.now;
+            if self.must_discard(&message) {
+                self.metrics.discarded_segments += 1;
+            } else {
+                self.driver.handle_message(self.now, from, message);
+            }
+        }
+        self.drain();
+        self.complete_join();
+        self.continue_leaving();
+    }
+
+    /// Fires the timers that have expired. An early call is harmless.
+    pub fn handle_timeout(&mut self, now: Duration) {
+        if self.is_closed() {
+            return;
+        }
+        self.advance(now);
+        self.adjust_flow();
+        self.driver.handle_timeout(self.now);
+        self.drain();
+        if self.next_review <= self.now {
+            self.review();
+        }
+        self.continue_leaving();
+    }
+
+    /// When to call [`handle_timeout`](Self::handle_timeout); possibly at once. `None` once the node
+    /// has [left](Self::leave).
+    #[must_use]
+    pub fn poll_timeout(&self) -> Option<Duration> {
+        let deadlines = [
+            self.must_adjust_flow().then_some(self.now),
+            self.driver.poll_timeout(),
+            self.phase.deadline(self.now),
+            Some(self.next_review),
+        ];
+        deadlines.into_iter().flatten().min().filter(|_| !self.is_closed())
+    }
+
+    /// The next datagram to send. Pass 1, unless the socket has segmentation offload.
+    pub fn poll_transmit(&mut self, max_datagrams: usize) -> Option<Transmit<'_>> {
+        self.driver.poll_transmit(max_datagrams)
+    }
+
+    /// Counts the last [`Transmit`] as failed. To the protocols it is a lost datagram.
+    pub fn transmit_failed(&mut self, failure: SendFailure) {
+        self.driver.transmit_failed(failure);
+    }
+
+    /// Counts an error of the socket while receiving.
+    pub fn receive_failed(&mut self) {
+        self.driver.receive_failed();
+    }
+
+    /// The next event. A backlog of 1 MiB slows the senders.
+    pub fn poll_event(&mut self) -> Option<Event> {
+        self.events.pop()
+    }
+
+    /// States the time since 1970 at the moment `now`. Optional: the node otherwise counts on from
+    /// its epoch, and does not notice a [separation](Warning::Separation) while its host is suspended.
+    pub fn set_system_time(&mut self, now: Duration, since_1970: Duration) {
+        self.advance(now);
+        self.system_time = since_1970;
+    }
+
+    /// The identity of this node.
+    #[must_use]
+    pub fn id(&self) -> SocketPeer {
+        self.node().me()
+    }
+
+    /// The settings in effect.
+    #[must_use]
+    pub fn config(&self) -> &Config {
+        &self.config
+    }
+
+    /// Whether the node has a key.
+    #[must_use]
+    pub fn is_encrypted(&self) -> bool {
+        self.driver.is_encrypted()
+    }
+
+    /// The member list, with this node and with those that have recently failed or left; see
+    /// [`Member::is_live`]. In an overlay, it is the partial view.
+    #[must_use]
+    pub fn members(&self) -> Vec<Member> {
+        self.roster.snapshot(self.node(), self.system_time)
+    }
+
+    /// The member with this identity.
+    #[must_use]
+    pub fn member(&self, id: SocketPeer) -> Option<Member> {
+        self.roster.get(id).map(|_| self.describe(id))
+    }
+
+    /// The neighbours, and their places in the broadcast trees.
+    #[must_use]
+    pub fn links(&self) -> BTreeMap<SocketPeer, Links> {
+        roster::links(self.node())
+    }
+
+    /// Replaces the name, the tags and the value of this node, and announces them.
+    ///
+    /// # Errors
+    /// If they are invalid. Nothing changes then.
+    pub fn set_metadata(
+        &mut self,
+        now: Duration,
+        name: String,
+        tags: BTreeMap<String, String>,
+        value: f64,
+    ) -> Result<(), ConfigError> {
+        let config = Config { name, tags, value, ..self.config.clone() };
+        config.validate()?;
+        self.advance(now);
+        self.request(match config.overlay {
+            Some(_) => Request::supply(millionths(value)),
+            None => Request::describe(config.profile()?),
+        });
+        self.config = config;
+        Ok(())
+    }
+
+    /// Ends the [recording](EndpointBuilder::record), and returns a trace for `rumormill replay`. It
+    /// contains the messages in plain text.
+    pub fn take_trace(&mut self) -> Option<Vec<u8>> {
+        self.driver.take_trace()
+    }
+
+    pub(super) fn node(&self) -> &Machine {
+        self.driver.node()
+    }
+
+    pub(super) fn describe(&self, id: SocketPeer) -> Member {
+        self.roster.describe(self.node(), id, self.system_time)
+    }
+
+    /// Time never runs backwards.
+    pub(super) fn advance(&mut self, now: Duration) {
+        self.system_time += now.saturating_sub(self.now);
+        self.now = self.now.max(now);
+    }
+
+    pub(super) fn emit(&mut self, event: Event) {
+        self.events.push(event, EventQueue::LIMIT);
+    }
+
+    pub(super) fn warn(&mut self, warning: Warning) {
+        self.emit(Event::Warning(warning));
+    }
+
+    pub(super) fn request(&mut self, request: Request) {
+        self.call(request, |_| None::<()>);
+    }
+
+    /// Passes a request to the machine. Returns the reply that `pick` finds among its notices.
+    pub(super) fn call<T>(
+        &mut self,
+        request: Request,
+        pick: impl Fn(&Notice) -> Option<T>,
+    ) -> Option<T> {
+        self.driver.handle_request(self.now, request);
+        let mut reply = None;
+        while let Some(notice) = self.driver.poll_notice() {
+            reply = reply.or_else(|| pick(&notice));
+            self.on_notice(notice);
+        }
+        reply
+    }
+
+    /// Turns what the driver reports into events.
+    pub(super) fn drain(&mut self) {
+        while let Some(notice) = self.driver.poll_notice() {
+            self.on_notice(notice);
+        }
+        while let Some((peer, mismatch)) = self.driver.poll_mismatch() {
+            self.on_mismatch(peer, mismatch);
+        }
+    }
+
+    /// Catches up with the changes that the machine does not announce, once in a probe interval.
+    pub(super) fn review(&mut self) {
+        self.next_review = self.now + self.config.probe_interval();
+        let (members, me) = (self.members(), self.id());
+        let live = members.iter().filter(|member| member.is_live());
+        if self.config.overlay.is_some() {
+            for member in live.filter(|member| member.id != me) {
+                if !self.roster.get(member.id).is_some_and(Member::is_live) {
+                    self.emit(Event::Joined(member.clone()));
+                }
+            }
+        } else {
+            let time = self.system_time.as_millis() as u64;
+            for id in self.separations.see(live.map(Member::id), time) {
+                self.warn(Warning::Separation(self.describe(id)));
+            }
+        }
+        self.connectivity.is_isolated = self.is_isolated(&members);
+        self.review_recent(&members);
+        self.roster.replace(members);
+        let streams = self.driver.node().protocol.delivery.streams.streams();
+        let has_stream = |id| streams.iter().any(|stream| stream.origin == id);
+        self.duplicates.forget(|id| self.roster.get(id).is_some() || has_stream(id));
+    }
+}
+
+impl fmt::Debug for Endpoint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Endpoint").field("id", &self.id()).finish_non_exhaustive()
+    }
+}

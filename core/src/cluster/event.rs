@@ -1,0 +1,137 @@
+//! What a node reports to its application.
+
+use core::net::SocketAddr;
+
+use bytes::Bytes;
+
+use super::{Hit, Member, SearchId, Size};
+use crate::SocketPeer;
+use crate::endpoint::Mismatch;
+use crate::protocols::sample_and_collide::Failure;
+use crate::reach::Outcome;
+use crate::rumor::Id;
+
+/// Something that happened in the cluster.
+///
+/// Each message of another node appears once and in its sender's order, as a
+/// [`Message`](Self::Message) or within a [`Missed`](Self::Missed). A node does not get its own
+/// messages. In an overlay, the membership events are about the node's partial view.
+#[derive(Clone, PartialEq, Debug)]
+#[non_exhaustive]
+pub enum Event {
+    /// A message of another node.
+    #[non_exhaustive]
+    Message {
+        /// Its sender.
+        from: Member,
+        /// Its number among the sender's messages, from 0.
+        sequence: u64,
+        /// Its content.
+        payload: Bytes,
+    },
+    /// Messages that will not be delivered.
+    #[non_exhaustive]
+    Missed {
+        /// Their sender.
+        from: Member,
+        /// The sequence number of the first.
+        first: u64,
+        /// The sequence number of the last.
+        last: u64,
+    },
+    /// A member was added to the list. A node that joins gets this for each existing member.
+    Joined(Member),
+    /// The name or the tags of a member have changed.
+    Updated(Member),
+    /// A member has missed a probe.
+    Suspected(Member),
+    /// A suspected or failed member answers again.
+    Recovered(Member),
+    /// A member has failed, or a new process runs at its address.
+    Failed(Member),
+    /// A member has left.
+    Left(Member),
+    /// A recipient has acknowledged a confirmed message of this node. `Cluster` reports this through
+    /// the message's `Sent` instead.
+    #[non_exhaustive]
+    Acknowledged {
+        /// The message.
+        sequence: u64,
+        /// The recipient.
+        by: SocketPeer,
+    },
+    /// The outcome of a confirmed message of this node. Each has one, unless the node stops first.
+    #[non_exhaustive]
+    Outcome {
+        /// The message.
+        sequence: u64,
+        /// How many recipients have it.
+        outcome: Outcome<SocketPeer>,
+    },
+    /// Another node searches; see [`Endpoint::answer_search`](super::Endpoint::answer_search).
+    /// `Cluster` answers from its catalogue instead.
+    #[non_exhaustive]
+    SearchRequest {
+        /// The name of the request.
+        id: Id<SocketPeer>,
+        /// The search text.
+        query: Bytes,
+    },
+    /// A search of this node has results. `Cluster` reports this through the `Search` instead.
+    SearchHit(SearchId, Hit),
+    /// A search of this node has ended. `Cluster` ends the `Search` instead.
+    SearchEnded(SearchId),
+    /// An overlay has a new estimate of its size, and a new [`Aggregate`](super::Aggregate).
+    SizeEstimated(Size),
+    /// The result of [`Endpoint::sample_size`](super::Endpoint::sample_size).
+    SizeSampled(Result<Size, Failure>),
+    /// Something that an operator should check.
+    Warning(Warning),
+    /// This number of events was dropped because they were not read. Dropped messages are reported
+    /// as `Missed` instead, for up to 5,000 senders. Read the member list again.
+    Lagged(u64),
+}
+
+/// A problem that the node cannot solve itself. Its text says what to check.
+#[derive(Clone, PartialEq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Warning {
+    /// A setting of the node at this address differs.
+    #[error("{}", .1.describe(*.0))]
+    Mismatch(SocketAddr, Mismatch),
+    /// A seed has not answered yet.
+    #[error("the seed {0} does not answer; check that it runs with the same label and key")]
+    SilentSeed(SocketAddr),
+    /// This member reported that this node is suspected. At most once a minute.
+    #[error("{0} reports that this node did not answer; is this host or its network overloaded?")]
+    Refuted(Member),
+    /// Another member has the name of this node.
+    #[error("{0} has the same name as this node; give each a name of its own")]
+    NameConflict(Member),
+    /// Another running process advertises the address of this node.
+    #[error("another running process claims {0}; check the advertised address of both")]
+    AddressConflict(SocketAddr),
+    /// A member answers only indirect probes.
+    #[error("other nodes reach {0}, and this one does not; check firewalls and routes")]
+    NoDirectPath(Member),
+    /// The datagrams of this node arrive from this address, which it does not advertise.
+    #[error("another node sees this one at {0}; check the advertised address, and NAT")]
+    SeenAt(SocketAddr),
+    /// The member list has no slot for the node at this address.
+    #[error("the member list is full, so {0} was rejected; run larger clusters as an overlay")]
+    ListFull(SocketAddr),
+    /// A segment of this sender was rejected. Further ones are only counted.
+    #[error("rejected a message of {0}: too many nodes send, or it has a greater max_datagram")]
+    Rejected(Member),
+    /// A member is back after longer than messages are retained.
+    #[error(
+        "long separation from {0}: both sides may lack messages of that time; send again what they must have"
+    )]
+    Separation(Member),
+    /// The size estimator of an overlay gets no result.
+    #[error("cannot estimate the cluster's size; give all nodes the same probe_interval")]
+    NoSizeEstimate,
+    /// The application has been behind for longer than the stall timeout.
+    #[error("events are read too slowly, so the node accepts no messages and may miss some")]
+    SlowConsumer,
+}

@@ -1,0 +1,136 @@
+//! A member, as applications see it.
+
+use core::fmt;
+use core::net::SocketAddr;
+use core::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::SocketPeer;
+use crate::protocols::membership::{Cause, Profile, State};
+
+/// A snapshot of what this node knows about another one, or about itself. Cheap to clone.
+///
+/// It displays as `127.0.0.1:7101 (web-1)`.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Member {
+    pub(super) id: SocketPeer,
+    pub(super) profile: Profile,
+    pub(super) state: MemberState,
+    pub(super) incarnation: Option<u32>,
+    pub(super) cause: Option<Cause>,
+    pub(super) changed: Duration,
+}
+
+/// The state of a member in SWIM.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum MemberState {
+    /// It answers probes.
+    Alive,
+    /// It has missed a probe, and can still refute the suspicion.
+    Suspected,
+    /// It has not refuted a suspicion in time.
+    Failed,
+    /// It has announced its departure.
+    Left,
+}
+
+/// The place of a neighbour in the broadcast trees of this node.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+#[non_exhaustive]
+pub struct Links {
+    /// Messages come from it.
+    pub parent: bool,
+    /// Messages go to it.
+    pub child: bool,
+}
+
+impl Member {
+    /// A node of which only the identity is known.
+    pub(super) fn new(id: SocketPeer, changed: Duration) -> Self {
+        let (profile, state) = (Profile::default(), MemberState::Alive);
+        Self { id, profile, state, incarnation: None, cause: None, changed }
+    }
+
+    /// Its address and epoch. A restarted process has a new identity.
+    #[must_use]
+    pub fn id(&self) -> SocketPeer {
+        self.id
+    }
+
+    /// The address that it advertises.
+    #[must_use]
+    pub fn address(&self) -> SocketAddr {
+        self.id.address()
+    }
+
+    /// Its name. Empty if it has none, or is not on this node's member list, as a client is not.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        self.profile.name()
+    }
+
+    /// The value of one of its tags.
+    #[must_use]
+    pub fn tag(&self, key: &str) -> Option<&str> {
+        self.profile.tag(key)
+    }
+
+    /// Its tags, ordered by key.
+    pub fn tags(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.profile.tags()
+    }
+
+    /// Its state.
+    #[must_use]
+    pub fn state(&self) -> MemberState {
+        self.state
+    }
+
+    /// Whether it is alive or suspected.
+    #[must_use]
+    pub fn is_live(&self) -> bool {
+        matches!(self.state, MemberState::Alive | MemberState::Suspected)
+    }
+
+    /// Its incarnation number, which it raises to refute a suspicion.
+    #[must_use]
+    pub fn incarnation(&self) -> Option<u32> {
+        self.incarnation
+    }
+
+    /// Why it is suspected or has failed, if this node saw the change.
+    #[must_use]
+    pub fn cause(&self) -> Option<Cause> {
+        self.cause
+    }
+
+    /// When this node last saw it change, as the time since 1970.
+    #[must_use]
+    pub fn changed(&self) -> Duration {
+        self.changed
+    }
+}
+
+/// Control characters in the name are escaped, since it comes from the network.
+impl fmt::Display for Member {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.name() {
+            "" => write!(f, "{}", self.address()),
+            name => write!(f, "{} ({})", self.address(), name.escape_debug()),
+        }
+    }
+}
+
+impl From<State> for MemberState {
+    fn from(state: State) -> Self {
+        match state {
+            State::Alive => Self::Alive,
+            State::Suspected { .. } => Self::Suspected,
+            State::Failed => Self::Failed,
+            State::Left => Self::Left,
+        }
+    }
+}

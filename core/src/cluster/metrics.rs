@@ -1,0 +1,60 @@
+//! The counters of a node.
+
+use alloc::collections::BTreeMap;
+use alloc::string::{String, ToString};
+
+use serde::Serialize;
+
+use super::Endpoint;
+use crate::endpoint::Counters;
+
+/// The counters of a node since its start, all taken at the same moment.
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
+#[non_exhaustive]
+pub struct Metrics {
+    /// Messages that this node has sent.
+    pub sent: u64,
+    /// Those of them that no other member has acknowledged yet.
+    pub unconfirmed: u64,
+    /// Messages of other nodes that arrived.
+    pub delivered: u64,
+    /// Messages of other nodes that were no longer available.
+    pub missed: u64,
+    /// Whether the node applies backpressure at the moment.
+    pub paused: bool,
+    /// Segments that were discarded under backpressure. They are requested again.
+    pub discarded_segments: u64,
+    /// Segments that were too long, or whose sender found no free slot.
+    pub rejected_segments: u64,
+    /// Members that returned after so long that messages may be missing without a report.
+    pub separations: u64,
+    /// Searches that this node has attempted.
+    pub searches: u64,
+    /// Rounds of an overlay's size estimator that had a result.
+    pub estimates: u64,
+    /// Rounds that had none.
+    pub failed_estimates: u64,
+    /// Protocol messages that a layer refused, by reason.
+    pub refused: BTreeMap<String, u64>,
+    /// Datagrams, and steps of the machine.
+    pub counters: Counters,
+}
+
+impl Metrics {
+    pub(super) fn refuse(&mut self, reason: impl ToString) {
+        *self.refused.entry(reason.to_string()).or_default() += 1;
+    }
+}
+
+impl Endpoint {
+    /// The current counters.
+    #[must_use]
+    pub fn metrics(&self) -> Metrics {
+        Metrics {
+            unconfirmed: self.flushed().map_or_else(|it| it.last - it.first + 1, |()| 0),
+            separations: self.separations.count,
+            counters: self.driver.counters(),
+            ..self.metrics.clone()
+        }
+    }
+}

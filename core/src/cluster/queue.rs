@@ -1,0 +1,85 @@
+//! A bounded queue of events that reports what it drops.
+
+use alloc::collections::{BTreeMap, VecDeque};
+use core::mem;
+
+use super::{Event, MAX_MEMBERS, Member};
+use crate::SocketPeer;
+
+/// What an event costs besides its payload, in bytes. A constant, so that backpressure begins at
+/// the same event on every platform.
+const OVERHEAD: usize = 128;
+
+/// Events in order. Beyond its limit it drops the oldest, and yields [`Event::Missed`] or
+/// [`Event::Lagged`] in their place. Shared with the tokio adapter; not part of the public API.
+#[derive(Debug, Default)]
+pub struct EventQueue {
+    events: VecDeque<Event>,
+    bytes: usize,
+    /// The first and the last dropped message of each sender.
+    missed: BTreeMap<SocketPeer, (Member, u64, u64)>,
+    lagged: u64,
+}
+
+impl EventQueue {
+    /// The limit of a queue with backpressure, in bytes. Messages stop long before it.
+    pub const LIMIT: usize = 64 << 20;
+
+    /// The size of the waiting events.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Appends an event, and keeps at most `limit` bytes.
+    pub fn push(&mut self, event: Event, limit: usize) {
+        self.bytes += size(&event);
+        self.events.push_back(event);
+        while self.bytes > limit {
+            match self.oldest() {
+                Some(Event::Message { from, sequence, .. }) => self.miss(from, sequence, sequence),
+                Some(Event::Missed { from, first, last }) => self.miss(from, first, last),
+                Some(Event::Lagged(events)) => self.lagged += events,
+                _ => self.lagged += 1,
+            }
+        }
+    }
+
+    /// The next event.
+    pub fn pop(&mut self) -> Option<Event> {
+        if self.lagged > 0 {
+            return Some(Event::Lagged(mem::take(&mut self.lagged)));
+        }
+        match self.missed.pop_first() {
+            Some((_, (from, first, last))) => Some(Event::Missed { from, first, last }),
+            None => self.oldest(),
+        }
+    }
+
+    fn oldest(&mut self) -> Option<Event> {
+        self.events.pop_front().inspect(|event| self.bytes -= size(event))
+    }
+
+    /// The numbers of a sender have no gaps, so the dropped ones form one range.
+    fn miss(&mut self, from: Member, first: u64, last: u64) {
+        if let Some((_, _, end)) = self.missed.get_mut(&from.id) {
+            *end = last;
+        } else if self.missed.len() < MAX_MEMBERS as usize {
+            self.missed.insert(from.id, (from, first, last));
+        } else {
+            self.lagged += 1;
+        }
+    }
+}
+
+fn size(event: &Event) -> usize {
+    OVERHEAD
+        + match event {
+            Event::Message { payload, .. } | Event::SearchRequest { query: payload, .. } => {
+                payload.len()
+            }
+            Event::Outcome { outcome, .. } => size_of_val(&outcome.reach().silent[..]),
+            Event::SearchHit(_, hit) => hit.results.iter().map(|result| result.len()).sum(),
+            _ => 0,
+        }
+}

@@ -1,0 +1,226 @@
+//! Joining, and whether the node reaches its cluster.
+
+use alloc::collections::{BTreeMap, VecDeque};
+use core::net::SocketAddr;
+use core::time::Duration;
+
+use super::config::MAX_DATAGRAM_TAG;
+use super::roster::neighbors;
+use super::{Endpoint, Member, MemberState, Request, Warning};
+use crate::endpoint::Mismatch;
+use crate::stacks::provider::Provider;
+use crate::wire::DEFAULT_MAX_DATAGRAM;
+use crate::{Peer, SocketPeer};
+
+/// A node that receives nothing for this number of probe intervals is cut off, whatever its list
+/// says: a large cluster is declared failed only member by member.
+///
+/// Our choice: in this time, even a node with stretched intervals probes twice.
+const SILENT_INTERVALS: u32 = 16;
+
+/// The shortest such time. Our choice: a busy host may pause a process for a second.
+const SHORTEST_SILENCE: Duration = Duration::from_secs(5);
+
+/// The time before a warning is repeated, and how many different ones it may contain.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+const WARNINGS: usize = 32;
+
+/// Why a node does not reach its cluster.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum NotReady {
+    /// No seed has answered yet, or all other members have left.
+    #[error("no seed answers; check that one runs with the same label and key")]
+    Joining,
+    /// Every seed has an incompatible setting. This is the first of them.
+    #[error("the setting `{}` differs from that of the seed: {}", .1.setting(), .1.describe(*.0))]
+    Mismatch(SocketAddr, Mismatch),
+    /// All other members have failed.
+    #[error("the other members have failed; check the seeds, the key, firewalls and routes")]
+    Isolated,
+    /// Nothing has arrived for 16 probe intervals.
+    #[error("nothing arrives from the other members; check the key, firewalls and routes")]
+    Silence,
+    /// The others cannot list this node.
+    #[error("other nodes see this one at another address; check the address that it advertises")]
+    Unlisted,
+    /// The node is leaving, or has stopped.
+    #[error("the node has left the cluster; start a new one")]
+    Closed,
+}
+
+pub(super) struct Connectivity {
+    /// The seeds other than this node, with the setting that prevents joining through each.
+    seeds: BTreeMap<SocketPeer, Option<Mismatch>>,
+    /// Whether further seeds are being resolved.
+    expects_seeds: bool,
+    /// Whether the node has ever been in a cluster with others.
+    has_joined: bool,
+    pub(super) is_isolated: bool,
+    /// When the latest message arrived.
+    pub(super) heard: Duration,
+    /// The latest rate-limited warnings, oldest first.
+    warned: VecDeque<(Duration, Subject)>,
+}
+
+/// What a rate-limited warning is about.
+#[derive(PartialEq)]
+pub(super) enum Subject {
+    Setting(SocketAddr, Mismatch),
+    Refutation,
+}
+
+impl Connectivity {
+    pub(super) fn new(me: SocketPeer, seeds: &[SocketAddr], now: Duration) -> Self {
+        let mut new = Self {
+            seeds: BTreeMap::new(),
+            expects_seeds: false,
+            has_joined: false,
+            is_isolated: false,
+            heard: now,
+            warned: VecDeque::new(),
+        };
+        new.set_seeds(me, seeds);
+        new
+    }
+
+    fn set_seeds(&mut self, me: SocketPeer, seeds: &[SocketAddr]) {
+        let seeds = seeds.iter().copied().map(SocketPeer::contact);
+        let others = seeds.filter(|seed| !seed.shares_place_with(&me));
+        self.seeds = others.map(|seed| (seed, self.mismatch(seed))).collect();
+        self.expects_seeds = false;
+    }
+
+    /// Whether the node is a cluster even without others.
+    fn is_founder(&self) -> bool {
+        self.seeds.is_empty() && !self.expects_seeds
+    }
+
+    pub(super) fn mismatch(&self, seed: SocketPeer) -> Option<Mismatch> {
+        *self.seeds.get(&seed.to_contact())?
+    }
+
+    pub(super) fn may_warn(&mut self, now: Duration, subject: Subject) -> bool {
+        self.warned.retain(|(at, _)| now < *at + WARNING_INTERVAL);
+        let may = self.warned.len() < WARNINGS && self.warned.iter().all(|(_, it)| *it != subject);
+        self.warned.extend(may.then_some((now, subject)));
+        may
+    }
+}
+
+impl Endpoint {
+    /// Replaces the seeds, for example after their host names were resolved again.
+    pub fn set_seeds(&mut self, now: Duration, seeds: &[SocketAddr]) {
+        self.advance(now);
+        self.connectivity.set_seeds(self.id(), seeds);
+        self.request(Request::contacts(seeds.iter().copied().map(SocketPeer::contact).collect()));
+    }
+
+    /// States that further seeds are being resolved. Until the next [`set_seeds`](Self::set_seeds),
+    /// the node does not take itself for a cluster of one.
+    pub fn expect_seeds(&mut self) {
+        self.connectivity.expects_seeds = true;
+    }
+
+    /// Whether the node has joined, and still reaches its cluster. A node without seeds is ready
+    /// alone, unless other members have failed.
+    ///
+    /// # Errors
+    /// The reason why it is not ready.
+    pub fn readiness(&self) -> Result<(), NotReady> {
+        let state = &self.connectivity;
+        let silence = (self.config.probe_interval() * SILENT_INTERVALS).max(SHORTEST_SILENCE);
+        if self.is_leaving() {
+            Err(NotReady::Closed)
+        } else if matches!(&self.node().protocol.neighbors, Provider::List(it) if it.is_unlisted())
+        {
+            Err(NotReady::Unlisted)
+        } else if state.has_joined && !self.is_alone() {
+            // No member probes a client.
+            let is_silent = !self.config.client && self.now - state.heard >= silence;
+            if is_silent { Err(NotReady::Silence) } else { Ok(()) }
+        } else if let Some(rejection) = self.rejection() {
+            Err(rejection)
+        } else if self.is_alone() && self.is_isolated(&self.members()) {
+            Err(NotReady::Isolated)
+        } else if state.is_founder() {
+            Ok(())
+        } else {
+            Err(NotReady::Joining)
+        }
+    }
+
+    /// The mismatch with the first seed, if every seed has one.
+    fn rejection(&self) -> Option<NotReady> {
+        let seeds = &self.connectivity.seeds;
+        let (seed, mismatch) = seeds.first_key_value()?;
+        let rejection = NotReady::Mismatch(seed.address(), (*mismatch)?);
+        seeds.values().all(Option::is_some).then_some(rejection)
+    }
+
+    pub(super) fn is_alone(&self) -> bool {
+        neighbors(self.node()).next().is_none()
+    }
+
+    /// Failed members are forgotten after some time, which does not bring them back.
+    pub(super) fn is_isolated(&self, members: &[Member]) -> bool {
+        let has_failed = |member: &Member| member.state == MemberState::Failed;
+        self.is_alone() && (self.connectivity.is_isolated || members.iter().any(has_failed))
+    }
+
+    /// Whether the node has the whole member list. A node with seeds is no cluster of its own.
+    pub(super) fn has_member_list(&self) -> bool {
+        let is_complete = match &self.node().protocol.neighbors {
+            Provider::List(list) => list.is_complete(),
+            Provider::Guest(copy) => copy.is_complete(),
+            Provider::Overlay(_) => false,
+        };
+        is_complete && (!self.is_alone() || self.connectivity.is_founder())
+    }
+
+    /// Notices the end of the join. The node then announces itself without waiting for gossip, so
+    /// that the members know its name before its first message.
+    pub(super) fn complete_join(&mut self) {
+        if self.connectivity.has_joined || self.is_alone() || self.is_leaving() {
+            return;
+        }
+        if self.config.overlay.is_some() {
+            self.connectivity.has_joined = true;
+        } else if self.has_member_list() {
+            let (members, me) = (self.members(), self.id());
+            let others = members.iter().filter(|member| member.is_live() && member.id != me);
+            if others.filter(|member| self.check_settings(member)).count() == 0 {
+                return;
+            }
+            self.connectivity.has_joined = true;
+            self.request(Request::describe(self.describe(me).profile));
+        }
+        if self.connectivity.has_joined {
+            self.connectivity.seeds.values_mut().for_each(|mismatch| *mismatch = None);
+            self.review();
+        }
+    }
+
+    /// Whether the tags of a member agree with the settings of this node. Warns if not.
+    pub(super) fn check_settings(&mut self, member: &Member) -> bool {
+        let is_unknown = matches!(&self.node().protocol.neighbors, Provider::List(list)
+            if list.member(&member.id).is_none_or(|entry| entry.version == 0));
+        let ours = self.config.max_datagram;
+        let theirs = member.tag(MAX_DATAGRAM_TAG).and_then(|limit| limit.parse().ok());
+        let theirs = theirs.unwrap_or(ours.min(DEFAULT_MAX_DATAGRAM));
+        let agrees = is_unknown || theirs == ours;
+        if !agrees {
+            let mismatch = Mismatch::MaxDatagram { ours, theirs: Some(theirs) };
+            self.on_mismatch(member.address(), mismatch);
+        }
+        agrees
+    }
+
+    pub(super) fn on_mismatch(&mut self, peer: SocketAddr, mismatch: Mismatch) {
+        let state = &mut self.connectivity;
+        state.seeds.entry(SocketPeer::contact(peer)).and_modify(|known| *known = Some(mismatch));
+        if state.may_warn(self.now, Subject::Setting(peer, mismatch)) {
+            self.warn(Warning::Mismatch(peer, mismatch));
+        }
+    }
+}

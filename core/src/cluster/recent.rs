@@ -1,0 +1,141 @@
+//! The latest messages, and how far each has provably spread among the members of its time.
+//!
+//! All members acknowledge a confirmed message. Of any other, this node hears only from its children
+//! in the broadcast tree. Members that join later are not counted.
+
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use arrayvec::ArrayVec;
+
+use super::leaving::complete_before;
+use super::{Endpoint, Member};
+use crate::SocketPeer;
+use crate::reach::Reach;
+use crate::rumor::Id;
+
+const MESSAGES: usize = 20;
+const PREFIX: usize = 256;
+
+/// One of the latest messages, for an operator's display. Times are since 1970.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct RecentMessage {
+    /// Its sender and its sequence number.
+    pub id: Id<SocketPeer>,
+    /// When this node sent or received it.
+    pub at: Duration,
+    /// How many nodes have it, at least. This never falls.
+    pub reach: u32,
+    /// When `reach` was last seen to grow.
+    pub grown: Duration,
+    /// How many nodes can confirm it to this one, including this one.
+    pub observable: u32,
+    prefix: ArrayVec<u8, PREFIX>,
+    /// The live members of its time, in order; `None` in an overlay.
+    live: Option<Arc<[SocketPeer]>>,
+    /// The members to which this node forwards it, and whether they have it.
+    children: BTreeMap<SocketPeer, bool>,
+    /// How many members have acknowledged it, and how many were asked, if all were.
+    confirmed: Option<(u32, u32)>,
+}
+
+impl RecentMessage {
+    /// Its first 256 bytes.
+    #[must_use]
+    pub fn prefix(&self) -> &[u8] {
+        &self.prefix
+    }
+
+    /// The number of members of its time; `None` in an overlay.
+    #[must_use]
+    pub fn members(&self) -> Option<u32> {
+        self.confirmed.map(|(_, of)| of).or(self.live.as_ref().map(|live| live.len() as u32))
+    }
+
+    fn review(
+        &mut self,
+        is_own: bool,
+        live: Option<&Arc<[SocketPeer]>>,
+        children: impl Iterator<Item = (SocketPeer, bool)>,
+        time: Duration,
+    ) {
+        // The message of a lone node leaves when another one has joined.
+        if self.live.as_ref().is_none_or(|live| live.len() < 2) {
+            self.live = live.cloned();
+        }
+        for (child, has_it) in children {
+            if self.live.as_ref().is_none_or(|live| live.binary_search(&child).is_ok()) {
+                *self.children.entry(child).or_default() |= has_it;
+            }
+        }
+        // This node and the sender.
+        let known = if is_own { 1 } else { 2 };
+        let have = self.children.values().filter(|has_it| **has_it).count() as u32;
+        let direct = (known + have, known + self.children.len() as u32);
+        let (reach, observable) = self.confirmed.unwrap_or(direct);
+        if reach > self.reach.max(known) {
+            self.grown = time;
+        }
+        self.reach = self.reach.max(reach);
+        self.observable = observable.max(self.reach);
+    }
+}
+
+/// The latest first.
+#[derive(Default)]
+pub(super) struct Recent(VecDeque<RecentMessage>);
+
+impl Recent {
+    pub(super) fn push(&mut self, id: Id<SocketPeer>, payload: &[u8], at: Duration) {
+        self.0.truncate(MESSAGES - 1);
+        self.0.push_front(RecentMessage {
+            id,
+            at,
+            reach: 1,
+            grown: at,
+            observable: 1,
+            prefix: payload[..payload.len().min(PREFIX)].try_into().expect("it fits"),
+            live: None,
+            children: BTreeMap::new(),
+            confirmed: None,
+        });
+    }
+
+    /// All members are asked about the latest message. A lone node asks none.
+    pub(super) fn confirm_latest(&mut self, reach: &Reach<SocketPeer>) {
+        self.0[0].confirmed = (reach.of > 1).then_some((reach.have, reach.of));
+    }
+
+    pub(super) fn acknowledge(&mut self, id: Id<SocketPeer>) {
+        let message = self.0.iter_mut().find(|message| message.id == id);
+        if let Some((have, _)) = message.and_then(|message| message.confirmed.as_mut()) {
+            *have += 1;
+        }
+    }
+}
+
+impl Endpoint {
+    /// The last 20 messages that this node has sent or received, the latest first.
+    pub fn recent_messages(&mut self) -> Vec<RecentMessage> {
+        self.review_recent(&self.members());
+        self.recent.0.iter().cloned().collect()
+    }
+
+    pub(super) fn review_recent(&mut self, members: &[Member]) {
+        let live = members.iter().filter(|member| member.is_live()).map(Member::id);
+        let live = self.config.overlay.is_none().then(|| live.collect());
+        let node = self.driver.node();
+        for message in &mut self.recent.0 {
+            let Id { origin, sequence } = message.id;
+            let streams = node.protocol.delivery.streams.streams().iter();
+            let children = streams.filter(|stream| stream.origin == origin).flat_map(|stream| {
+                let children = stream.subscribers.iter().filter(|child| child.peer != origin);
+                children.map(|it| (it.peer, complete_before(stream, it.acknowledged) > sequence))
+            });
+            message.review(origin == node.me(), live.as_ref(), children, self.system_time);
+        }
+    }
+}

@@ -1,0 +1,96 @@
+//! Which members must confirm a message.
+
+use alloc::collections::BTreeSet;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::{Member, MemberState};
+use crate::SocketPeer;
+use crate::reach::Wanted;
+
+/// The members whose acknowledgements count, as the sender lists them when the message leaves. The
+/// sender is one of them if it matches. The message itself goes to every member.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[must_use]
+pub struct Recipients {
+    tags: Vec<(String, String)>,
+    only_live: bool,
+}
+
+impl Recipients {
+    /// All members. A failed member counts, since it may only be cut off, until a process with its
+    /// name or address replaces it, or it drops off the list after 7,200 probe intervals.
+    pub fn all() -> Self {
+        Self::default()
+    }
+
+    /// The members that are alive or suspected. In a partition, these are only one side.
+    pub fn live() -> Self {
+        Self { only_live: true, ..Self::default() }
+    }
+
+    /// [All](Self::all) members with this tag.
+    pub fn tag(key: impl Into<String>, value: impl Into<String>) -> Self {
+        Self::all().with_tag(key, value)
+    }
+
+    /// Only those that also have this tag.
+    pub fn with_tag(mut self, key: impl Into<String>, value: impl Into<String>) -> Self {
+        self.tags.push((key.into(), value.into()));
+        self
+    }
+
+    pub(super) fn has_tags(&self) -> bool {
+        !self.tags.is_empty()
+    }
+
+    pub(super) fn select(&self, members: &[Member]) -> Vec<SocketPeer> {
+        let is_failed = |member: &Member| !self.only_live && member.state == MemberState::Failed;
+        // A successor has started later. Two processes that share a name may both be running.
+        let named = members.iter().filter(|member| !member.name().is_empty());
+        let starts: BTreeSet<_> = named.map(|it| (it.name(), it.id.epoch())).collect();
+        let is_replaced = |member: &Member| {
+            let next = starts.range((member.name(), member.id.epoch())..).nth(1);
+            next.is_some_and(|(name, _)| *name == member.name())
+        };
+        let counts = |member: &&Member| {
+            (member.is_live() || is_failed(member) && !is_replaced(member))
+                && self.tags.iter().all(|(key, value)| member.tag(key) == Some(value))
+        };
+        members.iter().filter(counts).map(Member::id).collect()
+    }
+}
+
+/// A delivery requirement. By default, all members must acknowledge within ten seconds.
+#[derive(Clone, PartialEq, Debug)]
+#[non_exhaustive]
+pub struct Requirement {
+    /// The members that count.
+    pub recipients: Recipients,
+    /// The share of them that must have the message, above 0 and up to 1.
+    pub share: f64,
+    /// The greatest probability that [`Met`](crate::reach::Outcome::Met) is wrong. Above 0, a large
+    /// cluster is sampled instead of counted.
+    pub error_probability: f64,
+    /// The time after which there is an outcome in any case.
+    pub timeout: Duration,
+}
+
+impl Requirement {
+    pub(super) fn wanted(&self) -> Wanted {
+        Wanted { share: self.share, doubt: self.error_probability, within: self.timeout }
+    }
+}
+
+impl Default for Requirement {
+    fn default() -> Self {
+        Recipients::all().into()
+    }
+}
+
+impl From<Recipients> for Requirement {
+    fn from(recipients: Recipients) -> Self {
+        Self { recipients, share: 1.0, error_probability: 0.0, timeout: Duration::from_secs(10) }
+    }
+}

@@ -1,0 +1,118 @@
+//! The members of the machine, whatever its provider, and when each of them last changed.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::{Links, Machine, Member, MemberState};
+use crate::protocols::membership::{self, Cause, Profile};
+use crate::stacks::provider::Provider;
+use crate::{Peer, SocketPeer};
+
+/// How many departed neighbours of a partial view are remembered.
+const DEPARTED: usize = 64;
+
+/// The members as they were last seen, by their addresses.
+#[derive(Default)]
+pub(super) struct Roster(BTreeMap<SocketPeer, Member>);
+
+impl Roster {
+    pub(super) fn get(&self, id: SocketPeer) -> Option<&Member> {
+        self.0.get(&id.to_contact()).filter(|member| member.id == id)
+    }
+
+    /// What is known of a node at `time`, even if it is no member.
+    pub(super) fn describe(&self, node: &Machine, id: SocketPeer, time: Duration) -> Member {
+        if let Provider::List(list) = &node.protocol.neighbors
+            && let Some(entry) = list.member(&id)
+        {
+            return self.dated(listed(entry, time));
+        }
+        self.get(id).cloned().unwrap_or_else(|| Member::new(id, time))
+    }
+
+    /// Records a change. The machine may have changed the member again within the same step.
+    pub(super) fn change(
+        &mut self,
+        member: Member,
+        (state, cause): (MemberState, Option<Cause>),
+        changed: Duration,
+    ) -> Member {
+        let member = Member { state, cause, changed, ..member };
+        self.0.insert(member.id.to_contact(), member.clone());
+        member
+    }
+
+    pub(super) fn replace(&mut self, members: Vec<Member>) {
+        self.0 = members.into_iter().map(|member| (member.id.to_contact(), member)).collect();
+    }
+
+    /// All members at `time`, ordered by identity.
+    pub(super) fn snapshot(&self, node: &Machine, time: Duration) -> Vec<Member> {
+        let members: Vec<_> = match &node.protocol.neighbors {
+            Provider::List(list) => list.members().iter().map(|it| listed(it, time)).collect(),
+            Provider::Guest(copy) => {
+                let copied = |(id, profile): &(_, Profile), state| Member {
+                    profile: profile.clone(),
+                    state,
+                    ..Member::new(*id, time)
+                };
+                let live = copy.members().iter().map(|it| copied(it, MemberState::Alive));
+                live.chain(copy.failed().iter().map(|it| copied(it, MemberState::Failed))).collect()
+            }
+            Provider::Overlay(_) => {
+                let live = neighbors(node).chain([node.me()]).map(|id| Member::new(id, time));
+                live.chain(self.departed(node)).collect()
+            }
+        };
+        let mut members: Vec<_> = members.into_iter().map(|member| self.dated(member)).collect();
+        members.sort_unstable_by_key(Member::id);
+        members
+    }
+
+    /// The latest neighbours that have failed or left, and have not returned.
+    fn departed(&self, node: &Machine) -> impl Iterator<Item = Member> {
+        let is_back = |member: &Member| neighbors(node).any(|it| it.answers_for(&member.id));
+        let mut gone: Vec<_> = self.0.values().filter(|it| !it.is_live() && !is_back(it)).collect();
+        gone.sort_by_key(|member| member.changed);
+        gone.into_iter().rev().take(DEPARTED).cloned()
+    }
+
+    /// An unchanged member keeps the time and the cause of its last change.
+    fn dated(&self, now: Member) -> Member {
+        let is_same = |it: &&Member| {
+            (it.state, it.incarnation, &it.profile) == (now.state, now.incarnation, &now.profile)
+        };
+        match self.get(now.id).filter(is_same) {
+            Some(&Member { changed, cause, .. }) => Member { changed, cause, ..now },
+            None => now,
+        }
+    }
+}
+
+fn listed(entry: &membership::Member<SocketPeer>, time: Duration) -> Member {
+    Member {
+        profile: entry.profile.clone(),
+        state: entry.state.into(),
+        incarnation: Some(entry.incarnation),
+        ..Member::new(entry.peer, time)
+    }
+}
+
+/// The view, without seeds that have not answered.
+pub(super) fn neighbors(node: &Machine) -> impl Iterator<Item = SocketPeer> {
+    node.neighborhood.peers().iter().copied().filter(|peer| !peer.is_contact())
+}
+
+pub(super) fn links(node: &Machine) -> BTreeMap<SocketPeer, Links> {
+    let mut links: BTreeMap<_, _> = neighbors(node).map(|id| (id, Links::default())).collect();
+    for stream in node.protocol.delivery.streams.streams() {
+        if let Some(parent) = stream.supply.source {
+            links.entry(parent).and_modify(|links| links.parent = true);
+        }
+        for child in &stream.subscribers {
+            links.entry(child.peer).and_modify(|links| links.child = true);
+        }
+    }
+    links
+}

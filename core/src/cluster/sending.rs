@@ -1,0 +1,159 @@
+//! Broadcasts, and confirmed sends.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use bytes::Bytes;
+
+use super::config::TICK;
+use super::{Endpoint, Event, MAX_MESSAGE, Member, Notice, Request, Requirement};
+use crate::SocketPeer;
+use crate::protocols::reach::{self, Among, Progress, Refusal};
+use crate::reach::{Millionths, OutOfRange, Outcome};
+use crate::rumor::{Id, PayloadTooLong};
+use crate::stacks::delivery;
+
+/// Why a message was not sent. No member gets it.
+#[derive(Clone, Copy, PartialEq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum SendError {
+    /// It is longer than [`MAX_MESSAGE`].
+    #[error(transparent)]
+    TooLong(#[from] PayloadTooLong),
+    /// Backpressure: earlier messages are still in flight.
+    #[error("earlier messages are still in flight, so this one was not sent; try again later")]
+    Blocked,
+    /// The node does not have the member list, so it cannot know the recipients.
+    #[error(
+        "the node does not reach its cluster, so it does not know the members; check its seeds"
+    )]
+    NotJoined,
+    /// No member matches the recipients.
+    #[error("no member matches the recipients; check the tags")]
+    NoRecipients,
+    /// A node of an overlay has no member list.
+    #[error("a node of an overlay cannot count the members; broadcast without confirmation")]
+    Overlay,
+    /// Invalid delivery requirement.
+    #[error(transparent)]
+    Requirement(#[from] OutOfRange),
+    /// The requirement cannot be confirmed.
+    #[error(transparent)]
+    Refused(Refusal),
+    /// The node is leaving, or has stopped.
+    #[error("the node has left the cluster; start a new one")]
+    Closed,
+}
+
+impl Endpoint {
+    /// Sends a message to all members, and returns its sequence number. A node without peers keeps
+    /// the message until it has one.
+    ///
+    /// # Errors
+    /// After [`SendError::Blocked`], try again when the node has handled a datagram or a timeout.
+    pub fn broadcast(
+        &mut self,
+        now: Duration,
+        payload: impl Into<Bytes>,
+    ) -> Result<u64, SendError> {
+        let payload = payload.into();
+        self.admit(now, &payload)?;
+        let sequence = self.count_sent(&payload);
+        self.request(Request::broadcast(payload));
+        Ok(sequence)
+    }
+
+    /// Sends a message to all members, and asks the recipients to acknowledge it. Returns its sequence
+    /// number and its reach so far. [`Event::Acknowledged`] and one [`Event::Outcome`] follow.
+    ///
+    /// # Errors
+    /// After [`SendError::Blocked`] or [`SendError::NotJoined`], try again when the node has handled a
+    /// datagram or a timeout.
+    pub fn send(
+        &mut self,
+        now: Duration,
+        payload: impl Into<Bytes>,
+        requirement: &Requirement,
+    ) -> Result<Progress<SocketPeer>, SendError> {
+        let (payload, goal) = (payload.into(), requirement.wanted().in_ticks(TICK)?);
+        if self.config.overlay.is_some() {
+            return Err(SendError::Overlay);
+        }
+        self.admit(now, &payload)?;
+        if !self.has_member_list() {
+            return Err(SendError::NotJoined);
+        }
+        let among = self.among(requirement.recipients.select(&self.members()));
+        // The ticket of a message is its sequence number.
+        let request = Request::send(self.metrics.sent, payload.clone(), among, goal);
+        self.confirming.insert(self.metrics.sent, goal.share);
+        let reply = self.call(request, reply).expect("with capacity, the machine replies at once");
+        let progress = reply.inspect_err(|_| {
+            self.confirming.remove(&self.metrics.sent);
+        })?;
+        self.count_sent(&payload);
+        if !requirement.recipients.has_tags() && goal.doubt == Millionths::ZERO {
+            self.recent.confirm_latest(&progress.reach);
+        }
+        Ok(progress)
+    }
+
+    fn admit(&mut self, now: Duration, payload: &Bytes) -> Result<(), SendError> {
+        self.advance(now);
+        PayloadTooLong::check(payload, MAX_MESSAGE as u32)?;
+        if self.is_leaving() {
+            return Err(SendError::Closed);
+        }
+        let has_capacity = self.node().protocol.delivery.streams.has_room(payload.len());
+        if has_capacity { Ok(()) } else { Err(SendError::Blocked) }
+    }
+
+    fn count_sent(&mut self, payload: &[u8]) -> u64 {
+        let sequence = self.metrics.sent;
+        self.metrics.sent += 1;
+        self.recent.push(Id { origin: self.id(), sequence }, payload, self.system_time);
+        sequence
+    }
+
+    /// Messages to the whole view share their acknowledgements.
+    fn among(&self, recipients: Vec<SocketPeer>) -> Among<SocketPeer> {
+        let view = &self.node().neighborhood;
+        let is_view = recipients.len() == view.peers().len() + 1
+            && recipients.iter().all(|id| *id == view.me() || view.contains(id));
+        if is_view { Among::Members } else { Among::These(recipients) }
+    }
+
+    pub(super) fn on_confirmation(&mut self, notice: reach::Notice<SocketPeer>) {
+        match notice {
+            reach::Notice::Has { ticket: sequence, member } => {
+                self.recent.acknowledge(Id { origin: self.id(), sequence });
+                self.emit(Event::Acknowledged { sequence, by: member });
+            }
+            reach::Notice::Ended { ticket: sequence, outcome } => {
+                let share = self.confirming.remove(&sequence).unwrap_or_default();
+                self.emit(Event::Outcome { sequence, outcome: self.judge(outcome, share) });
+            }
+            _ => {}
+        }
+    }
+
+    /// An open outcome is missed if too many silent recipients have failed or left.
+    fn judge(&self, outcome: Outcome<SocketPeer>, share: Millionths) -> Outcome<SocketPeer> {
+        let Outcome::Open(reach) = outcome else { return outcome };
+        let is_gone = |id: &&SocketPeer| !self.roster.get(**id).is_some_and(Member::is_live);
+        let possible = reach.of - reach.silent.iter().filter(is_gone).count() as u32;
+        if possible < share.of(reach.of) { Outcome::Missed(reach) } else { Outcome::Open(reach) }
+    }
+}
+
+fn reply(notice: &Notice) -> Option<Result<Progress<SocketPeer>, SendError>> {
+    let Notice::Delivery(delivery::Notice::Reach(notice)) = notice else { return None };
+    match notice {
+        reach::Notice::Refused { why, .. } => Some(Err(match why {
+            Refusal::NoRoom => SendError::Blocked,
+            Refusal::NoAudience => SendError::NoRecipients,
+            _ => SendError::Refused(*why),
+        })),
+        _ => Progress::begin(notice).map(|(_, progress)| Ok(progress)),
+    }
+}

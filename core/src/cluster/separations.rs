@@ -1,0 +1,70 @@
+//! Detects that this node and a member were out of contact for longer than messages are offered. Either of them may
+//! then lack messages whose numbers it does not learn.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use crate::SocketPeer;
+
+/// When the members were last in contact. Times are milliseconds since 1970, as epochs are: this clock also runs while
+/// the host is suspended.
+pub(super) struct Separations {
+    me: SocketPeer,
+    /// The shortest separation that counts.
+    long: u64,
+    /// When each member was last live, unless that is `long` ago.
+    seen: BTreeMap<SocketPeer, u64>,
+    /// How many members have returned from a long separation.
+    pub(super) count: u64,
+}
+
+impl Separations {
+    /// Messages are `offered` for so long. A tenth of it is left for detecting the failure, and for catching up.
+    pub(super) fn new(me: SocketPeer, offered: Duration) -> Self {
+        let long = (offered - offered / 10).as_millis() as u64;
+        Self { me, long, seen: BTreeMap::new(), count: 0 }
+    }
+
+    /// These members are live now. Returns those that have long been running at the same time as this node, but apart.
+    pub(super) fn see(
+        &mut self,
+        live: impl Iterator<Item = SocketPeer>,
+        now: u64,
+    ) -> Vec<SocketPeer> {
+        let is_long_ago = |time: u64| now.saturating_sub(time) >= self.long;
+        self.seen.retain(|_, time| !is_long_ago(*time));
+        let mut returned = Vec::new();
+        for peer in live.filter(|peer| *peer != self.me) {
+            let both_run_since = peer.epoch().max(self.me.epoch()).0;
+            if self.seen.insert(peer, now).is_none() && is_long_ago(both_run_since) {
+                returned.push(peer);
+            }
+        }
+        self.count += returned.len() as u64;
+        returned
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::Epoch;
+
+    use super::*;
+
+    #[test]
+    fn only_a_long_time_in_which_both_nodes_run_is_a_separation() {
+        let started = |time| SocketPeer::new(([127, 0, 0, 1], time).into(), Epoch(time.into()));
+        let [old, me, new] = [1, 1000, 1190].map(started);
+        let mut separations = Separations::new(me, Duration::from_millis(100));
+        let mut see = |live: &[_], now| separations.see(live.iter().copied(), now);
+        assert_eq!(see(&[me, old], 1010), [], "this node is new");
+        assert_eq!(see(&[me], 1050), []);
+        assert_eq!(see(&[me, old], 1099), [], "a short failure");
+        assert_eq!(see(&[me], 1150), []);
+        assert_eq!(see(&[me, old, new], 1200), [old]);
+        assert_eq!(see(&[me, old, new], 1210), []);
+        assert_eq!(see(&[me, old, new], 1300), [old, new], "this node was paused");
+        assert_eq!(separations.count, 3);
+    }
+}

@@ -1,0 +1,123 @@
+//! The size of the cluster, and the aggregate of its members' values.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::config::{VALUE_TAG, from_millionths, millionths};
+use super::{Config, Endpoint, Event, Member, Request, Warning};
+use crate::SocketPeer;
+use crate::analysis::size::sampled;
+use crate::protocols::sample_and_collide::{Failure, Notice as Sampling};
+use crate::protocols::{averaging, system_size};
+use crate::stacks::census::Notice;
+
+/// The confidence of an estimate by samples.
+const CONFIDENCE: f64 = 0.95;
+
+/// The number of failed rounds without any result that causes a warning. Our choice: a node that
+/// joins waits for the next round, so it does not fail one.
+const SUSPICIOUS: u64 = 3;
+
+/// A confidence interval for the number of live members. With a member list, both ends are the
+/// number on that list.
+#[derive(Clone, Copy, PartialEq, Debug)]
+#[non_exhaustive]
+pub struct Size {
+    /// The lower end.
+    pub low: u64,
+    /// The upper end; `u64::MAX` if it is unknown.
+    pub high: u64,
+    /// The probability that the interval contains the size, at least.
+    pub confidence: f64,
+    /// The number of random walks, if the estimate is by samples.
+    pub samples: Option<u32>,
+}
+
+/// The [values](Config::value) of the live members.
+#[derive(Clone, Copy, PartialEq, Debug)]
+#[non_exhaustive]
+pub struct Aggregate {
+    /// Their mean.
+    pub mean: f64,
+    /// The least.
+    pub min: f64,
+    /// The greatest.
+    pub max: f64,
+}
+
+impl Endpoint {
+    /// The size of the cluster. `None` until an overlay has its first estimate.
+    #[must_use]
+    pub fn size(&self) -> Option<Size> {
+        if self.config.overlay.is_some() {
+            return self.estimate.map(|(size, _)| size);
+        }
+        let live = self.members().into_iter().filter(Member::is_live).count() as u64;
+        Some(Size { low: live, high: live, confidence: 1.0, samples: None })
+    }
+
+    /// The aggregate of the members' values. `None` until an overlay has its first estimate.
+    #[must_use]
+    pub fn aggregate(&self) -> Option<Aggregate> {
+        if self.config.overlay.is_some() {
+            return self.estimate.map(|(_, aggregate)| aggregate);
+        }
+        let values: Vec<_> = self.members().iter().filter(|it| it.is_live()).map(value).collect();
+        let sum: i128 = values.iter().copied().map(i128::from).sum();
+        Some(Aggregate {
+            mean: sum as f64 / 1e6 / values.len() as f64,
+            min: from_millionths(*values.iter().min()?),
+            max: from_millionths(*values.iter().max()?),
+        })
+    }
+
+    /// Estimates the size of an overlay by random walks, independently of [`size`](Self::size).
+    /// [`Event::SizeSampled`] follows; with a member list, at once.
+    pub fn sample_size(&mut self, now: Duration) {
+        self.advance(now);
+        match self.size().filter(|_| self.config.overlay.is_none()) {
+            Some(size) => self.emit(Event::SizeSampled(Ok(size))),
+            None => self.request(Request::estimate_size()),
+        }
+    }
+
+    pub(super) fn on_estimator(&mut self, notice: Notice<SocketPeer>) {
+        match notice {
+            Notice::Size(system_size::Notice::Estimated { averaged, low, high }) => {
+                let confidence = self.config.census().size.confidence(averaged.parts.len());
+                let size = Size { low, high, confidence, samples: None };
+                let [mean, min, max] =
+                    [averaged.average, averaged.least, averaged.greatest].map(from_millionths);
+                self.estimate = Some((size, Aggregate { mean, min, max }));
+                self.metrics.estimates += 1;
+                self.emit(Event::SizeEstimated(size));
+            }
+            Notice::Averaging(averaging::Notice::Broken { .. }) => {
+                self.metrics.failed_estimates += 1;
+                if (self.metrics.estimates, self.metrics.failed_estimates) == (0, SUSPICIOUS) {
+                    self.warn(Warning::NoSizeEstimate);
+                }
+            }
+            Notice::Averaging(averaging::Notice::Refused { refusal, .. }) => {
+                self.metrics.refuse(refusal);
+            }
+            Notice::Sampling(Sampling::Collided { samples, collisions }) => {
+                let size = sampled(samples, collisions.into(), CONFIDENCE).map(|size| Size {
+                    low: size.low,
+                    high: size.high.unwrap_or(u64::MAX),
+                    confidence: CONFIDENCE,
+                    samples: Some(samples),
+                });
+                self.emit(Event::SizeSampled(size.ok_or(Failure::Walks)));
+            }
+            Notice::Sampling(Sampling::Failed(why)) => self.emit(Event::SizeSampled(Err(why))),
+            Notice::Averaging(_) | Notice::Size(_) | Notice::Sampling(_) => {}
+        }
+    }
+}
+
+/// The value of a member, in millionths.
+fn value(member: &Member) -> i64 {
+    let value = member.tag(VALUE_TAG).and_then(|value| value.parse().ok());
+    value.filter(|value| Config::VALUES.contains(value)).map_or(0, millionths)
+}
