@@ -5,6 +5,7 @@ pub mod adoption;
 pub mod averaging;
 pub mod cyclon;
 pub mod fixed_size;
+pub mod key_rotation;
 pub mod membership;
 pub mod neighbor_management;
 pub mod periodic_gossip;

@@ -1,0 +1,227 @@
+//! Key rotation: replaces the key of a running cluster without interrupting its traffic.
+//!
+//! Any node can coordinate. It sends commands directly to each member, and each member replies with
+//! the keys that it has.
+//!
+//! ```text
+//! member, upon a command:
+//!     install, activate or retire the key
+//!     ask the host to store the keys, and wait for it
+//!     reply with the accepted and the stored keys
+//!
+//! coordinator, to advance to the next key:
+//!     ask each member for its keys
+//!     if a member is silent, or lacks the next key:    install it on those that lack it
+//!     else if a member encrypts with another key:      activate the next key there
+//!     else if it would do so after a restart:          let it store its keys again
+//!     else:                                            wait until the sessions are rekeyed;
+//!                                                      retire another key
+//! ```
+//!
+//! So a step begins when every member has confirmed the one before. The coordinator keeps no state
+//! between steps: it can stop at any time, and any other node can continue. Several nodes may
+//! coordinate at once, provided that they advance to the same key.
+//!
+//! The protocol knows keys only by their [`KeyId`], so its state, messages and notices hold no
+//! secret. Its host, the [`Driver`](crate::endpoint::Driver), attaches the key itself to
+//! [`Change::Install`] and [`Reply::Key`], fills in [`MemberKeys::outdated`], and carries messages
+//! only within encrypted sessions. A tick is a millisecond.
+
+mod coordinator;
+mod messages;
+mod survey;
+
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use crate::keys::{KeyId, MAX_KEYS};
+use crate::{Context, Peer, Protocol, Ticks};
+use coordinator::Operation;
+pub use messages::{Change, Command, Message, Notice, OperationId, Reply, Request, Task, Timer};
+pub use survey::{MemberKeys, Progress, Survey, Undecided};
+
+/// The most operations that a node coordinates at the same time.
+pub const MAX_OPERATIONS: usize = 16;
+
+/// The most replies that wait for storage. Further commands are dropped, and retransmitted.
+const MAX_DEFERRED: usize = 16;
+
+/// How long a reply waits for the application: half the time after which a member counts as silent.
+const STORE_TIMEOUT: Ticks = Ticks(1000);
+
+/// Where a node keeps its keys for the next restart.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Storage {
+    /// Nowhere. The host is never asked, and a rotation stops before it retires a key.
+    None,
+    /// With the application, which is asked when the keys change. If it does not confirm within a
+    /// second, the node replies that it has not stored them.
+    Application,
+    /// In a file that others may edit. The host is asked before every reply, and must answer each
+    /// request with the keys that are in the file.
+    File,
+}
+
+/// One node's part in key rotations, as a member and as a coordinator.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub struct KeyRotation<P: Peer> {
+    keys: MemberKeys,
+    storage: Storage,
+    /// The number of answers that the storage owes.
+    pending_stores: usize,
+    /// The senders and numbers of the commands whose replies wait for the storage.
+    deferred: Vec<(P, u64)>,
+    operations: Vec<Operation<P>>,
+    /// The number of the last batch of commands.
+    sequence: u64,
+}
+
+impl<P: Peer> KeyRotation<P> {
+    /// A node that has started with these keys, the active one first.
+    #[must_use]
+    pub fn new(keys: Vec<KeyId>, storage: Storage) -> Self {
+        Self {
+            keys: MemberKeys::at_start(keys),
+            storage,
+            pending_stores: 0,
+            deferred: Vec::new(),
+            operations: Vec::new(),
+            sequence: 0,
+        }
+    }
+
+    /// The keys of this node.
+    #[must_use]
+    pub fn keys(&self) -> &MemberKeys {
+        &self.keys
+    }
+
+    fn on_command(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        from: P,
+        number: u64,
+        command: Command,
+    ) {
+        if self.deferred.len() == MAX_DEFERRED || self.deferred.contains(&(from, number)) {
+            return;
+        }
+        let change = match command {
+            Command::Fetch(id) if self.keys.shares(id) => {
+                return context.send(Message::Reply(number, Reply::Key(id)), &[from]);
+            }
+            Command::List | Command::Fetch(_) => None,
+            Command::Change(change) => self.apply(context, from, change).then_some(change),
+        };
+        self.deferred.push((from, number));
+        self.store(context, change);
+        self.reply_if_stored(context);
+    }
+
+    /// Changes the accepted keys. Returns whether the change is in effect, now or already.
+    fn apply(&mut self, context: &mut Context<'_, P, Self>, by: P, change: Change) -> bool {
+        let MemberKeys { accepted, latest, .. } = &mut self.keys;
+        let (Change::Install(id) | Change::Activate(id) | Change::Retire(id)) = change;
+        match (change, accepted.iter().position(|&key| key == id)) {
+            (Change::Install(_), None) if accepted.len() >= MAX_KEYS => return false,
+            (Change::Activate(_), None) | (Change::Retire(_), Some(0)) => return false,
+            (Change::Activate(_), Some(0)) | (Change::Retire(_), None) => return true,
+            (Change::Install(_), Some(_)) => {
+                *latest = Some(id);
+                return true;
+            }
+            (Change::Install(_), None) => {
+                *latest = Some(id);
+                accepted.push(id);
+            }
+            (Change::Activate(_), Some(index)) => accepted[..=index].rotate_right(1),
+            (Change::Retire(_), Some(index)) => {
+                latest.take_if(|latest| *latest == id);
+                accepted.remove(index);
+            }
+        }
+        context.notify(Notice::Changed { by, change });
+        true
+    }
+
+    fn store(&mut self, context: &mut Context<'_, P, Self>, change: Option<Change>) {
+        match self.storage {
+            Storage::File => self.pending_stores += 1,
+            Storage::Application if change.is_some() && self.keys.stored != self.keys.accepted => {
+                if self.pending_stores == 0 {
+                    context.set_timer(STORE_TIMEOUT, Timer::Store);
+                }
+                self.pending_stores = 1;
+            }
+            Storage::Application | Storage::None => return,
+        }
+        context.notify(Notice::Store(change));
+    }
+
+    fn on_stored(&mut self, context: &mut Context<'_, P, Self>, mut stored: Vec<KeyId>) {
+        stored.truncate(MAX_KEYS);
+        self.keys.stored = stored;
+        if self.storage == Storage::File || self.keys.stored == self.keys.accepted {
+            self.pending_stores = self.pending_stores.saturating_sub(1);
+            context.cancel_timer(Timer::Store);
+        }
+        self.reply_if_stored(context);
+    }
+
+    fn stop_waiting(&mut self, context: &mut Context<'_, P, Self>) {
+        self.pending_stores = 0;
+        self.reply_if_stored(context);
+    }
+
+    fn reply_if_stored(&mut self, context: &mut Context<'_, P, Self>) {
+        if self.pending_stores == 0 {
+            for (to, number) in self.deferred.drain(..) {
+                context.send(Message::Reply(number, Reply::Keys(self.keys.clone())), &[to]);
+            }
+        }
+    }
+}
+
+impl<P: Peer> Protocol<P> for KeyRotation<P> {
+    type Message = Message;
+    type Timer = Timer;
+    type Request = Request<P>;
+    type Notice = Notice<P>;
+
+    fn on_message(&mut self, context: &mut Context<'_, P, Self>, from: P, message: Message) {
+        match message {
+            Message::Command(number, command) => self.on_command(context, from, number, command),
+            Message::Reply(number, reply) => self.on_reply(context, from, number, reply),
+        }
+    }
+
+    fn on_timer(&mut self, context: &mut Context<'_, P, Self>, timer: Timer) {
+        match timer {
+            Timer::Store => self.stop_waiting(context),
+            Timer::Operation(id) => self.on_timeout(context, id),
+        }
+    }
+
+    fn has_room(&self, request: &Request<P>) -> bool {
+        !matches!(request, Request::Start { .. }) || self.operations.len() < MAX_OPERATIONS
+    }
+
+    fn on_request(&mut self, context: &mut Context<'_, P, Self>, request: Request<P>) {
+        match request {
+            Request::Start { id, task, members, delay } => {
+                self.start(context, Operation::new(id, task, &members), delay);
+            }
+            Request::Cancel(id) => drop(self.remove(context, id)),
+            Request::Stored(keys) => self.on_stored(context, keys),
+            Request::Change(change) => drop(self.apply(context, context.me(), change)),
+            Request::Replace(keys) => self.keys = MemberKeys::at_start(keys),
+            Request::SetStorage(storage) => {
+                self.storage = storage;
+                self.stop_waiting(context);
+            }
+        }
+    }
+}
