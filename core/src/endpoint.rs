@@ -7,6 +7,7 @@ mod gate;
 mod mismatch;
 mod outbound;
 mod recording;
+mod rotation;
 pub mod session;
 mod timers;
 mod transmit;
@@ -16,4 +17,7 @@ pub use counters::{Counters, Incoming, Outgoing, Refusals, SendFailures, Work};
 pub use driver::{Driver, Dropped};
 pub use gate::{Gate, Refused};
 pub use mismatch::Mismatch;
+pub use rotation::Keys;
+#[cfg(any(fuzzing, test))]
+pub use rotation::frame::rewrite_key_frame;
 pub use transmit::{SendFailure, Transmit};

@@ -10,13 +10,12 @@ use rumormill_core::endpoint::{Driver, DriverError};
 use rumormill_core::wire::Wire;
 use rumormill_core::{Epoch, Node, Protocol, SocketPeer};
 use tokio::runtime;
-use tokio::sync::{Mutex, Semaphore, mpsc, watch};
+use tokio::sync::{Semaphore, mpsc, watch};
 
 use crate::driver::{Ends, Task};
 use crate::intake::Intake;
 use crate::keys::random;
-use crate::rotation::post;
-use crate::rotation::service::Service;
+use crate::rotation::{self, Dispatcher};
 use crate::sealing::OVERHEAD;
 use crate::sent::Followed;
 use crate::udp::Udp;
@@ -190,9 +189,7 @@ impl Bound {
         let (questions, asked) = mpsc::channel(queue(config.requests));
         let (notify, notices) = mpsc::channel(queue(config.notices));
         let (count, counters) = watch::channel(Counters::default());
-        let (post, orders, inbox) = post::open();
         let ends = Ends {
-            post,
             requests: requested,
             questions: asked,
             notices: Intake::new(notify),
@@ -200,19 +197,17 @@ impl Bound {
             counters: count,
         };
         let (followed, tick) = (Arc::downgrade(&ends.followed), config.tick);
-        if keys.is_some() {
-            let service = Service { questions: questions.downgrade(), file: key_file };
-            runtime.spawn(service.run(orders));
-        }
+        let weak_questions = questions.downgrade();
         let local_address = udp.address();
         let config = config.driver(keys);
         // The machine starts within the task, so that `Handle::shutdown` reports its panic.
         let task = runtime.spawn(async move {
             let driver = Driver::new(&config, node, &random(), Duration::ZERO);
-            Task::new(driver.expect("the settings were checked"), udp, ends).run().await
+            let mut driver = driver.expect("the settings were checked");
+            let keys = Dispatcher::new(&mut driver, key_file, weak_questions);
+            Task::new(driver, udp, ends, keys).run().await
         });
         let notices = Some(Notices { notices, counters: counters.clone() });
-        let inbox = Arc::new(Mutex::new(inbox));
         Ok(Handle {
             peer,
             local_address,
@@ -221,7 +216,7 @@ impl Bound {
             notices,
             counters,
             followed,
-            inbox,
+            key_operations: rotation::slots(),
             tick,
             task,
         })

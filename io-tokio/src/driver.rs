@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::handle::Question;
 use crate::intake::Intake;
-use crate::rotation::post::Post;
+use crate::rotation::Dispatcher;
 use crate::sent::Followed;
 use crate::udp::Udp;
 use crate::{Counters, Finished, warn_of_missing_key};
@@ -34,6 +34,7 @@ pub(crate) struct Task<X: Protocol<SocketPeer>> {
     start: Instant,
     udp: Udp,
     ends: Ends<X>,
+    keys: Dispatcher,
     /// The next request, while the machine has no capacity for it.
     next_request: Option<X::Request>,
 }
@@ -44,14 +45,13 @@ pub(crate) struct Ends<X: Protocol<SocketPeer>> {
     pub(crate) questions: mpsc::Receiver<Question<X>>,
     pub(crate) notices: Intake<X::Notice>,
     pub(crate) followed: Arc<Followed<X>>,
-    pub(crate) post: Post,
     pub(crate) counters: watch::Sender<Counters>,
 }
 
 impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
     /// Takes a driver that was started at the time zero.
-    pub(crate) fn new(driver: Driver<X>, udp: Udp, ends: Ends<X>) -> Self {
-        Self { driver, start: Instant::now(), udp, ends, next_request: None }
+    pub(crate) fn new(driver: Driver<X>, udp: Udp, ends: Ends<X>, keys: Dispatcher) -> Self {
+        Self { driver, start: Instant::now(), udp, ends, keys, next_request: None }
     }
 
     /// Runs the machine until the handle is dropped and its last request is done.
@@ -105,11 +105,19 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
         match question {
             Question::Look(look) => look(self.driver.node()),
             Question::Request(request) => self.serve(request),
-            Question::Keys(change) => self.driver.with_sessions(self.now(), change),
-            Question::Write(to, letter) if to == self.driver.node().me() => {
-                self.ends.post.receive(to, letter)
+            Question::Keys(change) if self.driver.is_encrypted() => {
+                self.driver.with_keys(self.now(), |keys| change(Some(keys)));
             }
-            Question::Write(to, letter) => self.driver.send_key_message(self.now(), to, &letter),
+            Question::Keys(change) => change(None),
+            Question::Coordinate(task, members, caller) => {
+                let id = self
+                    .driver
+                    .with_keys(self.now(), |keys| keys.start(task, members, Duration::ZERO));
+                self.keys.register(id, caller);
+            }
+            Question::Stored(stored) => {
+                self.driver.with_keys(self.now(), |keys| keys.stored(stored));
+            }
         }
     }
 
@@ -145,9 +153,6 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
                 Ok((source, datagram)) => {
                     let now = self.start.elapsed();
                     self.driver.handle_datagram(now, source, datagram);
-                    if let Some((from, letter)) = self.driver.poll_key_message(now) {
-                        self.ends.post.receive(from, letter);
-                    }
                     if let Some(reason) = self.driver.last_dropped() {
                         tracing::debug!(%source, %reason, "datagram dropped");
                     }
@@ -181,6 +186,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
                 self.ends.notices.push(notice);
             }
         }
+        self.keys.dispatch(&mut self.driver);
         if self.driver.should_transmit() {
             self.transmit();
         }

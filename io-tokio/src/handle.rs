@@ -4,14 +4,14 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use rumormill_core::endpoint::session::Sessions;
+use rumormill_core::endpoint::Keys;
+use rumormill_core::protocols::key_rotation::Task;
 use rumormill_core::{Node, Protocol, SocketPeer};
 use tokio::sync::mpsc::{self, error::TrySendError};
-use tokio::sync::{Mutex, oneshot, watch};
+use tokio::sync::{Semaphore, oneshot, watch};
 use tokio::task::{JoinError, JoinHandle};
 
-use crate::rotation::letter::Letter;
-use crate::rotation::post::Inbox;
+use crate::rotation::Caller;
 use crate::sealing::{KeyRefused, KeyState};
 use crate::sent::Followed;
 use crate::{Counters, Key, KeyId, KeyRing};
@@ -26,8 +26,8 @@ pub struct Handle<X: Protocol<SocketPeer>> {
     pub(crate) notices: Option<Notices<X>>,
     pub(crate) counters: watch::Receiver<Counters>,
     pub(crate) followed: Weak<Followed<X>>,
-    /// The answers of members about their keys.
-    pub(crate) inbox: Arc<Mutex<Inbox>>,
+    /// Limits the operations of the coordinators.
+    pub(crate) key_operations: Arc<Semaphore>,
     /// The length of a tick.
     pub(crate) tick: Duration,
     pub(crate) task: JoinHandle<Finished<X>>,
@@ -39,15 +39,17 @@ pub(crate) enum Question<X: Protocol<SocketPeer>> {
     /// Passes a request to the machine, ahead of those that wait for room.
     Request(X::Request),
     Keys(ChangeKeys),
-    /// Writes to a node about keys.
-    Write(SocketPeer, Letter),
+    /// Starts an operation of key rotation with these members.
+    Coordinate(Task, Vec<SocketPeer>, Caller),
+    /// The key file holds these keys.
+    Stored(Vec<KeyId>),
 }
 
 /// Reads the state of the machine.
 type Look<X> = Box<dyn FnOnce(&Node<SocketPeer, X>) + Send>;
 
 /// Reads or changes the keys.
-type ChangeKeys = Box<dyn FnOnce(Option<&mut Sessions>) + Send>;
+type ChangeKeys = Box<dyn FnOnce(Option<&mut Keys<'_>>) + Send>;
 
 /// The notices of the machine to the application, in order. At most
 /// [`Config::notices`](crate::Config::notices) of them wait; further ones are dropped and counted.
@@ -169,7 +171,7 @@ impl<X: Protocol<SocketPeer>> Handle<X> {
     /// # Errors
     /// When the node has no keys, or has stopped.
     pub async fn keys(&self) -> Result<Vec<KeyState>, KeysError> {
-        Question::keys(&self.questions, |sealing| Ok(sealing.keys())).await
+        Question::keys(&self.questions, |keys| Ok(keys.states())).await
     }
 
     /// Lets the node accept another key, too. [`coordinator`](Self::coordinator) replaces the key of a whole group. Without
@@ -182,7 +184,7 @@ impl<X: Protocol<SocketPeer>> Handle<X> {
     /// # Errors
     /// When the node has no keys or too many, or has stopped.
     pub async fn install_key(&self, key: Key) -> Result<(), KeysError> {
-        Question::keys(&self.questions, move |sealing| sealing.install(&key)).await
+        Question::keys(&self.questions, move |keys| keys.install(&key)).await
     }
 
     /// Lets the node encrypt with an installed key.
@@ -190,7 +192,7 @@ impl<X: Protocol<SocketPeer>> Handle<X> {
     /// # Errors
     /// When the node does not have this key, or has stopped.
     pub async fn activate_key(&self, id: KeyId) -> Result<(), KeysError> {
-        Question::keys(&self.questions, move |sealing| sealing.activate(id)).await
+        Question::keys(&self.questions, move |keys| keys.activate(id)).await
     }
 
     /// Removes a key that is not active.
@@ -198,7 +200,7 @@ impl<X: Protocol<SocketPeer>> Handle<X> {
     /// # Errors
     /// When the node does not have this key, or encrypts with it, or has stopped.
     pub async fn retire_key(&self, id: KeyId) -> Result<(), KeysError> {
-        Question::keys(&self.questions, move |sealing| sealing.retire(id)).await
+        Question::keys(&self.questions, move |keys| keys.retire(id)).await
     }
 
     /// The keys themselves, for an application that stores them elsewhere than in a [file](crate::Bound::with_key_file).
@@ -206,7 +208,7 @@ impl<X: Protocol<SocketPeer>> Handle<X> {
     /// # Errors
     /// When the node has no keys, or has stopped.
     pub async fn key_ring(&self) -> Result<KeyRing, KeysError> {
-        Question::keys(&self.questions, |sealing| Ok(sealing.held().ring.clone().into())).await
+        Question::keys(&self.questions, |keys| Ok(keys.ring().clone().into())).await
     }
 
     /// Lets the node have these keys, as after a restart with them. They count as stored: a
@@ -215,8 +217,8 @@ impl<X: Protocol<SocketPeer>> Handle<X> {
     /// # Errors
     /// When the node has no keys, or has stopped.
     pub async fn replace_keys(&self, keys: KeyRing) -> Result<(), KeysError> {
-        let replace = move |sealing: &mut Sessions| {
-            sealing.replace(&keys.into());
+        let replace = move |own: &mut Keys<'_>| {
+            own.replace(&keys.into());
             Ok(())
         };
         Question::keys(&self.questions, replace).await
@@ -271,11 +273,11 @@ impl<X: Protocol<SocketPeer>> Question<X> {
     /// Reads or changes the keys.
     pub(crate) async fn keys<T: Send + 'static>(
         questions: &mpsc::Sender<Self>,
-        change: impl FnOnce(&mut Sessions) -> Result<T, KeyRefused> + Send + 'static,
+        change: impl FnOnce(&mut Keys<'_>) -> Result<T, KeyRefused> + Send + 'static,
     ) -> Result<T, KeysError> {
         let (answer, answered) = oneshot::channel();
-        let change = move |sealing: Option<&mut Sessions>| {
-            let changed = sealing.ok_or(KeysError::None).and_then(|sealing| Ok(change(sealing)?));
+        let change = move |keys: Option<&mut Keys<'_>>| {
+            let changed = keys.ok_or(KeysError::None).and_then(|keys| Ok(change(keys)?));
             // The caller may have stopped waiting.
             let _unwanted = answer.send(changed);
         };

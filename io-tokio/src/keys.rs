@@ -2,6 +2,7 @@
 
 mod file;
 mod secrecy;
+mod store;
 
 use std::str::FromStr;
 
@@ -10,6 +11,7 @@ use rumormill_core::keys::{self, KeyRefused};
 pub use file::KeyFileError;
 pub use rumormill_core::keys::{Key, KeyError, KeyId, MAX_KEYS, NotAnId};
 pub use secrecy::{NotSecret, check_secrecy};
+pub(crate) use store::KeyFile;
 
 /// A [`keys::KeyRing`] that can be read from a file and written to one. `From` converts both ways.
 #[derive(Clone, Debug)]

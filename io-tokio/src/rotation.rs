@@ -1,20 +1,5 @@
-//! Replaces the key of a group, and proves each step.
-//!
-//! One node coordinates. It sends orders to each member directly, within their encrypted session, and each member answers
-//! with the keys that it has.
-//!
-//! ```text
-//! until all members have only the next key:
-//!     ask each member for its keys
-//!     if a member is silent, or lacks the next key:     install it on those that lack it
-//!     else if a member encrypts with another key:       activate the next one there
-//!     else if it would do so after a restart:           let it store its keys again
-//!     else:                                             wait until they have greeted each other with the next key;
-//!                                                       retire the others
-//! ```
-//!
-//! So a step begins when every member has confirmed the one before. The coordinator remembers nothing: it can stop at any
-//! time, and any other node can go on.
+//! Replaces the key of a cluster through a [`Handle`]. [`key_rotation`](rumormill_core::protocols::key_rotation) describes
+//! the protocol.
 //!
 //! ```no_run
 //! use std::time::Duration;
@@ -23,7 +8,7 @@
 //! use rumormill_tokio::rotation::Progress;
 //! use rumormill_tokio::{Handle, Key, KeysError};
 //!
-//! /// `members` are all nodes of the group, this one included.
+//! /// `members` are all nodes of the cluster, this one included.
 //! async fn rotate<X: Protocol<SocketPeer>>(
 //!     node: &Handle<X>,
 //!     members: &[SocketPeer],
@@ -41,61 +26,38 @@
 //! }
 //! ```
 
-pub(crate) mod letter;
-pub(crate) mod post;
-pub(crate) mod service;
-mod survey;
-
-use std::collections::HashMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rumormill_core::endpoint::session::Sessions;
+use rumormill_core::endpoint::Driver;
+use rumormill_core::keys::{self, KeyRefused};
+use rumormill_core::protocols::key_rotation::{MAX_OPERATIONS, Notice, OperationId, Storage, Task};
+use rumormill_core::wire::Wire;
 use rumormill_core::{Protocol, SocketPeer};
-use tokio::sync::{Mutex, mpsc};
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use crate::handle::Question;
-use crate::sealing::KeyRefused;
+use crate::keys::KeyFile;
 use crate::{Handle, Key, KeyId, KeysError, Stopped};
-use letter::{Answer, Letter, Order};
-use post::Inbox;
 
-#[cfg(fuzzing)]
-pub use letter::rewrite;
-pub use survey::{MemberKeys, Progress, Survey, Undecided};
+pub use rumormill_core::protocols::key_rotation::{MemberKeys, Progress, Survey, Undecided};
 
-/// The times in milliseconds after which an order is repeated. After their sum, a member counts as silent: some more than
-/// two nodes take to agree on a session.
-const PAUSES: [u64; 5] = [100, 200, 400, 800, 500];
-
-/// How many members are asked at the same time.
-///
-/// Our choice: their answers fit into the buffer of a socket.
-const TOGETHER: usize = 500;
-
-/// For how long the members may greet each other with the next key before the others are retired. Two members that do not
-/// reach each other never do it, and lose nothing.
-const GREETING: Duration = Duration::from_secs(5);
-
-/// The time between two looks at the greetings.
-const STEP: Duration = Duration::from_millis(100);
-
-/// Changes the key of a whole group through a running node ([`Handle::coordinator`]).
+/// Changes the key of a whole cluster through a running node ([`Handle::coordinator`]).
 #[derive(Debug)]
 pub struct Coordinator<X: Protocol<SocketPeer>> {
     me: SocketPeer,
     /// The node ends when its handle is dropped, whether this exists or not.
     questions: mpsc::WeakSender<Question<X>>,
-    inbox: Arc<Mutex<Inbox>>,
+    slots: Arc<Semaphore>,
 }
 
 impl<X: Protocol<SocketPeer>> Handle<X> {
-    /// What changes the key of the whole group.
+    /// What changes the key of the whole cluster.
     #[must_use]
     pub fn coordinator(&self) -> Coordinator<X> {
-        let (questions, inbox) = (self.questions.downgrade(), Arc::clone(&self.inbox));
-        Coordinator { me: self.peer, questions, inbox }
+        let (questions, slots) = (self.questions.downgrade(), Arc::clone(&self.key_operations));
+        Coordinator { me: self.peer, questions, slots }
     }
 }
 
@@ -105,12 +67,7 @@ impl<X: Protocol<SocketPeer>> Coordinator<X> {
     /// # Errors
     /// When this node has no keys, or has stopped.
     pub async fn survey(&self, members: &[SocketPeer]) -> Result<Survey, KeysError> {
-        // A node without keys understands no orders.
-        self.with_keys(|_| Ok(())).await?;
-        let answers = self.order(members.iter().map(|&member| (member, Order::Show))).await?;
-        let mut survey = Survey::of_silent(members);
-        survey.note(answers);
-        Ok(survey)
+        self.run(Task::Survey, members).await
     }
 
     /// Installs the next key on this node only, and stores it if the node has a file for its keys. Returns its name for
@@ -120,103 +77,104 @@ impl<X: Protocol<SocketPeer>> Coordinator<X> {
     /// When the node has no keys or too many, or has stopped.
     pub async fn begin(&self, next: Key) -> Result<KeyId, KeysError> {
         let id = next.id();
-        let installed = next.clone();
-        self.with_keys(move |sealing| sealing.install(&installed)).await?;
-        self.order([(self.me, Order::Install(next))]).await?;
+        let questions = self.questions.upgrade().ok_or(Stopped)?;
+        Question::keys(&questions, move |keys| keys.install(&next)).await?;
+        drop(questions);
+        self.run(Task::Install(id), &[self.me]).await?;
         Ok(id)
     }
 
     /// Takes the next step to this key with all members for which it is time, and returns what they have then. To be
-    /// called until [`Survey::progress`] is [`Progress::Done`]. `members` are all nodes of the group, this one included:
+    /// called until [`Survey::progress`] is [`Progress::Done`]. `members` are all nodes of the cluster, this one included:
     /// a member that is left out loses the contact with the others at the end.
     ///
     /// # Errors
     /// When this node does not have the key, and gets it from no member; when it has no keys, or has stopped. A member
     /// passes on only the key that was installed last since its start.
     pub async fn advance(&self, members: &[SocketPeer], next: KeyId) -> Result<Survey, KeysError> {
-        let mut survey = self.survey(members).await?;
-        let latest = Instant::now() + GREETING;
-        while survey.progress(next) == Progress::Stores
-            && survey.is_greeting()
-            && Instant::now() < latest
+        self.run(Task::Advance(next), members).await
+    }
+
+    async fn run(&self, task: Task, members: &[SocketPeer]) -> Result<Survey, KeysError> {
+        let slot = Arc::clone(&self.slots).acquire_owned().await.map_err(|_| Stopped)?;
+        let (result, finished) = oneshot::channel();
+        let question = Question::Coordinate(task, members.to_vec(), Caller { result, _slot: slot });
+        self.questions.upgrade().ok_or(Stopped)?.send(question).await.map_err(|_| Stopped)?;
+        finished.await.map_err(|_| Stopped)?
+    }
+}
+
+/// One permit for each operation that a node can coordinate, so that further callers wait.
+pub(crate) fn slots() -> Arc<Semaphore> {
+    Arc::new(Semaphore::new(MAX_OPERATIONS))
+}
+
+/// Waits for the result of an operation.
+pub(crate) struct Caller {
+    result: oneshot::Sender<Result<Survey, KeysError>>,
+    _slot: OwnedSemaphorePermit,
+}
+
+/// Passes a driver's notices about keys to the log, the key file and the callers.
+pub(crate) struct Dispatcher {
+    file: Option<KeyFile>,
+    callers: Vec<(OperationId, Caller)>,
+}
+
+impl Dispatcher {
+    pub(crate) fn new<X: Protocol<SocketPeer, Message: Wire>>(
+        driver: &mut Driver<X>,
+        file: Option<PathBuf>,
+        questions: mpsc::WeakSender<Question<X>>,
+    ) -> Self {
+        let report = move |stored| {
+            let questions = questions.upgrade();
+            async move {
+                let Some(questions) = questions else { return };
+                let _stopped = questions.send(Question::Stored(stored)).await;
+            }
+        };
+        if file.is_some() {
+            driver.with_keys(Duration::ZERO, |keys| keys.set_storage(Storage::File));
+        }
+        Self { file: file.map(|path| KeyFile::spawn(path, report)), callers: Vec::new() }
+    }
+
+    /// Remembers who waits for an operation. A node without keys has started none.
+    pub(crate) fn register(&mut self, operation: Option<OperationId>, caller: Caller) {
+        match operation {
+            Some(id) => self.callers.push((id, caller)),
+            None => drop(caller.result.send(Err(KeysError::None))),
+        }
+    }
+
+    pub(crate) fn dispatch<X: Protocol<SocketPeer, Message: Wire>>(
+        &mut self,
+        driver: &mut Driver<X>,
+    ) {
+        while let Some(notice) = driver.poll_key_notice()
+            && let Some(ring) = driver.key_ring()
         {
-            sleep(STEP).await;
-            survey = self.survey(members).await?;
-        }
-        let key = self.key(next, &survey).await?;
-        let answers = self.order(survey.orders(&key)).await?;
-        survey.note(answers);
-        Ok(survey)
-    }
-
-    /// The key with this name, from this node or from a member that changes to it.
-    async fn key(&self, id: KeyId, survey: &Survey) -> Result<Key, KeysError> {
-        let own = self.with_keys(move |sealing| Ok(sealing.held().ring.key(id).cloned())).await?;
-        if let Some(key) = own {
-            return Ok(key);
-        }
-        let holder = survey.holder(id).map(|member| (member, Order::Send(id)));
-        let answer = self.order(holder).await?.into_values().next();
-        match answer {
-            Some(Answer::Key(key)) if key.id() == id => Ok(key),
-            _ => Err(KeyRefused::Unknown { id }.into()),
-        }
-    }
-
-    /// Sends an order to each of these members, and repeats it until they have answered, or are silent.
-    async fn order(
-        &self,
-        orders: impl IntoIterator<Item = (SocketPeer, Order)>,
-    ) -> Result<HashMap<SocketPeer, Answer>, Stopped> {
-        let orders: Vec<_> = orders.into_iter().collect();
-        let mut inbox = self.inbox.lock().await;
-        let mut answers = HashMap::new();
-        for some in orders.chunks(TOGETHER) {
-            self.order_some(some, &mut inbox, &mut answers).await?;
-        }
-        Ok(answers)
-    }
-
-    async fn order_some(
-        &self,
-        orders: &[(SocketPeer, Order)],
-        inbox: &mut Inbox,
-        answers: &mut HashMap<SocketPeer, Answer>,
-    ) -> Result<(), Stopped> {
-        let number = inbox.next_number();
-        let mut open: HashMap<_, _> = orders.iter().cloned().collect();
-        for pause in PAUSES {
-            self.send(number, &open).await?;
-            let end = Instant::now() + Duration::from_millis(pause);
-            while !open.is_empty()
-                && let Ok(answer) = timeout_at(end, inbox.answers.recv()).await
-            {
-                let (from, to, answer) = answer.ok_or(Stopped)?;
-                if to == number && open.remove(&from).is_some() {
-                    answers.insert(from, answer);
+            match (notice, &self.file) {
+                (Notice::Changed { by, .. }, _) => log_change(by, ring),
+                (Notice::Store(change), Some(file)) => file.update(change, ring.clone().into()),
+                (Notice::Finished(id, survey), _) => self.finish(id, Ok(survey)),
+                (Notice::MissingKey(id, key), _) => {
+                    self.finish(id, Err(KeyRefused::Unknown { id: key }.into()))
                 }
-            }
-            if open.is_empty() {
-                break;
+                _ => {}
             }
         }
-        Ok(())
     }
 
-    async fn send(&self, number: u64, orders: &HashMap<SocketPeer, Order>) -> Result<(), Stopped> {
-        let questions = self.questions.upgrade().ok_or(Stopped)?;
-        for (&to, order) in orders {
-            let letter = Letter::Order(number, order.clone());
-            questions.send(Question::Write(to, letter)).await.map_err(|_| Stopped)?;
+    fn finish(&mut self, operation: OperationId, result: Result<Survey, KeysError>) {
+        if let Some(index) = self.callers.iter().position(|(id, _)| *id == operation) {
+            let _stopped_waiting = self.callers.swap_remove(index).1.result.send(result);
         }
-        Ok(())
     }
+}
 
-    async fn with_keys<T: Send + 'static>(
-        &self,
-        change: impl FnOnce(&mut Sessions) -> Result<T, KeyRefused> + Send + 'static,
-    ) -> Result<T, KeysError> {
-        let questions = self.questions.upgrade().ok_or(Stopped)?;
-        Question::keys(&questions, change).await
-    }
+pub(crate) fn log_change(by: SocketPeer, ring: &keys::KeyRing) {
+    let keys = ring.ids();
+    tracing::info!(by = %by.address(), active = %keys[0], ?keys, "keys changed");
 }

@@ -8,16 +8,19 @@ use core::fmt;
 use core::net::SocketAddr;
 use core::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::BytesMut;
 use rand::SeedableRng;
 use rand::rngs::Xoshiro256PlusPlus;
 
 use super::mismatch::Mismatches;
 use super::outbound::Outbound;
 use super::recording::TraceRecorder;
+use super::rotation::{Keys, RotationHost};
 use super::session::Sessions;
 use super::timers::{Step, Timers};
 use super::{Counters, DriverConfig, DriverError, Gate, Mismatch, SendFailure, Transmit};
+use crate::keys::KeyRing;
+use crate::protocols::key_rotation;
 use crate::wire::{MAGIC, Wire};
 use crate::{Effect, Effects, Event, FromRng, Node, Protocol, SocketPeer};
 
@@ -31,9 +34,6 @@ const MAX_NOTICES: usize = 1 << 20;
 
 /// The time between two calls of [`Sessions::tick`].
 const HANDSHAKE_TICK: Duration = Duration::from_millis(100);
-
-/// The first bytes of a frame of key rotation.
-const KEY_MAGIC: [u8; 2] = *b"rk";
 
 /// Runs any [`Protocol`] without I/O: framing, timers, the handshake, encryption, counters and recording.
 ///
@@ -59,7 +59,7 @@ pub struct Driver<X: Protocol<SocketPeer>> {
     mismatches: Mismatches,
     dropped: Option<Dropped>,
     counters: Counters,
-    key_frame: Option<(SocketAddr, Bytes)>,
+    rotation: RotationHost,
 }
 
 impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
@@ -96,7 +96,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
             mismatches: Mismatches::default(),
             dropped: None,
             counters: Counters::default(),
-            key_frame: None,
+            rotation: RotationHost::new(node.me(), config.keys.as_ref()),
             node,
         };
         driver.step(now, Event::Start, Step::Start);
@@ -126,6 +126,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
             self.outbound.retransmit_handshakes(&mut self.sessions, &mut self.counters.outgoing);
             self.arm_handshake_timer(now);
         }
+        self.with_keys(now, |keys| keys.handle_timeout());
         for _ in 0..MAX_TIMERS {
             let Some(fired) = self.timers.fire(now) else { return };
             self.counters.work.timers += 1;
@@ -136,7 +137,8 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
     /// When to call [`handle_timeout`](Self::handle_timeout). Every event may change it.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Duration> {
-        self.timers.next_deadline().into_iter().chain(self.handshake_deadline).min()
+        let timers = [self.timers.next_deadline(), self.rotation.timers.next_deadline()];
+        timers.into_iter().flatten().chain(self.handshake_deadline).min()
     }
 
     /// The next datagrams to send, which count as sent. Pass 1 unless the socket supports segmentation offload.
@@ -187,6 +189,32 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
     #[must_use]
     pub fn is_encrypted(&self) -> bool {
         self.sessions.has_key()
+    }
+
+    /// The keys of the node, if it has any.
+    #[must_use]
+    pub fn key_ring(&self) -> Option<&KeyRing> {
+        self.is_encrypted().then(|| self.sessions.key_ring())
+    }
+
+    /// Changes the node's keys, or coordinates a [key rotation](key_rotation). Returns `None` if the node has no key.
+    pub fn with_keys<T>(
+        &mut self,
+        now: Duration,
+        act: impl FnOnce(&mut Keys<'_>) -> T,
+    ) -> Option<T> {
+        let Self { rotation: host, sessions, outbound, counters, node, .. } = self;
+        let neighbors = node.neighborhood.peers();
+        let result = sessions
+            .has_key()
+            .then(|| act(&mut Keys { now, host, sessions, outbound, counters, neighbors }));
+        self.arm_handshake_timer(now);
+        result
+    }
+
+    /// The next notice of key rotation. A node that neither stores keys nor coordinates need not poll them.
+    pub fn poll_key_notice(&mut self) -> Option<key_rotation::Notice<SocketPeer>> {
+        self.rotation.notices.pop_front()
     }
 
     /// The machine.
@@ -251,28 +279,6 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         if self.handshake_deadline.is_none() && self.sessions.is_greeting() {
             self.handshake_deadline = Some(now.saturating_add(HANDSHAKE_TICK));
         }
-    }
-}
-
-/// What key rotation needs while it runs outside the driver.
-#[doc(hidden)]
-impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
-    pub fn with_sessions(&mut self, now: Duration, change: impl FnOnce(Option<&mut Sessions>)) {
-        change(self.sessions.has_key().then_some(&mut self.sessions));
-        self.arm_handshake_timer(now);
-    }
-
-    pub fn send_key_message<M: Wire>(&mut self, now: Duration, to: SocketPeer, message: &M) {
-        if self.is_encrypted() {
-            let count = &mut self.counters.outgoing;
-            self.outbound.send(&mut self.sessions, KEY_MAGIC, &[to], message, count);
-            self.arm_handshake_timer(now);
-        }
-    }
-
-    pub fn poll_key_message<M: Wire>(&mut self, now: Duration) -> Option<(SocketPeer, M)> {
-        let (source, frame) = self.key_frame.take()?;
-        self.admit(now, source, &frame)
     }
 }
 

@@ -70,7 +70,7 @@ use format::{ClusterKey, HEADER, Kind, NO_KEY, Name, TAG, Token, header, name, p
 pub use format::Greeting;
 pub use outcome::{Barred, Opened, Sealed};
 pub use parameters::Parameters;
-pub use rotation::{Held, KeyState};
+pub use rotation::KeyState;
 
 /// By how many bytes an encrypted datagram is longer than its frame.
 pub const OVERHEAD: usize = HEADER + TAG;
@@ -88,7 +88,7 @@ pub struct EncryptionUnavailable;
 #[derive(Debug)]
 pub struct Sessions {
     label: Label,
-    held: Held,
+    ring: KeyRing,
     /// The keys that are accepted. The first one is active. Without a key, there is the public one.
     keys: Vec<ClusterKey>,
     /// Only this process knows it. It marks the tokens of this process.
@@ -134,7 +134,7 @@ impl Sessions {
         let keys = keys.unwrap_or(&none);
         Ok(Self {
             label,
-            held: Held::new(keys),
+            ring: keys.clone(),
             keys: ClusterKey::all(keys, &label),
             secret: Mac::new(secret),
             issued: 0,

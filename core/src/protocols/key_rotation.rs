@@ -216,7 +216,7 @@ impl<P: Peer> Protocol<P> for KeyRotation<P> {
             }
             Request::Cancel(id) => drop(self.remove(context, id)),
             Request::Stored(keys) => self.on_stored(context, keys),
-            Request::Change(change) => drop(self.apply(context, context.me(), change)),
+            Request::Change(change) => _ = self.apply(context, context.me(), change),
             Request::Replace(keys) => self.keys = MemberKeys::at_start(keys),
             Request::SetStorage(storage) => {
                 self.storage = storage;

@@ -6,7 +6,8 @@ use core::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 
-use super::{Driver, KEY_MAGIC};
+use super::Driver;
+use crate::endpoint::rotation::frame::KEY_MAGIC;
 use crate::endpoint::session::{Barred, Opened, Sessions};
 use crate::endpoint::{Mismatch, Refused};
 use crate::wire::{DEFAULT_MAX_DATAGRAM, MAGIC, Wire};
@@ -47,7 +48,8 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         let frame = &mut datagram[frame];
         if self.is_encrypted() && frame.starts_with(&KEY_MAGIC) {
             frame[..MAGIC.len()].copy_from_slice(&MAGIC);
-            self.key_frame = Some((source, Bytes::copy_from_slice(frame)));
+            let (from, frame) = self.admit(now, source, &Bytes::copy_from_slice(frame))?;
+            self.with_keys(now, |keys| keys.handle_frame(from, frame));
             return None;
         }
         let frame = copy(frame, &mut self.frames);
@@ -80,7 +82,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
     }
 
     /// Decodes a frame, unless the gate refuses it.
-    pub(super) fn admit<M: Wire>(
+    fn admit<M: Wire>(
         &mut self,
         now: Duration,
         source: SocketAddr,

@@ -19,24 +19,6 @@ pub struct KeyState {
     pub sessions: usize,
 }
 
-/// The keys of a node as they were given to it.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct Held {
-    /// The keys, the active one first.
-    pub ring: KeyRing,
-    /// The key that was installed last.
-    pub latest: Option<KeyId>,
-    /// The keys with which the application has started the node, or replaced them. It will do so again.
-    pub stored: Vec<KeyId>,
-}
-
-impl Held {
-    pub(super) fn new(ring: &KeyRing) -> Self {
-        Self { ring: ring.clone(), latest: None, stored: ring.ids() }
-    }
-}
-
 impl Sessions {
     /// The keys, the active one first.
     #[must_use]
@@ -50,12 +32,12 @@ impl Sessions {
     }
 
     /// The keys themselves.
-    pub fn held(&self) -> &Held {
-        &self.held
+    pub(crate) fn key_ring(&self) -> &KeyRing {
+        &self.ring
     }
 
     /// With how many of these nodes the latest session has another key than the active one.
-    pub fn outdated(&self, nodes: &[SocketPeer]) -> usize {
+    pub(crate) fn outdated(&self, nodes: &[SocketPeer]) -> usize {
         let latest = |node: &SocketPeer| self.peers.get(&node.to_contact())?.sessions.first();
         let active = self.keys[0].id;
         nodes.iter().filter_map(latest).filter(|session| session.key != active).count()
@@ -66,9 +48,8 @@ impl Sessions {
     /// # Errors
     /// When there are [`MAX_KEYS`](crate::keys::MAX_KEYS) keys.
     pub fn install(&mut self, key: &Key) -> Result<(), KeyRefused> {
-        self.held.ring.install(key)?;
-        self.held.latest = Some(key.id());
-        self.keys = ClusterKey::all(&self.held.ring, &self.label);
+        self.ring.install(key)?;
+        self.keys = ClusterKey::all(&self.ring, &self.label);
         Ok(())
     }
 
@@ -79,7 +60,7 @@ impl Sessions {
     /// When the node does not have the key.
     pub fn activate(&mut self, id: KeyId) -> Result<(), KeyRefused> {
         if self.keys[0].id != id {
-            self.held.ring.activate(id)?;
+            self.ring.activate(id)?;
             self.use_ring();
         }
         Ok(())
@@ -90,21 +71,21 @@ impl Sessions {
     /// # Errors
     /// When the node does not have the key, or encrypts with it.
     pub fn retire(&mut self, id: KeyId) -> Result<(), KeyRefused> {
-        self.held.ring.retire(id)?;
+        self.ring.retire(id)?;
         self.use_ring();
         Ok(())
     }
 
     /// Has these keys from now on, as after a restart. Sessions with others end.
     pub fn replace(&mut self, keys: &KeyRing) {
-        self.held = Held::new(keys);
+        self.ring = keys.clone();
         self.use_ring();
     }
 
     /// Ends the sessions with keys that are not in the ring. Lets the next [`tick`](Self::tick) greet all nodes whose
     /// session does not have the active key.
     fn use_ring(&mut self) {
-        self.keys = ClusterKey::all(&self.held.ring, &self.label);
+        self.keys = ClusterKey::all(&self.ring, &self.label);
         let keys = &self.keys;
         for peer in self.peers.values_mut() {
             peer.sessions.retain(|session| keys.iter().any(|key| key.id == session.key));

@@ -1,9 +1,9 @@
-//! What nodes write to each other about their keys: it is refused, or encoded to the same bytes again.
+//! A frame of key rotation is refused, or encoded to the same bytes again.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
+use rumormill_core::endpoint::rewrite_key_frame as rewrite;
 use rumormill_core::wire::VERSION;
-use rumormill_tokio::rotation::rewrite;
 
 fuzz_target!(|rest: &[u8]| {
     // The header of a frame without a label.

@@ -1,0 +1,215 @@
+//! Hosts [`KeyRotation`] beside a driver's machine. The protocol decides with key ids; the secrets stay in the sessions.
+
+pub(super) mod frame;
+
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+use core::fmt;
+use core::time::Duration;
+
+use rand::SeedableRng;
+use rand::rngs::Xoshiro256PlusPlus;
+
+use super::Counters;
+use super::outbound::Outbound;
+use super::session::{KeyState, Sessions};
+use super::timers::{Step, Timers};
+use crate::keys::{Key, KeyId, KeyRefused, KeyRing};
+use crate::protocols::key_rotation::{
+    Change, KeyRotation, Message, Notice, OperationId, Reply, Request, Storage, Task, Timer,
+};
+use crate::{Effect, Effects, Event, FromRng, Neighborhood, Node, SocketPeer, Ticks};
+use frame::{KEY_MAGIC, KeyFrame};
+
+/// The most notices that wait to be polled. Beyond it the oldest is dropped, and counted.
+const MAX_NOTICES: usize = 1024;
+
+type Machine = KeyRotation<SocketPeer>;
+
+/// The state of key rotation in a driver.
+pub(super) struct RotationHost {
+    node: Node<SocketPeer, Machine>,
+    pub(super) timers: Timers<Timer>,
+    pub(super) notices: VecDeque<Notice<SocketPeer>>,
+    operations: u64,
+}
+
+impl RotationHost {
+    pub(super) fn new(me: SocketPeer, keys: Option<&KeyRing>) -> Self {
+        let machine = Machine::new(keys.map(KeyRing::ids).unwrap_or_default(), Storage::None);
+        Self {
+            node: Node::new(Neighborhood::new(me, 0), machine),
+            timers: Timers::new(Duration::from_millis(1), 0),
+            notices: VecDeque::new(),
+            operations: 0,
+        }
+    }
+}
+
+/// Access to the keys of a running node ([`Driver::with_keys`](super::Driver::with_keys)).
+pub struct Keys<'a> {
+    pub(super) now: Duration,
+    pub(super) host: &'a mut RotationHost,
+    pub(super) sessions: &'a mut Sessions,
+    pub(super) outbound: &'a mut Outbound,
+    pub(super) counters: &'a mut Counters,
+    pub(super) neighbors: &'a [SocketPeer],
+}
+
+impl Keys<'_> {
+    /// The keys themselves.
+    #[must_use]
+    pub fn ring(&self) -> &KeyRing {
+        self.sessions.key_ring()
+    }
+
+    /// How the keys are used, the active one first.
+    #[must_use]
+    pub fn states(&self) -> Vec<KeyState> {
+        self.sessions.keys()
+    }
+
+    /// Lets this node accept another key, too.
+    ///
+    /// # Errors
+    /// When it has too many.
+    pub fn install(&mut self, key: &Key) -> Result<(), KeyRefused> {
+        self.change(Change::Install(key.id()), Some(key))
+    }
+
+    /// Lets this node encrypt with an installed key.
+    ///
+    /// # Errors
+    /// When it does not have the key.
+    pub fn activate(&mut self, id: KeyId) -> Result<(), KeyRefused> {
+        self.change(Change::Activate(id), None)
+    }
+
+    /// Removes a key from this node.
+    ///
+    /// # Errors
+    /// When it does not have the key, or encrypts with it.
+    pub fn retire(&mut self, id: KeyId) -> Result<(), KeyRefused> {
+        self.change(Change::Retire(id), None)
+    }
+
+    /// Replaces the keys of this node, as a restart would. They count as stored.
+    pub fn replace(&mut self, keys: &KeyRing) {
+        self.sessions.replace(keys);
+        self.request(Request::Replace(keys.ids()));
+    }
+
+    /// Sets where the keys are stored. The default is [`Storage::None`].
+    pub fn set_storage(&mut self, storage: Storage) {
+        self.request(Request::SetStorage(storage));
+    }
+
+    /// Answers [`Notice::Store`] with the keys that the node would have after a restart.
+    pub fn stored(&mut self, keys: Vec<KeyId>) {
+        self.request(Request::Stored(keys));
+    }
+
+    /// Starts to coordinate an operation after `delay`. A notice with the returned id reports its end.
+    pub fn start(&mut self, task: Task, members: Vec<SocketPeer>, delay: Duration) -> OperationId {
+        self.host.operations += 1;
+        let id = OperationId(self.host.operations);
+        let delay = Ticks(delay.as_millis().try_into().unwrap_or(u32::MAX));
+        self.request(Request::Start { id, task, members, delay });
+        id
+    }
+
+    /// Abandons an operation.
+    pub fn cancel(&mut self, id: OperationId) {
+        self.request(Request::Cancel(id));
+    }
+
+    pub(super) fn handle_frame(&mut self, from: SocketPeer, KeyFrame { message, key }: KeyFrame) {
+        self.run(Event::Message { from, message }, key.as_ref());
+    }
+
+    pub(super) fn handle_timeout(&mut self) {
+        while let Some(fired) = self.host.timers.fire(self.now) {
+            self.run(Event::Timer(fired.timer), None);
+        }
+    }
+
+    fn request(&mut self, request: Request<SocketPeer>) {
+        self.run(Event::Request(request), None);
+    }
+
+    fn change(&mut self, change: Change, key: Option<&Key>) -> Result<(), KeyRefused> {
+        self.change_sessions(change, key)?;
+        self.request(Request::Change(change));
+        Ok(())
+    }
+
+    fn change_sessions(&mut self, change: Change, key: Option<&Key>) -> Result<(), KeyRefused> {
+        match change {
+            Change::Install(id) => self.sessions.install(key.ok_or(KeyRefused::Unknown { id })?),
+            Change::Activate(id) => self.sessions.activate(id),
+            Change::Retire(id) => self.sessions.retire(id),
+        }
+    }
+
+    /// Handles an event, with the key that came with it, and then the frames that the node sends to itself.
+    fn run(&mut self, event: Event<SocketPeer, Machine>, key: Option<&Key>) {
+        let (from, mut loopback) = (self.host.node.me(), VecDeque::new());
+        self.step(event, key, &mut loopback);
+        while let Some(KeyFrame { message, key }) = loopback.pop_front() {
+            self.step(Event::Message { from, message }, key.as_ref(), &mut loopback);
+        }
+    }
+
+    fn step(
+        &mut self,
+        event: Event<SocketPeer, Machine>,
+        key: Option<&Key>,
+        loopback: &mut VecDeque<KeyFrame>,
+    ) {
+        let mut effects = Effects::new();
+        // The protocol makes no draws.
+        let mut random = FromRng(Xoshiro256PlusPlus::seed_from_u64(0));
+        self.host.node.handle(event, &mut random, &mut effects);
+        for effect in effects.drain() {
+            match effect {
+                Effect::Send { to, message } => self.send(&to, message, loopback),
+                Effect::Arm { timer, after } => {
+                    self.host.timers.arm(timer, after, self.now, Step::Other);
+                }
+                Effect::Disarm { timer } => self.host.timers.disarm(timer),
+                Effect::Notify(notice) => self.notify(notice, key),
+            }
+        }
+        debug_assert_eq!(self.ring().ids(), self.host.node.protocol.keys().accepted);
+    }
+
+    fn send(&mut self, to: &[SocketPeer], mut message: Message, loopback: &mut VecDeque<KeyFrame>) {
+        if let Message::Reply(_, Reply::Keys(keys)) = &mut message {
+            keys.outdated = self.sessions.outdated(self.neighbors);
+        }
+        let Some(frame) = KeyFrame::new(message, self.ring()) else { return };
+        if to == [self.host.node.me()] {
+            loopback.push_back(frame);
+        } else {
+            self.outbound.send(self.sessions, KEY_MAGIC, to, &frame, &mut self.counters.outgoing);
+        }
+    }
+
+    fn notify(&mut self, notice: Notice<SocketPeer>, key: Option<&Key>) {
+        if let Notice::Changed { change, .. } = notice {
+            // It fails only for a local change, which the sessions have made first.
+            let _already_made = self.change_sessions(change, key);
+        }
+        if self.host.notices.len() == MAX_NOTICES {
+            self.host.notices.pop_front();
+            self.counters.work.missed += 1;
+        }
+        self.host.notices.push_back(notice);
+    }
+}
+
+impl fmt::Debug for Keys<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Keys").field(self.ring()).finish()
+    }
+}
