@@ -21,7 +21,7 @@ pub use rumormill_models as models;
 #[cfg(feature = "suites")]
 pub use rumormill_suites as suites;
 #[cfg(feature = "node")]
-pub use rumormill_tokio as node;
+pub use rumormill_tokio::{self as node, Cluster, cluster};
 
 #[cfg(all(doctest, feature = "command"))]
 mod doctests;

@@ -27,6 +27,7 @@ mod sending;
 mod separations;
 mod size;
 
+pub use crate::reach::Outcome;
 pub use builder::{EndpointBuilder, StartError};
 pub use config::{Config, ConfigError, MAX_MEMBERS, MAX_MESSAGE, OverlayConfig, Preset};
 pub use endpoint::Endpoint;

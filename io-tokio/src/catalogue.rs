@@ -78,3 +78,9 @@ impl Catalogue for Box<dyn Catalogue> {
         self.as_ref().find(query)
     }
 }
+
+impl Catalogue for std::sync::Arc<dyn Catalogue> {
+    fn find(&self, query: &[u8]) -> Result<Found, QueryError> {
+        self.as_ref().find(query)
+    }
+}

@@ -39,6 +39,7 @@
 
 mod bind;
 pub mod catalogue;
+pub mod cluster;
 mod config;
 mod driver;
 mod handle;
@@ -52,6 +53,7 @@ mod udp;
 mod warnings;
 
 pub use bind::{Bound, SpawnError, spawn};
+pub use cluster::Cluster;
 pub use config::{Config, epoch_now};
 pub use handle::{Aborted, Finished, Handle, KeysError, Notices, RequestError, Stopped};
 pub use keys::{

@@ -87,7 +87,7 @@ pub struct Sent {
     since: Instant,
     /// For how long answers are counted.
     counted_for: Duration,
-    _ticket: Ticket,
+    _ticket: Option<Ticket>,
 }
 
 /// What is known about a message.
@@ -128,7 +128,7 @@ impl<X: Proving> Handle<X> {
                     since: Instant::now(),
                     // The machine counts late answers for as long again.
                     counted_for: goal.wanted(tick).within.saturating_mul(2),
-                    _ticket: ticket,
+                    _ticket: Some(ticket),
                 }),
                 Err(Refusal::Infeasible { nearest }) => {
                     Err(SendError::Infeasible { nearest: nearest.wanted(tick) })
@@ -140,6 +140,17 @@ impl<X: Proving> Handle<X> {
 }
 
 impl Sent {
+    /// A message that has just left, and whose outcome comes within `timeout`.
+    pub(crate) fn new(
+        number: u64,
+        reach: Reach<SocketPeer>,
+        timeout: Duration,
+    ) -> (Self, Reporter) {
+        let (reporter, progress) = Reporter::new(number, reach);
+        let counted_for = timeout.saturating_mul(2);
+        (Self { progress, since: Instant::now(), counted_for, _ticket: None }, reporter)
+    }
+
     /// Its number among the messages of this node.
     #[must_use]
     pub fn number(&self) -> u64 {
@@ -181,11 +192,32 @@ impl Progress {
             _ => counted,
         }
     }
+}
 
-    fn end(&mut self, outcome: &Outcome<SocketPeer>) {
-        let reach = outcome.reach();
-        self.shown = Some((reach.have, reach.doubt));
-        self.outcome = Some(outcome.clone());
+/// The node's end of a [`Sent`].
+#[derive(Debug)]
+pub(crate) struct Reporter(watch::Sender<Progress>);
+
+impl Reporter {
+    fn new(number: u64, counted: Reach<SocketPeer>) -> (Self, watch::Receiver<Progress>) {
+        let (write, read) =
+            watch::channel(Progress { number, counted, shown: None, outcome: None });
+        (Self(write), read)
+    }
+
+    pub(crate) fn is_wanted(&self) -> bool {
+        !self.0.is_closed()
+    }
+
+    pub(crate) fn acknowledge(&self, member: &SocketPeer) {
+        self.0.send_if_modified(|progress| progress.counted.add(member));
+    }
+
+    pub(crate) fn end(&self, outcome: &Outcome<SocketPeer>) {
+        self.0.send_modify(|progress| {
+            progress.shown = Some((outcome.reach().have, outcome.reach().doubt));
+            progress.outcome = Some(outcome.clone());
+        });
     }
 }
 
@@ -210,7 +242,7 @@ struct Table {
     tickets: u64,
     /// Those that the machine has not taken yet.
     requested: HashMap<u64, oneshot::Sender<Taken>>,
-    sent: HashMap<u64, watch::Sender<Progress>>,
+    sent: HashMap<u64, Reporter>,
 }
 
 /// What the machine answers to a request.
@@ -265,9 +297,7 @@ impl Messages {
                 ticket
             }
             Notice::Sent { ticket, number, reach } => {
-                let (number, counted) = (*number, reach.clone());
-                let progress = Progress { number, counted, shown: None, outcome: None };
-                let (progress, read) = watch::channel(progress);
+                let (progress, read) = Reporter::new(*number, reach.clone());
                 if table.answer(ticket, Ok(read)) {
                     table.sent.insert(*ticket, progress);
                 }
@@ -275,13 +305,13 @@ impl Messages {
             }
             Notice::Has { ticket, member } => {
                 if let Some(progress) = table.sent.get(ticket) {
-                    progress.send_if_modified(|progress| progress.counted.add(member));
+                    progress.acknowledge(member);
                 }
                 ticket
             }
             Notice::Ended { ticket, outcome } => {
                 if let Some(progress) = table.sent.get(ticket) {
-                    progress.send_modify(|progress| progress.end(outcome));
+                    progress.end(outcome);
                 }
                 ticket
             }

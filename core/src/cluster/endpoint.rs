@@ -19,7 +19,7 @@ use super::{
     Metrics, Notice, Request, Size, Warning,
 };
 use crate::SocketPeer;
-use crate::endpoint::{Driver, SendFailure, Transmit};
+use crate::endpoint::{Driver, Dropped, SendFailure, Transmit};
 use crate::reach::Millionths;
 use crate::stacks::standard::Standard;
 
@@ -179,6 +179,18 @@ impl Endpoint {
     /// The next datagram to send. Pass 1, unless the socket has segmentation offload.
     pub fn poll_transmit(&mut self, max_datagrams: usize) -> Option<Transmit<'_>> {
         self.driver.poll_transmit(max_datagrams)
+    }
+
+    /// Whether so much waits to be sent that a batch of input should be interrupted.
+    #[must_use]
+    pub fn should_transmit(&self) -> bool {
+        self.driver.should_transmit()
+    }
+
+    /// Why the last datagram was dropped, for a debug log.
+    #[must_use]
+    pub fn last_dropped(&self) -> Option<Dropped> {
+        self.driver.last_dropped()
     }
 
     /// Counts the last [`Transmit`] as failed. To the protocols it is a lost datagram.

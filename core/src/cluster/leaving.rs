@@ -13,6 +13,7 @@ use core::time::Duration;
 use super::config::BATCHING_DELAY;
 use super::{Endpoint, Request};
 use crate::SocketPeer;
+use crate::endpoint::SendFailure;
 use crate::protocols::streams::Stream;
 
 /// How long the announcement waits for handshakes. Our choice: a distant node answers in this time,
@@ -58,6 +59,14 @@ impl Endpoint {
         if !self.is_leaving() {
             let (earliest, latest) = (now + 2 * BATCHING_DELAY, now.saturating_add(timeout));
             self.phase = Phase::Flushing { earliest, latest };
+        }
+    }
+
+    /// Stops the node at once, as a crash would. Its state can still be read.
+    pub fn abort(&mut self) {
+        self.phase = Phase::Closed;
+        while self.driver.poll_transmit(1).is_some() {
+            self.driver.transmit_failed(SendFailure::OTHER);
         }
     }
 

@@ -12,7 +12,7 @@ const OVERHEAD: usize = 128;
 
 /// Events in order. Beyond its limit it drops the oldest, and yields [`Event::Missed`] or
 /// [`Event::Lagged`] in their place. Shared with the tokio adapter; not part of the public API.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct EventQueue {
     events: VecDeque<Event>,
     bytes: usize,

@@ -60,7 +60,7 @@ impl<C: Catalogue> Desk<C> {
                 (!results.is_empty()).then_some(Request::Matches { id: *id, results })
             }
             Notice::LeftOut { results, .. } => {
-                self.asked.left_out += u64::from(*results);
+                self.leave_out(*results);
                 None
             }
             Notice::Hit { .. }
@@ -70,7 +70,12 @@ impl<C: Catalogue> Desk<C> {
         }
     }
 
-    fn look_up(&mut self, query: &[u8]) -> Option<Found> {
+    /// Counts results that the machine did not send.
+    pub(crate) fn leave_out(&mut self, results: u32) {
+        self.asked.left_out += u64::from(results);
+    }
+
+    pub(crate) fn look_up(&mut self, query: &[u8]) -> Option<Found> {
         let asked = &mut self.asked;
         asked.queries += 1;
         match self.catalogue.find(query) {

@@ -1,0 +1,260 @@
+//! A cluster node for tokio applications.
+//!
+//! [`Cluster`] runs an [`Endpoint`] on a UDP socket or on an [in-memory network](MemoryNetwork). It adds only I/O: one
+//! task, DNS and the key file.
+//!
+//! ```no_run
+//! use rumormill_tokio::cluster::{Cluster, Event, Recipients};
+//!
+//! # async fn run() -> Result<(), Box<dyn std::error::Error>> {
+//! let cluster = Cluster::builder().name("web-1").key_file("group.key").seed("seed.example:7101").join().await?;
+//! let mut events = cluster.events();
+//! let outcome = cluster.send("cache v42 is void").confirmed_by(Recipients::tag("role", "db")).await?;
+//! println!("{}", outcome.reach());
+//! while let Some(event) = events.next().await {
+//!     if let Event::Message { from, payload, .. } = event {
+//!         println!("{}: {payload:?}", from.name());
+//!     }
+//! }
+//! # Ok(())
+//! # }
+//! ```
+
+mod addresses;
+mod builder;
+mod events;
+mod memory;
+mod network;
+mod resolver;
+mod search;
+mod seed;
+mod sending;
+mod shared;
+mod task;
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rumormill_core::SocketPeer;
+
+pub use addresses::AddressError;
+pub use builder::{ClusterBuilder, JoinError};
+pub use events::Events;
+pub use memory::MemoryNetwork;
+pub use rumormill_core::cluster::*;
+pub use search::Search;
+pub use seed::{InvalidSeed, Seed};
+pub use sending::ConfirmedSend;
+use shared::Shared;
+
+/// How long [`Cluster::leave`] flushes: twice the default stall timeout.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A running node. Clones share it; when the last one is dropped, the node [leaves](Self::leave) in the background.
+///
+/// All methods are cancel safe. The synchronous ones read local state, and work after the node has stopped, too.
+#[derive(Clone)]
+pub struct Cluster {
+    shared: Arc<Shared>,
+    _owner: Arc<Owner>,
+}
+
+/// Ends the node with the last handle.
+struct Owner(Arc<Shared>);
+
+impl Cluster {
+    /// Begins with the default [`Config`], no seeds and no key.
+    pub fn builder() -> ClusterBuilder {
+        ClusterBuilder::default()
+    }
+
+    fn new(shared: Arc<Shared>) -> Self {
+        Self { _owner: Arc::new(Owner(Arc::clone(&shared))), shared }
+    }
+
+    /// The identity of this node: its advertised address, and its epoch.
+    #[must_use]
+    pub fn id(&self) -> SocketPeer {
+        self.shared.id
+    }
+
+    /// The address at which other nodes reach this one. It can be their seed.
+    #[must_use]
+    pub fn address(&self) -> SocketAddr {
+        self.id().address()
+    }
+
+    /// The address to which the socket is bound.
+    #[must_use]
+    pub fn local_address(&self) -> SocketAddr {
+        self.shared.local_address
+    }
+
+    /// The settings in effect.
+    #[must_use]
+    pub fn config(&self) -> Config {
+        self.shared.lock().endpoint.config().clone()
+    }
+
+    /// Whether the node has a key.
+    #[must_use]
+    pub fn is_encrypted(&self) -> bool {
+        self.shared.lock().endpoint.is_encrypted()
+    }
+
+    /// The member list, with this node and with those that have recently failed or left; see [`Member::is_live`]. In an
+    /// overlay, it is the partial view.
+    #[must_use]
+    pub fn members(&self) -> Vec<Member> {
+        self.shared.lock().endpoint.members()
+    }
+
+    /// The member with this identity, such as a silent one in an outcome.
+    #[must_use]
+    pub fn member(&self, id: SocketPeer) -> Option<Member> {
+        self.shared.lock().endpoint.member(id)
+    }
+
+    /// The neighbours, and their places in the broadcast trees.
+    #[must_use]
+    pub fn links(&self) -> BTreeMap<SocketPeer, Links> {
+        self.shared.lock().endpoint.links()
+    }
+
+    /// The size of the cluster. `None` until an overlay has its first estimate.
+    #[must_use]
+    pub fn size(&self) -> Option<Size> {
+        self.shared.lock().endpoint.size()
+    }
+
+    /// Starts an estimate of the size by random walks. [`Event::SizeSampled`] follows.
+    pub fn sample_size(&self) {
+        self.shared.update(|state, now| state.endpoint.sample_size(now));
+    }
+
+    /// The aggregate of the members' [values](Config::value). `None` until an overlay has its first estimate.
+    #[must_use]
+    pub fn aggregate(&self) -> Option<Aggregate> {
+        self.shared.lock().endpoint.aggregate()
+    }
+
+    /// The current counters.
+    #[must_use]
+    pub fn metrics(&self) -> Metrics {
+        self.shared.lock().endpoint.metrics()
+    }
+
+    /// The last 20 messages that this node has sent or received, the latest first.
+    #[must_use]
+    pub fn recent_messages(&self) -> Vec<RecentMessage> {
+        self.shared.lock().endpoint.recent_messages()
+    }
+
+    /// Whether the node has joined, and still reaches its cluster: the answer to a readiness probe.
+    ///
+    /// # Errors
+    /// The reason why it is not ready.
+    pub fn readiness(&self) -> Result<(), NotReady> {
+        self.shared.lock().endpoint.readiness()
+    }
+
+    /// Waits until the node is [ready](Self::readiness).
+    ///
+    /// # Errors
+    /// If the node has left, or a setting differs from that of every seed.
+    pub async fn ready(&self) -> Result<(), NotReady> {
+        let is_final =
+            |it: &_| matches!(it, Ok(()) | Err(NotReady::Closed | NotReady::Mismatch(..)));
+        self.shared.wait(|state, _| Some(state.endpoint.readiness()).filter(is_final)).await
+    }
+
+    /// Replaces the name, the tags and the value of this node, and announces them.
+    ///
+    /// # Errors
+    /// If they are invalid. Nothing changes then.
+    pub fn set_metadata(
+        &self,
+        name: String,
+        tags: BTreeMap<String, String>,
+        value: f64,
+    ) -> Result<(), ConfigError> {
+        self.shared.update(|state, now| state.endpoint.set_metadata(now, name, tags, value))
+    }
+
+    /// Sets one tag of this node, and announces it.
+    ///
+    /// # Errors
+    /// If it is invalid, or the tags become too long. Nothing changes then.
+    pub fn set_tag(&self, key: &str, text: &str) -> Result<(), ConfigError> {
+        self.shared.update(|state, now| {
+            let Config { name, mut tags, value, .. } = state.endpoint.config().clone();
+            tags.insert(key.into(), text.into());
+            state.endpoint.set_metadata(now, name, tags, value)
+        })
+    }
+
+    /// Replaces the seeds.
+    ///
+    /// # Errors
+    /// If the socket cannot reach the address of one. Nothing changes then.
+    pub fn set_seeds(&self, seeds: impl IntoIterator<Item = Seed>) -> Result<(), AddressError> {
+        let seeds: Vec<_> = seeds.into_iter().collect();
+        seeds.iter().try_for_each(|seed| seed.check(self.local_address()))?;
+        resolver::Resolver::new(seeds, self.shared.network.clone()).follow(&self.shared);
+        Ok(())
+    }
+
+    /// Ends the [recording](ClusterBuilder::record), and returns a trace for `rumormill replay`. It contains the messages
+    /// in plain text.
+    #[must_use]
+    pub fn take_trace(&self) -> Option<Vec<u8>> {
+        self.shared.lock().endpoint.take_trace()
+    }
+
+    /// Flushes the messages of this node for up to ten seconds, announces its departure, and stops it for all clones. Once
+    /// polled, the departure goes on even if the future is dropped.
+    ///
+    /// # Errors
+    /// The messages that no other member has confirmed. The node has stopped nevertheless.
+    pub async fn leave(&self) -> Result<(), Unconfirmed> {
+        self.leave_within(FLUSH_TIMEOUT).await
+    }
+
+    /// As [`leave`](Self::leave), with another timeout for the flush.
+    ///
+    /// # Errors
+    /// The messages that no other member has confirmed.
+    pub async fn leave_within(&self, timeout: Duration) -> Result<(), Unconfirmed> {
+        self.shared.update(|state, now| state.endpoint.leave(now, timeout));
+        self.closed().await;
+        self.shared.lock().endpoint.flushed()
+    }
+
+    /// Stops the node as a crash would: it flushes and announces nothing.
+    pub async fn abort(&self) {
+        self.shared.update(|state, _| state.endpoint.abort());
+        self.closed().await;
+    }
+
+    /// Waits until the node has stopped, and has released its socket. The future does not keep the node running.
+    pub fn closed(&self) -> impl Future<Output = ()> + Send + use<> {
+        let mut is_closed = self.shared.is_closed.subscribe();
+        // The sender is gone only if the task is.
+        async move { drop(is_closed.wait_for(|is_closed| *is_closed).await) }
+    }
+}
+
+impl Drop for Owner {
+    fn drop(&mut self) {
+        self.0.update(|state, now| state.endpoint.leave(now, FLUSH_TIMEOUT));
+    }
+}
+
+impl fmt::Debug for Cluster {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Cluster").field("id", &self.id()).finish_non_exhaustive()
+    }
+}

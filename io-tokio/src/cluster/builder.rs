@@ -1,0 +1,315 @@
+//! From settings to a node that has joined.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+use std::{fmt, io};
+
+use rumormill_core::cluster::{Config, EndpointBuilder, NotReady, StartError};
+use rumormill_core::endpoint::Mismatch;
+use rumormill_core::{Bias, SocketPeer};
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, timeout};
+
+use super::addresses::check_advertised;
+use super::network::Network;
+use super::resolver::Resolver;
+use super::shared::Shared;
+use super::task::Task;
+use super::{AddressError, Cluster, InvalidSeed, MemoryNetwork, Seed};
+use crate::bind::refusal;
+use crate::catalogue::{Catalogue, Memory};
+use crate::{KeyFileError, KeyRing, SpawnError};
+
+/// Configures and starts a node; see [`Cluster::builder`]. Invalid values are reported when it starts.
+#[derive(Clone)]
+#[must_use]
+pub struct ClusterBuilder {
+    config: Config,
+    /// These two override the config, whichever is set first.
+    name: Option<String>,
+    tags: Vec<(String, String)>,
+    bind: Option<String>,
+    advertise: Option<String>,
+    seeds: Vec<String>,
+    keys: Option<KeyRing>,
+    key_file: Option<PathBuf>,
+    join_timeout: Duration,
+    catalogue: Arc<dyn Catalogue>,
+    network: Network,
+    endpoint: EndpointBuilder,
+}
+
+/// Why a node has not started or joined. Its `Debug` output is its message, so `main` can return it.
+#[derive(thiserror::Error)]
+#[non_exhaustive]
+pub enum JoinError {
+    /// A setting is invalid.
+    #[error(transparent)]
+    Start(#[from] StartError),
+    /// The key file cannot be used.
+    #[error(transparent)]
+    KeyFile(#[from] KeyFileError),
+    /// This seed is malformed.
+    #[error("`{0}` is not a seed: {1}")]
+    InvalidSeed(String, InvalidSeed),
+    /// This address to bind or to advertise is malformed.
+    #[error("`{0}` is not a socket address; give an IP address and a port, such as 192.0.2.7:7101")]
+    InvalidAddress(String),
+    /// An address does not suit the socket.
+    #[error(transparent)]
+    Address(#[from] AddressError),
+    /// No seed has an address to which there is a route. This is one of them.
+    #[error("cannot look up or reach the seed {0}")]
+    Resolve(String, #[source] io::Error),
+    /// The socket cannot be bound.
+    #[error(transparent)]
+    Bind(#[from] SpawnError),
+    /// The timeout has passed, or a setting differs from that of the seeds.
+    #[error("cannot join through {}: {reason}", seeds.join(" or "))]
+    #[non_exhaustive]
+    NotJoined {
+        /// The seeds.
+        seeds: Vec<String>,
+        /// What the node found.
+        reason: NotReady,
+    },
+}
+
+impl Default for ClusterBuilder {
+    fn default() -> Self {
+        Self {
+            config: Config::default(),
+            name: None,
+            tags: Vec::new(),
+            bind: None,
+            advertise: None,
+            seeds: Vec::new(),
+            keys: None,
+            key_file: None,
+            join_timeout: Duration::from_secs(10),
+            catalogue: Arc::new(Memory::default()),
+            network: Network::System,
+            endpoint: EndpointBuilder::default(),
+        }
+    }
+}
+
+impl ClusterBuilder {
+    /// Replaces the default settings by a [`Config`] or a [`Preset`](super::Preset).
+    pub fn config(self, config: impl Into<Config>) -> Self {
+        Self { config: config.into(), ..self }
+    }
+
+    /// Names this node on the member list.
+    pub fn name(self, name: impl Into<String>) -> Self {
+        Self { name: Some(name.into()), ..self }
+    }
+
+    /// Adds a tag of this node.
+    pub fn tag(mut self, key: impl Into<String>, value: impl Into<String>) -> Self {
+        self.tags.push((key.into(), value.into()));
+        self
+    }
+
+    /// Listens on this IP address and port. Default: a free port of the address from which the host reaches the seeds;
+    /// without seeds, of `127.0.0.1`.
+    pub fn bind(self, address: impl ToString) -> Self {
+        Self { bind: Some(address.to_string()), ..self }
+    }
+
+    /// Sets the address at which other nodes reach this one. Needed if it is bound to `0.0.0.0` or `[::]`.
+    pub fn advertise(self, address: impl ToString) -> Self {
+        Self { advertise: Some(address.to_string()), ..self }
+    }
+
+    /// Adds a member to join through: an IP address or a host name, and a port. A node without seeds founds a cluster.
+    /// Its own address is ignored.
+    pub fn seed(self, seed: impl ToString) -> Self {
+        self.seeds([seed])
+    }
+
+    /// Adds several [seeds](Self::seed).
+    pub fn seeds(mut self, seeds: impl IntoIterator<Item: ToString>) -> Self {
+        self.seeds.extend(seeds.into_iter().map(|seed| seed.to_string()));
+        self
+    }
+
+    /// Encrypts with the keys in this file, as `rumormill keygen` creates it. A key rotation updates the file.
+    pub fn key_file(self, path: impl Into<PathBuf>) -> Self {
+        Self { key_file: Some(path.into()), ..self }
+    }
+
+    /// Encrypts with these keys. A [key file](Self::key_file) is then not read at the start.
+    pub fn keys(self, keys: impl Into<KeyRing>) -> Self {
+        Self { keys: Some(keys.into()), ..self }
+    }
+
+    /// Limits the wait for DNS and for the seeds. Default: ten seconds.
+    pub fn join_timeout(self, join_timeout: Duration) -> Self {
+        Self { join_timeout, ..self }
+    }
+
+    /// Answers the [searches](Cluster::search) of other nodes from this catalogue.
+    pub fn catalogue(self, catalogue: impl Catalogue + 'static) -> Self {
+        Self { catalogue: Arc::new(catalogue), ..self }
+    }
+
+    /// Runs on an in-memory network instead of a socket.
+    pub fn network(self, network: &MemoryNetwork) -> Self {
+        Self { network: Network::Memory(network.clone()), ..self }
+    }
+
+    /// Records up to 64 MiB of the machine's steps under this description; see [`Cluster::take_trace`].
+    pub fn record(self, about: &str) -> Self {
+        Self { endpoint: self.endpoint.record(about), ..self }
+    }
+
+    /// Fixes the random choices of the protocols, for experiments. Each node needs its own seed.
+    pub fn rng_seed(self, seed: u64) -> Self {
+        Self { endpoint: self.endpoint.rng_seed(seed), ..self }
+    }
+
+    /// Drops outgoing datagrams with this probability, for experiments.
+    pub fn inject_loss(self, probability: Bias) -> Self {
+        Self { endpoint: self.endpoint.inject_loss(probability), ..self }
+    }
+
+    /// Checks the settings and the addresses without starting a node.
+    ///
+    /// # Errors
+    /// The first error that is known without DNS, the key file and the socket.
+    pub fn validate(&self) -> Result<(), JoinError> {
+        self.effective_config().validate().map_err(StartError::from)?;
+        self.parsed_seeds()?;
+        parse(&self.advertise)?;
+        parse(&self.bind)?.map_or(Ok(()), |bind| self.check_addresses(bind))
+    }
+
+    /// Starts the node, and waits until it has the member list. A [client](Config::client) adopts the `max_datagram` of
+    /// the cluster.
+    ///
+    /// # Errors
+    /// If the node cannot [start](Self::start), no seed answers in time, or a setting differs from that of the seeds.
+    pub async fn join(mut self) -> Result<Cluster, JoinError> {
+        match self.join_once().await {
+            Err(JoinError::NotJoined {
+                reason: NotReady::Mismatch(_, Mismatch::MaxDatagram { theirs: Some(limit), .. }),
+                ..
+            }) if self.config.client => {
+                self.config.max_datagram = limit;
+                self.join_once().await
+            }
+            result => result,
+        }
+    }
+
+    /// Starts the node on the current runtime. It joins in the background, and never gives up: use this if the seeds may
+    /// start later. Without [`bind`](Self::bind), it waits for the address of a seed.
+    ///
+    /// # Errors
+    /// If a setting is invalid, the key file cannot be used, or the socket cannot be bound.
+    pub async fn start(self) -> Result<Cluster, JoinError> {
+        self.launch(self.bind.is_none() || self.config.client).await
+    }
+
+    async fn join_once(&self) -> Result<Cluster, JoinError> {
+        let begun = Instant::now();
+        let cluster = self.launch(true).await?;
+        let ready = timeout(self.join_timeout.saturating_sub(begun.elapsed()), cluster.ready());
+        let Err(reason) = ready.await.unwrap_or_else(|_| cluster.readiness()) else {
+            return Ok(cluster);
+        };
+        let _nothing_was_sent = cluster.leave_within(Duration::ZERO).await;
+        Err(JoinError::NotJoined { seeds: self.seeds.clone(), reason })
+    }
+
+    async fn launch(&self, resolves_first: bool) -> Result<Cluster, JoinError> {
+        self.validate()?;
+        let mut endpoint = self.endpoint.clone().config(self.effective_config());
+        if let Some(keys) = self.read_keys().await? {
+            endpoint = endpoint.keys(keys.into());
+        }
+
+        let (bind, advertise) = (parse(&self.bind)?, parse(&self.advertise)?);
+        let mut resolver = Resolver::new(self.parsed_seeds()?, self.network.clone());
+        if resolves_first {
+            let found = resolver.find_any(bind, self.join_timeout).await;
+            found.map_err(|(name, error)| JoinError::Resolve(name, error))?;
+        }
+        let mut bind = bind.map_or_else(|| self.default_bind(&resolver.addresses(None)), Ok)?;
+        self.check_addresses(bind)?;
+        if let Network::Memory(_) = self.network {
+            // It has no interfaces, and no NAT.
+            bind = advertise.unwrap_or(bind);
+        }
+        let mut socket = self.network.bind(bind).await.map_err(|error| refusal(bind, error))?;
+
+        let (epoch, entropy) = self.network.new_life();
+        let id = SocketPeer::new(advertise.unwrap_or(socket.address()), epoch);
+        let endpoint = endpoint.seeds(resolver.addresses(Some(bind)));
+        let endpoint = endpoint.start(id, &entropy, Duration::ZERO)?;
+        socket.prepare(id.address(), endpoint.is_encrypted());
+        let shared = Shared::new(endpoint, socket.address(), self.network.clone());
+        resolver.follow(&shared);
+        tokio::spawn(Task::new(Arc::clone(&shared), socket, Arc::clone(&self.catalogue)).run());
+        Ok(Cluster::new(shared))
+    }
+
+    fn effective_config(&self) -> Config {
+        let mut config = self.config.clone();
+        config.name = self.name.clone().unwrap_or(config.name);
+        config.tags.extend(self.tags.iter().cloned());
+        config
+    }
+
+    fn parsed_seeds(&self) -> Result<Vec<Seed>, JoinError> {
+        let parse = |it: &String| it.parse().map_err(|why| JoinError::InvalidSeed(it.clone(), why));
+        self.seeds.iter().map(parse).collect()
+    }
+
+    fn check_addresses(&self, bind: SocketAddr) -> Result<(), JoinError> {
+        self.parsed_seeds()?.iter().try_for_each(|seed| seed.check(bind))?;
+        match parse(&self.advertise)? {
+            Some(address) => Ok(check_advertised(address, bind)?),
+            None if bind.ip().is_unspecified() => {
+                Err(SpawnError::NothingToAdvertise { address: bind }.into())
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// The address that leads to the first seed with a route.
+    fn default_bind(&self, seeds: &[SocketAddr]) -> Result<SocketAddr, JoinError> {
+        let route = |seed: &SocketAddr| {
+            self.network.route_to(*seed).map_err(|why| JoinError::Resolve(seed.to_string(), why))
+        };
+        seeds.iter().map(route).reduce(Result::or).unwrap_or(Ok((Ipv4Addr::LOCALHOST, 0).into()))
+    }
+
+    async fn read_keys(&self) -> Result<Option<KeyRing>, KeyFileError> {
+        let (None, Some(path)) = (&self.keys, &self.key_file) else { return Ok(self.keys.clone()) };
+        let (file, path) = (path.clone(), path.clone());
+        let read = spawn_blocking(move || KeyRing::read(&file)).await;
+        read.map_err(|error| KeyFileError::Unreadable { path, source: error.into() })?.map(Some)
+    }
+}
+
+fn parse(address: &Option<String>) -> Result<Option<SocketAddr>, JoinError> {
+    let parse = |text: &String| text.parse().map_err(|_| JoinError::InvalidAddress(text.clone()));
+    address.as_ref().map(parse).transpose()
+}
+
+impl fmt::Debug for ClusterBuilder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ClusterBuilder").field("seeds", &self.seeds).finish_non_exhaustive()
+    }
+}
+
+impl fmt::Debug for JoinError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{self}")?;
+        std::error::Error::source(self).map_or(Ok(()), |source| write!(f, ": {source}"))
+    }
+}

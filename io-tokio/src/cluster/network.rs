@@ -1,0 +1,130 @@
+//! What a node takes from its surroundings: from the operating system, or from an in-memory network.
+
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, SystemTime};
+use std::{io, thread};
+
+use rumormill_core::Epoch;
+use rumormill_core::endpoint::{SendFailure, Transmit};
+use tokio::sync::oneshot;
+
+use super::memory::{MemoryNetwork, MemorySocket};
+use crate::keys::random;
+use crate::udp::Udp;
+use crate::{epoch_now, warn_of_missing_key};
+
+#[derive(Clone, Default)]
+pub(super) enum Network {
+    #[default]
+    System,
+    Memory(MemoryNetwork),
+}
+
+pub(super) enum Socket {
+    Udp(Box<Udp>),
+    Memory(MemorySocket),
+}
+
+impl Network {
+    pub(super) async fn bind(&self, address: SocketAddr) -> io::Result<Socket> {
+        match self {
+            Self::System => Udp::bind(address).await.map(Box::new).map(Socket::Udp),
+            Self::Memory(network) => network.bind(address).map(Socket::Memory),
+        }
+    }
+
+    /// The address from which this host sends to `seed`, with port 0.
+    pub(super) fn route_to(&self, seed: SocketAddr) -> io::Result<SocketAddr> {
+        let mut from = seed;
+        if let Self::System = self {
+            // This chooses a route, and sends nothing.
+            let socket = match seed {
+                SocketAddr::V4(_) => UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0))?,
+                SocketAddr::V6(_) => UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0))?,
+            };
+            socket.connect(seed)?;
+            from = socket.local_addr()?;
+        }
+        // A link-local address keeps its interface.
+        from.set_port(0);
+        Ok(from)
+    }
+
+    /// A lookup cannot be cancelled. It gets a thread of its own, for which no runtime waits when it shuts down.
+    pub(super) async fn resolve(&self, name: String) -> io::Result<Vec<SocketAddr>> {
+        if let Self::Memory(network) = self {
+            return network.resolve(&name);
+        }
+        let (reply, found) = oneshot::channel();
+        thread::Builder::new().spawn(move || reply.send(name.to_socket_addrs()))?;
+        Ok(found.await.map_err(io::Error::other)??.collect())
+    }
+
+    /// The epoch and the entropy of a node that starts. Epochs grow even if a node restarts within a millisecond.
+    pub(super) fn new_life(&self) -> (Epoch, [u8; 32]) {
+        static NEXT: AtomicU64 = AtomicU64::new(0);
+        if let Self::Memory(network) = self {
+            return network.new_life();
+        }
+        NEXT.fetch_max(epoch_now().0, Ordering::Relaxed);
+        (Epoch(NEXT.fetch_add(1, Ordering::Relaxed)), random())
+    }
+
+    /// The time since 1970.
+    pub(super) fn system_time(&self) -> Duration {
+        match self {
+            Self::System => SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default(),
+            Self::Memory(network) => network.system_time(),
+        }
+    }
+}
+
+impl Socket {
+    pub(super) fn address(&self) -> SocketAddr {
+        match self {
+            Self::Udp(udp) => udp.address(),
+            Self::Memory(socket) => socket.address,
+        }
+    }
+
+    /// Prepares a real socket for a node with this address, and warns of its risks.
+    pub(super) fn prepare(&mut self, advertised: SocketAddr, is_encrypted: bool) {
+        if let Self::Udp(udp) = self {
+            udp.send_from(advertised.ip());
+            udp.warn_of_limits();
+            if !is_encrypted {
+                warn_of_missing_key(udp.address());
+            }
+        }
+    }
+
+    pub(super) async fn readable(&self) {
+        match self {
+            Self::Udp(udp) => udp.readable().await,
+            Self::Memory(socket) => socket.readable().await,
+        }
+    }
+
+    pub(super) fn try_receive(&mut self) -> io::Result<(SocketAddr, &mut [u8])> {
+        match self {
+            Self::Udp(udp) => udp.try_receive(),
+            Self::Memory(socket) => socket.try_receive(),
+        }
+    }
+
+    pub(super) fn max_datagrams(&self) -> usize {
+        match self {
+            Self::Udp(udp) => udp.max_datagrams(),
+            Self::Memory(_) => 1,
+        }
+    }
+
+    pub(super) fn try_send(&self, transmit: &Transmit<'_>) -> Result<(), SendFailure> {
+        match self {
+            Self::Udp(udp) => return udp.try_send(transmit),
+            Self::Memory(socket) => socket.send(transmit.destination, transmit.contents),
+        }
+        Ok(())
+    }
+}

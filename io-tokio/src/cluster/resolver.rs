@@ -1,0 +1,152 @@
+//! Resolves the host names of seeds, again and again.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rumormill_core::cluster::Endpoint;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+use super::Seed;
+use super::addresses::check_seed;
+use super::network::Network;
+use super::shared::Shared;
+
+/// The pause after the first lookup. Each further one is twice as long.
+const FIRST_PAUSE: Duration = Duration::from_secs(1);
+
+/// The longest pause. Our choice: an address that has changed is known within a minute.
+const LONGEST_PAUSE: Duration = Duration::from_secs(60);
+
+/// How long the start waits for the other names if it has an address.
+const GRACE: Duration = Duration::from_secs(1);
+
+pub(super) struct Resolver {
+    network: Network,
+    addresses: Vec<SocketAddr>,
+    names: Vec<Name>,
+}
+
+struct Name {
+    text: String,
+    /// Its addresses when it last resolved.
+    addresses: Vec<SocketAddr>,
+    /// Why the latest lookup failed.
+    error: Option<io::Error>,
+}
+
+impl Resolver {
+    pub(super) fn new(seeds: Vec<Seed>, network: Network) -> Self {
+        let (mut addresses, mut names) = (Vec::new(), Vec::new());
+        for seed in seeds {
+            match seed {
+                Seed::Address(address) => addresses.push(address),
+                Seed::Name(text) => names.push(Name { text, addresses: Vec::new(), error: None }),
+            }
+        }
+        Self { network, addresses, names }
+    }
+
+    /// The known addresses that a socket on `bind` can reach.
+    pub(super) fn addresses(&self, bind: Option<SocketAddr>) -> Vec<SocketAddr> {
+        let all = self.addresses.iter().chain(self.names.iter().flat_map(|name| &name.addresses));
+        all.copied().filter(|&address| is_usable(address, bind)).collect()
+    }
+
+    /// Resolves the names until a seed has an address. After `limit`, returns the first name and its error.
+    pub(super) async fn find_any(
+        &mut self,
+        bind: Option<SocketAddr>,
+        limit: Duration,
+    ) -> Result<(), (String, io::Error)> {
+        let finding = async {
+            while !self.names.is_empty() {
+                self.resolve(bind, GRACE).await;
+                if !self.addresses(bind).is_empty() {
+                    return;
+                }
+                sleep(FIRST_PAUSE).await;
+            }
+        };
+        if timeout(limit, finding).await.is_ok() || !self.addresses(bind).is_empty() {
+            return Ok(());
+        }
+        let Name { text, error, .. } = self.names.swap_remove(0);
+        Err((text, error.unwrap_or_else(|| io::ErrorKind::TimedOut.into())))
+    }
+
+    /// Makes these the seeds of the node, and keeps their addresses current.
+    pub(super) fn follow(mut self, shared: &Arc<Shared>) {
+        let (node, bind) = (Arc::clone(shared), Some(shared.local_address));
+        shared.update(|state, now| {
+            self.apply(&mut state.endpoint, now, bind);
+            state.resolver = JoinSet::new();
+            if self.names.is_empty() || state.endpoint.poll_timeout().is_none() {
+                return;
+            }
+            let following = async move {
+                let mut pause = FIRST_PAUSE;
+                loop {
+                    let before = self.addresses(bind);
+                    self.resolve(bind, pause).await;
+                    if self.addresses(bind) != before {
+                        node.update(|state, now| self.apply(&mut state.endpoint, now, bind));
+                    }
+                    sleep(pause).await;
+                    pause = LONGEST_PAUSE.min(2 * pause);
+                }
+            };
+            state.resolver.spawn_on(following, &shared.runtime);
+        });
+    }
+
+    fn apply(&self, endpoint: &mut Endpoint, now: Duration, bind: Option<SocketAddr>) {
+        endpoint.set_seeds(now, &self.addresses(bind));
+        if self.names.iter().any(|name| name.addresses.is_empty()) {
+            endpoint.expect_seeds();
+        }
+    }
+
+    /// Looks up all names at once. As soon as there is an address, slow lookups get no more than `grace`.
+    async fn resolve(&mut self, bind: Option<SocketAddr>, grace: Duration) {
+        let mut lookups = JoinSet::new();
+        for (index, name) in self.names.iter().enumerate() {
+            let (network, text) = (self.network.clone(), name.text.clone());
+            lookups.spawn(async move { (index, network.resolve(text).await) });
+        }
+        loop {
+            let limit = if self.addresses(bind).is_empty() { Duration::MAX } else { grace };
+            let Ok(Some(Ok((index, found)))) = timeout(limit, lookups.join_next()).await else {
+                return;
+            };
+            self.names[index].update(found, bind);
+        }
+    }
+}
+
+impl Name {
+    /// While it does not resolve, it keeps its addresses.
+    fn update(&mut self, found: io::Result<Vec<SocketAddr>>, bind: Option<SocketAddr>) {
+        let error = match found {
+            Ok(mut addresses) if addresses.iter().any(|&address| is_usable(address, bind)) => {
+                // IPv4 first.
+                addresses.sort_unstable();
+                addresses.dedup();
+                (self.addresses, self.error) = (addresses, None);
+                return;
+            }
+            Ok(_) => io::Error::other("it has no address that the node's socket can reach"),
+            Err(error) => error,
+        };
+        if self.error.is_none() {
+            tracing::warn!("cannot join through {}: {error}; the node keeps trying", self.text);
+        }
+        self.error = Some(error);
+    }
+}
+
+fn is_usable(address: SocketAddr, bind: Option<SocketAddr>) -> bool {
+    bind.is_none_or(|bind| check_seed(address, bind).is_ok())
+}

@@ -1,0 +1,62 @@
+//! Searches of the catalogues of other nodes.
+
+use std::pin::Pin;
+use std::task::{Context, Poll};
+
+use bytes::Bytes;
+use futures_core::Stream;
+use rumormill_core::cluster::Hit;
+use rumormill_core::protocols::search::{Failure, Mode};
+use tokio::sync::mpsc;
+
+use super::Cluster;
+use crate::catalogue::Asked;
+
+/// The hits of a search, as a [`Stream`]. It ends with the search, after about eight probe intervals.
+#[derive(Debug)]
+#[must_use = "a search that is dropped discards its hits"]
+pub struct Search(mpsc::UnboundedReceiver<Hit>);
+
+impl Cluster {
+    /// Searches the [catalogues](super::ClusterBuilder::catalogue) of the other nodes, by a flood of seven hops to seven
+    /// neighbours each, as in the paper.
+    ///
+    /// # Errors
+    /// If the query is longer than 128 bytes, four searches run already, or the node has no neighbour.
+    pub fn search(&self, query: impl Into<Bytes>) -> Result<Search, Failure> {
+        self.search_with(query, Mode::Flood { ttl: 7, degree: 7 })
+    }
+
+    /// As [`search`](Self::search), in another mode.
+    ///
+    /// # Errors
+    /// Also if the mode exceeds the [limits](super::Config::search).
+    pub fn search_with(&self, query: impl Into<Bytes>, mode: Mode) -> Result<Search, Failure> {
+        self.shared.update(|state, now| {
+            let (found, hits) = mpsc::unbounded_channel();
+            state.searches.insert(state.endpoint.search(now, query, mode)?, found);
+            Ok(Search(hits))
+        })
+    }
+
+    /// The counters of the searches that other nodes have made here.
+    #[must_use]
+    pub fn catalogue_metrics(&self) -> Asked {
+        self.shared.lock().asked
+    }
+}
+
+impl Search {
+    /// Waits for the next hit. Cancel safe.
+    pub async fn next(&mut self) -> Option<Hit> {
+        self.0.recv().await
+    }
+}
+
+impl Stream for Search {
+    type Item = Hit;
+
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Hit>> {
+        self.0.poll_recv(context)
+    }
+}

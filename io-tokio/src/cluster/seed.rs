@@ -1,0 +1,165 @@
+//! Seeds as users write them.
+
+use std::fmt::{self, Display};
+use std::net::{IpAddr, SocketAddr};
+use std::str::FromStr;
+
+use serde::de::{self, Visitor};
+use serde::{Deserialize, Deserializer, Serialize};
+
+use super::addresses::{AddressError, check_seed};
+
+/// A member to join through: an IP address or a host name, and a port.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[serde(into = "String")]
+#[non_exhaustive]
+pub enum Seed {
+    /// An address.
+    Address(SocketAddr),
+    /// A host name, a colon and a port. Each of its addresses is a seed, and it is resolved again at least once a minute.
+    Name(String),
+}
+
+/// A text that is not a seed. It displays how to correct it.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct InvalidSeed(String);
+
+impl Seed {
+    /// Checks that a socket on `bind` can reach the seed, as far as that is known without DNS.
+    ///
+    /// # Errors
+    /// If the seed is an address that it cannot reach.
+    pub fn check(&self, bind: SocketAddr) -> Result<(), AddressError> {
+        match self {
+            Self::Address(address) => check_seed(*address, bind),
+            Self::Name(_) => Ok(()),
+        }
+    }
+}
+
+impl FromStr for Seed {
+    type Err = InvalidSeed;
+
+    fn from_str(text: &str) -> Result<Self, InvalidSeed> {
+        seed(text).map_err(InvalidSeed)
+    }
+}
+
+fn seed(text: &str) -> Result<Seed, String> {
+    if let Ok(address) = text.parse() {
+        return Ok(Seed::Address(address));
+    }
+    if let Some((scheme, _)) = text.split_once("://") {
+        return Err(format!(
+            "leave out `{scheme}://`; give a host and a port, such as node-1:7101"
+        ));
+    }
+    let port = text.strip_prefix(':').unwrap_or(text);
+    if port.parse::<u16>().is_ok() {
+        return Err(format!("add the host before the port, such as localhost:{port}"));
+    }
+    match text.rsplit_once(':') {
+        Some((host, port)) if is_name(host) => match port.parse::<u16>() {
+            Ok(1..) => Ok(Seed::Name(text.into())),
+            _ => Err(format!("give a port from 1 to 65535, such as {host}:7101")),
+        },
+        None if is_name(text) => Err(format!("add the port, such as {text}:7101")),
+        _ => Err(missing(text).unwrap_or_else(|| {
+            "give an IP address or a host name, and a port, such as 127.0.0.1:7101 or node-1:7101".into()
+        })),
+    }
+}
+
+/// Whether this can be a host name. Its last part is not a number, as in an address.
+fn is_name(host: &str) -> bool {
+    let is_of_name = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_' | '.');
+    let last = host.trim_end_matches('.').rsplit('.').next().unwrap_or_default();
+    host.chars().all(is_of_name) && last.chars().any(|c| !c.is_ascii_digit())
+}
+
+/// An error of the visitor has the line of the seed, and not that of the whole list.
+impl<'de> Deserialize<'de> for Seed {
+    fn deserialize<D: Deserializer<'de>>(file: D) -> Result<Self, D::Error> {
+        struct Text;
+
+        impl Visitor<'_> for Text {
+            type Value = Seed;
+
+            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str("an address or a host name, and a port")
+            }
+
+            fn visit_str<E: de::Error>(self, text: &str) -> Result<Seed, E> {
+                seed(text).map_err(E::custom)
+            }
+        }
+
+        file.deserialize_str(Text)
+    }
+}
+
+impl From<Seed> for String {
+    fn from(seed: Seed) -> Self {
+        seed.to_string()
+    }
+}
+
+impl Display for Seed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Address(address) => address.fmt(f),
+            Self::Name(name) => name.fmt(f),
+        }
+    }
+}
+
+/// What an incomplete IP address lacks.
+fn missing(text: &str) -> Option<String> {
+    match text.parse() {
+        Ok(IpAddr::V4(_)) => Some(format!("add the port, such as {text}:7101")),
+        Ok(IpAddr::V6(_)) => Some(format!("add brackets and the port, such as [{text}]:7101")),
+        Err(_) if text.contains('%') => {
+            Some("give the interface by its number, such as [fe80::1%2]:7101".into())
+        }
+        Err(_) => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_seed_is_an_address_or_a_name_with_a_port() {
+        let address = Seed::Address(([127, 0, 0, 1], 7101).into());
+        assert_eq!(seed("127.0.0.1:7101"), Ok(address));
+        for name in ["localhost:7101", "node-1.example.org.:1", "büro:65535"] {
+            assert_eq!(seed(name), Ok(Seed::Name(name.into())));
+        }
+        for (wrong, advice) in [
+            ("home", "add the port, such as home:7101"),
+            ("home:0", "give a port from 1 to 65535, such as home:7101"),
+            ("home:http", "give a port"),
+            ("127.0.0.1", "add the port, such as 127.0.0.1:7101"),
+            ("10.0.0.300:7101", "give an IP address or a host name"),
+            ("127.0.0.1:70000", "give an IP address or a host name"),
+            ("::1", "add brackets"),
+            ("http://home:7101", "leave out `http://`"),
+            (":7101", "add the host before the port, such as localhost:7101"),
+            ("7101", "add the host before the port, such as localhost:7101"),
+        ] {
+            let error = seed(wrong).expect_err(wrong);
+            assert!(error.contains(advice), "{wrong}: {error}");
+        }
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn any_text_is_refused_or_reads_back(text in "[a-f0-9.:%/\\[\\]ü-]{0,12}(:[0-9]{1,5})?") {
+            if let Ok(read) = seed(&text) {
+                assert_eq!(seed(&read.to_string()), Ok(read));
+            }
+        }
+    }
+}

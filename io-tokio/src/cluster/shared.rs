@@ -1,0 +1,124 @@
+//! What the handles of a node share with its task.
+//!
+//! A handle calls the endpoint under a lock, as in quinn. So reads need no `await`, and a request is either made or not:
+//! none is in a channel when its future is dropped.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use rumormill_core::SocketPeer;
+use rumormill_core::cluster::{Endpoint, Hit, SearchId};
+use tokio::runtime;
+use tokio::sync::{self, Notify, mpsc, watch};
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use super::events::Subscribers;
+use super::network::Network;
+use crate::catalogue::Asked;
+use crate::sent::Reporter;
+
+pub(super) struct Shared {
+    pub(super) id: SocketPeer,
+    pub(super) local_address: SocketAddr,
+    pub(super) network: Network,
+    pub(super) runtime: runtime::Handle,
+    /// The origin of the endpoint's time.
+    pub(super) start: Instant,
+    state: Mutex<State>,
+    /// Under a lock of their own, so that a consumer does not wait for system calls. Taken after `state`.
+    pub(super) subscribers: Mutex<Subscribers>,
+    /// Senders wait for capacity in turn, so that short messages do not starve a long one.
+    pub(super) turn: sync::Mutex<()>,
+    /// Wakes the task.
+    pub(super) work: Notify,
+    /// Wakes the handles after each turn of the task.
+    pub(super) progress: Notify,
+    pub(super) is_closed: watch::Sender<bool>,
+}
+
+pub(super) struct State {
+    pub(super) endpoint: Endpoint,
+    /// The confirmed messages by their sequence numbers.
+    pub(super) confirmations: BTreeMap<u64, Reporter>,
+    /// The protocol limits the hits of a search.
+    pub(super) searches: BTreeMap<SearchId, mpsc::UnboundedSender<Hit>>,
+    pub(super) asked: Asked,
+    /// The task that resolves the seeds, if any has a host name. It ends when this is dropped.
+    pub(super) resolver: JoinSet<()>,
+}
+
+impl Shared {
+    /// The endpoint has started at time zero.
+    pub(super) fn new(
+        endpoint: Endpoint,
+        local_address: SocketAddr,
+        network: Network,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            id: endpoint.id(),
+            local_address,
+            network,
+            runtime: runtime::Handle::current(),
+            start: Instant::now(),
+            state: Mutex::new(State {
+                endpoint,
+                confirmations: BTreeMap::new(),
+                searches: BTreeMap::new(),
+                asked: Asked::default(),
+                resolver: JoinSet::new(),
+            }),
+            subscribers: Mutex::default(),
+            turn: sync::Mutex::default(),
+            work: Notify::new(),
+            progress: Notify::new(),
+            is_closed: watch::Sender::new(false),
+        })
+    }
+
+    pub(super) fn lock(&self) -> MutexGuard<'_, State> {
+        lock(&self.state)
+    }
+
+    /// Changes the state, and lets the task carry out the effects.
+    pub(super) fn update<T>(&self, change: impl FnOnce(&mut State, Duration) -> T) -> T {
+        let result = change(&mut self.lock(), self.start.elapsed());
+        self.work.notify_one();
+        result
+    }
+
+    /// Repeats an attempt after each turn of the task until it has a result. It must have one for a closed endpoint.
+    pub(super) async fn wait<T>(
+        &self,
+        mut attempt: impl FnMut(&mut State, Duration) -> Option<T>,
+    ) -> T {
+        loop {
+            let progress = self.progress.notified();
+            let result = attempt(&mut self.lock(), self.start.elapsed());
+            if let Some(result) = result {
+                return result;
+            }
+            progress.await;
+        }
+    }
+
+    /// Ends everything that waits for the node.
+    pub(super) fn close(&self) {
+        let mut state = self.lock();
+        state.endpoint.abort();
+        state.confirmations.clear();
+        state.searches.clear();
+        state.resolver.abort_all();
+        drop(state);
+        lock(&self.subscribers).close();
+        self.is_closed.send_replace(true);
+        self.progress.notify_waiters();
+    }
+}
+
+/// A panic of the task closes the node. The handles can still read it.
+pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -1,0 +1,158 @@
+//! The task of a node: it moves datagrams and events between the endpoint and the outside.
+
+use std::io::ErrorKind;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rumormill_core::cluster::{Endpoint, Event};
+use tokio::task::{coop, yield_now};
+use tokio::time::sleep_until;
+
+use super::network::Socket;
+use super::shared::{Shared, State, lock};
+use crate::catalogue::{Catalogue, Desk};
+
+/// The most datagrams in a turn. Our choice: a turn takes some hundred microseconds.
+const BATCH: usize = 64;
+
+pub(super) struct Task {
+    /// Released before the handles learn that the node has stopped.
+    socket: Socket,
+    responder: Desk<Arc<dyn Catalogue>>,
+    /// The events that call the application's catalogue or its logger, which must not happen under the lock.
+    deferred: Vec<Event>,
+    closer: Closer,
+}
+
+/// Closes the node however the task ends.
+struct Closer(Arc<Shared>);
+
+impl Task {
+    pub(super) fn new(shared: Arc<Shared>, socket: Socket, catalogue: Arc<dyn Catalogue>) -> Self {
+        let responder = Desk::of(catalogue);
+        Self { socket, responder, deferred: Vec::new(), closer: Closer(shared) }
+    }
+
+    pub(super) async fn run(mut self) {
+        let shared = Arc::clone(&self.closer.0);
+        let mut timer = pin!(sleep_until(shared.start));
+        tracing::info!(me = %shared.id, "started");
+        loop {
+            let (deadline, is_busy) = self.turn(&shared);
+            self.handle_deferred(&shared);
+            shared.progress.notify_waiters();
+            let Some(deadline) = deadline else { break };
+            if is_busy {
+                yield_now().await;
+                continue;
+            }
+            if timer.deadline() != shared.start + deadline {
+                timer.as_mut().reset(shared.start + deadline);
+            }
+            // Each turn serves all three, so a fixed order starves none, and keeps runs reproducible.
+            tokio::select! {
+                biased;
+                () = shared.work.notified() => {}
+                () = self.socket.readable() => {}
+                () = &mut timer => {}
+            }
+            coop::consume_budget().await;
+        }
+        tracing::info!(me = %shared.id, "stopped");
+    }
+
+    /// Returns the next deadline, and whether there is more to do at once.
+    fn turn(&mut self, shared: &Shared) -> (Option<Duration>, bool) {
+        let (mut state, now) = (shared.lock(), shared.start.elapsed());
+        state.endpoint.set_system_time(now, shared.network.system_time());
+        let has_more = self.receive(&mut state.endpoint, now);
+        state.endpoint.handle_timeout(now);
+        self.transmit(&mut state.endpoint);
+        self.dispatch(&mut state, shared);
+        let deadline = state.endpoint.poll_timeout();
+        (deadline, has_more || deadline <= Some(now))
+    }
+
+    /// Returns whether more datagrams may be waiting.
+    fn receive(&mut self, endpoint: &mut Endpoint, now: Duration) -> bool {
+        for _ in 0..BATCH {
+            match self.socket.try_receive() {
+                Ok((source, datagram)) => {
+                    endpoint.handle_datagram(now, source, datagram);
+                    if let Some(reason) = endpoint.last_dropped() {
+                        tracing::debug!(%source, %reason, "datagram dropped");
+                    }
+                }
+                Err(error) if error.kind() == ErrorKind::WouldBlock => return false,
+                Err(error) => {
+                    endpoint.receive_failed();
+                    tracing::debug!(%error, "receive failed");
+                }
+            }
+            if endpoint.should_transmit() {
+                self.transmit(endpoint);
+            }
+        }
+        true
+    }
+
+    fn transmit(&self, endpoint: &mut Endpoint) {
+        while let Some(transmit) = endpoint.poll_transmit(self.socket.max_datagrams()) {
+            if let Err(failure) = self.socket.try_send(&transmit) {
+                endpoint.transmit_failed(failure);
+            }
+        }
+    }
+
+    /// Passes each event to the call that waits for it, or to the subscribers.
+    fn dispatch(&mut self, state: &mut State, shared: &Shared) {
+        let State { endpoint, confirmations, searches, .. } = state;
+        let mut subscribers = lock(&shared.subscribers);
+        while let Some(event) = endpoint.poll_event() {
+            match event {
+                Event::Acknowledged { sequence, by, .. } => {
+                    confirmations.entry(sequence).and_modify(|sent| sent.acknowledge(&by));
+                }
+                Event::Outcome { sequence, ref outcome, .. } => {
+                    confirmations.entry(sequence).and_modify(|sent| sent.end(outcome));
+                    subscribers.publish(event);
+                }
+                Event::SearchHit(id, hit) => {
+                    // The application may have dropped the search.
+                    searches.entry(id).and_modify(|search| drop(search.send(hit)));
+                }
+                Event::SearchEnded(id) => drop(searches.remove(&id)),
+                Event::SearchRequest { .. } => self.deferred.push(event),
+                Event::Warning(_) => {
+                    self.deferred.push(event.clone());
+                    subscribers.publish(event);
+                }
+                _ => subscribers.publish(event),
+            }
+        }
+        endpoint.set_backlog(subscribers.wake());
+    }
+
+    fn handle_deferred(&mut self, shared: &Shared) {
+        for event in self.deferred.drain(..) {
+            if let Event::Warning(warning) = event {
+                tracing::warn!(target: "rumormill_tokio::cluster::warning", "{warning}");
+            } else if let Event::SearchRequest { id, query, .. } = event {
+                let results = self.responder.look_up(&query).unwrap_or_default().results;
+                shared.update(|state, now| {
+                    if !results.is_empty() {
+                        self.responder.leave_out(state.endpoint.answer_search(now, id, results));
+                    }
+                    state.asked = self.responder.asked();
+                });
+            }
+        }
+    }
+}
+
+impl Drop for Closer {
+    fn drop(&mut self) {
+        self.0.close();
+    }
+}
