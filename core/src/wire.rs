@@ -209,6 +209,19 @@ pub fn encode_message<M: Wire>(message: &M, out: &mut Vec<u8>) {
 /// # Errors
 /// If the datagram is not such a frame, from the first to the last byte.
 pub fn decode_frame<M: Wire>(label: &Label, datagram: &Bytes) -> Result<(Header, M), Malformed> {
+    let (header, mut frame) = decode_header(label, datagram)?;
+    let message = M::decode(&mut frame)?;
+    if frame.remaining() > 0 {
+        return Err(Malformed::Trailing);
+    }
+    Ok((header, message))
+}
+
+/// Reads the header of a frame, and returns a reader of the rest.
+pub(crate) fn decode_header<'a>(
+    label: &Label,
+    datagram: &'a Bytes,
+) -> Result<(Header, Reader<'a>), Malformed> {
     let mut frame = Reader { datagram, at: 0 };
     let magic = frame.take(MAGIC.len()).map_err(|_| Malformed::Foreign)?;
     if magic != MAGIC {
@@ -223,11 +236,7 @@ pub fn decode_frame<M: Wire>(label: &Label, datagram: &Bytes) -> Result<(Header,
         return Err(Malformed::Label);
     }
     let header = Header { label: *label, from: Epoch(frame.number()?), to: Epoch(frame.number()?) };
-    let message = M::decode(&mut frame)?;
-    if frame.remaining() > 0 {
-        return Err(Malformed::Trailing);
-    }
-    Ok((header, message))
+    Ok((header, frame))
 }
 
 /// Writes the parts of a message.

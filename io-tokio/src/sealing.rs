@@ -3,18 +3,20 @@
 use std::net::SocketAddr;
 
 use rumormill_core::SocketPeer;
-use rumormill_core::endpoint::session::Sessions;
+use rumormill_core::endpoint::session::{Due, Sessions};
 use rumormill_core::wire::Label;
 
 use crate::keys::random;
 use crate::{Key, KeyId, KeyRing};
 
-pub use rumormill_core::endpoint::session::{Barred, Greeting, KeyState, OVERHEAD, Opened, Sealed};
+pub use rumormill_core::endpoint::session::{
+    HandshakeDatagram as Greeting, KeyState, OVERHEAD, OpenError as Barred, Opened, Sealed,
+};
 pub use rumormill_core::keys::KeyRefused;
 
 /// The [`Sessions`] of a node with others.
 #[derive(Debug)]
-pub struct Sealing(pub(crate) Sessions);
+pub struct Sealing(Sessions);
 
 impl Sealing {
     /// A node of this cluster that has these keys.
@@ -35,10 +37,10 @@ impl Sealing {
         Self(Sessions::new(None, label, &random()).expect("it needs no encryption"))
     }
 
-    /// See [`Sessions::unknown`].
+    /// What to send back for a datagram with [`Barred::NoSession`].
     #[must_use]
     pub fn unknown(datagram: &[u8]) -> Option<Greeting> {
-        Sessions::unknown(datagram)
+        Sessions::error_reply(datagram, Barred::NoSession)
     }
 
     /// See [`Sessions::has_key`].
@@ -52,9 +54,9 @@ impl Sealing {
         self.0.seal(to, frame, out)
     }
 
-    /// See [`Sessions::greet`].
+    /// See [`Sessions::connect`].
     pub fn greet(&mut self, to: SocketPeer) -> Option<Greeting> {
-        self.0.greet(to)
+        self.0.connect(to)
     }
 
     /// See [`Sessions::wait`].
@@ -74,15 +76,19 @@ impl Sealing {
         self.0.waiting()
     }
 
-    /// See [`Sessions::is_greeting`].
+    /// See [`Sessions::is_handshaking`].
     #[must_use]
     pub fn is_greeting(&self) -> bool {
-        self.0.is_greeting()
+        self.0.is_handshaking()
     }
 
     /// See [`Sessions::tick`].
-    pub fn tick(&mut self, send: impl FnMut(SocketPeer, &Greeting)) -> usize {
-        self.0.tick(send)
+    pub fn tick(&mut self, mut send: impl FnMut(SocketPeer, &Greeting)) -> usize {
+        self.0.tick(|to, due| {
+            if let Due::Handshake(datagram) = due {
+                send(to, datagram);
+            }
+        })
     }
 
     /// See [`Sessions::open`].

@@ -36,6 +36,9 @@ pub struct DriverConfig {
     /// The settings that the handshake announces and compares. With `None`, it announces none and accepts any.
     pub parameters: Option<Parameters>,
     /// Whether a node without keys exchanges frames with addresses that have not completed a handshake.
+    ///
+    /// Such an address is sent at most 3 times the bytes of its frames, or 64 times if they have this node's epoch, and
+    /// `max_datagram` bytes whenever a handshake with it times out, after 1.6 seconds.
     pub accept_unvalidated: bool,
 }
 

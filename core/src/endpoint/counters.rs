@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::Refused;
-use super::session::Barred;
+use super::session::OpenError;
 use crate::wire::Malformed;
 
 /// The counters of a node since its start. All of them are taken at the same moment.
@@ -34,7 +34,7 @@ pub struct Incoming {
     pub failures: u64,
 }
 
-/// Datagrams that were dropped, by reason: see [`Refused`], [`Malformed`] and [`Barred`].
+/// Datagrams that were dropped, by reason: see [`Refused`], [`Malformed`] and [`OpenError`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct Refusals {
     /// Larger than [`DriverConfig::max_datagram`](super::DriverConfig::max_datagram).
@@ -154,17 +154,17 @@ impl Refusals {
         } += 1;
     }
 
-    pub(super) fn count_barred(&mut self, reason: &Barred) {
+    pub(super) fn count_unopened(&mut self, reason: &OpenError) {
         *match reason {
-            Barred::Source => &mut self.source,
-            Barred::Malformed(reason) => self.of_malformed(reason),
-            Barred::Encrypted => &mut self.encrypted,
-            Barred::NotEncrypted => &mut self.not_encrypted,
-            Barred::UnknownKey { .. } => &mut self.unknown_key,
-            Barred::Forged => &mut self.forged,
-            Barred::Replayed => &mut self.replayed,
-            Barred::NoSession => &mut self.no_session,
-            Barred::Unsolicited => &mut self.unsolicited,
+            OpenError::Source => &mut self.source,
+            OpenError::Malformed(reason) => self.of_malformed(reason),
+            OpenError::Encrypted => &mut self.encrypted,
+            OpenError::NotEncrypted => &mut self.not_encrypted,
+            OpenError::UnknownKey { .. } => &mut self.unknown_key,
+            OpenError::Forged => &mut self.forged,
+            OpenError::Replayed => &mut self.replayed,
+            OpenError::NoSession => &mut self.no_session,
+            OpenError::Unsolicited => &mut self.unsolicited,
         } += 1;
     }
 

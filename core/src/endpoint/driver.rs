@@ -78,6 +78,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         let DriverConfig { label, max_datagram, .. } = *config;
         let epoch = node.me().epoch();
         config.validate(epoch)?;
+        let gate = Gate { label, epoch, max_datagram };
         let mut driver = Self {
             random: FromRng(Xoshiro256PlusPlus::seed_from_u64(config.rng_seed)),
             effects: Effects::new(),
@@ -87,9 +88,9 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
                 .map(|recording| TraceRecorder::new(recording, &node)),
             // Another stream than the machine's, so that the machine's draws do not depend on its timers.
             timers: Timers::new(config.tick, !config.rng_seed),
-            sessions: Sessions::new(config.keys.as_ref(), label, secret)?,
+            sessions: Sessions::from_config(config, gate, secret)?,
             handshake_deadline: None,
-            gate: Gate { label, epoch, max_datagram },
+            gate,
             frames: BytesMut::new(),
             outbound: Outbound::new(config, epoch),
             notices: VecDeque::new(),
@@ -276,7 +277,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
     }
 
     fn arm_handshake_timer(&mut self, now: Duration) {
-        if self.handshake_deadline.is_none() && self.sessions.is_greeting() {
+        if self.handshake_deadline.is_none() && self.sessions.is_handshaking() {
             self.handshake_deadline = Some(now.saturating_add(HANDSHAKE_TICK));
         }
     }

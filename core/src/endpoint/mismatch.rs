@@ -1,4 +1,4 @@
-//! Datagrams that show a wrong setting. Their senders cannot notice that they are dropped, so the receiver reports them.
+//! Wrong settings, as dropped datagrams and refused handshakes show them.
 
 use alloc::vec::Vec;
 use core::fmt::{self, Display};
@@ -6,7 +6,7 @@ use core::mem::discriminant;
 use core::net::SocketAddr;
 use core::time::Duration;
 
-use super::session::Barred;
+use super::session::OpenError;
 use super::{Dropped, Refused};
 use crate::keys::KeyId;
 use crate::wire::{Malformed, VERSION};
@@ -49,6 +49,11 @@ pub enum Mismatch {
         /// The peer's key.
         theirs: KeyId,
     },
+    /// The peer does not have the key that this node uses.
+    KeyRejected {
+        /// The active key of this node.
+        ours: KeyId,
+    },
     /// The versions of the wire format differ.
     Version {
         /// The peer's version.
@@ -66,7 +71,7 @@ impl Mismatch {
             Self::MaxDatagram { .. } => "max-datagram",
             Self::Overlay { .. } => "overlay",
             Self::Label | Self::NotAuthentic => "label",
-            Self::Encryption { .. } | Self::Key { .. } => "key",
+            Self::Encryption { .. } | Self::Key { .. } | Self::KeyRejected { .. } => "key",
             Self::Version { .. } => "version",
             Self::Protocol => "protocol",
         }
@@ -104,6 +109,9 @@ impl Mismatch {
             Self::Key { theirs } => {
                 write!(f, "{dropped} that was made with another key ({theirs})")
             }
+            Self::KeyRejected { ours } => {
+                write!(f, "{peer} does not have the key of this node ({ours})")
+            }
             Self::Version { theirs } => {
                 write!(f, "{dropped} in version {theirs} of the format, not {VERSION}")
             }
@@ -117,7 +125,7 @@ impl Mismatch {
             Self::Overlay { .. } => "set overlay on all nodes of the group, or on none",
             Self::Label | Self::NotAuthentic => "give all nodes of the group the same label",
             Self::Encryption { ours: false } => "start it with the key of the group",
-            Self::Encryption { .. } | Self::Key { .. } => {
+            Self::Encryption { .. } | Self::Key { .. } | Self::KeyRejected { .. } => {
                 "give all nodes of the group the same key"
             }
             Self::Version { .. } => "run the same release on all nodes of the group",
@@ -131,18 +139,17 @@ impl Mismatch {
             Dropped::Frame(Refused::Oversized { limit }) => {
                 Self::MaxDatagram { ours: limit, theirs: None }
             }
-            Dropped::Frame(Refused::Malformed(how)) | Dropped::Session(Barred::Malformed(how)) => {
-                match how {
-                    Malformed::Version { version } => Self::Version { theirs: version },
-                    Malformed::UnknownKind { .. } => Self::Protocol,
-                    Malformed::Label => Self::Label,
-                    _ => return None,
-                }
-            }
-            Dropped::Session(Barred::Encrypted) => Self::Encryption { ours: false },
-            Dropped::Session(Barred::NotEncrypted) => Self::Encryption { ours: true },
-            Dropped::Session(Barred::UnknownKey { id }) => Self::Key { theirs: id },
-            Dropped::Session(Barred::Forged) => Self::NotAuthentic,
+            Dropped::Frame(Refused::Malformed(how))
+            | Dropped::Session(OpenError::Malformed(how)) => match how {
+                Malformed::Version { version } => Self::Version { theirs: version },
+                Malformed::UnknownKind { .. } => Self::Protocol,
+                Malformed::Label => Self::Label,
+                _ => return None,
+            },
+            Dropped::Session(OpenError::Encrypted) => Self::Encryption { ours: false },
+            Dropped::Session(OpenError::NotEncrypted) => Self::Encryption { ours: true },
+            Dropped::Session(OpenError::UnknownKey { id }) => Self::Key { theirs: id },
+            Dropped::Session(OpenError::Forged) => Self::NotAuthentic,
             _ => return None,
         })
     }

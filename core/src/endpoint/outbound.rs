@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use rand::SeedableRng;
 use rand::rngs::Xoshiro256PlusPlus;
 
-use super::session::{Sealed, Sessions};
+use super::session::{Due, Sealed, Sessions};
 use super::transmit::Queue;
 use super::{DriverConfig, Loss, Outgoing};
 use crate::wire::{Wire, encode_addressee, encode_message, encode_sender};
@@ -70,7 +70,7 @@ impl Outbound {
         if sealed == Sealed::Yes {
             return;
         }
-        if let Some(hello) = sessions.greet(to) {
+        if let Some(hello) = sessions.connect(to) {
             self.queue.push_handshake(to, &hello);
         }
         if sealed == Sealed::No && !sessions.wait(to, &self.frame) {
@@ -88,9 +88,12 @@ impl Outbound {
     /// Repeats the handshake datagrams that were not answered.
     pub(super) fn retransmit_handshakes(&mut self, sessions: &mut Sessions, count: &mut Outgoing) {
         let mut peers = Vec::new();
-        let expired = sessions.tick(|to, datagram| {
-            self.queue.push_handshake(to, datagram);
-            peers.push(to);
+        let expired = sessions.tick(|to, due| match due {
+            Due::Handshake(datagram) => {
+                self.queue.push_handshake(to, datagram);
+                peers.push(to);
+            }
+            Due::Frame(frame) => self.queue.push(to, |out| out.extend_from_slice(frame)),
         });
         count.unanswered += expired as u64;
         // Their response may have come from another address.

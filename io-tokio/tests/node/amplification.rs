@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 use std::net::UdpSocket;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rand::SeedableRng;
 use rand::rngs::Xoshiro256PlusPlus;
@@ -10,12 +10,12 @@ use rumormill_core::wire::{Header, encode_frame};
 use rumormill_core::{
     Effect, Effects, Epoch, Event, FromRng, Neighborhood, Node, Protocol, SocketPeer,
 };
-use rumormill_tokio::{Config, Handle};
+use rumormill_tokio::{Config, Handle, KeyRing};
 use tokio::time::sleep;
 
 use crate::churn::{Machine, machine};
 use crate::parrot::Request;
-use crate::support::{LOOPBACK, config, label, parrot, soon, start, with_key};
+use crate::support::{LOOPBACK, Settings, config, label, parrot, ring, soon, start, with_key};
 
 type Message = <Machine as Protocol<SocketPeer>>::Message;
 type Timer = <Machine as Protocol<SocketPeer>>::Timer;
@@ -109,13 +109,13 @@ fn play(members: &mut [Invented], forged: SocketPeer, target: SocketPeer) -> Vec
 
 /// An attacker sends to a member of a group what another member would send, with the address of a victim as the source.
 /// It also names members at the addresses of further victims.
-#[tokio::test]
-async fn an_address_that_never_answers_gets_no_more_than_came_from_there() {
+/// Returns the victims, and the number of neighbours of each member.
+async fn forge_members(keys: Option<KeyRing>) -> (Vec<Victim>, Vec<usize>) {
     let mut group = Vec::<Handle<Machine>>::new();
     for seed in 0..5 {
         let contact = group.first().map(Handle::peer);
         let machine = |me| Node::new(Neighborhood::new(me, 1000), machine(contact));
-        group.push(start(Config { seed, ..config() }, machine).await);
+        group.push(start(Settings(Config { seed, ..config() }, keys.clone()), machine).await);
     }
     for node in &group {
         while node.look(|node| node.neighborhood.peers().len()).await.expect("it runs") < 4 {
@@ -138,26 +138,49 @@ async fn an_address_that_never_answers_gets_no_more_than_came_from_there() {
     }
     assert_eq!(members[0].node.neighborhood.peers().len(), 6, "they know each other");
     assert!(victims[0].sent > 500, "{} bytes", victims[0].sent);
+    let mut neighbors = Vec::new();
+    for node in group {
+        neighbors.push(node.shutdown().await.expect("it ends").node.neighborhood.peers().len());
+    }
+    (victims, neighbors)
+}
+
+#[tokio::test]
+async fn with_a_key_an_address_that_never_answers_gets_no_more_than_came_from_there() {
+    let (victims, neighbors) = forge_members(Some(ring(1))).await;
     for victim in &victims {
         let received: usize = victim.received().iter().sum();
         assert!(received <= victim.sent, "{received} bytes for {}", victim.sent);
     }
-    for node in group {
-        let members = node.shutdown().await.expect("it ends").node.neighborhood;
-        assert_eq!(members.peers().len(), 4, "no victim became a member");
+    assert_eq!(neighbors, [4; 5], "no victim became a member");
+}
+
+#[tokio::test]
+async fn without_a_key_an_address_that_never_answers_gets_no_more_than_its_budget() {
+    let began = Instant::now();
+    let (victims, members) = forge_members(None).await;
+    let handshakes = members.len() * (began.elapsed().as_millis() as usize).div_ceil(1600);
+    for victim in &victims {
+        let received: usize = victim.received().iter().sum();
+        let budget = 64 * victim.sent + handshakes * (5 * 72 + 1200);
+        assert!(received <= budget, "{received} bytes for {}", victim.sent);
     }
 }
 
-/// A member can name any address. The others greet it, and send nothing else.
+/// A member can name any address.
 #[tokio::test]
-async fn an_address_that_only_others_have_named_gets_greetings_only() {
-    for settings in [config().into(), with_key(1)] {
+async fn an_address_that_only_others_have_named_gets_hellos_and_without_a_key_the_allowance() {
+    let (hellos, allowance) = (vec![72; 5], [72, 72, 72, 72, 72, 1013].repeat(2));
+    for (settings, mut expected) in [(with_key(1), hellos), (config().into(), allowance)] {
         let named = Victim::new();
         let node = parrot(settings, &[named.peer]).await;
         for _ in 0..10 {
             node.request(Request::Say(vec![0; 1000].into())).await.expect("it runs");
         }
-        soon(node.counters_once(|count| count.outgoing.unanswered == 10)).await;
-        assert_eq!(named.received(), [72; 5]);
+        soon(node.counters_once(|count| count.outgoing.attempted() == 10)).await;
+        let mut received = named.received();
+        received.sort_unstable();
+        expected.sort_unstable();
+        assert_eq!(received, expected);
     }
 }

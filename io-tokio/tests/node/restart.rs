@@ -1,10 +1,7 @@
 //! To its neighbours, a restarted process is another peer at the same address.
 
-use std::time::Duration;
-
 use rumormill_core::{Change, Epoch, SocketPeer};
 use rumormill_tokio::{Config, Handle, Notices};
-use tokio::time::sleep;
 
 use crate::parrot::{Notice, Parrot, Request};
 use crate::support::{config, parrot, soon};
@@ -42,12 +39,8 @@ async fn a_restarted_process_replaces_the_earlier_one_and_does_not_get_its_messa
     first.shutdown().await.expect("it ends by itself");
 
     let second = start(20).await;
-    // The first messages are refused until the nodes have greeted each other again.
-    while second.counters().incoming.refused.another_epoch == 0 {
-        say(&witness).await;
-        soon(sleep(Duration::from_millis(50))).await;
-    }
-    assert!(second.counters().incoming.refused.no_session > 0);
+    say(&witness).await;
+    soon(second.counters_once(|count| count.incoming.refused.another_epoch == 1)).await;
     say(&second).await;
     replaced(&mut notices, earlier, second.peer()).await;
     say(&witness).await;

@@ -3,5 +3,6 @@
 mod attacks;
 mod network;
 mod plain;
+mod released;
 mod rotation;
 mod sessions;

@@ -8,7 +8,7 @@ use bytes::{Bytes, BytesMut};
 
 use super::Driver;
 use crate::endpoint::rotation::frame::KEY_MAGIC;
-use crate::endpoint::session::{Barred, Opened, Sessions};
+use crate::endpoint::session::{OpenError, Opened, Sessions};
 use crate::endpoint::{Mismatch, Refused};
 use crate::wire::{DEFAULT_MAX_DATAGRAM, MAGIC, Wire};
 use crate::{Peer, Protocol, SocketPeer};
@@ -23,7 +23,7 @@ const SHARED: usize = DEFAULT_MAX_DATAGRAM;
 pub enum Dropped {
     /// It belongs to no session or handshake.
     #[error(transparent)]
-    Session(Barred),
+    Session(OpenError),
     /// It contains no valid frame for this node.
     #[error(transparent)]
     Frame(Refused),
@@ -53,7 +53,11 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
             return None;
         }
         let frame = copy(frame, &mut self.frames);
-        self.admit(now, source, &frame)
+        let (from, message) = self.admit(now, source, &frame)?;
+        if self.sessions.credit(from, &frame) {
+            self.outbound.send_waiting(&mut self.sessions, from);
+        }
+        Some((from, message))
     }
 
     /// Returns the position of the frame in a datagram, or `None` for a handshake datagram.
@@ -62,17 +66,19 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         now: Duration,
         source: SocketAddr,
         datagram: &mut [u8],
-    ) -> Result<Option<Range<usize>>, Barred> {
+    ) -> Result<Option<Range<usize>>, OpenError> {
         let from = SocketPeer::contact(source);
         if from.is_nowhere() || from == self.node.me().to_contact() {
-            return Err(Barred::Source);
+            return Err(OpenError::Source);
         }
         let (reply, opened) = match self.sessions.open(datagram, source) {
             Ok(Opened::Frame(frame)) => return Ok(Some(frame)),
             Ok(Opened::Greeting { reply }) => (reply, Ok(None)),
-            Err(Barred::NoSession) => (Sessions::unknown(datagram), Err(Barred::NoSession)),
-            Err(reason) => (None, Err(reason)),
+            Err(error) => (Sessions::error_reply(datagram, error), Err(error)),
         };
+        if let Some((peer, mismatch)) = self.sessions.take_mismatch() {
+            self.mismatches.report(now, peer.address(), mismatch);
+        }
         if let Some(reply) = reply {
             self.outbound.queue.push_handshake(from, &reply);
         }
@@ -99,7 +105,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
     fn reject(&mut self, now: Duration, source: SocketAddr, reason: Dropped) {
         let refused = &mut self.counters.incoming.refused;
         match &reason {
-            Dropped::Session(reason) => refused.count_barred(reason),
+            Dropped::Session(reason) => refused.count_unopened(reason),
             Dropped::Frame(reason) => refused.count(reason),
         }
         if let Some(mismatch) = Mismatch::of(reason) {

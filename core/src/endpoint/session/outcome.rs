@@ -4,13 +4,13 @@ use core::ops::Range;
 
 use crate::wire::Malformed;
 
-use super::Greeting;
+use super::HandshakeDatagram;
 use crate::keys::KeyId;
 
 /// Why a datagram does not reach the protocol.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, thiserror::Error)]
-pub enum Barred {
-    /// It is a greeting of this node, or comes from its address, or from one that no node can have.
+pub enum OpenError {
+    /// It is a Hello of this node, or comes from its address, or from one that no node can have.
     #[error("it cannot come from another node")]
     Source,
     /// It does not have the format of a node with a key.
@@ -47,10 +47,10 @@ pub enum Barred {
 pub enum Opened {
     /// A frame, at this place of the datagram.
     Frame(Range<usize>),
-    /// A greeting.
+    /// A datagram of the handshake.
     Greeting {
         /// What to send back to its source.
-        reply: Option<Greeting>,
+        reply: Option<HandshakeDatagram>,
     },
 }
 
@@ -59,9 +59,19 @@ pub enum Opened {
 pub enum Sealed {
     /// It was.
     Yes,
-    /// It was, and the session should be replaced: call [`Sessions::greet`](super::Sessions::greet).
+    /// It was, and the session should be replaced: call [`Sessions::connect`](super::Sessions::connect).
     Renew,
-    /// There is no session, and nothing was written: call [`Sessions::greet`](super::Sessions::greet) and
+    /// There is no session, and nothing was written: call [`Sessions::connect`](super::Sessions::connect) and
     /// [`Sessions::wait`](super::Sessions::wait).
     No,
+}
+
+/// What [`Sessions::tick`](super::Sessions::tick) wants to be sent.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Due<'a> {
+    /// A datagram of the handshake.
+    Handshake(&'a HandshakeDatagram),
+    /// A plain frame for a peer that may have no handshake. Only a node that accepts unvalidated addresses has these.
+    Frame(&'a [u8]),
 }

@@ -1,4 +1,10 @@
-//! Transport parameters.
+//! Transport parameters, as in QUIC: settings that the handshake compares.
+
+use core::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::endpoint::Mismatch;
 
 /// The settings on which two nodes must agree.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -15,5 +21,67 @@ impl Parameters {
     #[must_use]
     pub const fn new(max_datagram: u16, overlay: bool) -> Self {
         Self { max_datagram, overlay }
+    }
+}
+
+/// The bytes in which a node announces its [`Parameters`]: `max_datagram` (2; zero for none), flags (1; the lowest bit
+/// is `overlay`), and 13 reserved ones. Reserved bits are sent as zeros, authenticated, and ignored.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
+pub struct Extensions(pub(super) [u8; 16]);
+
+impl Extensions {
+    /// Whether both announce parameters, and different ones.
+    #[must_use]
+    pub fn conflict_with(self, theirs: Self) -> bool {
+        self.mismatch(theirs).is_some()
+    }
+
+    pub(super) fn mismatch(self, theirs: Self) -> Option<Mismatch> {
+        let (ours, theirs) = (self.parameters()?, theirs.parameters()?);
+        if ours.max_datagram != theirs.max_datagram {
+            let (ours, theirs) = (ours.max_datagram.into(), Some(theirs.max_datagram.into()));
+            return Some(Mismatch::MaxDatagram { ours, theirs });
+        }
+        (ours.overlay != theirs.overlay).then_some(Mismatch::Overlay { ours: ours.overlay })
+    }
+
+    pub(super) fn parameters(self) -> Option<Parameters> {
+        let [high, low, flags, ..] = self.0;
+        let max_datagram = u16::from_be_bytes([high, low]);
+        (max_datagram != 0).then_some(Parameters { max_datagram, overlay: flags & 1 == 1 })
+    }
+}
+
+impl From<Parameters> for Extensions {
+    fn from(parameters: Parameters) -> Self {
+        let mut bytes = [0; 16];
+        bytes[..2].copy_from_slice(&parameters.max_datagram.to_be_bytes());
+        bytes[2] = parameters.overlay.into();
+        Self(bytes)
+    }
+}
+
+impl fmt::Debug for Extensions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.parameters().fmt(f)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn reserved_bits_are_ignored(max_datagram in 1..=u16::MAX, overlay: bool, flags: u8, rest: [u8; 13]) {
+            let parameters = Parameters { max_datagram, overlay };
+            let mut later = Extensions::from(parameters);
+            later.0[2] |= flags << 1;
+            later.0[3..].copy_from_slice(&rest);
+            prop_assert_eq!(later.parameters(), Some(parameters));
+            prop_assert!(!later.conflict_with(parameters.into()));
+        }
     }
 }

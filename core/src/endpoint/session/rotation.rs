@@ -4,8 +4,8 @@ use alloc::vec::Vec;
 
 use crate::{Peer as _, SocketPeer};
 
-use super::format::ClusterKey;
-use super::{Peer, Sessions};
+use super::Sessions;
+use super::crypto::Crypto as _;
 use crate::keys::{Key, KeyId, KeyRefused, KeyRing};
 
 /// A key of a running node.
@@ -23,12 +23,13 @@ impl Sessions {
     /// The keys, the active one first.
     #[must_use]
     pub fn keys(&self) -> Vec<KeyState> {
-        let state = |(place, key): (usize, &ClusterKey)| {
-            let latest = self.peers.values().filter_map(|peer| peer.sessions.first());
-            let sessions = latest.filter(|session| session.key == key.id).count();
-            KeyState { id: key.id, is_active: place == 0, sessions }
+        let active = self.handshake.crypto.active_key();
+        let state = |id| KeyState {
+            id,
+            is_active: id == active,
+            sessions: self.handshake.sessions_with(id),
         };
-        self.keys.iter().enumerate().map(state).collect()
+        self.handshake.crypto.ids().map(state).collect()
     }
 
     /// The keys themselves.
@@ -38,9 +39,8 @@ impl Sessions {
 
     /// With how many of these nodes the latest session has another key than the active one.
     pub(crate) fn outdated(&self, nodes: &[SocketPeer]) -> usize {
-        let latest = |node: &SocketPeer| self.peers.get(&node.to_contact())?.sessions.first();
-        let active = self.keys[0].id;
-        nodes.iter().filter_map(latest).filter(|session| session.key != active).count()
+        let keys = nodes.iter().filter_map(|node| self.handshake.session_key(node.to_contact()));
+        keys.filter(|key| *key != self.handshake.crypto.active_key()).count()
     }
 
     /// Accepts another key, too.
@@ -49,17 +49,17 @@ impl Sessions {
     /// When there are [`MAX_KEYS`](crate::keys::MAX_KEYS) keys.
     pub fn install(&mut self, key: &Key) -> Result<(), KeyRefused> {
         self.ring.install(key)?;
-        self.keys = ClusterKey::all(&self.ring, &self.label);
+        self.derive_keys();
         Ok(())
     }
 
-    /// Encrypts with this key from now on. Sessions with other keys remain in use until the other nodes have answered to
-    /// greetings with this one.
+    /// Encrypts with this key from now on. Sessions with other keys remain in use until the other nodes have completed a
+    /// handshake with this one.
     ///
     /// # Errors
     /// When the node does not have the key.
     pub fn activate(&mut self, id: KeyId) -> Result<(), KeyRefused> {
-        if self.keys[0].id != id {
+        if self.handshake.crypto.active_key() != id {
             self.ring.activate(id)?;
             self.use_ring();
         }
@@ -82,23 +82,14 @@ impl Sessions {
         self.use_ring();
     }
 
-    /// Ends the sessions with keys that are not in the ring. Lets the next [`tick`](Self::tick) greet all nodes whose
-    /// session does not have the active key.
+    fn derive_keys(&mut self) {
+        // A node with a key sends no plain frame.
+        self.unvalidated = None;
+        self.handshake.crypto.set_keys(&self.ring);
+    }
+
     fn use_ring(&mut self) {
-        self.keys = ClusterKey::all(&self.ring, &self.label);
-        let keys = &self.keys;
-        for peer in self.peers.values_mut() {
-            peer.sessions.retain(|session| keys.iter().any(|key| key.id == session.key));
-        }
-        let active = keys[0].id;
-        let is_old =
-            |peer: &Peer| peer.sessions.first().is_none_or(|session| session.key != active);
-        let old = self.peers.iter().filter(|(_, peer)| is_old(peer)).map(|(&place, _)| place);
-        let mut old: Vec<_> = old.collect();
-        old.sort_unstable();
-        for place in self.attempts.begin_again(old) {
-            let (token, hello) = self.hello();
-            self.attempts.begin(place, token, hello);
-        }
+        self.derive_keys();
+        self.handshake.rekey(&self.ring.ids());
     }
 }

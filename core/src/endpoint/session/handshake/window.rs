@@ -1,12 +1,14 @@
 //! Which of the latest datagrams of a session have arrived (RFC 6479).
 
+use serde::{Deserialize, Serialize};
+
 /// The number of words, each for 64 datagrams. One of them is in use again while it still contains older numbers, so
 /// a datagram may be late by 960 others.
 const WORDS: usize = 16;
 
 const LATEST: u64 = 64 * (WORDS as u64 - 1);
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Window {
     /// The number after the greatest one that has arrived.
     next: u64,
@@ -19,21 +21,21 @@ impl Window {
         if number >= self.next {
             return number < u64::MAX;
         }
-        self.next - number <= LATEST && self.words[place(number / 64)] >> (number % 64) & 1 == 0
+        self.next - number <= LATEST && self.words[index(number / 64)] >> (number % 64) & 1 == 0
     }
 
     /// Notes a number that is new.
     pub(super) fn insert(&mut self, number: u64) {
         let untouched = self.next.div_ceil(64);
         for word in (untouched..=number / 64).take(WORDS) {
-            self.words[place(word)] = 0;
+            self.words[index(word)] = 0;
         }
         self.next = self.next.max(number + 1);
-        self.words[place(number / 64)] |= 1 << (number % 64);
+        self.words[index(number / 64)] |= 1 << (number % 64);
     }
 }
 
-fn place(word: u64) -> usize {
+fn index(word: u64) -> usize {
     (word % WORDS as u64) as usize
 }
 

@@ -1,0 +1,66 @@
+//! The frames that wait for a handshake.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::mem;
+
+use crate::SocketPeer;
+
+/// The most bytes that wait, for all peers together.
+const CAPACITY: usize = 4 << 20;
+
+#[derive(Debug, Default)]
+pub(super) struct Backlog {
+    /// No queue is empty.
+    queues: BTreeMap<SocketPeer, Queue>,
+    bytes: usize,
+}
+
+#[derive(Debug, Default)]
+struct Queue {
+    frames: Vec<Vec<u8>>,
+    has_timed_out: bool,
+}
+
+impl Backlog {
+    /// Returns false if the backlog is full.
+    pub(super) fn push(&mut self, to: SocketPeer, frame: &[u8]) -> bool {
+        let fits = self.bytes + frame.len() <= CAPACITY;
+        if fits {
+            self.bytes += frame.len();
+            self.queues.entry(to).or_default().frames.push(frame.into());
+        }
+        fits
+    }
+
+    /// Removes the oldest frames for a peer, of at most `budget` bytes together.
+    pub(super) fn take(&mut self, to: SocketPeer, budget: usize) -> Vec<Vec<u8>> {
+        let Some(Queue { frames, .. }) = self.queues.get_mut(&to) else { return Vec::new() };
+        let (mut count, mut bytes) = (0, 0);
+        while let Some(frame) = frames.get(count)
+            && bytes + frame.len() <= budget
+        {
+            (count, bytes) = (count + 1, bytes + frame.len());
+        }
+        self.bytes -= bytes;
+        let taken = frames.drain(..count).collect();
+        if frames.is_empty() {
+            self.queues.remove(&to);
+        }
+        taken
+    }
+
+    /// Notes a timeout. Returns whether frames wait for the peer, and it is the first one since they do.
+    pub(super) fn note_timeout(&mut self, to: SocketPeer) -> bool {
+        self.queues.get_mut(&to).is_some_and(|queue| !mem::replace(&mut queue.has_timed_out, true))
+    }
+
+    pub(super) fn contains(&self, to: SocketPeer) -> bool {
+        self.queues.contains_key(&to)
+    }
+
+    /// The number of frames.
+    pub(super) fn len(&self) -> usize {
+        self.queues.values().map(|queue| queue.frames.len()).sum()
+    }
+}

@@ -1,0 +1,97 @@
+//! The messages of the handshake, and the cryptography that it needs: real on a network, symbolic in a model checker.
+
+use core::fmt::Debug;
+
+use serde::{Deserialize, Serialize};
+
+use super::OpenError;
+pub use super::parameters::Extensions;
+use crate::Peer;
+use crate::keys::KeyId;
+
+/// The keys of a node, and the secret of its process.
+pub trait Crypto {
+    /// The address of a node.
+    type Peer: Peer;
+    /// A node's contribution to the key of a session.
+    type Token: Copy + Eq + Debug;
+    /// A message authentication code.
+    type Mac: Copy + Debug;
+    /// The key of a session.
+    type Cipher;
+
+    /// The key with which this node begins handshakes.
+    fn active_key(&self) -> KeyId;
+
+    /// Whether frames are encrypted.
+    fn encrypts(&self) -> bool;
+
+    /// A token that only this process can make. That of a responder is bound to the initiator's token and address.
+    fn token(&self, number: u64, bound_to: Option<(Self::Token, Self::Peer)>) -> Self::Token;
+
+    /// The number that a token claims to have.
+    fn number(token: &Self::Token) -> u64;
+
+    /// The identifier of the session with this token of the responder.
+    fn session_id(token: &Self::Token) -> SessionId;
+
+    /// Authenticates a message with the active key, or with that of a packet that was just verified.
+    fn sign(&self, key: KeyId, message: Message<Self::Token>) -> Signed<Self>;
+
+    /// Checks that a packet was signed with one of the keys.
+    ///
+    /// # Errors
+    /// When the key is unknown, or the code is wrong.
+    fn verify(&self, packet: &Signed<Self>) -> Result<(), OpenError>;
+
+    /// Derives the key of a session, if frames are encrypted.
+    fn cipher(&self, key: KeyId, tokens: [Self::Token; 2]) -> Option<Self::Cipher>;
+}
+
+/// Distinguishes the sessions of two nodes.
+pub type SessionId = [u8; 4];
+
+/// A message of the handshake. The first token is the initiator's, the second the responder's.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub enum Message<T> {
+    /// Begins a handshake, with the initiator's parameters.
+    Hello(T, Extensions),
+    /// Asks the initiator to prove its address.
+    Challenge(T, T),
+    /// Proves it.
+    Answer(T, T),
+    /// Refuses a Hello, with the responder's parameters.
+    Reject(T, Extensions),
+}
+
+/// A message with its authentication.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub struct Packet<T, M> {
+    /// The key of the code.
+    pub key: KeyId,
+    /// The message.
+    pub message: Message<T>,
+    /// The code.
+    pub mac: M,
+}
+
+/// A packet with the tokens and codes of `C`.
+pub type Signed<C> = Packet<<C as Crypto>::Token, <C as Crypto>::Mac>;
+
+/// The role of a node in the handshake of a session.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub enum Side {
+    /// It sent the Hello.
+    Initiator,
+    /// It sent the Challenge.
+    Responder,
+}
+
+/// What must differ between any two datagrams of a session.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub struct Nonce {
+    /// The sender.
+    pub side: Side,
+    /// How many datagrams it has sent before.
+    pub number: u64,
+}

@@ -1,0 +1,418 @@
+//! The handshake, by which two nodes validate each other's address and agree on a session.
+//!
+//! ```text
+//! A has a frame for B, and no session:
+//!     a := a new token; send Hello(a, parameters) to B; retransmit it until B responds, or the attempt times out
+//! B receives Hello(a, parameters) from A:
+//!     if they conflict with its own: send Reject(a, its own) to A
+//!     else: b := a new token, bound to a and the address of A; send Challenge(a, b) to A; remember nothing
+//! A receives the first Challenge(a, b) for its attempt with the token a:
+//!     begin the session (a, b); send Answer(a, b); retransmit it until a frame of the session arrives
+//! B receives Answer(a, b) from A:
+//!     if b is B's own for a and the address of A, and its number is greater than in all earlier Answers of A:
+//!         begin the session (a, b)
+//! A receives Unknown about its latest session with B:
+//!     send Hello; use the session until there is another one
+//! ```
+//!
+//! All messages but Unknown are authenticated with the cluster's key. A token is a number that the process uses once,
+//! and a code of it under the secret of the process. The key of a session is derived from the cluster's key and both
+//! tokens.
+//!
+//! # Why replays change nothing
+//!
+//! - A *frame* has a number within its session, and each number is accepted once. After a restart the receiver has
+//!   no session, and it never has the same one again, since it makes other tokens.
+//! - A *Hello* causes one Challenge, which the real sender ignores.
+//! - A *Challenge* is accepted only as the first response to the latest Hello.
+//! - An *Answer* is accepted only if its number is greater than in the last one of this address. A node that evicts an
+//!   address refuses all numbers up to that one, from any address.
+//!
+//! No clock is involved. No nonce is used twice, since each session has its own key, and each side counts its datagrams.
+
+mod session;
+mod window;
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::endpoint::session::OpenError;
+use crate::endpoint::session::crypto::{
+    Crypto, Extensions, Message, Nonce, Packet, SessionId, Side, Signed,
+};
+use crate::keys::KeyId;
+use session::Session;
+
+/// The handshakes and sessions of a node.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound(
+    serialize = "C: Serialize, C::Token: Serialize, C::Mac: Serialize, C::Cipher: Serialize",
+    deserialize = "C: DeserializeOwned, C::Token: DeserializeOwned, C::Mac: DeserializeOwned, C::Cipher: DeserializeOwned"
+))]
+pub struct Handshake<C: Crypto> {
+    /// The keys. Call [`rekey`](Self::rekey) after removing or activating one.
+    pub crypto: C,
+    /// What this node announces.
+    pub extensions: Extensions,
+    limits: Limits,
+    /// The number of the last token.
+    issued: u64,
+    /// No Answer with this number or a smaller one is accepted.
+    floor: u64,
+    peers: BTreeMap<C::Peer, Validated<C::Cipher>>,
+    /// A logical clock, to find the least recently used peers.
+    clock: u64,
+    attempts: BTreeMap<C::Peer, Attempt<C::Token, C::Mac>>,
+}
+
+/// The bounds of the state.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct Limits {
+    /// The most validated peers, and the most attempts. At least 1.
+    pub peers: usize,
+    /// The ticks after which an attempt times out.
+    pub timeout: u8,
+}
+
+/// A peer that has proved its address.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+struct Validated<K> {
+    /// The session in which frames are sent. Without encryption there is none.
+    latest: Option<Box<Session<K>>>,
+    /// For frames in flight. After simultaneous handshakes it may be the peer's latest one.
+    previous: Option<Box<Session<K>>>,
+    /// The number in the last accepted Answer.
+    answered: u64,
+    last_used: u64,
+}
+
+/// A handshake that this node has begun. It is kept until its timeout, which limits the rate of handshakes.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+struct Attempt<T, M> {
+    token: T,
+    /// The Hello or the Answer, until the peer is known to have the session.
+    retransmit: Option<Packet<T, M>>,
+    session: Option<SessionId>,
+    age: u8,
+}
+
+/// How to send a frame.
+#[derive(Debug)]
+pub enum Protection<'a, K> {
+    /// As it is.
+    Plain,
+    /// Encrypted.
+    Sealed {
+        /// The session.
+        id: SessionId,
+        /// Its key.
+        cipher: &'a K,
+        /// A nonce that was not used with this key.
+        nonce: Nonce,
+        /// Whether a new handshake should replace the session.
+        is_stale: bool,
+    },
+}
+
+/// The results of an authentic packet.
+#[derive(Debug)]
+pub struct Received<C: Crypto> {
+    /// What to send back to its source.
+    pub reply: Option<Packet<C::Token, C::Mac>>,
+    /// A peer whose parameters prevent a session.
+    pub conflict: Option<(C::Peer, Extensions)>,
+}
+
+impl<C: Crypto> Handshake<C> {
+    /// A node without sessions, which announces no parameters.
+    pub fn new(crypto: C, limits: Limits) -> Self {
+        let (peers, attempts, extensions) = Default::default();
+        Self { crypto, extensions, limits, issued: 0, floor: 0, peers, clock: 1, attempts }
+    }
+
+    /// Begins a handshake and returns its Hello, unless there is an attempt already.
+    pub fn connect(&mut self, to: C::Peer) -> Option<Signed<C>> {
+        let can_begin = self.attempts.len() < self.limits.peers && !self.attempts.contains_key(&to);
+        can_begin.then(|| self.begin_attempt(to))
+    }
+
+    fn begin_attempt(&mut self, to: C::Peer) -> Signed<C> {
+        self.issued += 1;
+        let token = self.crypto.token(self.issued, None);
+        let hello =
+            self.crypto.sign(self.crypto.active_key(), Message::Hello(token, self.extensions));
+        self.attempts.insert(to, Attempt { token, retransmit: Some(hello), session: None, age: 0 });
+        hello
+    }
+
+    /// Retransmits after 1, 2, 4, ... ticks. Returns the peers whose attempts have timed out.
+    pub fn tick(&mut self, mut send: impl FnMut(C::Peer, &Signed<C>)) -> Vec<C::Peer> {
+        let expired = self.attempts.extract_if(.., |&to, attempt| {
+            attempt.age += 1;
+            if attempt.age == self.limits.timeout {
+                return true;
+            }
+            if attempt.age.is_power_of_two()
+                && let Some(packet) = &attempt.retransmit
+            {
+                send(to, packet);
+            }
+            false
+        });
+        expired.map(|(to, _)| to).collect()
+    }
+
+    /// Handles a packet.
+    ///
+    /// # Errors
+    /// When it is not authentic, is a replay, or responds to nothing.
+    pub fn on_packet(
+        &mut self,
+        from: C::Peer,
+        packet: &Signed<C>,
+    ) -> Result<Received<C>, OpenError> {
+        self.crypto.verify(packet)?;
+        let key = packet.key;
+        let (reply, conflict) = match packet.message {
+            Message::Hello(a, theirs) if self.extensions.conflict_with(theirs) => {
+                let reject = self.crypto.sign(key, Message::Reject(a, self.extensions));
+                (Some(reject), Some((from, theirs)))
+            }
+            Message::Hello(a, _) => (Some(self.on_hello(from, key, a)?), None),
+            Message::Challenge(a, b) => {
+                // A host with several addresses may respond from another one, which this does not validate.
+                let dialed = self.destination_of(a)?;
+                (self.on_challenge(dialed, key, [a, b]), None)
+            }
+            Message::Answer(a, b) => {
+                self.on_answer(from, key, [a, b])?;
+                (None, None)
+            }
+            Message::Reject(a, theirs) => (None, Some((self.destination_of(a)?, theirs))),
+        };
+        Ok(Received { reply, conflict })
+    }
+
+    fn on_hello(&mut self, from: C::Peer, key: KeyId, a: C::Token) -> Result<Signed<C>, OpenError> {
+        if a == self.crypto.token(C::number(&a), None) {
+            // It is a Hello of this node.
+            return Err(OpenError::Source);
+        }
+        self.issued += 1;
+        let b = self.responder_token(self.issued, a, from);
+        Ok(self.crypto.sign(key, Message::Challenge(a, b)))
+    }
+
+    fn on_challenge(
+        &mut self,
+        to: C::Peer,
+        key: KeyId,
+        [a, b]: [C::Token; 2],
+    ) -> Option<Signed<C>> {
+        let attempt = self.attempts.get_mut(&to)?;
+        if attempt.session.is_some() {
+            // The Hello was retransmitted, or the peer's own handshake was faster.
+            return None;
+        }
+        let answer = self.crypto.sign(key, Message::Answer(a, b));
+        (attempt.session, attempt.retransmit) = (Some(C::session_id(&b)), Some(answer));
+        self.begin_session(to, key, [a, b], Side::Initiator);
+        Some(answer)
+    }
+
+    fn on_answer(
+        &mut self,
+        from: C::Peer,
+        key: KeyId,
+        [a, b]: [C::Token; 2],
+    ) -> Result<(), OpenError> {
+        let number = C::number(&b);
+        if b != self.responder_token(number, a, from) {
+            return Err(OpenError::Unsolicited);
+        }
+        let last = self.peers.get(&from).map_or(0, |peer| peer.answered);
+        if number == last {
+            // It was retransmitted before a frame of this node arrived.
+            return Ok(());
+        }
+        if number <= last.max(self.floor) {
+            return Err(OpenError::Replayed);
+        }
+        if let Some(attempt) = self.attempts.get_mut(&from)
+            && attempt.session.is_none()
+        {
+            (attempt.session, attempt.retransmit) = (Some(C::session_id(&b)), None);
+        }
+        self.begin_session(from, key, [a, b], Side::Responder).answered = number;
+        Ok(())
+    }
+
+    /// Handles the report that the peer does not know a session, or without encryption this address. Any host can forge
+    /// it, so it only leads to a Hello.
+    ///
+    /// # Errors
+    /// When this node does not know it either.
+    pub fn on_unknown(
+        &mut self,
+        from: C::Peer,
+        id: Option<SessionId>,
+    ) -> Result<Option<Signed<C>>, OpenError> {
+        let peer = self.peers.get(&from).ok_or(OpenError::Unsolicited)?;
+        let [latest, previous] =
+            [&peer.latest, &peer.previous].map(|session| Some(session.as_ref()?.id));
+        if id == latest {
+            Ok(self.connect(from))
+        } else if id == previous {
+            Ok(None)
+        } else {
+            Err(OpenError::Unsolicited)
+        }
+    }
+
+    fn responder_token(&self, number: u64, a: C::Token, from: C::Peer) -> C::Token {
+        self.crypto.token(number, Some((a, from)))
+    }
+
+    fn begin_session(
+        &mut self,
+        with: C::Peer,
+        key: KeyId,
+        tokens: [C::Token; 2],
+        side: Side,
+    ) -> &mut Validated<C::Cipher> {
+        if self.peers.len() >= self.limits.peers && !self.is_validated(with) {
+            self.evict();
+        }
+        let (id, cipher) = (C::session_id(&tokens[1]), self.crypto.cipher(key, tokens));
+        let new = Validated { latest: None, previous: None, answered: 0, last_used: 0 };
+        let peer = self.peers.entry(with).or_insert(new);
+        peer.previous = peer.latest.take();
+        peer.latest = cipher.map(|cipher| Box::new(Session::new(id, key, cipher, side)));
+        peer.touch(&mut self.clock);
+        peer
+    }
+
+    /// Evicts the least recently used eighth of the peers, so that it is rarely needed.
+    fn evict(&mut self) {
+        let mut times: Vec<_> = self.peers.values().map(|peer| peer.last_used).collect();
+        let (_, &mut last, _) = times.select_nth_unstable(self.limits.peers / 8);
+        for (_, evicted) in self.peers.extract_if(.., |_, peer| peer.last_used <= last) {
+            self.floor = self.floor.max(evicted.answered);
+        }
+    }
+
+    /// How to send the next frame to a peer, or `None` if that needs a handshake.
+    pub fn protect(&mut self, to: C::Peer) -> Option<Protection<'_, C::Cipher>> {
+        let peer = self.peers.get_mut(&to)?;
+        peer.touch(&mut self.clock);
+        if !self.crypto.encrypts() {
+            return Some(Protection::Plain);
+        }
+        let session = peer.latest.as_mut()?;
+        let nonce = session.next_nonce();
+        let is_stale = session.is_stale(self.crypto.active_key());
+        Some(Protection::Sealed { id: session.id, cipher: &session.cipher, nonce, is_stale })
+    }
+
+    /// Handles a frame at a node without encryption. Returns whether its source is validated.
+    pub fn on_plain(&mut self, from: C::Peer) -> bool {
+        let Some(peer) = self.peers.get_mut(&from) else { return false };
+        peer.touch(&mut self.clock);
+        if let Some(attempt) = self.attempts.get_mut(&from) {
+            attempt.retransmit = None;
+        }
+        true
+    }
+
+    /// Handles an encrypted frame, and returns what `decrypt` makes of it.
+    ///
+    /// # Errors
+    /// When the session is unknown, the frame is a replay, or `decrypt` fails.
+    pub fn on_sealed<T>(
+        &mut self,
+        from: C::Peer,
+        id: SessionId,
+        number: u64,
+        decrypt: impl FnOnce(&C::Cipher, Nonce) -> Result<T, OpenError>,
+    ) -> Result<T, OpenError> {
+        let peer = self.peers.get_mut(&from).ok_or(OpenError::NoSession)?;
+        let mut sessions = peer.latest.iter_mut().chain(&mut peer.previous);
+        let session = sessions.find(|session| session.id == id).ok_or(OpenError::NoSession)?;
+        let frame = session.open(number, decrypt)?;
+        peer.touch(&mut self.clock);
+        if let Some(attempt) = self.attempts.get_mut(&from)
+            && attempt.session == Some(id)
+        {
+            attempt.retransmit = None;
+        }
+        Ok(frame)
+    }
+
+    /// Ends the sessions whose key is not `accepted`. The next tick sends a new Hello for each unfinished attempt, and
+    /// to each peer whose session does not have the active key.
+    pub fn rekey(&mut self, accepted: &[KeyId]) {
+        for peer in self.peers.values_mut() {
+            let sessions = peer.latest.take().into_iter().chain(peer.previous.take());
+            let mut kept = sessions.filter(|session| accepted.contains(&session.key));
+            (peer.latest, peer.previous) = (kept.next(), kept.next());
+        }
+        let active = Some(self.crypto.active_key());
+        let is_stale = |&&to: &&C::Peer| self.session_key(to) != active && !self.is_connecting(to);
+        let capacity = self.limits.peers.saturating_sub(self.attempts.len());
+        let stale = self.peers.keys().filter(is_stale).take(capacity);
+        let unfinished = self.attempts.keys().filter(|&&to| self.is_connecting(to));
+        for to in stale.chain(unfinished).copied().collect::<Vec<_>>() {
+            self.begin_attempt(to);
+        }
+    }
+
+    /// The address to which the Hello with this token was sent.
+    ///
+    /// # Errors
+    /// When no attempt has this token.
+    pub fn destination_of(&self, token: C::Token) -> Result<C::Peer, OpenError> {
+        let found = self.attempts.iter().find(|(_, attempt)| attempt.token == token);
+        found.map(|(&to, _)| to).ok_or(OpenError::Unsolicited)
+    }
+
+    /// Whether the peer has proved its address.
+    pub fn is_validated(&self, peer: C::Peer) -> bool {
+        self.peers.contains_key(&peer)
+    }
+
+    /// Whether a Hello to the peer awaits its response.
+    pub fn is_connecting(&self, to: C::Peer) -> bool {
+        self.attempts.get(&to).is_some_and(|attempt| attempt.session.is_none())
+    }
+
+    /// Whether [`tick`](Self::tick) has something to do.
+    pub fn has_attempts(&self) -> bool {
+        !self.attempts.is_empty()
+    }
+
+    /// The key of the latest session with the peer.
+    pub fn session_key(&self, peer: C::Peer) -> Option<KeyId> {
+        Some(self.peers.get(&peer)?.latest.as_ref()?.key)
+    }
+
+    /// The number of peers whose latest session has this key.
+    pub fn sessions_with(&self, key: KeyId) -> usize {
+        self.peers
+            .values()
+            .flat_map(|peer| &peer.latest)
+            .filter(|session| session.key == key)
+            .count()
+    }
+}
+
+impl<K> Validated<K> {
+    /// Makes it the most recently used peer.
+    fn touch(&mut self, clock: &mut u64) {
+        *clock += u64::from(self.last_used != *clock);
+        self.last_used = *clock;
+    }
+}

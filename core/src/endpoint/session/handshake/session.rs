@@ -1,0 +1,72 @@
+//! One side of a session: its nonces and its replay protection.
+
+use serde::{Deserialize, Serialize};
+
+use super::window::Window;
+use crate::endpoint::session::OpenError;
+use crate::endpoint::session::crypto::{Nonce, SessionId, Side};
+use crate::keys::KeyId;
+
+/// The number of datagrams after which a session is replaced. Up to there, an attacker can distinguish encrypted from
+/// random data with a probability of at most 2^-57 (RFC 9001, appendix B.1).
+const CONFIDENTIALITY_LIMIT: u64 = 1 << 23;
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub(super) struct Session<K> {
+    pub(super) id: SessionId,
+    /// The key of the ring from which it was derived.
+    pub(super) key: KeyId,
+    pub(super) cipher: K,
+    side: Side,
+    sent: u64,
+    received: Window,
+}
+
+impl<K> Session<K> {
+    pub(super) fn new(id: SessionId, key: KeyId, cipher: K, side: Side) -> Self {
+        Self { id, key, cipher, side, sent: 0, received: Window::default() }
+    }
+
+    /// Whether another one should replace it: it has encrypted too many datagrams, or this node has chosen its key and
+    /// has another active one now. If both nodes insisted on their active keys, they would replace it without end.
+    pub(super) fn is_stale(&self, active: KeyId) -> bool {
+        self.sent >= CONFIDENTIALITY_LIMIT || (self.side == Side::Initiator && self.key != active)
+    }
+
+    pub(super) fn next_nonce(&mut self) -> Nonce {
+        let nonce = Nonce { side: self.side, number: self.sent };
+        self.sent += 1;
+        nonce
+    }
+
+    /// Accepts the peer's datagram with this number once.
+    pub(super) fn open<T>(
+        &mut self,
+        number: u64,
+        decrypt: impl FnOnce(&K, Nonce) -> Result<T, OpenError>,
+    ) -> Result<T, OpenError> {
+        if !self.received.is_new(number) {
+            return Err(OpenError::Replayed);
+        }
+        let side = if self.side == Side::Initiator { Side::Responder } else { Side::Initiator };
+        let frame = decrypt(&self.cipher, Nonce { side, number })?;
+        // A forged datagram must not take the place of the real one, so this comes last.
+        self.received.insert(number);
+        Ok(frame)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_session_is_replaced_in_time() {
+        let (active, other) = (KeyId([1; 4]), KeyId([2; 4]));
+        let mut session = Session::new([0; 4], active, (), Side::Responder);
+        session.sent = CONFIDENTIALITY_LIMIT - 1;
+        assert!(!session.is_stale(active) && !session.is_stale(other));
+        session.next_nonce();
+        assert!(session.is_stale(active));
+    }
+}

@@ -1,0 +1,115 @@
+//! The cryptography of the handshake on a network: HMAC-SHA-256 for codes, tokens and the keys of sessions.
+
+use alloc::vec::Vec;
+use core::net::IpAddr;
+
+use zeroize::Zeroizing;
+
+use super::OpenError;
+use super::aead::Aead;
+use super::crypto::{Crypto, Message, SessionId};
+use super::format::{Kind, Packet, Token, fields};
+use crate::SocketPeer;
+use crate::keys::{KeyId, KeyRing, Mac};
+use crate::wire::{Label, Malformed};
+
+/// Stands for the key of nodes without one, which is no secret.
+const NO_KEY: KeyId = KeyId([0; 4]);
+
+#[derive(Debug)]
+pub(super) struct Secrets {
+    label: Label,
+    /// The accepted keys, bound to the label. The first one is active.
+    keys: Vec<(KeyId, Mac)>,
+    /// The key of tokens. Only this process knows it.
+    process: Mac,
+}
+
+impl Secrets {
+    pub(super) fn new(ring: &KeyRing, label: Label, secret: &[u8; 32]) -> Self {
+        let mut secrets = Self { label, keys: Vec::new(), process: Mac::new(secret) };
+        secrets.set_keys(ring);
+        secrets
+    }
+
+    pub(super) fn set_keys(&mut self, ring: &KeyRing) {
+        let bound = |root: Mac| Mac::new(&root.sign(&[b"label", self.label.as_str().as_bytes()]));
+        self.keys = ring.keys().iter().map(|key| (key.id(), bound(key.root()))).collect();
+        if self.keys.is_empty() {
+            self.keys.push((NO_KEY, bound(Mac::new(b"no key"))));
+        }
+    }
+
+    pub(super) fn ids(&self) -> impl Iterator<Item = KeyId> {
+        self.keys.iter().map(|(id, _)| *id)
+    }
+
+    fn key(&self, id: KeyId) -> Result<&Mac, OpenError> {
+        self.keys.iter().find(|key| key.0 == id).map(|key| &key.1).ok_or(match id {
+            NO_KEY => OpenError::NotEncrypted,
+            _ if !self.encrypts() => OpenError::Encrypted,
+            _ => OpenError::UnknownKey { id },
+        })
+    }
+}
+
+impl Crypto for Secrets {
+    type Peer = SocketPeer;
+    type Token = Token;
+    type Mac = [u8; 32];
+    type Cipher = Aead;
+
+    fn active_key(&self) -> KeyId {
+        self.keys[0].0
+    }
+
+    fn encrypts(&self) -> bool {
+        self.active_key() != NO_KEY
+    }
+
+    fn token(&self, number: u64, bound_to: Option<(Token, SocketPeer)>) -> Token {
+        let number = number.to_be_bytes();
+        let code = match bound_to {
+            None => self.process.sign(&[&number]),
+            Some((a, peer)) => {
+                let address = peer.address();
+                let ip = match address.ip() {
+                    IpAddr::V4(ip) => ip.to_ipv6_mapped(),
+                    IpAddr::V6(ip) => ip,
+                };
+                self.process.sign(&[&number, &a, &ip.octets(), &address.port().to_be_bytes()])
+            }
+        };
+        let mut token = [0; 16];
+        token[..8].copy_from_slice(&number);
+        token[8..].copy_from_slice(&code[..8]);
+        token
+    }
+
+    fn number(token: &Token) -> u64 {
+        u64::from_be_bytes(*token.first_chunk().expect("it is longer"))
+    }
+
+    fn session_id(token: &Token) -> SessionId {
+        *token.last_chunk().expect("it is longer")
+    }
+
+    fn sign(&self, key: KeyId, message: Message<Token>) -> Packet {
+        let (kind, a, b) = fields(message);
+        let secret = self.key(key).expect("the key is active, or has verified a packet");
+        Packet { key, message, mac: secret.sign(&[&[kind as u8], &a, &b]) }
+    }
+
+    fn verify(&self, packet: &Packet) -> Result<(), OpenError> {
+        let (kind, a, b) = fields(packet.message);
+        if self.key(packet.key)?.verify(&[&[kind as u8], &a, &b], &packet.mac) {
+            return Ok(());
+        }
+        Err(if self.encrypts() { OpenError::Forged } else { Malformed::Label.into() })
+    }
+
+    fn cipher(&self, key: KeyId, [a, b]: [Token; 2]) -> Option<Aead> {
+        let key = self.key(key).ok().filter(|_| self.encrypts())?;
+        Aead::new(&Zeroizing::new(key.sign(&[&[Kind::Sealed as u8], &a, &b])))
+    }
+}
