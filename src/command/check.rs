@@ -1,5 +1,6 @@
 //! `rumormill check`: explores every state of small groups, and compares the result with another model checker.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail};
@@ -249,7 +250,7 @@ pub(super) fn say(output: Output, report: &Report, stories: bool) {
             "  {} the model checker stateright, {}, {}: {} states in {}",
             mark(opinion.agrees),
             opinion.search,
-            if opinion.agrees { "agrees" } else { "DISAGREES" },
+            if opinion.agrees { "agrees on safety and reachability" } else { "DISAGREES" },
             count(opinion.states),
             seconds(opinion.seconds),
         ));
@@ -333,14 +334,22 @@ fn summarize(output: Output, entries: &[Entry]) {
     let reports: Vec<_> = entries.iter().filter_map(Entry::report).collect();
     let held = reports.iter().filter(|report| report.holds()).count();
     let properties: usize = reports.iter().map(|report| report.properties.len()).sum();
-    let bugs: Vec<_> = reports.iter().flat_map(|report| &report.bugs).collect();
-    let caught = bugs.iter().filter(|bug| bug.holds()).count();
+    let (caught, bugs) = distinct_bugs(&reports);
     output.say(format_args!(
-        "\n{held} of {} suites hold: {properties} properties in {} states; {caught} of {} seeded bugs caught",
+        "\n{held} of {} suites hold: {properties} properties in {} states; {caught} of {bugs} seeded bugs caught",
         entries.len(),
         count(reports.iter().map(|report| report.states).sum::<u64>()),
-        bugs.len(),
     ));
+}
+
+/// How many distinct seeded bugs are caught, and how many there are. A bug that is tried against several
+/// properties counts once, and as caught only if each of them catches it.
+pub(super) fn distinct_bugs(reports: &[&Report]) -> (usize, usize) {
+    let trials = || reports.iter().flat_map(|report| &report.bugs);
+    let all: BTreeSet<_> = trials().map(|trial| trial.bug).collect();
+    let missed: BTreeSet<_> =
+        trials().filter(|trial| !trial.holds()).map(|trial| trial.bug).collect();
+    (all.len() - missed.len(), all.len())
 }
 
 /// Prints the figures of the second text beside the exact ones.

@@ -19,7 +19,7 @@ use rumormill::suites::Report;
 use serde::Serialize;
 
 use super::Outcome;
-use super::check::{find_suites, say};
+use super::check::{distinct_bugs, find_suites, say};
 use super::cluster::{self, Founding};
 use super::numbers::{count, seconds};
 use super::output::{Output, command_line, mark};
@@ -179,9 +179,9 @@ fn sum_up(output: Output, report: &Report) {
         output.say(format_args!("   {} {notion}: {}", mark(property.holds), property.claim));
     }
     output.say(format_args!(
-        "\n   ✓ Another model checker, stateright, finds the same states and results.\n   \
+        "\n   ✓ Another model checker, stateright, confirms the states and each \"always\".\n   \
          ✓ Each of {} bugs, put into the code on purpose, makes a property fail.",
-        report.bugs.len()
+        distinct_bugs(&[report]).1
     ));
 }
 

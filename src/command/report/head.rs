@@ -8,6 +8,7 @@ use rumormill::suites::Report;
 
 use super::troubles::troubles;
 use super::{Chapter, anchor, answers};
+use crate::command::check::distinct_bugs;
 use crate::command::numbers::{count, counted, seconds};
 use crate::command::output::quoted;
 
@@ -63,12 +64,11 @@ fn all_troubles(chapters: &[Chapter]) -> Markup {
 fn totals(chapters: &[Chapter], took: f64) -> Markup {
     let reports: Vec<_> = chapters.iter().filter_map(Chapter::report).collect();
     let properties = || reports.iter().flat_map(|report| &report.properties);
-    let bugs = || reports.iter().flat_map(|report| &report.bugs);
+    let (caught, bugs) = distinct_bugs(&reports);
     let opinions = || reports.iter().flat_map(|report| &report.second_opinions);
     let sum = |of: fn(&Report) -> u64| reports.iter().map(|report| of(report)).sum::<u64>();
-    let (holding, caught, agreeing) = (
+    let (holding, agreeing) = (
         properties().filter(|property| property.is_as_claimed()).count(),
-        bugs().filter(|bug| bug.holds()).count(),
         opinions().filter(|opinion| opinion.agrees).count(),
     );
     let suites = reports.iter().filter(|report| report.holds()).count();
@@ -78,7 +78,7 @@ fn totals(chapters: &[Chapter], took: f64) -> Markup {
             (share("properties hold", holding, properties().count()))
             (total("states", &count(sum(|report| report.states))))
             (total("transitions", &count(sum(|report| report.transitions))))
-            (share("seeded bugs caught", caught, bugs().count()))
+            (share("seeded bugs caught", caught, bugs))
             (share("second opinions agree", agreeing, opinions().count()))
             (total("total time", &seconds(took)))
         }
