@@ -11,10 +11,10 @@ use serde_json::Value;
 use crate::process::{Running, finish, folder, start};
 
 /// One command line for each line: together they have every flag of every subcommand.
-const FLAGS: &str = include_str!("flags.txt");
+const FLAGS: &str = concat!(include_str!("flags.txt"), include_str!("f6fc386/flags.txt"));
 
 /// One field for each line, after the name of its document, with the type of its value.
-const FIELDS: &str = include_str!("fields.txt");
+const FIELDS: &str = concat!(include_str!("fields.txt"), include_str!("f6fc386/fields.txt"));
 
 /// `--help` ends a command once the flags before it are read.
 #[test]

@@ -1,9 +1,9 @@
-//! What was written for the released version, commit a06805c, is still of use: programs, command
+//! What was written for the first release, commit a06805c, is still of use: programs, command
 //! lines, and files.
 //!
 //! The programs use the public items of that version and no others; whatever they need must stay, if
 //! only as a deprecated alias. The files below `data` are as that version wrote them. `flags.txt` and
-//! `fields.txt` list what its command takes and prints.
+//! `fields.txt` list what its command takes and prints. `f6fc386` has the same for the second release.
 #![cfg(unix)]
 #![allow(deprecated, reason = "a renamed item stays under its old name")]
 
@@ -11,6 +11,7 @@ mod checking;
 mod command;
 mod embedding;
 mod experimenting;
+mod f6fc386;
 mod layers;
 mod nodes;
 mod parts;
