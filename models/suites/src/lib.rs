@@ -19,6 +19,7 @@ mod candidates;
 mod case;
 mod cyclon;
 mod exact;
+mod key_rotation;
 mod member;
 mod membership;
 mod mongering;
@@ -104,6 +105,7 @@ pub fn catalogue() -> Vec<Suite> {
         member::suites(),
         standard::suites(),
         membership::suites(),
+        key_rotation::suites(),
         rendezvous::suites(),
         reference::suites(),
     ];

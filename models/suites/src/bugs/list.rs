@@ -25,6 +25,9 @@ const ADOPTION: &str = "protocols/adoption.rs";
 const NEIGHBORS: &str = "stacks/neighbors.rs";
 const CYCLON: &str = "protocols/cyclon.rs";
 const RENDEZVOUS: &str = "protocols/rendezvous.rs";
+const KEY_ROTATION: &str = "protocols/key_rotation.rs";
+const KEY_COORDINATOR: &str = "protocols/key_rotation/coordinator.rs";
+const KEY_SURVEY: &str = "protocols/key_rotation/survey.rs";
 const SEARCH: &str = "protocols/search.rs";
 const AVERAGING: &str = "protocols/averaging.rs";
 const SAMPLE_AND_COLLIDE: &str = "protocols/sample_and_collide.rs";
@@ -863,6 +866,62 @@ pub const BUGS: &[Bug] = &[
         file: MEMBER_LIST,
         right: "!was_live && self.live >= most {",
         wrong: "!was_live && self.live > most {",
+    },
+    Bug {
+        name: "stores_only_active_keys",
+        thought: "a key that is not in use yet need not be stored",
+        file: KEY_ROTATION,
+        right: "if change.is_some() &&",
+        wrong: "if matches!(change, Some(Change::Activate(_) | Change::Retire(_))) &&",
+    },
+    Bug {
+        name: "sends_commands_once",
+        thought: "a member that runs will reply",
+        file: KEY_COORDINATOR,
+        right: "operation.retransmissions == TIMEOUTS.len()",
+        wrong: "operation.retransmissions == 1",
+    },
+    Bug {
+        name: "retires_before_all_have_stored",
+        thought: "a member with any stored key can restart",
+        file: KEY_SURVEY,
+        right: "self.stored.first() != Some(&next)",
+        wrong: "self.stored.is_empty()",
+    },
+    Bug {
+        name: "takes_a_timeout_for_success",
+        thought: "after a second, the application has surely stored the keys",
+        file: KEY_ROTATION,
+        right: "Timer::Store => self.stop_waiting(context)",
+        wrong: "Timer::Store => self.on_stored(context, self.keys.accepted.clone())",
+    },
+    Bug {
+        name: "waits_for_the_store_for_ever",
+        thought: "every application answers",
+        file: KEY_ROTATION,
+        right: "context.set_timer(STORE_TIMEOUT, Timer::Store);",
+        wrong: "",
+    },
+    Bug {
+        name: "stores_only_fresh_changes",
+        thought: "a repeated command changes nothing, so there is nothing to store",
+        file: KEY_ROTATION,
+        right: "(Change::Retire(_), None) => return true",
+        wrong: "(Change::Retire(_), None) => return false",
+    },
+    Bug {
+        name: "shares_only_active_keys",
+        thought: "a key that is not in use is nobody else's business",
+        file: KEY_SURVEY,
+        right: "self.latest == Some(id) && self.accepted.contains(&id)",
+        wrong: "self.accepted.first() == Some(&id)",
+    },
+    Bug {
+        name: "skips_silent_members",
+        thought: "a member that does not reply is gone",
+        file: KEY_SURVEY,
+        right: "keys.map_or(Progress::Silent,",
+        wrong: "keys.map_or(Progress::Done,",
     },
     Bug {
         name: "calls_only_with_room",
