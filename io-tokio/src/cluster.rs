@@ -23,6 +23,7 @@
 mod addresses;
 mod builder;
 mod events;
+mod keys;
 mod memory;
 mod network;
 mod resolver;
@@ -43,6 +44,7 @@ use rumormill_core::SocketPeer;
 pub use addresses::AddressError;
 pub use builder::{ClusterBuilder, JoinError};
 pub use events::Events;
+pub use keys::RotateKey;
 pub use memory::MemoryNetwork;
 pub use rumormill_core::cluster::*;
 pub use search::Search;

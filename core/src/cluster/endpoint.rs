@@ -9,6 +9,7 @@ use core::time::Duration;
 
 use super::config::millionths;
 use super::duplicates::Duplicates;
+use super::keys::KeyJobs;
 use super::leaving::Phase;
 use super::readiness::Connectivity;
 use super::recent::Recent;
@@ -20,6 +21,7 @@ use super::{
 };
 use crate::SocketPeer;
 use crate::endpoint::{Driver, Dropped, SendFailure, Transmit};
+use crate::protocols::key_rotation::Storage;
 use crate::reach::Millionths;
 use crate::stacks::standard::Standard;
 
@@ -89,6 +91,7 @@ pub struct Endpoint {
     /// The required share of each confirmed message without an outcome.
     pub(super) confirming: BTreeMap<u64, Millionths>,
     pub(super) recent: Recent,
+    pub(super) key_jobs: KeyJobs,
     pub(super) metrics: Metrics,
 }
 
@@ -121,9 +124,11 @@ impl Endpoint {
             estimate: None,
             confirming: BTreeMap::new(),
             recent: Recent::default(),
+            key_jobs: KeyJobs::default(),
             metrics: Metrics::default(),
             config,
         };
+        endpoint.set_key_storage(Storage::Application);
         endpoint.handle_timeout(now);
         endpoint
     }
@@ -325,6 +330,9 @@ impl Endpoint {
     pub(super) fn drain(&mut self) {
         while let Some(notice) = self.driver.poll_notice() {
             self.on_notice(notice);
+        }
+        while let Some(notice) = self.driver.poll_key_notice() {
+            self.on_key_notice(notice);
         }
         while let Some((peer, mismatch)) = self.driver.poll_mismatch() {
             self.on_mismatch(peer, mismatch);

@@ -1,12 +1,14 @@
 //! What a node reports to its application.
 
+use alloc::boxed::Box;
 use core::net::SocketAddr;
 
 use bytes::Bytes;
 
-use super::{Hit, Member, SearchId, Size};
+use super::{Hit, KeyList, Member, Rotation, RotationError, SearchId, Size};
 use crate::SocketPeer;
 use crate::endpoint::Mismatch;
+use crate::protocols::key_rotation::{Change, OperationId};
 use crate::protocols::sample_and_collide::Failure;
 use crate::reach::Outcome;
 use crate::rumor::Id;
@@ -85,6 +87,26 @@ pub enum Event {
     SizeEstimated(Size),
     /// The result of [`Endpoint::sample_size`](super::Endpoint::sample_size).
     SizeSampled(Result<Size, Failure>),
+    /// A key rotation has changed the keys of this node.
+    #[non_exhaustive]
+    KeysChanged {
+        /// The node that coordinates it.
+        by: SocketPeer,
+        /// The change.
+        change: Change,
+    },
+    /// Store the node's keys for its next start, and call
+    /// [`Endpoint::keys_stored`](super::Endpoint::keys_stored). Otherwise the rotation reports that
+    /// this node cannot store them, and retires no key. `Cluster` handles this itself.
+    #[non_exhaustive]
+    StoreKeys {
+        /// The change, for a store that holds other keys, too.
+        change: Option<Change>,
+    },
+    /// The result of [`Endpoint::list_keys`](super::Endpoint::list_keys). `Cluster` returns it instead.
+    KeysListed(OperationId, KeyList),
+    /// The result of [`Endpoint::rotate_key`](super::Endpoint::rotate_key). `Cluster` returns it instead.
+    RotationEnded(OperationId, Result<Box<Rotation>, RotationError>),
     /// Something that an operator should check.
     Warning(Warning),
     /// This number of events was dropped because they were not read. Dropped messages are reported

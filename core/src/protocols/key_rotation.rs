@@ -217,6 +217,7 @@ impl<P: Peer> Protocol<P> for KeyRotation<P> {
             Request::Cancel(id) => drop(self.remove(context, id)),
             Request::Stored(keys) => self.on_stored(context, keys),
             Request::Change(change) => _ = self.apply(context, context.me(), change),
+            Request::Replace(keys) if keys == self.keys.accepted => self.keys.stored = keys,
             Request::Replace(keys) => self.keys = MemberKeys::at_start(keys),
             Request::SetStorage(storage) => {
                 self.storage = storage;

@@ -13,6 +13,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout};
 
 use super::addresses::check_advertised;
+use super::keys::{KeyStore, StoreKeys};
 use super::network::Network;
 use super::resolver::Resolver;
 use super::shared::Shared;
@@ -35,6 +36,7 @@ pub struct ClusterBuilder {
     seeds: Vec<String>,
     keys: Option<KeyRing>,
     key_file: Option<PathBuf>,
+    store_keys: Option<StoreKeys>,
     join_timeout: Duration,
     catalogue: Arc<dyn Catalogue>,
     network: Network,
@@ -88,6 +90,7 @@ impl Default for ClusterBuilder {
             seeds: Vec::new(),
             keys: None,
             key_file: None,
+            store_keys: None,
             join_timeout: Duration::from_secs(10),
             catalogue: Arc::new(Memory::default()),
             network: Network::System,
@@ -144,6 +147,17 @@ impl ClusterBuilder {
     /// Encrypts with these keys. A [key file](Self::key_file) is then not read at the start.
     pub fn keys(self, keys: impl Into<KeyRing>) -> Self {
         Self { keys: Some(keys.into()), ..self }
+    }
+
+    /// Calls `store` when a key rotation changes the [keys](Self::keys), instead of updating a key file. Start the node
+    /// with the stored keys the next time.
+    ///
+    /// Calls do not overlap, and should end within a second. No member retires a key before all have stored the next.
+    pub fn store_keys<F>(self, store: impl Fn(KeyRing) -> F + Send + Sync + 'static) -> Self
+    where
+        F: Future<Output = io::Result<()>> + Send + 'static,
+    {
+        Self { store_keys: Some(Arc::new(move |keys| Box::pin(store(keys)))), ..self }
     }
 
     /// Limits the wait for DNS and for the seeds. Default: ten seconds.
@@ -253,7 +267,10 @@ impl ClusterBuilder {
         socket.prepare(id.address(), endpoint.is_encrypted());
         let shared = Shared::new(endpoint, socket.address(), self.network.clone());
         resolver.follow(&shared);
-        tokio::spawn(Task::new(Arc::clone(&shared), socket, Arc::clone(&self.catalogue)).run());
+        let store = KeyStore::spawn(&shared, self.key_file.clone(), self.store_keys.clone());
+        tokio::spawn(
+            Task::new(Arc::clone(&shared), socket, Arc::clone(&self.catalogue), store).run(),
+        );
         Ok(Cluster::new(shared))
     }
 

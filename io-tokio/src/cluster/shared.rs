@@ -16,6 +16,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::events::Subscribers;
+use super::keys::KeyOperations;
 use super::network::Network;
 use crate::catalogue::Asked;
 use crate::sent::Reporter;
@@ -45,6 +46,7 @@ pub(super) struct State {
     pub(super) confirmations: BTreeMap<u64, Reporter>,
     /// The protocol limits the hits of a search.
     pub(super) searches: BTreeMap<SearchId, mpsc::UnboundedSender<Hit>>,
+    pub(super) key_operations: KeyOperations,
     pub(super) asked: Asked,
     /// The task that resolves the seeds, if any has a host name. It ends when this is dropped.
     pub(super) resolver: JoinSet<()>,
@@ -67,6 +69,7 @@ impl Shared {
                 endpoint,
                 confirmations: BTreeMap::new(),
                 searches: BTreeMap::new(),
+                key_operations: KeyOperations::new(),
                 asked: Asked::default(),
                 resolver: JoinSet::new(),
             }),

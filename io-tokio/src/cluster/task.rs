@@ -9,9 +9,11 @@ use rumormill_core::cluster::{Endpoint, Event};
 use tokio::task::{coop, yield_now};
 use tokio::time::sleep_until;
 
+use super::keys::KeyStore;
 use super::network::Socket;
 use super::shared::{Shared, State, lock};
 use crate::catalogue::{Catalogue, Desk};
+use crate::rotation::log_change;
 
 /// The most datagrams in a turn. Our choice: a turn takes some hundred microseconds.
 const BATCH: usize = 64;
@@ -20,6 +22,7 @@ pub(super) struct Task {
     /// Released before the handles learn that the node has stopped.
     socket: Socket,
     responder: Desk<Arc<dyn Catalogue>>,
+    key_store: KeyStore,
     /// The events that call the application's catalogue or its logger, which must not happen under the lock.
     deferred: Vec<Event>,
     closer: Closer,
@@ -29,9 +32,14 @@ pub(super) struct Task {
 struct Closer(Arc<Shared>);
 
 impl Task {
-    pub(super) fn new(shared: Arc<Shared>, socket: Socket, catalogue: Arc<dyn Catalogue>) -> Self {
+    pub(super) fn new(
+        shared: Arc<Shared>,
+        socket: Socket,
+        catalogue: Arc<dyn Catalogue>,
+        key_store: KeyStore,
+    ) -> Self {
         let responder = Desk::of(catalogue);
-        Self { socket, responder, deferred: Vec::new(), closer: Closer(shared) }
+        Self { socket, responder, key_store, deferred: Vec::new(), closer: Closer(shared) }
     }
 
     pub(super) async fn run(mut self) {
@@ -107,7 +115,7 @@ impl Task {
 
     /// Passes each event to the call that waits for it, or to the subscribers.
     fn dispatch(&mut self, state: &mut State, shared: &Shared) {
-        let State { endpoint, confirmations, searches, .. } = state;
+        let State { endpoint, confirmations, searches, key_operations, .. } = state;
         let mut subscribers = lock(&shared.subscribers);
         while let Some(event) = endpoint.poll_event() {
             match event {
@@ -124,7 +132,11 @@ impl Task {
                 }
                 Event::SearchEnded(id) => drop(searches.remove(&id)),
                 Event::SearchRequest { .. } => self.deferred.push(event),
-                Event::Warning(_) => {
+                Event::StoreKeys { change, .. } => self.key_store.update(endpoint, change),
+                Event::KeysListed(id, _) | Event::RotationEnded(id, _) => {
+                    key_operations.entry(id).and_modify(|result| *result = Some(event));
+                }
+                Event::Warning(_) | Event::KeysChanged { .. } => {
                     self.deferred.push(event.clone());
                     subscribers.publish(event);
                 }
@@ -138,6 +150,9 @@ impl Task {
         for event in self.deferred.drain(..) {
             if let Event::Warning(warning) = event {
                 tracing::warn!(target: "rumormill_tokio::cluster::warning", "{warning}");
+            } else if let Event::KeysChanged { by, .. } = event {
+                let ring = shared.lock().endpoint.key_ring().cloned();
+                ring.inspect(|ring| log_change(by, ring));
             } else if let Event::SearchRequest { id, query, .. } = event {
                 let results = self.responder.look_up(&query).unwrap_or_default().results;
                 shared.update(|state, now| {
