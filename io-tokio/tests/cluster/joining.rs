@@ -1,0 +1,127 @@
+//! Seeds, and settings that differ.
+
+use rumormill_tokio::cluster::{
+    JoinError, MAX_MESSAGE, MemoryNetwork, NotReady, Outcome, OverlayConfig, Preset,
+};
+use rumormill_tokio::{Key, KeyRing};
+use tokio::time::sleep;
+
+use crate::support::*;
+
+#[tokio::test(start_paused = true)]
+async fn a_setting_that_must_agree_is_named_and_the_node_stays_out() -> Result {
+    let network = MemoryNetwork::new(1);
+    let keys = || KeyRing::new(Key::generate());
+    let with = |change: fn(&mut _)| node(&network).config(config(change));
+    for (setting, odd) in [
+        ("max-datagram", with(|it| it.max_datagram = 1160)),
+        ("max-datagram", with(|it| it.max_datagram = 9000)),
+        ("overlay", with(|it| it.overlay = Some(OverlayConfig::default()))),
+        ("label", with(|it| it.label = "other".into())),
+        ("key", node(&network).keys(keys())),
+    ] {
+        for (seed, joiner) in [(odd.clone(), node(&network)), (node(&network), odd)] {
+            let seed = seed.join().await?;
+            let error = joiner.seed(seed.address()).join().await.expect_err(setting);
+            assert!(error.to_string().contains(&format!("the setting `{setting}`")), "{error}");
+            assert_eq!(seed.members().len(), 1);
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn nodes_with_other_timing_work_together() -> Result {
+    let network = MemoryNetwork::new(1);
+    let fast = node(&network).config(Preset::OneHost).join().await?;
+    let slow = config(|it| {
+        (it.preset, it.gossip_interval, it.stall_timeout) = (Preset::Wide, secs(3), secs(60));
+        it.fanout_margin = 1.0;
+    });
+    let slow = node(&network).config(slow).seed(fast.address()).join().await?;
+    sleep(secs(60)).await;
+    for (from, to) in [(&fast, &slow), (&slow, &fast)] {
+        let mut events = to.events();
+        for length in [1030, 1, MAX_MESSAGE] {
+            assert_eq!(from.send(vec![7; length]).await?.reach().have, 2);
+            assert_eq!(message(&mut events).await.1, vec![7; length]);
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_adopts_the_datagram_size_and_is_not_counted() -> Result {
+    let network = MemoryNetwork::new(1);
+    for size in [600, 9000] {
+        let member = node(&network).config(config(|it| it.max_datagram = size)).join().await?;
+        let client = node(&network).config(config(|it| it.client = true));
+        let client = client.seed(member.address()).join().await?;
+        let outcome = client.send(vec![1; MAX_MESSAGE]).await?;
+        assert!(matches!(&outcome, Outcome::Met(reach) if reach.of == 1), "{outcome:?}");
+        assert_eq!(message(&mut member.events()).await.1.len(), MAX_MESSAGE);
+        assert_eq!(member.members().len(), 1);
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_good_seed_is_enough() -> Result {
+    let network = MemoryNetwork::new(1);
+    let [good] = cluster(&network).await?;
+    let foreign = node(&network).config(config(|it| it.label = "other".into())).join().await?;
+    network.set_name("good.test:1", [good.address()]);
+    let seeds = ["unknown.test:1", "127.0.0.1:9", "good.test:1"];
+    let joined = node(&network).seed(foreign.address()).seeds(seeds).join().await?;
+    assert!(joined.member(good.id()).is_some());
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_started_node_follows_the_name_of_its_seed() -> Result {
+    let network = MemoryNetwork::new(1);
+    let early = node(&network).bind("127.0.0.1:1").seed("seed.test:1").start().await?;
+    for _ in 0..2 {
+        sleep(secs(100)).await;
+        assert_eq!(early.readiness(), Err(NotReady::Joining));
+        let [seed] = cluster(&network).await?;
+        network.set_name("seed.test:1", [seed.address()]);
+        until(|| early.readiness().is_ok()).await;
+        assert!(early.member(seed.id()).is_some());
+        seed.leave().await?;
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_is_its_only_seed_founds_a_cluster() -> Result {
+    let network = MemoryNetwork::new(1);
+    network.set_name("me.test:1", ["127.0.0.1:1".parse()?]);
+    let founder = node(&network).bind("127.0.0.1:1").seed("me.test:1").join().await?;
+    assert!(matches!(founder.send("alone").await?, Outcome::Met(_)));
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn errors_say_what_to_do() -> Result {
+    let network = MemoryNetwork::new(1);
+    let [running] = cluster(&network).await?;
+    let new = || node(&network);
+    for (builder, advice) in [
+        (new().seed("seed.test"), "add the port"),
+        (new().seed("seed.test:1"), "cannot look up"),
+        (new().seed("127.0.0.1:9"), "through 127.0.0.1:9: no seed answers"),
+        (new().bind("127.0.0.1:0").seed("[::1]:9"), "bind an IPv6 address"),
+        (new().bind("0.0.0.0:1"), "must advertise"),
+        (new().bind("here"), "give an IP address"),
+        (new().bind(running.address()), "is in use"),
+        (new().tag("value", "1"), "reserved"),
+        (new().name("x".repeat(201)), "at most 200"),
+        (new().config(config(|it| it.client = true)), "needs a seed"),
+    ] {
+        let error = builder.join().await.expect_err(advice);
+        assert!(error.to_string().contains(advice), "{error}");
+    }
+    assert!(matches!(new().key_file("no such file").join().await, Err(JoinError::KeyFile(_))));
+    Ok(())
+}

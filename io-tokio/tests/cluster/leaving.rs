@@ -1,0 +1,65 @@
+//! The end of a node.
+
+use rumormill_tokio::cluster::{Event, MemberState, MemoryNetwork, NotReady, Outcome, SendError};
+
+use crate::support::*;
+
+#[tokio::test(start_paused = true)]
+async fn leaving_flushes_first() -> Result {
+    for seed in 0..10 {
+        let network = MemoryNetwork::new(seed);
+        let [a, b, c] = cluster(&network).await?;
+        network.set_loss(0.02 * seed as f64);
+        for _ in 0..100 {
+            c.broadcast(vec![0; 100]).await?;
+        }
+        c.leave().await?;
+        for node in [&a, &b] {
+            assert_eq!(arrivals(&mut node.events(), 100).await, [true; 100]);
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_error_names_the_unconfirmed_messages() -> Result {
+    let network = MemoryNetwork::new(1);
+    let [a, b] = cluster(&network).await?;
+    a.broadcast("arrives").await?;
+    until(|| a.metrics().unconfirmed == 0).await;
+    network.partition([a.address()], [b.address()]);
+    a.broadcast("lost").await?;
+    a.broadcast("lost").await?;
+    let error = a.leave().await.expect_err("b is cut off");
+    assert_eq!((error.first, error.last, b.metrics().delivered), (1, 2, 1));
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_last_handle_leaves_in_the_background() -> Result {
+    let [a, b] = cluster(&MemoryNetwork::new(1)).await?;
+    let mut events = a.events();
+    drop(b.clone());
+    b.broadcast("bye").await?;
+    drop(b);
+    assert_eq!(message(&mut events).await.1, "bye");
+    let left = events.next().await;
+    assert!(matches!(left, Some(Event::Left(b)) if b.state() == MemberState::Left));
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn nothing_waits_for_a_stopped_node_and_its_address_is_free() -> Result {
+    let network = MemoryNetwork::new(1);
+    let [a, _b] = cluster(&network).await?;
+    let (mut events, mut search) = (a.events(), a.search("x")?);
+    let sent = a.send("x").start().await?;
+    a.abort().await;
+    assert!(matches!(sent.outcome().await, Outcome::Open(_)));
+    assert!(matches!(events.next().await, Some(Event::Joined(_))));
+    assert_eq!((events.next().await, search.next().await), (None, None));
+    assert_eq!(a.broadcast("x").await, Err(SendError::Closed));
+    assert_eq!(a.ready().await, Err(NotReady::Closed));
+    assert!(node(&network).bind(a.address()).join().await?.id() > a.id());
+    Ok(())
+}

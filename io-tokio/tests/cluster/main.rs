@@ -1,0 +1,10 @@
+//! `Cluster` on the in-memory network, in paused time.
+
+mod consumers;
+mod joining;
+mod leaving;
+mod members;
+mod network;
+mod sending;
+mod services;
+mod support;

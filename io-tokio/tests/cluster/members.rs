@@ -1,0 +1,61 @@
+//! Membership events and readiness.
+
+use rumormill_tokio::cluster::{Event, Events, MemoryNetwork, NotReady, Warning};
+use tokio::time::sleep;
+
+use crate::support::*;
+
+async fn change(events: &mut Events) -> String {
+    let (kind, member) = find(events, |event| match event {
+        Event::Joined(member) => Some(("joined", member)),
+        Event::Updated(member) => Some(("updated", member)),
+        Event::Suspected(member) => Some(("suspected", member)),
+        Event::Failed(member) => Some(("failed", member)),
+        Event::Recovered(member) => Some(("recovered", member)),
+        _ => None,
+    })
+    .await;
+    format!("{kind} {} {}", member.name(), member.tag("role").unwrap_or("-"))
+}
+
+#[tokio::test(start_paused = true)]
+async fn events_follow_the_life_of_a_member() -> Result {
+    let network = MemoryNetwork::new(1);
+    let [a, b] = cluster(&network).await?;
+    let mut events = a.observe_members();
+    assert_eq!(change(&mut events).await, "joined n1 -");
+    assert!(b.set_tag("role", "line\nbreak").is_err());
+    b.set_tag("role", "db")?;
+    assert_eq!(change(&mut events).await, "updated n1 db");
+
+    network.partition([a.address()], [b.address()]);
+    assert_eq!(change(&mut events).await, "suspected n1 db");
+    assert_eq!(change(&mut events).await, "failed n1 db");
+    assert_eq!(a.readiness(), Err(NotReady::Isolated));
+    network.heal();
+    assert_eq!(change(&mut events).await, "recovered n1 db");
+    assert_eq!(a.readiness(), Ok(()));
+
+    b.abort().await;
+    let _b = node(&network).name("next").bind(b.address()).seed(a.address()).join().await?;
+    assert_eq!(change(&mut events).await, "failed n1 db");
+    assert_eq!(change(&mut events).await, "joined next -");
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_long_separation_is_reported() -> Result {
+    let network = MemoryNetwork::new(1);
+    let [a, b] = cluster(&network).await?;
+    for (minutes, separations) in [(10, 0), (16, 1)] {
+        network.partition([a.address()], [b.address()]);
+        sleep(secs(60 * minutes)).await;
+        network.heal();
+        sleep(secs(60)).await;
+        assert_eq!(a.metrics().separations, separations);
+    }
+    let is_it =
+        |event| matches!(event, Event::Warning(Warning::Separation(it)) if it.id() == b.id());
+    find(&mut a.events(), |event| is_it(event).then_some(())).await;
+    Ok(())
+}
