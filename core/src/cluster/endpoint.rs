@@ -149,7 +149,7 @@ impl Endpoint {
             }
         }
         self.drain();
-        self.complete_join();
+        self.continue_joining();
         self.continue_leaving();
     }
 
@@ -165,6 +165,7 @@ impl Endpoint {
         if self.next_review <= self.now {
             self.review();
         }
+        self.continue_joining();
         self.continue_leaving();
     }
 
@@ -176,6 +177,7 @@ impl Endpoint {
             self.must_adjust_flow().then_some(self.now),
             self.driver.poll_timeout(),
             self.phase.deadline(self.now),
+            self.connectivity.deadline().filter(|_| !self.is_leaving()),
             Some(self.next_review),
         ];
         deadlines.into_iter().flatten().min().filter(|_| !self.is_closed())

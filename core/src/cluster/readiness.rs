@@ -54,13 +54,23 @@ pub(super) struct Connectivity {
     seeds: BTreeMap<SocketPeer, Option<Mismatch>>,
     /// Whether further seeds are being resolved.
     expects_seeds: bool,
-    /// Whether the node has ever been in a cluster with others.
-    has_joined: bool,
+    join: Join,
     pub(super) is_isolated: bool,
     /// When the latest message arrived.
     pub(super) heard: Duration,
     /// The latest rate-limited warnings, oldest first.
     warned: VecDeque<(Duration, Subject)>,
+}
+
+/// The first contact with other members.
+#[derive(Clone, Copy, PartialEq)]
+enum Join {
+    Seeking,
+    /// The announcement waits for handshakes.
+    Announcing {
+        latest: Duration,
+    },
+    Done,
 }
 
 /// What a rate-limited warning is about.
@@ -75,7 +85,7 @@ impl Connectivity {
         let mut new = Self {
             seeds: BTreeMap::new(),
             expects_seeds: false,
-            has_joined: false,
+            join: Join::Seeking,
             is_isolated: false,
             heard: now,
             warned: VecDeque::new(),
@@ -89,6 +99,10 @@ impl Connectivity {
         let others = seeds.filter(|seed| !seed.shares_place_with(&me));
         self.seeds = others.map(|seed| (seed, self.mismatch(seed))).collect();
         self.expects_seeds = false;
+    }
+
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        if let Join::Announcing { latest } = self.join { Some(latest) } else { None }
     }
 
     /// Whether the node is a cluster even without others.
@@ -135,7 +149,7 @@ impl Endpoint {
         } else if matches!(&self.node().protocol.neighbors, Provider::List(it) if it.is_unlisted())
         {
             Err(NotReady::Unlisted)
-        } else if state.has_joined && !self.is_alone() {
+        } else if state.join == Join::Done && !self.is_alone() {
             // No member probes a client.
             let is_silent = !self.config.client && self.now - state.heard >= silence;
             if is_silent { Err(NotReady::Silence) } else { Ok(()) }
@@ -178,27 +192,42 @@ impl Endpoint {
         is_complete && (!self.is_alone() || self.connectivity.is_founder())
     }
 
-    /// Notices the end of the join. The node then announces itself without waiting for gossip, so
-    /// that the members know its name before its first message.
-    pub(super) fn complete_join(&mut self) {
-        if self.connectivity.has_joined || self.is_alone() || self.is_leaving() {
+    /// Whether confirmations can count on the member list.
+    pub(super) fn has_joined(&self) -> bool {
+        let state = &self.connectivity;
+        self.has_member_list() && (state.join == Join::Done || state.is_founder())
+    }
+
+    /// A node that has copied the list announces itself without waiting for gossip, so that the
+    /// members know its name before its first message.
+    pub(super) fn continue_joining(&mut self) {
+        if self.connectivity.join == Join::Done || self.is_leaving() {
             return;
         }
-        if self.config.overlay.is_some() {
-            self.connectivity.has_joined = true;
-        } else if self.has_member_list() {
-            let (members, me) = (self.members(), self.id());
-            let others = members.iter().filter(|member| member.is_live() && member.id != me);
-            if others.filter(|member| self.check_settings(member)).count() == 0 {
-                return;
-            }
-            self.connectivity.has_joined = true;
-            self.request(Request::describe(self.describe(me).profile));
+        if self.connectivity.join == Join::Seeking && self.has_found_cluster() {
+            self.request(Request::describe(self.describe(self.id()).profile));
+            let latest = self.now + self.config.probe_interval() / 2;
+            self.connectivity.join = Join::Announcing { latest };
         }
-        if self.connectivity.has_joined {
+        if let Join::Announcing { latest } = self.connectivity.join
+            && (latest <= self.now || !self.driver.is_handshaking())
+        {
+            self.connectivity.join = Join::Done;
             self.connectivity.seeds.values_mut().for_each(|mismatch| *mismatch = None);
             self.review();
         }
+    }
+
+    fn has_found_cluster(&mut self) -> bool {
+        let me = self.id();
+        if self.config.overlay.is_some() {
+            return !self.is_alone();
+        }
+        self.has_member_list()
+            && self
+                .members()
+                .iter()
+                .any(|it| it.is_live() && it.id != me && self.check_settings(it))
     }
 
     /// Whether the tags of a member agree with the settings of this node. Warns if not.

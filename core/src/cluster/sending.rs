@@ -80,7 +80,7 @@ impl Endpoint {
             return Err(SendError::Overlay);
         }
         self.admit(now, &payload)?;
-        if !self.has_member_list() {
+        if !self.has_joined() {
             return Err(SendError::NotJoined);
         }
         let among = self.among(requirement.recipients.select(&self.members()));
