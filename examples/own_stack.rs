@@ -1,6 +1,6 @@
-//! An application on tokio: a node that joins a group through one address, broadcasts and receives.
+//! A stack of your own on sockets: the nodes join through one address, broadcast and receive.
 //! It runs a group of three such nodes on this host, so it needs no other program.
-//! Start it with `cargo run --example run`. It ends by itself.
+//! Start it with `cargo run --example own_stack`. It ends by itself.
 
 use std::error::Error;
 use std::net::{Ipv4Addr, SocketAddr};

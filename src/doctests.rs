@@ -10,6 +10,7 @@ macro_rules! pages {
 pages! {
     Contract: "docs/contract.md",
     Writing: "docs/writing.md",
+    Embedding: "docs/embedding.md",
     Checking: "docs/checking.md",
     Exact: "docs/exact.md",
     Simulating: "docs/simulating.md",

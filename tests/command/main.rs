@@ -14,6 +14,7 @@ mod exact;
 #[cfg(feature = "command")]
 mod explore;
 mod keys;
+mod mixed;
 mod operation;
 mod process;
 mod replay;

@@ -1,0 +1,164 @@
+//! `Config` and `Endpoint`, driven by hand. The tests of `Cluster` cover the rest on the in-memory network.
+
+#[path = "all/counting.rs"]
+mod counting;
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use proptest::prelude::*;
+use rumormill_core::bytes::Bytes;
+use rumormill_core::cluster::{Config, Endpoint, Event, MAX_MESSAGE, OverlayConfig, Preset};
+use rumormill_core::{Epoch, SocketPeer};
+
+use crate::counting::allocations;
+
+const MS: Duration = Duration::from_millis(1);
+
+fn address(index: usize) -> SocketAddr {
+    ([192, 0, 2, 1], index as u16 + 1).into()
+}
+
+/// Nodes that have joined the first one, on a network without delay.
+struct Nodes {
+    all: Vec<Endpoint>,
+    now: Duration,
+    datagram: Vec<u8>,
+}
+
+impl Nodes {
+    fn new(count: usize, config: &Config) -> Self {
+        let start = |index| {
+            let builder = Endpoint::builder().config(config.clone()).seeds([address(0)]);
+            let id = SocketPeer::new(address(index), Epoch(1));
+            builder.start(id, &[index as u8; 32], Duration::ZERO).expect("valid settings")
+        };
+        let all = (0..count).map(start).collect();
+        let mut nodes = Self { all, now: Duration::ZERO, datagram: Vec::new() };
+        (0..300).for_each(|_| nodes.pass(10 * MS));
+        nodes
+    }
+
+    fn pass(&mut self, time: Duration) {
+        self.now += time;
+        for from in 0..self.all.len() {
+            self.all[from].handle_timeout(self.now);
+            while let Some(transmit) = self.all[from].poll_transmit(1) {
+                transmit.contents.clone_into(&mut self.datagram);
+                let to = usize::from(transmit.destination.port()) - 1;
+                self.all[to].handle_datagram(self.now, address(from), &mut self.datagram);
+            }
+        }
+    }
+
+    /// Takes the events of a node, and counts the messages.
+    fn read(&mut self, index: usize) -> u64 {
+        let events = std::iter::from_fn(|| self.all[index].poll_event());
+        events.filter(|event| matches!(event, Event::Message { .. })).count() as u64
+    }
+}
+
+/// Empty messages cost far more as events than in a segment, so the credit in flight exceeds the limit of the backlog.
+#[test]
+fn segments_beyond_the_backlog_limit_are_discarded_and_fetched_again() {
+    const MESSAGES: u64 = 160_000;
+    let mut config = Config::default();
+    config.max_datagram = 30_000;
+    let mut nodes = Nodes::new(2, &config);
+    for _ in 0..MESSAGES {
+        nodes.all[0].broadcast(nodes.now, "").expect("the store has capacity");
+    }
+    (0..10).for_each(|_| nodes.pass(10 * MS));
+    let metrics = nodes.all[1].metrics();
+    assert!(metrics.discarded_segments > 0 && metrics.delivered < MESSAGES, "{metrics:?}");
+    assert!(nodes.all[0].metrics().unconfirmed >= MESSAGES - metrics.delivered);
+
+    let mut read = nodes.read(1);
+    assert_eq!(nodes.all[1].poll_timeout(), Some(nodes.now), "it resumes at once");
+    for _ in 0..300 {
+        nodes.pass(10 * MS);
+        read += nodes.read(1);
+    }
+    assert_eq!(read, MESSAGES);
+}
+
+/// A segment is stored, so it has a buffer. The messages within it need none.
+#[test]
+fn a_message_allocates_nothing() {
+    let mut nodes = Nodes::new(2, &Config::default());
+    let mut burst = || {
+        for _ in 0..1000 {
+            nodes.all[0].broadcast(nodes.now, Bytes::from_static(b"12345678")).expect("capacity");
+        }
+        (0..5).for_each(|_| nodes.pass(10 * MS));
+        nodes.read(1)
+    };
+    burst();
+    let (calls, _, read) = allocations(burst);
+    assert!(read == 1000 && calls < 100, "{calls} allocations for {read} messages in 11 segments");
+}
+
+#[test]
+fn a_file_needs_only_the_settings_that_differ() {
+    let text = r#"{"preset": "wide", "gossip_interval": "250ms", "overlay": {"view": 8}}"#;
+    let read: Config = serde_json::from_str(text).expect("valid");
+    assert_eq!((read.preset, read.probe_interval()), (Preset::Wide, 2000 * MS));
+    assert_eq!((read.gossip_interval, read.streams().patience), (250 * MS, 20));
+    assert_eq!(read.overlay.map(|it| (it.view, it.initial_size)), Some((8, 1000)));
+    for (text, advice) in [(r#"{"lable": ""}"#, "`label`"), (r#"{"stall_timeout": "5"}"#, "500ms")]
+    {
+        let error = serde_json::from_str::<Config>(text).expect_err(text).to_string();
+        assert!(error.contains(advice), "{error}");
+    }
+}
+
+#[test]
+fn a_setting_out_of_range_is_named() {
+    let refused = |setting: &str, change: fn(&mut Config)| {
+        let mut config = Config::default();
+        change(&mut config);
+        assert!(config.validate().expect_err(setting).to_string().contains(setting));
+    };
+    refused("value", |it| it.value = f64::NAN);
+    refused("fanout_margin", |it| it.fanout_margin = f64::NAN);
+    refused("probe_interval", |it| it.probe_interval = Some(Duration::MAX));
+    refused("gossip_interval", |it| it.gossip_interval = Duration::ZERO);
+    refused("stall_timeout", |it| it.stall_timeout = Duration::ZERO);
+    refused("max_datagram", |it| it.max_datagram = 232);
+    refused("overlay.view", |it| it.overlay.get_or_insert_default().view = 0);
+    refused("label", |it| it.label = "x".repeat(33));
+}
+
+fn duration() -> impl Strategy<Value = Duration> {
+    let extreme = prop::sample::select(vec![Duration::ZERO, MS, MS * u32::MAX, Duration::MAX]);
+    prop_oneof![
+        extreme,
+        (0..5000_u32).prop_map(|it| it * MS),
+        any::<u32>().prop_map(|it| it * MS / 7)
+    ]
+}
+
+proptest! {
+    #[test]
+    fn any_config_reads_back_and_is_refused_or_runs(
+        times in (prop::option::of(duration()), duration(), duration()),
+        max_datagram in prop_oneof![200..300_usize, 0..70_000_usize],
+        is_overlay: bool,
+    ) {
+        let mut config = Config::default();
+        (config.probe_interval, config.gossip_interval, config.stall_timeout) = times;
+        (config.max_datagram, config.overlay) = (max_datagram, is_overlay.then(OverlayConfig::default));
+        prop_assert_eq!(&serde_json::from_str::<Config>(&serde_json::to_string(&config)?)?, &config);
+        if config.validate().is_ok() {
+            let mut nodes = Nodes::new(2, &config);
+            prop_assert_eq!(nodes.all[0].broadcast(nodes.now, vec![0; MAX_MESSAGE]), Ok(0));
+        }
+    }
+
+    #[test]
+    fn any_duration_is_refused_or_reads_back(text in "[0-9]{0,41}[ .-]?(ms|s|m|h|ns|é|)") {
+        if let Ok(config) = serde_json::from_value::<Config>(serde_json::json!({"stall_timeout": text})) {
+            prop_assert_eq!(serde_json::from_value::<Config>(serde_json::to_value(&config)?)?, config);
+        }
+    }
+}

@@ -1,0 +1,58 @@
+//! A member without tokio: it sends the lines of its input, prints what arrives, and then leaves.
+use std::sync::mpsc::{TryRecvError, sync_channel};
+use std::time::{Duration, Instant, UNIX_EPOCH};
+use std::{env, fs, io, net::UdpSocket, thread};
+
+use rumormill::cluster::{Endpoint, Event, Requirement, SendError};
+use rumormill::{Epoch, SocketPeer, bytes::Bytes};
+
+const MS: Duration = Duration::from_millis(1);
+
+pub(crate) fn main() -> Result<(), Box<dyn std::error::Error>> {
+    let (socket, start) = (UdpSocket::bind("127.0.0.1:0")?, Instant::now());
+    let id = SocketPeer::new(socket.local_addr()?, Epoch(UNIX_EPOCH.elapsed()?.as_millis() as u64));
+    let seed = env::var("SEED").unwrap_or("127.0.0.1:7101".into()).parse()?;
+    let (keys, mut entropy) = (fs::read_to_string("group.key")?.parse()?, [0; 32]);
+    getrandom::fill(&mut entropy)?;
+    let mut node = Endpoint::builder().seeds([seed]).keys(keys).start(id, &entropy, 0 * MS)?;
+
+    let (input, lines) = sync_channel(1);
+    thread::spawn(move || io::stdin().lines().try_for_each(|it| input.send(it.map(Bytes::from))));
+    let (mut waiting, mut buffer) = (None, [0; 1 << 16]);
+    while let Some(deadline) = node.poll_timeout() {
+        // Wakes at least every 10 ms, to look at the input.
+        socket
+            .set_read_timeout(Some(deadline.saturating_sub(start.elapsed()).clamp(MS, 10 * MS)))?;
+        let (received, now) = (socket.recv_from(&mut buffer), start.elapsed());
+        if let Ok((length, source)) = received {
+            node.handle_datagram(now, source, &mut buffer[..length]);
+        }
+        node.handle_timeout(now);
+        match waiting.take().map_or_else(|| lines.try_recv(), |line| Ok(Ok(line))) {
+            Ok(Ok(line)) => match node.send(now, line.clone(), &Requirement::default()) {
+                Err(SendError::Blocked | SendError::NotJoined) => waiting = Some(line),
+                sent => drop(sent?),
+            },
+            Ok(Err(error)) => return Err(error.into()),
+            Err(TryRecvError::Disconnected) => node.leave(now, Duration::from_secs(10)),
+            Err(TryRecvError::Empty) => {}
+        }
+        while let Some(event) = node.poll_event() {
+            match event {
+                Event::Message { from, payload, .. } => println!("{from}: {payload:?}"),
+                Event::Outcome { outcome, .. } => println!("{}", outcome.reach()),
+                Event::StoreKeys { .. } => {
+                    let keys = node.key_ring().expect("it has keys");
+                    fs::write("group.key", keys.to_text())?;
+                    node.keys_stored(now, keys.ids());
+                }
+                Event::Warning(warning) => eprintln!("{warning}"),
+                other => eprintln!("{other:?}"),
+            }
+        }
+        while let Some(transmit) = node.poll_transmit(1) {
+            let _may_be_lost = socket.send_to(transmit.contents, transmit.destination);
+        }
+    }
+    Ok(node.flushed()?)
+}

@@ -1,0 +1,190 @@
+//! Clusters of different programs: the command, an application, a program without tokio, and a released command.
+
+use std::error::Error;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::{env, fs, thread};
+
+use rumormill::cluster::{Cluster, Event, Events, MAX_MESSAGE};
+use rumormill::node::KeyRing;
+use tokio::runtime::Runtime;
+use tokio::time::timeout;
+
+use crate::process::{LIMIT, Running, finish, folder, piped};
+
+type Result<T = ()> = std::result::Result<T, Box<dyn Error>>;
+
+const THIS_COMMAND: &str = env!("CARGO_BIN_EXE_rumormill");
+
+/// Set in a copy of this program that is to run the example of its test. So no example is stale, or missing.
+const AS_EXAMPLE: &str = "RUMORMILL_TEST_EXAMPLE";
+
+#[path = "../../examples/run.rs"]
+mod application;
+#[path = "../../examples/endpoint.rs"]
+mod without_tokio;
+
+/// Starts the example of the current test.
+fn example(home: &Path, seed: &str) -> Result<Running> {
+    let mut command = piped(Command::new(env::current_exe()?));
+    command.args(["--exact", "--nocapture", thread::current().name().ok_or("a test has a name")?]);
+    command.current_dir(home).env(AS_EXAMPLE, "1").env("SEED", seed);
+    Ok(Running::of(command))
+}
+
+/// Folders with copies of one key.
+fn homes<const N: usize>(test: &str) -> [PathBuf; N] {
+    let key = folder(test).join("key");
+    assert_eq!(finish(&["keygen", &key.to_string_lossy()]).code, Some(0));
+    std::array::from_fn(|number| {
+        let home = folder(&format!("{test}/{number}"));
+        fs::copy(&key, home.join("group.key")).expect("a copy");
+        home
+    })
+}
+
+/// `rumormill run`, of this or another release.
+struct Agent {
+    program: PathBuf,
+    home: PathBuf,
+    node: Running,
+    address: String,
+}
+
+impl Agent {
+    fn start(program: PathBuf, home: &Path, flags: &[&str]) -> Self {
+        let arguments = [&["run", "--key-file", "group.key"], flags].concat();
+        let mut node = Self::launch(&program, home, &arguments);
+        let line = node.says_aside("listening on ");
+        let address = line.split([' ', ';']).nth(2).expect("an address").into();
+        Self { program, home: home.into(), node, address }
+    }
+
+    fn launch(program: &Path, home: &Path, arguments: &[&str]) -> Running {
+        let mut command = piped(Command::new(program));
+        command.args(arguments).current_dir(home).env("RUMORMILL_SOCKETS", "sockets");
+        Running::of(command)
+    }
+
+    /// The output of a subcommand beside this node, which must succeed.
+    fn call(&self, arguments: &[&str], input: &str) -> String {
+        let mut client = Self::launch(&self.program, &self.home, arguments);
+        client.hears(input.as_bytes());
+        client.close_input();
+        let finished = client.finish();
+        assert_eq!(finished.code, Some(0), "{finished:?}");
+        finished.out
+    }
+}
+
+#[test]
+fn the_application_of_the_readme_joins_the_command() -> Result {
+    if env::var_os(AS_EXAMPLE).is_some() {
+        return application::main();
+    }
+    let source = include_str!("../../examples/run.rs").replace("pub(crate) ", "");
+    let (_title, source) = source.split_once('\n').ok_or("it has lines")?;
+    assert!(source.lines().count() <= 20 && include_str!("../../README.md").contains(source));
+
+    let [home] = homes("readme");
+    let mut seed = Agent::start(THIS_COMMAND.into(), &home, &["--name", "seed"]);
+    let mut application = example(&home, &seed.address.replace("127.0.0.1", "localhost"))?;
+    application.says("2 of 2 members have it");
+    seed.node.says("cache v42 is void");
+    assert!(seed.call(&["members"], "").contains("role=web"));
+    seed.node.hears(b"hello\nquit\n");
+    application.says("seed: b\"hello\"");
+    assert_eq!(application.finish().code, Some(0));
+    assert!(seed.node.says_aside("left: ").contains("(web-1)"));
+    Ok(())
+}
+
+struct Mixed {
+    agents: [Agent; 2],
+    embedded: Running,
+    cluster: Cluster,
+    events: Events,
+    runtime: Runtime,
+}
+
+impl Mixed {
+    /// Each member sends a message of this length. All confirm it, and the three others put it out.
+    fn exchange(&mut self, length: usize) -> Result {
+        for sender in 0..4 {
+            let numbers = (sender..).flat_map(|number: usize| number.to_string().into_bytes());
+            let message = String::from_utf8(numbers.take(length).collect())?;
+            let reach = match sender {
+                0 | 1 => self.agents[sender].call(&["send", "--within", "1m"], &message),
+                2 => {
+                    self.embedded.hears(format!("{message}\n").as_bytes());
+                    self.embedded.says("members have it")
+                }
+                _ => {
+                    let send = self.cluster.send(message.clone()).timeout(LIMIT);
+                    self.runtime.block_on(send.into_future())?.reach().to_string()
+                }
+            };
+            assert!(reach.contains("4 of 4 members have it"), "sender {sender}: {reach}");
+            for receiver in (0..4).filter(|&receiver| receiver != sender) {
+                let output = match receiver {
+                    0 | 1 => self.agents[receiver].node.says(&message[..20]),
+                    2 => self.embedded.says(&message[..20]),
+                    _ => self.next_message()?,
+                };
+                assert!(output.contains(&message), "from {sender} to {receiver}");
+            }
+        }
+        Ok(())
+    }
+
+    fn next_message(&mut self) -> Result<String> {
+        loop {
+            let event = self.runtime.block_on(async { timeout(LIMIT, self.events.next()).await });
+            if let Event::Message { payload, .. } = event?.ok_or("the node has stopped")? {
+                return Ok(String::from_utf8(payload.into())?);
+            }
+        }
+    }
+}
+
+/// `.ci/full` names the command of a release in `RUMORMILL_RELEASED`. Without it, this command takes that part, too.
+#[test]
+fn four_kinds_of_nodes_exchange_the_longest_messages_and_rotate_their_key() -> Result {
+    if env::var_os(AS_EXAMPLE).is_some() {
+        return without_tokio::main();
+    }
+    assert!(include_str!("../../examples/endpoint.rs").lines().count() <= 60);
+
+    let homes = homes::<4>("mixed");
+    let released =
+        fs::canonicalize(env::var_os("RUMORMILL_RELEASED").unwrap_or(THIS_COMMAND.into()))?;
+    let new = Agent::start(THIS_COMMAND.into(), &homes[0], &[]);
+    let mut old = Agent::start(released, &homes[1], &["--join", &new.address]);
+    old.node.says_aside("joined: ");
+    let runtime = Runtime::new()?;
+    let builder = Cluster::builder().key_file(homes[3].join("group.key")).seed(&old.address);
+    let cluster = runtime.block_on(builder.join_timeout(LIMIT).join())?;
+    let embedded = example(&homes[2], &cluster.address().to_string())?;
+    let events = cluster.events();
+    let mut mixed = Mixed { agents: [new, old], embedded, cluster, events, runtime };
+    for agent in &mut mixed.agents {
+        agent.node.says_aside("has 4 nodes");
+    }
+    mixed.exchange(MAX_MESSAGE)?;
+
+    let stored = |home: &PathBuf| KeyRing::read(&home.join("group.key")).expect("keys").ids();
+    for coordinator in 0..3 {
+        let before = stored(&homes[0]);
+        match mixed.agents.get(coordinator) {
+            Some(agent) => drop(agent.call(&["keys", "rotate", "--within", "2m"], "")),
+            None => drop(mixed.runtime.block_on(mixed.cluster.rotate_key().into_future())?),
+        }
+        let after = stored(&homes[0]);
+        assert!(after.len() == 1 && after != before);
+        assert!(homes.iter().all(|home| stored(home) == after));
+        mixed.exchange(1030)?;
+    }
+    mixed.embedded.close_input();
+    assert_eq!(mixed.embedded.finish().code, Some(0));
+    Ok(mixed.runtime.block_on(mixed.cluster.leave())?)
+}
