@@ -66,6 +66,39 @@ pub trait Protocol<P: Peer>:
     fn on_neighbor(&mut self, context: &mut Context<'_, P, Self>, change: Change<P>) {
         let _ = (context, change);
     }
+
+    /// Whether the process has seeds and does not know its cluster yet. Confirmed sends wait meanwhile.
+    fn is_joining(&self, _view: &Neighborhood<P>) -> bool {
+        false
+    }
+
+    /// Whether the application's messages would survive if the process stopped now. A shutdown waits
+    /// for this, for a limited time.
+    fn is_flushed(&self, _view: &Neighborhood<P>) -> bool {
+        true
+    }
+
+    /// Whether this request leaves the cluster. It waits for [`is_flushed`](Self::is_flushed), too.
+    fn is_leave(_request: &Self::Request) -> bool {
+        false
+    }
+
+    /// Whether this message is retransmitted until it is acknowledged. A driver that is short of
+    /// capacity may drop such a message, but not the notices that it causes.
+    fn is_reliable(_message: &Self::Message) -> bool {
+        false
+    }
+
+    /// The request that turns backpressure on the senders of reliable messages on or off. `None` if
+    /// the protocol has no flow control, or is in that state.
+    fn backpressure(&self, _on: bool) -> Option<Self::Request> {
+        None
+    }
+
+    /// The name of the setting whose limit this message exceeds, if any. The driver reports it.
+    fn exceeded_limit(&self, _message: &Self::Message) -> Option<&'static str> {
+        None
+    }
 }
 
 /// A span of time in the protocol's own unit. The driver defines how long a tick lasts.

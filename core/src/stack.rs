@@ -299,6 +299,42 @@ macro_rules! stack {
                 }
             }
 
+            fn is_joining(&self, view: &$crate::Neighborhood<$P>) -> bool {
+                $(<$Layer as $crate::Protocol<$P>>::is_joining(&self.$field, view))||+
+            }
+
+            fn is_flushed(&self, view: &$crate::Neighborhood<$P>) -> bool {
+                $(<$Layer as $crate::Protocol<$P>>::is_flushed(&self.$field, view))&&+
+            }
+
+            fn is_leave(request: &Request<$P>) -> bool {
+                match request {
+                    $(Request::$Variant(it) => <$Layer as $crate::Protocol<$P>>::is_leave(it),)+
+                }
+            }
+
+            fn is_reliable(message: &Message<$P>) -> bool {
+                match message {
+                    $(Message::$Variant(it) => <$Layer as $crate::Protocol<$P>>::is_reliable(it),)+
+                }
+            }
+
+            /// The request of the first layer that has one.
+            fn backpressure(&self, on: bool) -> Option<Request<$P>> {
+                None$(.or_else(|| {
+                    <$Layer as $crate::Protocol<$P>>::backpressure(&self.$field, on)
+                        .map(Request::$Variant)
+                }))+
+            }
+
+            fn exceeded_limit(&self, message: &Message<$P>) -> Option<&'static str> {
+                match message {
+                    $(Message::$Variant(message) => {
+                        <$Layer as $crate::Protocol<$P>>::exceeded_limit(&self.$field, message)
+                    })+
+                }
+            }
+
             fn on_request(
                 &mut self,
                 context: &mut $crate::Context<'_, $P, Self>,

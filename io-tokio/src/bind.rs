@@ -2,7 +2,7 @@
 
 use std::io;
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ use crate::rotation::{self, Dispatcher};
 use crate::sealing::OVERHEAD;
 use crate::sent::Followed;
 use crate::udp::Udp;
-use crate::{Config, Counters, Handle, KeyRing, MAX_DATAGRAM, MIN_DATAGRAM, Notices};
+use crate::{Config, Counters, Handle, KeyFileError, KeyRing, MAX_DATAGRAM, MIN_DATAGRAM, Notices};
 
 /// Why a node was not started.
 #[derive(Debug, thiserror::Error)]
@@ -57,8 +57,8 @@ pub enum SpawnError {
         /// Where to listen.
         address: SocketAddr,
     },
-    /// Any other error of the operating system.
-    #[error("cannot bind a socket to {address}")]
+    /// Any other error of the operating system, or a [`KeyFileError`] within `source`.
+    #[error("cannot {} {address}", failed_step(source))]
     Socket {
         /// Where to listen.
         address: SocketAddr,
@@ -156,7 +156,8 @@ impl Bound {
         Ok(Self { keys, ..self })
     }
 
-    /// Names the file from which the keys were [read](KeyRing::read). When a
+    /// Names the key file. [`spawn`](Self::spawn) [reads](KeyRing::read) it, unless [`with_keys`](Self::with_keys) has
+    /// given the keys. When a
     /// [`coordinator`](crate::rotation::Coordinator) changes the keys of the group, the future node changes them in this
     /// file, too, so that it still reaches the group after a restart.
     #[must_use]
@@ -173,7 +174,7 @@ impl Bound {
     /// Starts the node.
     ///
     /// # Errors
-    /// When the machine was built for another identity than [`peer`](Self::peer).
+    /// When the machine was built for another identity than [`peer`](Self::peer), or the key file cannot be read.
     pub fn spawn<X: Protocol<SocketPeer>>(
         self,
         node: Node<SocketPeer, X>,
@@ -185,14 +186,21 @@ impl Bound {
         if node.me() != peer {
             return Err(SpawnError::Identity { machine: node.me(), bound: peer });
         }
+        let keys = match (keys, &key_file) {
+            (None, Some(file)) => Some(read_keys(&config, file)?),
+            (keys, _) => keys,
+        };
         let (requests, requested) = mpsc::channel(queue(config.requests));
         let (questions, asked) = mpsc::channel(queue(config.requests));
-        let (notify, notices) = mpsc::channel(queue(config.notices));
+        let (notify, notices) = Intake::new(queue(config.notices));
+        let subscribed = Arc::clone(&notify.subscribed);
+        let (join, joining) = watch::channel(node.protocol.is_joining(&node.neighborhood));
         let (count, counters) = watch::channel(Counters::default());
         let ends = Ends {
             requests: requested,
             questions: asked,
-            notices: Intake::new(notify),
+            notices: notify,
+            joining: join,
             followed: Arc::new(Followed::new()),
             counters: count,
         };
@@ -215,11 +223,29 @@ impl Bound {
             questions,
             notices,
             counters,
+            subscribed,
+            joining,
             followed,
             key_operations: rotation::slots(),
             tick,
             task,
         })
+    }
+}
+
+fn read_keys(config: &Config, file: &Path) -> Result<KeyRing, SpawnError> {
+    let failed =
+        |error| SpawnError::Socket { address: config.bind, source: io::Error::other(error) };
+    let keys = KeyRing::read(file).map_err(failed)?;
+    check(config, Some(keys.clone()))?;
+    Ok(keys)
+}
+
+/// The step that has failed with [`SpawnError::Socket`].
+fn failed_step(source: &io::Error) -> &'static str {
+    match source.get_ref() {
+        Some(cause) if cause.is::<KeyFileError>() => "read the key file of the node on",
+        _ => "bind a socket to",
     }
 }
 

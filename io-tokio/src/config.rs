@@ -44,6 +44,10 @@ pub struct Config {
     /// How many notices may wait for the application; 0 means 1. Further ones are dropped and counted
     /// ([`Work::missed`](crate::Work::missed)).
     ///
+    /// Once the application [holds the notices](crate::Handle::notices), those of
+    /// [reliable](rumormill_core::Protocol::is_reliable) messages from other nodes are never dropped: the queue takes
+    /// what is in flight, and the senders get backpressure.
+    ///
     /// While more than half of the places are taken, the node reads its socket more slowly: datagrams wait for the
     /// application, for at most 100 ms. They do not wait for an application that has stopped taking notices.
     pub notices: usize,

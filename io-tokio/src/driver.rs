@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 use std::time::Duration;
-use std::{future, io};
+use std::{future, io, mem};
 
 use rumormill_core::endpoint::Driver;
 use rumormill_core::wire::Wire;
-use rumormill_core::{Protocol, SocketPeer};
+use rumormill_core::{Node, Protocol, SocketPeer};
 use tokio::sync::{mpsc, watch};
 use tokio::task;
 use tokio::time::{Instant, sleep_until};
@@ -16,7 +16,7 @@ use crate::intake::Intake;
 use crate::rotation::Dispatcher;
 use crate::sent::Followed;
 use crate::udp::Udp;
-use crate::{Counters, Finished, warn_of_missing_key};
+use crate::{Aborted, Counters, Finished, warn_of_missing_key};
 
 /// How many datagrams or requests are handled in a row before the other kinds have their turn.
 ///
@@ -28,6 +28,11 @@ const BATCH: usize = 64;
 /// Our choice: a distant node answers in this time, also if a datagram is lost.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_millis(400);
 
+/// How long a node that leaves or shuts down waits for the acknowledgements of its messages.
+///
+/// Our choice: enough to join and to repair a loss with periods of a second, and less than service managers wait.
+pub(crate) const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
+
 pub(crate) struct Task<X: Protocol<SocketPeer>> {
     driver: Driver<X>,
     /// The origin of the driver's time.
@@ -37,6 +42,14 @@ pub(crate) struct Task<X: Protocol<SocketPeer>> {
     keys: Dispatcher,
     /// The next request, while the machine has no capacity for it.
     next_request: Option<X::Request>,
+    /// The requests by which this task has turned backpressure on.
+    backpressure: Vec<X::Request>,
+    /// How many requests this task has made itself.
+    own_requests: u64,
+    /// When the wait for acknowledgements ends, if it has begun.
+    flush_deadline: Option<Instant>,
+    /// Whether the node has left the cluster because that time was over.
+    left_unflushed: bool,
 }
 
 /// The task's ends of the channels to the handle.
@@ -46,18 +59,30 @@ pub(crate) struct Ends<X: Protocol<SocketPeer>> {
     pub(crate) notices: Intake<X::Notice>,
     pub(crate) followed: Arc<Followed<X>>,
     pub(crate) counters: watch::Sender<Counters>,
+    pub(crate) joining: watch::Sender<bool>,
 }
 
 impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
     /// Takes a driver that was started at the time zero.
     pub(crate) fn new(driver: Driver<X>, udp: Udp, ends: Ends<X>, keys: Dispatcher) -> Self {
-        Self { driver, start: Instant::now(), udp, ends, keys, next_request: None }
+        Self {
+            driver,
+            start: Instant::now(),
+            udp,
+            ends,
+            keys,
+            next_request: None,
+            backpressure: Vec::new(),
+            own_requests: 0,
+            flush_deadline: None,
+            left_unflushed: false,
+        }
     }
 
     /// Runs the machine until the handle is dropped and its last request is done.
     ///
     /// `select!` picks at random among the kinds that are ready, so a flood of one kind cannot delay the others.
-    pub(crate) async fn run(mut self) -> Finished<X> {
+    pub(crate) async fn run(mut self) -> Result<Finished<X>, Aborted> {
         tracing::info!(me = %self.driver.node().me(), "started");
         self.udp.warn_of_limits();
         if !self.driver.is_encrypted() {
@@ -87,7 +112,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
                 task::yield_now().await;
             }
         }
-        self.flush().await;
+        self.drain().await;
         self.finish()
     }
 
@@ -96,7 +121,12 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
     }
 
     fn deadline(&self) -> Option<Instant> {
-        self.driver.poll_timeout().map(|deadline| self.start + deadline)
+        let timer = self.driver.poll_timeout().map(|deadline| self.start + deadline);
+        let is_leaving = self
+            .next_request
+            .as_ref()
+            .is_some_and(|it| X::is_leave(it) && self.driver.node().has_room(it));
+        timer.into_iter().chain(self.flush_deadline.filter(|_| is_leaving)).min()
     }
 
     fn answer(&mut self, question: Question<X>) {
@@ -105,6 +135,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
         match question {
             Question::Look(look) => look(self.driver.node()),
             Question::Request(request) => self.serve(request),
+            Question::Flush => _ = self.begin_flush(),
             Question::Keys(change) if self.driver.is_encrypted() => {
                 self.driver.with_keys(self.now(), |keys| change(Some(keys)));
             }
@@ -125,7 +156,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
     fn take_requests(&mut self, most: usize) -> bool {
         for _ in 0..most {
             let Some(request) = self.take_request() else { return false };
-            if !self.driver.node().has_room(&request) {
+            if !self.driver.node().has_room(&request) || self.waits_for_flush(&request) {
                 self.next_request = Some(request);
                 return false;
             }
@@ -134,11 +165,32 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
         true
     }
 
+    /// A request to leave waits until the messages before it are acknowledged.
+    fn waits_for_flush(&mut self, request: &X::Request) -> bool {
+        if !X::is_leave(request) || self.is_flushed() {
+            return false;
+        }
+        self.left_unflushed = self.begin_flush() <= Instant::now();
+        !self.left_unflushed
+    }
+
+    fn begin_flush(&mut self) -> Instant {
+        *self.flush_deadline.get_or_insert_with(|| Instant::now() + FLUSH_TIMEOUT)
+    }
+
+    /// A cluster of one has no node to wait for.
+    fn is_flushed(&self) -> bool {
+        let Node { protocol, neighborhood: view } = self.driver.node();
+        protocol.is_flushed(view) || view.peers().is_empty() && !protocol.is_joining(view)
+    }
+
     fn take_request(&mut self) -> Option<X::Request> {
         self.next_request.take().or_else(|| self.ends.requests.try_recv().ok())
     }
 
     fn serve(&mut self, request: X::Request) {
+        // Backpressure that the application asks for lasts until the application ends it.
+        self.backpressure.retain(|own| *own != request);
         self.driver.handle_request(self.now(), request);
         self.after_event();
     }
@@ -152,7 +204,10 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
             match self.udp.try_receive() {
                 Ok((source, datagram)) => {
                     let now = self.start.elapsed();
-                    self.driver.handle_datagram(now, source, datagram);
+                    let bytes = datagram.len();
+                    if let Some((from, message)) = self.driver.receive(now, source, datagram) {
+                        self.take_message(now, from, message, bytes);
+                    }
                     if let Some(reason) = self.driver.last_dropped() {
                         tracing::debug!(%source, %reason, "datagram dropped");
                     }
@@ -171,6 +226,15 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
         true
     }
 
+    fn take_message(&mut self, now: Duration, from: SocketPeer, message: X::Message, bytes: usize) {
+        let is_reliable = X::is_reliable(&message);
+        if is_reliable && !self.ends.notices.admit(bytes) {
+            return tracing::debug!(%from, "message left to retransmission: the application is behind");
+        }
+        self.driver.handle_message(now, from, message);
+        self.queue_notices(is_reliable);
+    }
+
     /// Returns whether more of them are due.
     fn take_timers(&mut self) -> bool {
         let now = self.now();
@@ -181,15 +245,40 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
 
     /// Passes on what cannot wait for the end of a batch.
     fn after_event(&mut self) {
-        while let Some(notice) = self.driver.poll_notice() {
-            if !self.ends.followed.take(&notice) {
-                self.ends.notices.push(notice);
-            }
-        }
+        self.update_backpressure();
+        self.queue_notices(false);
         self.keys.dispatch(&mut self.driver);
         if self.driver.should_transmit() {
             self.transmit();
         }
+    }
+
+    fn queue_notices(&mut self, are_reliable: bool) {
+        while let Some(notice) = self.driver.poll_notice() {
+            if !self.ends.followed.take(&notice) {
+                self.ends.notices.push(notice, are_reliable);
+            }
+        }
+    }
+
+    fn update_backpressure(&mut self) {
+        let on = self.ends.notices.needs_backpressure();
+        if !on && self.backpressure.pop().is_none() {
+            return;
+        }
+        let Some(request) = self.driver.node().protocol.backpressure(on) else { return };
+        if on && !self.backpressure.contains(&request) {
+            self.backpressure.push(request.clone());
+        }
+        self.own_requests += 1;
+        self.driver.handle_request(self.now(), request);
+    }
+
+    /// The counters as the application sees them.
+    fn counters(&self) -> Counters {
+        let mut counters = self.ends.notices.count(self.driver.counters());
+        counters.work.requests -= self.own_requests;
+        counters
     }
 
     fn transmit(&mut self) {
@@ -207,7 +296,10 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
         while let Some((peer, mismatch)) = self.driver.poll_mismatch() {
             tracing::warn!("{}", mismatch.describe(peer));
         }
-        let counters = self.ends.notices.count(self.driver.counters());
+        let Node { protocol, neighborhood } = self.driver.node();
+        let is_joining = protocol.is_joining(neighborhood);
+        self.ends.joining.send_if_modified(|was| mem::replace(was, is_joining) != is_joining);
+        let counters = self.counters();
         let before = self.ends.counters.send_replace(counters);
         let messages = counters.outgoing.too_long - before.outgoing.too_long;
         if messages > 0 {
@@ -215,32 +307,48 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
         }
     }
 
-    /// Passes the last requests to the machine, and waits for a moment if frames wait for a session.
-    async fn flush(&mut self) {
+    /// Finishes what is under way when the handle is gone, within the timeouts.
+    async fn drain(&mut self) {
+        self.take_requests(usize::MAX);
+        if let Some(end) = self.flush_deadline {
+            self.run_while(end, |task| !task.is_flushed()).await;
+        }
         // Without capacity, the machine refuses them by a notice.
         while let Some(request) = self.take_request() {
+            self.left_unflushed |= X::is_leave(&request) && !self.is_flushed();
             self.serve(request);
         }
-        let end = Instant::now() + HANDSHAKE_TIMEOUT;
-        while self.driver.is_handshaking() {
+        self.run_while(Instant::now() + HANDSHAKE_TIMEOUT, |task| task.driver.is_handshaking())
+            .await;
+    }
+
+    async fn run_while(&mut self, end: Instant, condition: fn(&Self) -> bool) {
+        while condition(self) && Instant::now() < end {
             self.publish();
-            let deadline = self.deadline();
+            let deadline = self.deadline().map_or(end, |deadline| deadline.min(end));
             tokio::select! {
                 () = self.ends.notices.ready(&self.udp) => self.take_datagrams(),
-                () = passing(deadline) => self.take_timers(),
-                () = sleep_until(end) => return,
+                () = sleep_until(deadline) => self.take_timers(),
             };
+            self.take_requests(usize::MAX);
+            task::yield_now().await;
         }
     }
 
-    fn finish(mut self) -> Finished<X> {
+    fn finish(mut self) -> Result<Finished<X>, Aborted> {
         self.publish();
-        let trace = self.driver.take_trace();
+        if !self.is_flushed() {
+            tracing::warn!("stopped before its last messages were acknowledged; they may be lost");
+        }
+        let (trace, work) = (self.driver.take_trace(), self.counters().work);
         let (node, counters) = self.driver.finish();
-        let counters = self.ends.notices.count(counters);
+        let counters = Counters { work, ..counters };
         self.ends.counters.send_replace(counters);
         tracing::info!(me = %node.me(), "stopped");
-        Finished { node, counters, trace }
+        if self.left_unflushed && !node.protocol.is_flushed(&node.neighborhood) {
+            return Err(Aborted::UNFLUSHED);
+        }
+        Ok(Finished { node, counters, trace })
     }
 }
 

@@ -1,6 +1,7 @@
 //! The application's side of a running node.
 
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -11,6 +12,7 @@ use tokio::sync::mpsc::{self, error::TrySendError};
 use tokio::sync::{Semaphore, oneshot, watch};
 use tokio::task::{JoinError, JoinHandle};
 
+use crate::driver::FLUSH_TIMEOUT;
 use crate::rotation::Caller;
 use crate::sealing::{KeyRefused, KeyState};
 use crate::sent::Followed;
@@ -25,12 +27,15 @@ pub struct Handle<X: Protocol<SocketPeer>> {
     pub(crate) questions: mpsc::Sender<Question<X>>,
     pub(crate) notices: Option<Notices<X>>,
     pub(crate) counters: watch::Receiver<Counters>,
+    /// Whether the application has taken `notices`.
+    pub(crate) subscribed: Arc<AtomicBool>,
+    pub(crate) joining: watch::Receiver<bool>,
     pub(crate) followed: Weak<Followed<X>>,
     /// Limits the operations of the coordinators.
     pub(crate) key_operations: Arc<Semaphore>,
     /// The length of a tick.
     pub(crate) tick: Duration,
-    pub(crate) task: JoinHandle<Finished<X>>,
+    pub(crate) task: JoinHandle<Result<Finished<X>, Aborted>>,
 }
 
 /// What the driver does between two events.
@@ -38,6 +43,8 @@ pub(crate) enum Question<X: Protocol<SocketPeer>> {
     Look(Look<X>),
     /// Passes a request to the machine, ahead of those that wait for room.
     Request(X::Request),
+    /// Lets the node wait for acknowledgements before it stops.
+    Flush,
     Keys(ChangeKeys),
     /// Starts an operation of key rotation with these members.
     Coordinate(Task, Vec<SocketPeer>, Caller),
@@ -51,8 +58,8 @@ type Look<X> = Box<dyn FnOnce(&Node<SocketPeer, X>) + Send>;
 /// Reads or changes the keys.
 type ChangeKeys = Box<dyn FnOnce(Option<&mut Keys<'_>>) + Send>;
 
-/// The notices of the machine to the application, in order. At most
-/// [`Config::notices`](crate::Config::notices) of them wait; further ones are dropped and counted.
+/// The notices of the machine to the application, in order. [`Config::notices`](crate::Config::notices) says what
+/// happens when the application is slow.
 #[derive(Debug)]
 pub struct Notices<X: Protocol<SocketPeer>> {
     pub(crate) notices: mpsc::Receiver<X::Notice>,
@@ -100,10 +107,34 @@ pub enum KeysError {
     Stopped(#[from] Stopped),
 }
 
-/// The node did not shut down properly: its machine panicked, or the runtime shut down first.
+/// The node did not shut down properly: its machine panicked, the runtime shut down first, or it left its cluster with
+/// messages that were not acknowledged.
 #[derive(Debug, thiserror::Error)]
-#[error("the node did not shut down properly: its machine panicked, or the runtime has stopped")]
-pub struct Aborted(#[from] JoinError);
+#[error(transparent)]
+pub struct Aborted(Cause);
+
+#[derive(Debug, thiserror::Error)]
+enum Cause {
+    #[error(
+        "the node did not shut down properly: its machine panicked, or the runtime has stopped"
+    )]
+    Task(#[source] JoinError),
+    #[error(
+        "the node has left, but its last messages were not acknowledged within {FLUSH_TIMEOUT:?} and may be lost; \
+         check that it reaches its cluster"
+    )]
+    Unflushed,
+}
+
+impl Aborted {
+    pub(crate) const UNFLUSHED: Self = Self(Cause::Unflushed);
+}
+
+impl From<JoinError> for Aborted {
+    fn from(error: JoinError) -> Self {
+        Self(Cause::Task(error))
+    }
+}
 
 impl<X: Protocol<SocketPeer>> Handle<X> {
     /// The node's own identity.
@@ -225,8 +256,9 @@ impl<X: Protocol<SocketPeer>> Handle<X> {
     }
 
     /// The notices of the machine since its start. The second call returns `None`. After an application has
-    /// dropped its notices, none are counted as missed.
+    /// dropped its notices, none are counted as missed. Only while it holds them can it slow down other nodes.
     pub fn notices(&mut self) -> Option<Notices<X>> {
+        self.subscribed.store(true, Ordering::Relaxed);
         self.notices.take()
     }
 
@@ -244,14 +276,18 @@ impl<X: Protocol<SocketPeer>> Handle<X> {
         satisfied.unwrap_or_else(|_stopped| self.counters())
     }
 
-    /// Stops the node after the machine has got the waiting requests. It gets them at once, even without room for them.
-    /// To let them wait for room first, wait until [`Work::requests`](crate::Work::requests) counts them.
+    /// Stops the node. It first waits, for at most 5 s, until other nodes have acknowledged its messages
+    /// ([`Protocol::is_flushed`]), and logs a warning if they have not. Then the machine gets the requests that are left,
+    /// even without room for them. Dropping the handle stops the node without this wait.
     ///
     /// # Errors
-    /// When the machine panicked, or the runtime has stopped the task.
+    /// When the machine panicked, or the runtime has stopped the task. Also when a [`request`](Self::request) to leave
+    /// has waited for the acknowledgements in vain; one by [`request_now`](Self::request_now) does not wait.
     pub async fn shutdown(self) -> Result<Finished<X>, Aborted> {
+        // If the node has stopped, its task has the cause.
+        let _stopped = self.questions.send(Question::Flush).await;
         drop((self.requests, self.questions));
-        Ok(self.task.await?)
+        self.task.await?
     }
 }
 

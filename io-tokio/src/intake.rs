@@ -1,13 +1,18 @@
-//! Reads the socket more slowly while the application is slow. The datagrams wait in the buffer of the socket, so the
-//! neighbours get no answers for a moment, and a protocol with acknowledgements sends them less.
+//! The queue of notices to the application, and what happens when the application is slow.
 //!
-//! Datagrams wait while more than half of the places for notices are taken, for at most [`LONGEST_WAIT`]. They wait on
-//! if the application has taken a good part of the notices in this time. Otherwise all that have arrived are read, since
-//! there may be a ping among them. They do not wait again before the application has taken a notice.
+//! 1. While the queue is more than half full, datagrams wait in the socket's buffer, for at most [`LONGEST_WAIT`]. Unless
+//!    the protocol has flow control, they wait on if the application has taken a good part of the notices in this time.
+//!    Otherwise all that have arrived are read, since there may be a ping among them. They do not wait again before the
+//!    application has taken a notice.
+//! 2. A full queue drops notices, and counts them. But [reliable](rumormill_core::Protocol::is_reliable) messages are
+//!    acknowledged, so their notices *overflow* it. The node applies backpressure until the queue is half empty.
+//! 3. If too much was in flight, further reliable messages are dropped unacknowledged, and retransmitted later.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use tokio::sync::mpsc::{self, error::TrySendError};
+use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{Instant, timeout_at};
 
 use crate::Counters;
@@ -22,9 +27,21 @@ const LONGEST_WAIT: Duration = Duration::from_millis(100);
 /// after at most 1.6 s.
 const GOOD_PART: usize = 32;
 
-/// The queue of notices to the application.
+/// The limits of an overflow: its notices, and the bytes of their datagrams. One step may exceed them.
+///
+/// Our choice: more than the credit of a stream, unless its messages have only a few bytes.
+const OVERFLOW_NOTICES: usize = 1 << 17;
+const OVERFLOW_BYTES: usize = 16 << 20;
+
 pub(crate) struct Intake<N> {
+    /// Its permits only measure the length of the queue.
     notices: mpsc::Sender<N>,
+    capacity: usize,
+    /// Whether the application has its end of the queue. Until then, it slows down no sender.
+    pub(crate) subscribed: Arc<AtomicBool>,
+    overflow: Option<Overflow>,
+    /// Whether the latest notice was one of a reliable message.
+    has_flow_control: bool,
     /// How many notices were queued so far.
     queued: u64,
     /// How many were dropped because the queue was full.
@@ -35,17 +52,67 @@ pub(crate) struct Intake<N> {
     taken: Option<u64>,
 }
 
+/// What has arrived since the queue overflowed.
+#[derive(Default)]
+struct Overflow {
+    /// The bytes of reliable messages.
+    bytes: usize,
+    /// The other notices. They have the queue's capacity once more, so that messages do not displace them.
+    others: usize,
+}
+
 impl<N> Intake<N> {
-    pub(crate) fn new(notices: mpsc::Sender<N>) -> Self {
-        Self { notices, queued: 0, missed: 0, deadline: None, taken: None }
+    pub(crate) fn new(capacity: usize) -> (Self, mpsc::Receiver<N>) {
+        let (notices, receiver) = mpsc::channel(Semaphore::MAX_PERMITS);
+        let intake = Self {
+            notices,
+            capacity,
+            subscribed: Arc::default(),
+            overflow: None,
+            has_flow_control: false,
+            queued: 0,
+            missed: 0,
+            deadline: None,
+            taken: None,
+        };
+        (intake, receiver)
     }
 
-    /// Queues a notice, or counts it as missed. An application that has dropped its end of the queue misses nothing.
-    pub(crate) fn push(&mut self, notice: N) {
-        match self.notices.try_send(notice) {
-            Err(TrySendError::Full(_)) => self.missed += 1,
-            Ok(()) | Err(TrySendError::Closed(_)) => self.queued += 1,
+    /// Whether the machine may handle a reliable message of this length.
+    pub(crate) fn admit(&mut self, bytes: usize) -> bool {
+        let Some(overflow) = &mut self.overflow else { return true };
+        overflow.bytes = overflow.bytes.saturating_add(bytes);
+        overflow.bytes <= OVERFLOW_BYTES && self.len() < self.capacity + OVERFLOW_NOTICES
+    }
+
+    /// Queues a notice, or counts it as missed.
+    pub(crate) fn push(&mut self, notice: N, is_reliable: bool) {
+        self.has_flow_control = is_reliable;
+        if self.len() < self.capacity || self.try_overflow(is_reliable) {
+            self.queued += 1;
+            // An application that has dropped its end of the queue misses nothing.
+            let _closed = self.notices.try_send(notice);
+        } else {
+            self.missed += 1;
         }
+    }
+
+    fn try_overflow(&mut self, is_reliable: bool) -> bool {
+        if is_reliable && self.subscribed.load(Ordering::Relaxed) {
+            self.overflow.get_or_insert_default();
+            return true;
+        }
+        let Some(overflow) = &mut self.overflow else { return false };
+        overflow.others = overflow.others.saturating_add(1);
+        overflow.others <= self.capacity
+    }
+
+    /// Whether the queue has overflowed, and has not been half empty since.
+    pub(crate) fn needs_backpressure(&mut self) -> bool {
+        if self.overflow.is_some() && self.is_half_empty() {
+            self.overflow = None;
+        }
+        self.overflow.is_some()
     }
 
     /// The driver's counters, with the notices as the application sees them.
@@ -55,12 +122,14 @@ impl<N> Intake<N> {
         counters
     }
 
-    /// Waits until datagrams may be read.
+    /// Waits until datagrams may be read, or backpressure may end.
     pub(crate) async fn ready(&mut self, udp: &Udp) {
-        udp.readable().await;
+        tokio::select! {
+            () = udp.readable() => {}
+            () = self.half_empty(), if self.overflow.is_some() => return,
+        }
         while let Some(deadline) = self.wait_until() {
-            // There is capacity, or the application has dropped its end of the queue.
-            if timeout_at(deadline, self.notices.reserve_many(half(&self.notices))).await.is_ok() {
+            if timeout_at(deadline, self.half_empty()).await.is_ok() {
                 return;
             }
         }
@@ -68,17 +137,18 @@ impl<N> Intake<N> {
 
     /// The time until which datagrams wait for the application; `None` if they are read now.
     pub(crate) fn wait_until(&mut self) -> Option<Instant> {
-        let notices = &self.notices;
-        if notices.capacity() >= half(notices) || notices.is_closed() {
+        if self.is_half_empty() {
             return None;
         }
         let now = Instant::now();
         if let Some(deadline) = self.deadline.filter(|deadline| now < *deadline) {
             return Some(deadline);
         }
-        let waiting = notices.max_capacity() - notices.capacity();
-        let taken = self.queued - waiting as u64;
-        let good = if self.deadline.is_some() { notices.max_capacity() / GOOD_PART } else { 0 };
+        if self.overflow.is_some() || self.has_flow_control && self.deadline.is_some() {
+            return None;
+        }
+        let taken = self.queued - self.len() as u64;
+        let good = if self.deadline.is_some() { self.capacity / GOOD_PART } else { 0 };
         if self.taken.is_some_and(|before| taken < before + good.max(1) as u64) {
             return None;
         }
@@ -90,9 +160,38 @@ impl<N> Intake<N> {
     pub(crate) fn caught_up(&mut self) {
         self.deadline = None;
     }
+
+    fn len(&self) -> usize {
+        if self.notices.is_closed() { 0 } else { Semaphore::MAX_PERMITS - self.notices.capacity() }
+    }
+
+    fn is_half_empty(&self) -> bool {
+        self.len() <= self.capacity / 2
+    }
+
+    async fn half_empty(&self) {
+        let _closed = self.notices.reserve_many(Semaphore::MAX_PERMITS - self.capacity / 2).await;
+    }
 }
 
-/// How many places for notices must be free while datagrams are read without waiting.
-fn half<N>(notices: &mpsc::Sender<N>) -> usize {
-    notices.max_capacity().div_ceil(2)
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_overflow_is_bounded_whatever_the_senders_do() {
+        for (bytes, overflow) in [(1, OVERFLOW_NOTICES), (OVERFLOW_BYTES / 10, 11)] {
+            let (mut intake, mut notices) = Intake::new(4);
+            intake.subscribed.store(true, Ordering::Relaxed);
+            while intake.admit(bytes) {
+                intake.push((), true);
+            }
+            (0..10).for_each(|_| intake.push((), false));
+            assert_eq!((notices.len(), intake.missed), (4 + overflow + 4, 6));
+            while intake.needs_backpressure() {
+                notices.try_recv().expect("one is left");
+            }
+            assert!(notices.len() == 2 && intake.admit(bytes));
+        }
+    }
 }

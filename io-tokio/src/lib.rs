@@ -5,8 +5,9 @@
 //! proves how far a message has spread.
 //!
 //! The protocol is decided in `rumormill_core` alone. The driver decides when timers fire, which datagrams
-//! reach the machine ([`Gate`]), and what happens when a queue is full: requests wait, and notices are dropped
-//! and counted. Nodes greet each other before the first message, and encrypt all messages if they have a key
+//! reach the machine ([`Gate`]), and what happens when a queue is full: requests wait, senders of reliable
+//! messages get backpressure, and other notices are dropped and counted.
+//! Nodes greet each other before the first message, and encrypt all messages if they have a key
 //! ([`sealing`], [`Bound::with_keys`]). [`Handle::coordinator`] replaces the key of the group ([`rotation`]).
 //!
 //! ```no_run

@@ -103,13 +103,14 @@ struct Progress {
 
 impl<X: Proving> Handle<X> {
     /// Sends a message to the whole group, and follows how far it spreads. Waits until the machine has room for it.
+    /// A node with seeds first waits until it knows the members; that is part of the wanted time.
     ///
     /// The future does not borrow the handle, so it can run as a task of its own. If it is dropped, the message may be
     /// sent nevertheless.
     ///
     /// # Errors
-    /// When the wish cannot be proven, with the nearest one that can; when the message is too long; and when the node
-    /// has stopped.
+    /// When the wish cannot be proven, with the nearest one that can; when the message is too long; when the node
+    /// has not joined within the wanted time ([`Refusal::NoAudience`]); and when it has stopped.
     pub fn send(
         &self,
         message: Bytes,
@@ -117,8 +118,18 @@ impl<X: Proving> Handle<X> {
         wanted: Wanted,
     ) -> impl Future<Output = Result<Sent, SendError>> + Send + use<X> {
         let (requests, followed, tick) = (self.requests.clone(), self.followed.clone(), self.tick);
+        let mut joining = self.joining.clone();
         async move {
-            let goal = wanted.in_ticks(tick)?;
+            let mut goal = wanted.in_ticks(tick)?;
+            if !matches!(among, Among::These(_)) && *joining.borrow() {
+                let start = Instant::now();
+                let joined = timeout(wanted.within, joining.wait_for(|joining| !joining)).await;
+                joined
+                    .map_err(|_| SendError::Refused(Refusal::NoAudience))?
+                    .map_err(|_| Stopped)?;
+                let within = wanted.within.saturating_sub(start.elapsed()).max(tick);
+                goal = Wanted { within, ..wanted }.in_ticks(tick)?;
+            }
             let (ticket, answer) = Followed::follow(&followed).ok_or(Stopped)?;
             let request = Request::Send { ticket: ticket.number, payload: message, among, goal };
             requests.send(X::to_prover(request)).await.map_err(|_| Stopped)?;

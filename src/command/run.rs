@@ -130,7 +130,7 @@ async fn serve(arguments: &Arguments, driver: &Runtime) -> Result<Outcome> {
         let line = lines::beginning(&line);
         warn_aside(format_args!("not sent: `{line}`, and the rest of the standard input"));
     }
-    let _stopped = node.try_request(Request::leave());
+    let _stopped = node.request_now(Request::leave()).await;
     let finished = node.shutdown().await?;
     let saved = match (&settings.record, &finished.trace) {
         (Some(path), Some(trace)) => save(path, trace, settings.keys.is_some()),

@@ -111,7 +111,11 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         }
     }
 
-    pub(crate) fn handle_message(&mut self, now: Duration, from: SocketPeer, message: X::Message) {
+    /// Passes a message that [`receive`](Self::receive) has returned to the machine.
+    pub fn handle_message(&mut self, now: Duration, from: SocketPeer, message: X::Message) {
+        if let Some(setting) = self.node.protocol.exceeded_limit(&message) {
+            self.mismatches.report(now, from.address(), Mismatch::Limit { setting });
+        }
         self.step(now, Event::Message { from, message }, Step::Other);
     }
 

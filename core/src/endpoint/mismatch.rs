@@ -61,6 +61,11 @@ pub enum Mismatch {
     },
     /// The peer sends messages that this node's protocol does not have.
     Protocol,
+    /// The peer has sent or forwarded a message that exceeds a limit of this node's protocol.
+    Limit {
+        /// The name of the limit.
+        setting: &'static str,
+    },
 }
 
 impl Mismatch {
@@ -74,6 +79,7 @@ impl Mismatch {
             Self::Encryption { .. } | Self::Key { .. } | Self::KeyRejected { .. } => "key",
             Self::Version { .. } => "version",
             Self::Protocol => "protocol",
+            Self::Limit { setting } => setting,
         }
     }
 
@@ -115,6 +121,9 @@ impl Mismatch {
             Self::Version { theirs } => {
                 write!(f, "{dropped} in version {theirs} of the format, not {VERSION}")
             }
+            Self::Limit { setting } => {
+                write!(f, "rejected a message from {peer} whose origin has another {setting}")
+            }
             Self::Protocol => write!(f, "{dropped} with a message of an unknown kind"),
         }
     }
@@ -129,6 +138,7 @@ impl Mismatch {
                 "give all nodes of the group the same key"
             }
             Self::Version { .. } => "run the same release on all nodes of the group",
+            Self::Limit { .. } => "set the same value on all nodes of the group",
             Self::Protocol => "run the same release of the same program on all nodes of the group",
         }
     }

@@ -46,7 +46,9 @@ use core::mem;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Change, Context, MAX_CHANGES, MAX_FANOUT, NotAdded, Peer, Protocol, Ticks};
+use crate::{
+    Change, Context, MAX_CHANGES, MAX_FANOUT, Neighborhood, NotAdded, Peer, Protocol, Ticks,
+};
 
 pub mod buddy;
 pub mod contacts;
@@ -535,5 +537,16 @@ impl<P: Peer> Protocol<P> for Membership<P> {
             Change::Up(peer) => self.probing.join(peer),
             Change::Down(peer) => self.probing.remove(&peer),
         }
+    }
+
+    fn is_joining(&self, _: &Neighborhood<P>) -> bool {
+        if self.members().len() <= 1 {
+            return !self.contacts.is_empty();
+        }
+        !self.exchange.is_complete || !self.changes.is_empty()
+    }
+
+    fn is_leave(request: &Request<P>) -> bool {
+        matches!(request, Request::Leave)
     }
 }

@@ -48,7 +48,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::analysis::reach::{Question, most_shown, question};
 use crate::reach::{Goal, Millionths};
-use crate::{Change, Context, Peer, Protocol, Ticks, as_set};
+use crate::{Change, Context, Neighborhood, Peer, Protocol, Ticks, as_set};
 
 pub mod poll;
 pub mod progress;
@@ -423,5 +423,9 @@ impl<P: Peer> Protocol<P> for Prover<P> {
         if let Some(last) = self.polls.last_mut() {
             last.close();
         }
+    }
+
+    fn is_flushed(&self, _: &Neighborhood<P>) -> bool {
+        self.leaving.is_none()
     }
 }

@@ -24,7 +24,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Context, Peer, Protocol, Ticks, as_set, wire_by_serde};
+use crate::{Context, Neighborhood, Peer, Protocol, Ticks, as_set, wire_by_serde};
 
 /// The longest pause in a small group, in periods.
 const PAUSE: u32 = 4;
@@ -145,6 +145,11 @@ impl<P: Peer> Protocol<P> for Rendezvous<P> {
                 context.notify(Notice::Size(size));
             }
         }
+    }
+
+    fn is_joining(&self, view: &Neighborhood<P>) -> bool {
+        let has_seeds = self.contacts.iter().any(|seed| !view.is_oneself(&seed.peer));
+        has_seeds && view.peers().iter().all(P::is_contact)
     }
 }
 

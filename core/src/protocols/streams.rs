@@ -66,10 +66,12 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::protocols::renyi_erdos::Fanout;
+use crate::protocols::streams::limits::{exceeded_by, max_joined, max_part, max_pieces};
 use crate::rumor::{Id, PayloadTooLong, Rumor};
 use crate::{Context, MAX_FANOUT, Neighborhood, Peer, Protocol};
 
 mod catching_up;
+mod limits;
 pub mod message;
 pub mod part;
 pub mod parts;
@@ -210,7 +212,7 @@ impl<P: Peer> Streams<P> {
     fn take(&mut self, context: &mut Context<'_, P, Self>, place: usize, part: Part) -> bool {
         let room = match part.content {
             Content::Messages(_) => 1,
-            Content::Piece { index: 0, count, .. } => count.min(self.settings.most_pieces()),
+            Content::Piece { index: 0, count, .. } => count.min(max_pieces(&self.settings)),
             Content::Piece { .. } => 0,
         };
         if self.free() < room.into() || !self.make_room() {
@@ -255,7 +257,6 @@ impl<P: Peer> Streams<P> {
 
     /// Delivers the messages that the latest part completes.
     fn deliver(&mut self, context: &mut Context<'_, P, Self>, place: usize, part: &Part) {
-        let most = self.settings.most_pieces();
         let stream = &mut self.streams[place];
         let is_next = |stream: &Stream<P>| stream.sequence == Some(part.sequence);
         match &part.content {
@@ -271,7 +272,10 @@ impl<P: Peer> Streams<P> {
                     stream.end_message();
                     report_missed(context, stream, part.sequence);
                 }
-                if !is_next(stream) || *index != stream.pieces || *count > most {
+                if !is_next(stream)
+                    || *index != stream.pieces
+                    || *count > max_pieces(&self.settings)
+                {
                     stream.end_message();
                     return report_missed(context, stream, part.sequence + 1);
                 }
@@ -280,6 +284,9 @@ impl<P: Peer> Streams<P> {
                 if stream.reserved == 0 {
                     let message = stream.joined();
                     stream.end_message();
+                    if message.len() > max_joined(&self.settings) {
+                        return report_missed(context, stream, part.sequence + 1);
+                    }
                     deliver_next(context, stream, part.sequence, message);
                 }
             }
@@ -298,7 +305,7 @@ impl<P: Peer> Streams<P> {
         if origin == context.me() || number >= LAST || part.sequence >= LAST {
             return;
         }
-        if part.bytes().len() > self.settings.part() {
+        if part.bytes().len() > max_part(&self.settings) {
             return context.notify(Notice::TurnedAway(origin));
         }
         let first_message = (number == 0).then_some(0);
@@ -653,5 +660,25 @@ impl<P: Peer> Protocol<P> for Streams<P> {
                 (0..self.streams.len()).for_each(|place| self.renew_credit(context, place));
             }
         }
+    }
+
+    /// Another process has all own messages, and so has each neighbour that subscribes to them.
+    fn is_flushed(&self, view: &Neighborhood<P>) -> bool {
+        let Some(own) = self.streams.first() else { return true };
+        let lags = |it: &Subscriber<P>| it.acknowledged < own.next && view.contains(&it.peer);
+        self.draft.is_empty() && own.copied == own.next && !own.subscribers.iter().any(lags)
+    }
+
+    fn is_reliable(message: &Message<P>) -> bool {
+        matches!(message, Message::Part { .. })
+    }
+
+    fn backpressure(&self, on: bool) -> Option<Request> {
+        (self.accepts == on).then_some(Request::Accept(!on))
+    }
+
+    fn exceeded_limit(&self, message: &Message<P>) -> Option<&'static str> {
+        let Message::Part { part, .. } = message else { return None };
+        exceeded_by(&self.settings, part)
     }
 }

@@ -19,7 +19,7 @@ use crate::protocols::membership::guest::{self, Guest};
 use crate::protocols::membership::{self, Membership};
 use crate::stacks::crowd::{self, Crowd};
 use crate::wire::{Malformed, Reader, Wire, Writer};
-use crate::{Change, Context, Never, Peer, Pending, Protocol, Route, Wiring};
+use crate::{Change, Context, Neighborhood, Never, Peer, Pending, Protocol, Route, Wiring};
 
 /// What provides the neighbourhood.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -248,5 +248,17 @@ impl<P: Peer> Protocol<P> for Provider<P> {
         }
         let size = context.neighborhood().peers().len() as u32 + 1;
         context.notify(Notice::Size(size));
+    }
+
+    fn is_joining(&self, view: &Neighborhood<P>) -> bool {
+        match self {
+            Self::List(it) => it.is_joining(view),
+            Self::Overlay(it) => it.is_joining(view),
+            Self::Guest(it) => it.is_joining(view),
+        }
+    }
+
+    fn is_leave(request: &Request<P>) -> bool {
+        matches!(request, Request::Leave | Request::List(membership::Request::Leave))
     }
 }

@@ -27,16 +27,21 @@ thread_local! {
 
 /// Writes to [`MESSAGES`]. It is the subscriber of the whole process: tracing may forget one of a single thread when
 /// another thread logs the same message first.
-struct Log;
+pub(crate) struct Log;
 
 impl Log {
-    fn begin() {
+    pub(crate) fn begin() {
         static BEGUN: Once = Once::new();
         BEGUN.call_once(|| {
             set_global_default(Self).expect("no other test has a subscriber");
             rebuild_interest_cache();
         });
         MESSAGES.take();
+    }
+
+    pub(crate) fn has_warned_of(text: &str) -> bool {
+        MESSAGES
+            .with_borrow(|all| all.iter().any(|(at, it)| *at == Level::WARN && it.contains(text)))
     }
 
     fn count(level: Level) -> usize {

@@ -22,6 +22,7 @@ mod room;
 mod rotation;
 mod shutdown;
 mod slow;
+mod standard;
 mod start;
 mod support;
 mod traces;

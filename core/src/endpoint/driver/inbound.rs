@@ -30,8 +30,8 @@ pub enum Dropped {
 }
 
 impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
-    /// Handles a datagram, and returns its message if it has one for the machine.
-    pub(crate) fn receive(
+    /// As [`handle_datagram`](Self::handle_datagram), but returns the message, for a caller that filters messages.
+    pub fn receive(
         &mut self,
         now: Duration,
         source: SocketAddr,

@@ -22,7 +22,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use crate::protocols::membership::{Kind, Message, Profile, Record, State};
-use crate::{Context, Never, Peer, Protocol, Ticks, as_set};
+use crate::{Context, Neighborhood, Never, Peer, Protocol, Ticks, as_set};
 
 /// A process that copies the list.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -146,5 +146,9 @@ impl<P: Peer> Protocol<P> for Guest<P> {
         }
         self.ask(context);
         context.set_timer(self.period, Period);
+    }
+
+    fn is_joining(&self, _: &Neighborhood<P>) -> bool {
+        !self.is_complete()
     }
 }

@@ -13,7 +13,8 @@ use crate::{Peer, Ticks};
 /// Our choice: as the initial window of TCP (RFC 6928), rounded up.
 const FIRST_CREDIT: u16 = 16;
 
-/// The settings of a process. `max_message` and `max_payload` must be the same in the whole group.
+/// The settings of a process. `max_payload` must be the same in the whole group. `max_message` may
+/// differ while the largest [`part`](Self::part) is at most a quarter larger than the smallest.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Settings {
     /// The `c` in `ln N + c`, in 64ths of a peer: the number of neighbours to which the first part
@@ -31,8 +32,8 @@ pub struct Settings {
     pub max_message: u32,
     /// The longest message of the application, in bytes.
     pub max_payload: u32,
-    /// The most parts that are stored, for all streams together. Each takes at most `max_message`
-    /// bytes. The store should hold the longest message at least four times.
+    /// The most parts that are stored, for all streams together. Each takes at most its origin's
+    /// `max_message` bytes. The store should hold the longest message at least four times.
     pub store: u32,
     /// The most parts that a process accepts ahead of its acknowledgement, and that it sends ahead.
     pub credit: u16,
@@ -146,7 +147,7 @@ pub enum Notice<P: Peer> {
     /// A message of this process was not sent.
     NotSent(NotSent),
     /// A part of this stream was refused: the process has no place for another stream, or the
-    /// origin has a greater `max_message`.
+    /// origin has a much greater `max_message`.
     TurnedAway(P),
 }
 

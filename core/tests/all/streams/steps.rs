@@ -498,7 +498,8 @@ proptest! {
             prop_assert!(streams.len() <= usize::from(limits.streams));
             for stream in streams {
                 prop_assert!(stream.subscribers.len() <= usize::from(limits.subscribers));
-                prop_assert!(stream.parts().iter().all(|part| part.bytes().len() <= 8));
+                // Its own parts have 8 bytes, and those of others at most a quarter more.
+                prop_assert!(stream.parts().iter().all(|part| part.bytes().len() <= 10));
             }
         }
     }
