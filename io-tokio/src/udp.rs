@@ -102,17 +102,27 @@ impl Udp {
 
     /// Sends datagrams without waiting for space in the socket's buffer.
     pub(crate) fn try_send(&self, transmit: &Transmit<'_>) -> Result<(), SendFailure> {
-        let Transmit { destination: peer, contents, segment_size, .. } = *transmit;
+        self.send_all(transmit.destination, transmit.contents, transmit.segment_size)
+    }
+
+    fn send_all(
+        &self,
+        peer: SocketAddr,
+        contents: &[u8],
+        segment_size: Option<usize>,
+    ) -> Result<(), SendFailure> {
         // A batch fails if the route has no segmentation offload, or if its datagrams need fragmentation.
         if segment_size.is_some() && self.send(peer, contents, segment_size).is_ok() {
             return Ok(());
         }
-        transmit.datagrams().enumerate().try_for_each(|(sent, datagram)| {
-            self.send(peer, datagram, None).map_err(|error| {
-                tracing::debug!(%peer, %error, "not sent");
-                failure(&error).after(sent)
-            })
-        })
+        contents.chunks(segment_size.unwrap_or(LARGEST)).enumerate().try_for_each(
+            |(sent, datagram)| {
+                self.send(peer, datagram, None).map_err(|error| {
+                    tracing::debug!(%peer, %error, "not sent");
+                    failure(&error).after(sent)
+                })
+            },
+        )
     }
 
     fn send(&self, to: SocketAddr, contents: &[u8], segment_size: Option<usize>) -> io::Result<()> {
@@ -237,6 +247,20 @@ mod tests {
             for datagram in datagrams {
                 assert_eq!(received(&mut receiver).await?, (sender.address(), datagram));
             }
+        }
+        Ok(())
+    }
+
+    /// Linux takes at most 128 datagrams in a batch.
+    #[cfg(target_os = "linux")]
+    #[tokio::test]
+    async fn a_batch_that_the_system_refuses_is_sent_one_by_one() -> io::Result<()> {
+        let mut udp = Udp::bind(address("127.0.0.1:0")).await?;
+        let batch: Vec<u8> = (0..150).collect();
+        assert!(udp.send(udp.address(), &batch, Some(1)).is_err());
+        assert_eq!(udp.send_all(udp.address(), &batch, Some(1)), Ok(()));
+        for byte in batch {
+            assert_eq!(received(&mut udp).await?.1, [byte]);
         }
         Ok(())
     }

@@ -419,7 +419,7 @@ fn numbers() -> impl Strategy<Value = u64> {
 }
 
 fn contents() -> impl Strategy<Value = Content> {
-    let bytes = || proptest::collection::vec(0..4_u8, 0..10).prop_map(Bytes::from);
+    let bytes = || proptest::collection::vec(0..4_u8, 0..12).prop_map(Bytes::from);
     let counts = || prop_oneof![0..4_u32, Just(u32::MAX)];
     let piece = |(index, count, bytes)| Content::Piece { index, count, bytes };
     prop_oneof![bytes().prop_map(Content::Messages), (counts(), counts(), bytes()).prop_map(piece)]
