@@ -9,6 +9,7 @@ mod common;
 mod conflicts;
 mod counting;
 mod cyclon;
+mod driver;
 mod golden;
 mod horizon;
 mod hostile_bytes;
