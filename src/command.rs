@@ -17,8 +17,6 @@ mod explore;
 #[cfg(feature = "command")]
 mod figure;
 mod found;
-#[cfg(feature = "command")]
-mod group;
 mod http;
 mod keys;
 #[cfg(unix)]

@@ -1,30 +1,34 @@
 //! `rumormill cluster`: nodes on sockets of this computer find each other through one address. Some of them crash,
 //! and the others replace them.
 
+mod count;
 mod health;
 mod members;
-mod proving;
+mod messages;
 mod roster;
 mod table;
+mod tour;
 
 use std::time::Duration;
 
 use anyhow::{Result, bail};
 use clap::Args;
+use rumormill::cluster::{Config, OverlayConfig};
+use rumormill::protocols::membership::suspicion;
 use serde::Serialize;
 use tokio::time::{Instant, sleep_until};
 
 use super::Outcome;
-use super::member::Preset;
 use super::output::Output;
 use super::replays::Replays;
 use super::signals::end_when_asked;
+use count::Count;
 use health::Health;
-use members::{Broadcast, Count, Members};
-use proving::Proven;
+use members::Members;
+use messages::Broadcast;
 use roster::Roster;
-use rumormill::protocols::membership::suspicion;
 use table::{Detail, Table};
+pub(super) use tour::Tour;
 
 /// Run many nodes on this computer, crash some of them, and watch the others recover
 ///
@@ -87,46 +91,26 @@ struct Document {
 /// Our choice: if half of the nodes crash, all of them were pinged by then with a probability of e^-5 for each.
 const PINGED: u32 = 10;
 
-/// How a group formed.
-#[derive(Serialize)]
-pub(super) struct Founding {
-    joining: Vec<Health>,
-    count: Count,
-    members: Roster,
-    pub(super) proof: Proven,
-    replay: Replays,
-}
-
-impl Founding {
-    /// What went wrong.
-    pub(super) fn failures(&self, arguments: &Arguments) -> Vec<String> {
-        let mut failures = Vec::from_iter(incomplete(arguments, &self.joining, "joining"));
-        failures.extend(self.count.failure());
-        failures.extend(self.proof.failure());
-        failures.extend(self.replay.failure(arguments.nodes));
-        failures
-    }
-}
-
-/// Lets nodes find each other through the first one, and estimate their number.
-pub(super) async fn found(output: Output, arguments: &Arguments) -> Result<Founding> {
-    let mut group = Members::start(arguments).await?;
-    let joining = watch(arguments.table(output, Detail::Brief), arguments, &group).await?;
-    let count = group.count(arguments).await?;
-    output.say("");
-    count.say(output);
-    let members = group.roster().await?;
-    let proof = group.prove(arguments).await?;
-    let replay = group.shut_down().await?;
-    replay.say(output);
-    members.say(output);
-    Ok(Founding { joining, count, members, proof, replay })
-}
-
 impl Arguments {
-    /// A group without losses and crashes.
-    pub(super) fn sound(nodes: u32, period_ms: u32, seed: u64) -> Self {
-        Self { nodes, view: None, kill: 0.0, loss: 0, period_ms, seed, json: false }
+    /// The default settings, with one period for probes and gossip.
+    fn config(&self) -> Config {
+        let mut config = Config::default();
+        // A node of another cluster may get the port of a crashed one.
+        config.label = format!("experiment-{}", std::process::id());
+        let intervals = config.streams().patience;
+        config.stall_timeout = self.period() * intervals.into();
+        config.gossip_interval = self.period();
+        config.probe_interval = Some(self.period());
+        config.overlay = self.view.map(|view| {
+            let mut overlay = OverlayConfig::default();
+            (overlay.view, overlay.initial_size) = (view, self.nodes);
+            overlay
+        });
+        config
+    }
+
+    fn loss(&self) -> f64 {
+        f64::from(self.loss) / 100.0
     }
 
     fn period(&self) -> Duration {
@@ -142,7 +126,7 @@ impl Arguments {
     /// A member of a list is suspected some periods after a ping, and has failed at the end of the longest suspicion.
     fn theory(&self) -> u32 {
         let Some(view) = self.view else {
-            let settings = Preset::default().settings();
+            let settings = self.config().membership();
             let longest = suspicion::time_out(&settings, self.nodes, 0);
             return PINGED + u32::from(settings.patience) + u32::from(longest);
         };
@@ -154,13 +138,9 @@ impl Arguments {
         self.view.unwrap_or(self.nodes - 1)
     }
 
-    fn table(&self, output: Output, overlay: Detail) -> Table {
-        Table::new(output, if self.view.is_some() { overlay } else { Detail::List })
-    }
-
     /// The number of periods after which the command gives up: twice what theory says, and some for random walks
     /// that fill the views.
-    fn patience(&self) -> u32 {
+    fn timeout(&self) -> u32 {
         2 * self.theory() + 20
     }
 
@@ -198,7 +178,7 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
          and {wanted}. A period lasts {period_ms} ms.\n"
     ));
     let mut group = Members::start(arguments).await?;
-    let joining = watch(arguments.table(output, Detail::Full), arguments, &group).await?;
+    let joining = watch(output, arguments, &group).await;
     let mut healing = Vec::new();
     if killed > 0 {
         output.say(format_args!(
@@ -211,26 +191,35 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
             },
             arguments.theory()
         ));
-        group.crash(killed).await?;
-        healing = watch(arguments.table(output, Detail::Full), arguments, &group).await?;
+        group.crash(killed).await;
+        healing = watch(output, arguments, &group).await;
     }
     output.say(match arguments.view {
         Some(_) => "\nCount: no node has a list of all nodes, but each estimates their number.\n",
         None => "\nCount: each node has a list of all members.\n",
     });
-    let count = group.count(arguments).await?;
+    let count = match arguments.view {
+        Some(_) => Count::of_overlay(arguments, group.nodes()).await,
+        None => Count::of_lists(group.nodes()),
+    };
     count.say(output);
-    let members = group.roster().await?;
+    let members = group.roster(arguments).await;
     members.say(output);
     output.say("\nBroadcast: one node sends a message to all others.\n");
-    let broadcast = group.broadcast(arguments.period(), arguments.patience()).await?;
+    let broadcast = group.broadcast(arguments, "Hello, all nodes").await?;
     broadcast.say(output);
     output
         .say("\nReplay: the code takes the recorded steps of each node again, without sockets.\n");
-    let replay = group.shut_down().await?;
+    let replay = group.shut_down().await;
     replay.say(output);
-    let mut failures = failures(arguments, &joining, &healing, &broadcast, &replay);
-    failures.extend(count.failure());
+    let failures = [
+        incomplete(arguments, &joining, "joining"),
+        incomplete(arguments, &healing, "the crash"),
+        broadcast.failure(),
+        replay.failure(arguments.nodes),
+        count.failure(),
+    ];
+    let failures: Vec<_> = failures.into_iter().flatten().collect();
     let holds = output.conclude(&failures);
     let (nodes, view) = (arguments.nodes, arguments.most());
     output.document(&Document {
@@ -249,36 +238,21 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     Ok(Outcome::of(holds))
 }
 
-/// Adds a row to the table in each period, until the group is well or [`Arguments::patience`] ends.
-async fn watch(mut table: Table, arguments: &Arguments, group: &Members) -> Result<Vec<Health>> {
+/// Adds a row to the table in each period, until the group is well or [`Arguments::timeout`] ends.
+async fn watch(output: Output, arguments: &Arguments, group: &Members) -> Vec<Health> {
+    let detail = if arguments.view.is_some() { Detail::Full } else { Detail::List };
+    let mut table = Table::new(output, detail);
     let start = Instant::now();
-    for period in 0..=arguments.patience() {
+    for period in 0..=arguments.timeout() {
         sleep_until(start + arguments.period() * period).await;
-        let health = group.health(arguments).await?;
+        let health = group.health(arguments);
         let is_well = health.is_well();
         table.draw(period, health);
         if is_well {
             break;
         }
     }
-    Ok(table.into_rows())
-}
-
-fn failures(
-    arguments: &Arguments,
-    joining: &[Health],
-    healing: &[Health],
-    broadcast: &Broadcast,
-    replay: &Replays,
-) -> Vec<String> {
-    let mut failures = Vec::from_iter(incomplete(arguments, joining, "joining"));
-    failures.extend(incomplete(arguments, healing, "the crash"));
-    if broadcast.delivered < broadcast.alive {
-        let Broadcast { delivered, alive, .. } = broadcast;
-        failures.push(format!("only {delivered} of {alive} nodes delivered the broadcast"));
-    }
-    failures.extend(replay.failure(arguments.nodes));
-    failures
+    table.into_rows()
 }
 
 /// What is wrong with a group that is not well in the last row.
@@ -288,7 +262,7 @@ fn incomplete(arguments: &Arguments, rows: &[Health], since: &str) -> Option<Str
     Some(format!(
         "{} periods after {since}, {connected} of {alive} nodes are connected, views contain {dead_links} \
          crashed nodes, and a node has {:.1} neighbours instead of {wanted:.1}",
-        arguments.patience(),
+        arguments.timeout(),
         views.mean
     ))
 }

@@ -1,10 +1,10 @@
-//! `rumormill demo`: what this project does, in ten seconds. One protocol, periodic gossip, is checked in a
-//! small group, run by 32 nodes on sockets, and replayed. Then 32 complete nodes find each other.
+//! `rumormill demo`: what this project does, in ten seconds.
 //!
-//! Gossip runs alone in the first three parts. In the complete node, a faster layer floods each message before
-//! the first period of gossip ends, so there would be no growth to compare with theory.
+//! Parts 1 to 3 check, run and replay periodic push gossip on the low-level API, since theory predicts its growth. Parts 4
+//! to 6 run and replay the complete node, which broadcasts along trees instead.
 
 mod chart;
+mod group;
 mod heard;
 mod load;
 mod outbreak;
@@ -20,14 +20,14 @@ use serde::Serialize;
 
 use super::Outcome;
 use super::check::{distinct_bugs, find_suites, say};
-use super::cluster::{self, Founding};
+use super::cluster::Tour;
 use super::numbers::{count, seconds};
 use super::output::{Output, command_line, mark};
 use super::replays::Replays;
 use super::signals::end_when_asked;
 use outbreak::Outbreak;
 
-/// See what this project does, in ten seconds: check a protocol, run it on 32 nodes, and replay them
+/// See what this project does, in ten seconds: check a protocol, run a cluster of 32 nodes, and replay them
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// The line of text to broadcast
@@ -48,7 +48,7 @@ pub(crate) struct Arguments {
         value_parser = clap::value_parser!(u8).range(1..=32)
     )]
     fanout: u8,
-    /// The share of datagrams to drop on purpose, in percent, from 0 to 90
+    /// The share of datagrams to drop on purpose, in percent, from 0 to 90; complete nodes drop at most 20
     #[arg(
         long,
         value_name = "PERCENT",
@@ -56,7 +56,7 @@ pub(crate) struct Arguments {
         value_parser = clap::value_parser!(u32).range(0..=90)
     )]
     loss: u32,
-    /// The length of a period in milliseconds, from 20 to 10000
+    /// The length of a period of push gossip in milliseconds, from 20 to 10000
     #[arg(
         long,
         value_name = "MS",
@@ -79,12 +79,8 @@ struct Document {
     check: Report,
     run: Outbreak,
     replay: Replays,
-    group: Founding,
+    group: Tour,
 }
-
-/// The length of a period in the last part, in milliseconds. Our choice: the shortest in which a busy host
-/// answers in time.
-const UPKEEP_MS: u32 = 200;
 
 /// This protocol with the same settings, in a group that can be explored.
 const SUITE: &str = "demo-4";
@@ -95,8 +91,9 @@ type Machine = PeriodicGossip<SocketPeer>;
 const INTRODUCTION: &str = "
 A gossip protocol spreads a message like a rumor: each node that has it sends it
 to a few others, drawn at random, again and again. So all nodes get it without a
-server, even if datagrams are lost. This demo checks such a protocol, runs it on
-many nodes, and replays what they did. The code of the protocol stays the same.";
+server, even if datagrams are lost. Parts 1 to 3 check, run and replay the
+simplest such protocol, push gossip. Parts 4 to 6 run the complete node, with
+membership, a faster broadcast and confirmations.";
 
 #[tokio::main]
 pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
@@ -104,9 +101,9 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     end_when_asked(output)?;
     fit(arguments)?;
     output.say(INTRODUCTION);
-    output.say("\n\n1. Check: can anything go wrong?\n");
+    output.say("\n\n1. Check: can anything go wrong in push gossip?\n");
     let check = check(output)?;
-    output.say("\n\n2. Run: how fast does a message spread?\n");
+    output.say("\n\n2. Run: how fast does push gossip spread a message?\n");
     let (run, traces) = outbreak::watch(output, arguments).await?;
     output.say(
         "\n\n3. Replay: did the nodes do what the checked code does?\n\n   \
@@ -115,22 +112,10 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     );
     let replay = Replays::of(&traces);
     replay.say(output);
-    output.say(format_args!(
-        "\n\n4. Join: do nodes find each other?\n\n   \
-         {} new nodes run all protocols of this project together. They know only\n   \
-         the address of the first node. Each gets the list of all members from there,\n   \
-         and keeps it up to date.\n",
-        arguments.nodes
-    ));
-    let sound = cluster::Arguments::sound(arguments.nodes, UPKEEP_MS, arguments.seed);
-    let group = cluster::found(output, &sound).await?;
-    output.say(
-        "\n\n5. Prove: does the sender know that all nodes have its message?\n\n   \
-         One of these nodes sends a message, and asks all others whether they have it.\n",
-    );
-    group.proof.say(output);
+    let &Arguments { nodes, loss, seed, .. } = arguments;
+    let group = Tour::run(output, nodes, loss, seed, &arguments.message).await?;
     let mut failures = failures(&check, &run, &replay);
-    failures.extend(group.failures(&sound));
+    failures.extend_from_slice(&group.failures);
     let holds = output.conclude(&failures);
     if holds {
         suggest(output);

@@ -29,7 +29,10 @@ fn draws_the_curve(finished: &Finished) {
         "3. Replay: ",
         "✓ 8 of 8 nodes do exactly the same again",
         "4. Join: ",
-        "5. Prove: ",
+        "5. Send: ",
+        "✓ 8 of 8 nodes delivered it",
+        "✓ The sender reports: 8 of 8 members have it",
+        "6. Replay: ",
         "✓ 8 of 8 nodes have all 8 members on their lists",
         "alive      1 2 3 4 5 6 7 8\n",
         "Everything works",
@@ -59,6 +62,11 @@ fn has_a_complete_document(finished: &Finished) {
         (&document["replay"]["traces"], &document["replay"]["identical"]),
         (&8.into(), &8.into())
     );
+    let cluster = &document["group"];
+    for field in ["/broadcast/delivered", "/proof/have", "/proof/received", "/replay/identical"] {
+        assert_eq!(cluster.pointer(field), Some(&8.into()), "{field}: {cluster}");
+    }
+    assert!(cluster["loss"] == 0.1 && cluster["lost"].as_u64() > Some(0), "{cluster}");
 }
 
 #[test]

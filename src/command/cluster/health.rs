@@ -1,10 +1,9 @@
 //! How a group is doing: the views of its nodes, and whether they connect all nodes.
 
 use std::collections::HashMap;
-use std::net::SocketAddr;
 
+use rumormill::SocketPeer;
 use rumormill::models::simulate::{Distribution, Graph};
-use rumormill::{Peer, SocketPeer};
 use serde::Serialize;
 
 /// The state of a group at one moment.
@@ -41,13 +40,9 @@ impl Health {
     /// are fewer. A neighbour that does not answer in time is removed. So if `loss` percent of the datagrams are lost,
     /// views may lack that share of their neighbours.
     pub(super) fn of(nodes: &[(SocketPeer, Vec<SocketPeer>)], view: usize, loss: u32) -> Self {
-        let places: HashMap<SocketAddr, u32> =
-            (0..).zip(nodes).map(|(place, (peer, _))| (peer.address(), place)).collect();
-        // A contact stands for the live node at its address.
-        let lives = |peer: &SocketPeer| {
-            let place = *places.get(&peer.address())?;
-            nodes[place as usize].0.answers_for(peer).then_some(place)
-        };
+        let places: HashMap<SocketPeer, u32> =
+            (0..).zip(nodes).map(|(place, (peer, _))| (*peer, place)).collect();
+        let lives = |peer: &SocketPeer| places.get(peer).copied();
         let known: Vec<Vec<u32>> =
             nodes.iter().map(|(_, view)| view.iter().filter_map(lives).collect()).collect();
         let entries: usize = nodes.iter().map(|(_, view)| view.len()).sum();

@@ -1,10 +1,8 @@
 //! The list of members of a node, with a number for each.
 
-use rumormill::SocketPeer;
-use rumormill::protocols::membership;
+use rumormill::cluster::{Member, MemberState};
 use serde::Serialize;
 
-use crate::command::monitor::status::State;
 use crate::command::output::Output;
 
 /// The most characters in a line of numbers.
@@ -20,15 +18,15 @@ struct Listed {
     /// Its number.
     name: String,
     peer: String,
-    state: State,
+    state: MemberState,
 }
 
 impl Roster {
-    pub(super) fn of(members: &[membership::Member<SocketPeer>]) -> Self {
-        let listed = |member: &membership::Member<SocketPeer>| Listed {
-            name: member.profile.name().into(),
-            peer: member.peer.to_string(),
-            state: member.state.into(),
+    pub(super) fn of(members: &[Member]) -> Self {
+        let listed = |member: &Member| Listed {
+            name: member.name().into(),
+            peer: member.id().to_string(),
+            state: member.state(),
         };
         let mut members: Vec<_> = members.iter().map(listed).collect();
         members.sort_by_cached_key(|member| member.name.parse::<u32>().ok());
@@ -39,9 +37,13 @@ impl Roster {
         if !self.0.is_empty() {
             output.say("");
         }
-        for state in State::ALL {
+        for (state, mut title) in [
+            (MemberState::Alive, "alive"),
+            (MemberState::Suspected, "suspected"),
+            (MemberState::Failed, "failed"),
+            (MemberState::Left, "left"),
+        ] {
             let in_state = self.0.iter().filter(|member| member.state == state);
-            let mut title = state.name();
             for line in lines(in_state.map(|member| &*member.name)) {
                 output.say(format_args!("     {title:9}  {line}"));
                 title = "";

@@ -6,8 +6,6 @@ use super::health::{Health, Summary};
 /// How much a table shows.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Detail {
-    /// Whether the nodes are connected, and the mean number of neighbours.
-    Brief,
     /// Everything but the members of the views.
     Full,
     /// How many nodes have a complete list of members.
@@ -23,7 +21,6 @@ pub(super) struct Table {
 impl Table {
     pub(super) fn new(output: Output, detail: Detail) -> Self {
         output.say(match detail {
-            Detail::Brief => "   period   connected nodes   neighbours per node",
             Detail::List => "   period   nodes that know all others   members on a list",
             Detail::Full => {
                 "                            neighbours              views that contain a node\n   \
@@ -38,10 +35,6 @@ impl Table {
         let connected = format!("{} of {}", health.connected, health.alive);
         let Health { views, in_degrees, in_degree_counts, dead_links, .. } = &health;
         match self.detail {
-            Detail::Brief => self.output.say(format_args!(
-                "   {period:>6}   {connected:>15}   {:>12.2} of {:.0}",
-                views.mean, health.wanted
-            )),
             Detail::List => self.output.say(format_args!(
                 "   {period:>6}   {:>26}   {:>17.1}",
                 format!("{} of {}", health.complete, health.alive),

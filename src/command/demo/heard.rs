@@ -7,8 +7,7 @@ use rumormill::SocketPeer;
 use rumormill::rumor::Notice;
 use tokio::time::Instant;
 
-use super::super::group::NodeNotice;
-use super::Machine;
+use super::group::NodeNotice;
 
 /// All deliveries so far.
 pub(super) struct Heard {
@@ -25,7 +24,7 @@ impl Heard {
     }
 
     /// Counts the notice, if it is a delivery.
-    pub(super) fn take(&mut self, NodeNotice { node, at, notice }: NodeNotice<Machine>) {
+    pub(super) fn take(&mut self, NodeNotice { node, at, notice }: NodeNotice) {
         if let Notice::Delivered(rumor) = notice {
             self.exactly_once &= !self.first.contains_key(&node) && rumor.payload == self.message;
             self.first.entry(node).or_insert(at);

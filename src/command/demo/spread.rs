@@ -12,8 +12,7 @@ use rumormill::wire::{DEFAULT_MAX_DATAGRAM, MAX_OVERHEAD};
 use rumormill::{Neighborhood, Node, Ticks};
 use tokio::time::Instant;
 
-use super::super::group::{Group, Plan};
-use super::super::machines::PERIODIC_GOSSIP;
+use super::group::{Group, Plan};
 use super::heard::Heard;
 use super::{Arguments, Machine};
 
@@ -58,13 +57,7 @@ impl Arguments {
     }
 
     fn plan(&self) -> Plan {
-        Plan {
-            nodes: self.nodes,
-            machine: PERIODIC_GOSSIP,
-            place: "the demo",
-            loss: self.loss,
-            seed: self.seed,
-        }
+        Plan { nodes: self.nodes, loss: self.loss, seed: self.seed }
     }
 }
 
@@ -75,7 +68,7 @@ pub(super) async fn spread(
     mut watch: impl FnMut(u32, usize),
 ) -> Result<Spread> {
     let settings = arguments.settings();
-    let mut group = Group::<Machine>::start(&arguments.plan(), |me, peers| {
+    let mut group = Group::start(&arguments.plan(), |me, peers| {
         let view = Neighborhood::of(me, peers.iter().copied());
         Node::new(view, PeriodicGossip::new(settings.clone()))
     })

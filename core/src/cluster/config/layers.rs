@@ -153,7 +153,9 @@ impl Config {
         self.gossip_interval * u32::from(FORGET_AFTER / 2)
     }
 
-    pub(crate) fn census(&self) -> census::Settings {
+    /// The settings of the size estimator of an overlay.
+    #[must_use]
+    pub fn census(&self) -> census::Settings {
         let mut settings = census::Settings::every(self.probe_ticks(), LARGEST_OVERLAY);
         let counts = &mut settings.averaging.counts;
         *counts = counts_within(self.max_message()).min(*counts);

@@ -1,23 +1,22 @@
-//! Nodes that run together on sockets of this computer.
+//! Nodes of push gossip on sockets of this computer.
 
 use std::net::{Ipv4Addr, SocketAddr};
 
 use anyhow::{Context, Result};
 use rumormill::models::experiments::Seeds;
 use rumormill::node::{Bound, Config, Finished, Handle, Loss, Notices, Recording};
+use rumormill::rumor::Notice;
 use rumormill::trace::Title;
-use rumormill::wire::Wire;
-use rumormill::{Bias, Node, Protocol, SocketPeer};
+use rumormill::{Bias, Node, SocketPeer};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout_at};
+
+use super::Machine;
+use crate::command::machines::PERIODIC_GOSSIP;
 
 /// What the nodes of a group have in common.
 pub(super) struct Plan {
     pub(super) nodes: u32,
-    /// The name of the machine in the traces.
-    pub(super) machine: &'static str,
-    /// Where the nodes run, as the traces say it.
-    pub(super) place: &'static str,
     /// The share of datagrams that are dropped on purpose, in percent.
     pub(super) loss: u32,
     /// The seed of all draws, phases of timers and losses. Each node has its own streams of them.
@@ -25,37 +24,37 @@ pub(super) struct Plan {
 }
 
 /// Nodes that run, each of them recorded.
-pub(super) struct Group<X: Protocol<SocketPeer>> {
-    pub(super) nodes: Vec<Handle<X>>,
-    notices: mpsc::UnboundedReceiver<NodeNotice<X>>,
+pub(super) struct Group {
+    pub(super) nodes: Vec<Handle<Machine>>,
+    notices: mpsc::UnboundedReceiver<NodeNotice>,
 }
 
 /// A notice of one of the nodes.
-pub(super) struct NodeNotice<X: Protocol<SocketPeer>> {
+pub(super) struct NodeNotice {
     pub(super) node: SocketPeer,
     pub(super) at: Instant,
-    pub(super) notice: X::Notice,
+    pub(super) notice: Notice<SocketPeer>,
 }
 
 impl Plan {
     fn config(&self, number: u32) -> Result<Config> {
-        let Self { nodes, machine, place, loss, seed } = *self;
+        let Self { nodes, loss, seed } = *self;
         let stream = |series| Seeds::of(seed, series).of_run(number.into());
-        let about = format!("node {number} of {nodes} in {place}");
+        let about = format!("node {number} of {nodes} in the demo");
         let mut config = Config::new(SocketAddr::from((Ipv4Addr::LOCALHOST, 0)));
         config.seed = stream("node");
         config.loss = Loss { probability: Bias::new(loss, 100)?, seed: stream("losses") };
-        config.recording = Some(Recording::new(Title { machine: machine.into(), about }));
+        config.recording = Some(Recording::new(Title { machine: PERIODIC_GOSSIP.into(), about }));
         Ok(config)
     }
 }
 
-impl<X: Protocol<SocketPeer, Message: Wire>> Group<X> {
+impl Group {
     /// Binds all sockets, and then starts the nodes. `build` makes a node from its identity and the identities of
     /// the whole group.
     pub(super) async fn start(
         plan: &Plan,
-        build: impl Fn(SocketPeer, &[SocketPeer]) -> Node<SocketPeer, X>,
+        build: impl Fn(SocketPeer, &[SocketPeer]) -> Node<SocketPeer, Machine>,
     ) -> Result<Self> {
         let mut bound = Vec::new();
         for number in 0..plan.nodes {
@@ -74,17 +73,17 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Group<X> {
     }
 
     /// The next notice of any node; `None` when all nodes have stopped and all notices are read.
-    pub(super) async fn next(&mut self) -> Option<NodeNotice<X>> {
+    pub(super) async fn next(&mut self) -> Option<NodeNotice> {
         self.notices.recv().await
     }
 
     /// The next notice of any node, if it comes before `late`.
-    pub(super) async fn next_until(&mut self, late: Instant) -> Option<NodeNotice<X>> {
+    pub(super) async fn next_until(&mut self, late: Instant) -> Option<NodeNotice> {
         timeout_at(late, self.next()).await.ok().flatten()
     }
 
     /// Stops all nodes, one after the other.
-    pub(super) async fn stop(&mut self) -> Result<Vec<Finished<X>>> {
+    pub(super) async fn stop(&mut self) -> Result<Vec<Finished<Machine>>> {
         let mut finished = Vec::new();
         for node in self.nodes.drain(..) {
             finished.push(node.shutdown().await?);
@@ -93,10 +92,10 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Group<X> {
     }
 }
 
-async fn pass_on<X: Protocol<SocketPeer>>(
+async fn pass_on(
     node: SocketPeer,
-    mut notices: Notices<X>,
-    pass: mpsc::UnboundedSender<NodeNotice<X>>,
+    mut notices: Notices<Machine>,
+    pass: mpsc::UnboundedSender<NodeNotice>,
 ) {
     while let Some(notice) = notices.next().await {
         // The group may be gone by now.
@@ -115,7 +114,7 @@ mod tests {
     fn draws_phases_and_losses_of_all_nodes_are_different_streams() -> Result<()> {
         let mut seeds = BTreeSet::new();
         for seed in 0..4 {
-            let plan = Plan { nodes: 250, machine: "", place: "", loss: 10, seed };
+            let plan = Plan { nodes: 250, loss: 10, seed };
             for number in 0..plan.nodes {
                 let Config { seed, loss, .. } = plan.config(number)?;
                 assert!([seed, !seed, loss.seed].into_iter().all(|stream| seeds.insert(stream)));
