@@ -13,6 +13,7 @@ mod averaging;
 mod broadcast;
 mod calibration;
 mod catalogue;
+mod cluster;
 mod counting;
 pub mod csv;
 mod cyclon;

@@ -1,12 +1,15 @@
 //! The membership: how long the lists differ after many starts and after a crash, and how often
 //! probes fail.
 
+use std::time::Duration;
+
+use rumormill_core::cluster::Config;
 use rumormill_core::protocols::membership::{
     Cause, Kind, Membership as Machine, Message, Notice, Profile, Settings, State,
 };
 use rumormill_core::rand::Rng;
 use rumormill_core::wire::encode_message;
-use rumormill_core::{Bias, Neighborhood, Node, Randomness, Ticks};
+use rumormill_core::{Bias, Neighborhood, Node, Randomness};
 
 use super::views::shuffle;
 use super::{Experiment, Measure, OVERLAY_PERIOD, Outcome};
@@ -52,13 +55,12 @@ const ACQUAINTED: u32 = 20;
 /// The bytes by which the address of a process exceeds its number here.
 const ADDRESS: u64 = 15;
 
-/// The default settings, with periods of this length.
+/// The settings of a node, with periods of this length. Messages keep the protocol's default limit,
+/// which is slightly lower, so that stored sweeps can be continued.
 fn settings() -> Settings {
-    let usual = Settings::default();
-    let period = (OVERLAY_PERIOD / PER_TICK) as u32;
-    let scaled = |time: Ticks| Ticks(time.0 * period / usual.period.0);
-    let [period, time_out, beat] = [usual.period, usual.time_out, usual.beat].map(scaled);
-    Settings { period, time_out, beat, ..usual }
+    let mut config = Config::default();
+    config.probe_interval = Some(Duration::from_millis(OVERLAY_PERIOD / PER_TICK));
+    Settings { max_message: Settings::default().max_message, ..config.membership() }
 }
 
 impl Membership {

@@ -2,6 +2,7 @@
 //! and whether its interval contains the size as often as it promises.
 
 use rumormill_core::analysis::size::sampled;
+use rumormill_core::cluster::Config;
 use rumormill_core::protocols::random_walk;
 use rumormill_core::protocols::sample_and_collide::{
     Notice, Request, SampleAndCollide as Machine, Settings,
@@ -63,7 +64,7 @@ impl Sampling {
             collisions: self.collisions,
             walks: 1,
             seen: u16::MAX,
-            failures: FAILURES,
+            failures: defaults().failures,
         };
         let mut node = Node::new(Neighborhood::of(0, []), Machine::new(settings));
         // The machine itself draws nothing.
@@ -81,10 +82,10 @@ impl Sampling {
     }
 }
 
-/// The number of walks that begin in each period, and the number that may fail. Our choice: the
-/// numbers of a node of `rumormill run`.
-const WALKS: u8 = 4;
-const FAILURES: u16 = 400;
+/// The settings of a node: how many walks begin in each period, and how many may fail.
+fn defaults() -> Settings {
+    Config::default().census().sampling
+}
 
 /// Walks of the process 0.
 struct Walks(OverlayGroup<Ends>);
@@ -125,7 +126,7 @@ impl Walks {
             if let Some(end) = self.0.watch.0.pop() {
                 return end;
             }
-            for _ in 0..WALKS {
+            for _ in 0..defaults().walks {
                 self.0.request(0, overlay::Request::random_node(overlay::FIRST_TAG));
             }
             self.0.periods(1);

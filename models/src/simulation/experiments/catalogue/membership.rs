@@ -1,11 +1,13 @@
 //! Experiments on the membership.
 
 use super::overlays::{network, with_network};
-use super::{LOSS, Named, in_millionths, nodes, some};
-use crate::experiments::{Membership, Parameter, Probes};
+use super::{LOSS, Named, in_millionths, latency, nodes, some};
+use crate::experiments::cluster::Cluster;
+use crate::experiments::{Membership, OVERLAY_PERIOD, Parameter, Probes};
+use crate::simulate::Loss;
 
 pub(super) fn all() -> Vec<Named> {
-    vec![membership(), probes()]
+    vec![membership(), probes(), cluster()]
 }
 
 fn membership() -> Named {
@@ -57,6 +59,20 @@ fn probes() -> Named {
             helpers: settings.whole("helpers") as u8,
             loss: settings.loss(),
             periods: settings.whole("periods"),
+        }))
+    })
+}
+
+fn cluster() -> Named {
+    let nodes = Parameter { default: 100.0, ..nodes(5000) };
+    let latency = Parameter { default: 0.001, ..latency(OVERLAY_PERIOD as u32) };
+    let about =
+        "complete nodes with the default settings join, confirm a message, and detect a crash";
+    Named::new("cluster", about, vec![nodes, LOSS, latency], |settings| {
+        Ok(Box::new(Cluster {
+            nodes: settings.whole("nodes"),
+            loss: Loss::Independent(settings.loss()),
+            latency: settings.number("latency"),
         }))
     })
 }
