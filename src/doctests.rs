@@ -16,5 +16,4 @@ pages! {
     Simulating: "docs/simulating.md",
     Running: "docs/running.md",
     Membership: "docs/membership.md",
-    Reach: "docs/reach.md",
 }
