@@ -23,7 +23,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     }
     // A bug may be in a part of a protocol, which is in the protocol's folder.
     let protocol = |file: &&str| {
-        let names: Vec<_> = file.trim_end_matches(".rs").split('/').take(2).collect();
+        let depth = if file.starts_with("endpoint/session/") { 3 } else { 2 };
+        let names: Vec<_> = file.trim_end_matches(".rs").split('/').take(depth).collect();
         format!("{}.rs", names.join("/"))
     };
     let protocols: BTreeSet<String> = bugs.keys().map(protocol).collect();

@@ -301,3 +301,17 @@ impl Sessions {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::keys::Key;
+
+    #[test]
+    fn keys_need_the_feature_encryption() {
+        let keys = KeyRing::new(Key::from_bytes([1; 32]));
+        let sessions = Sessions::new(Some(&keys), Label::default(), &[2; 32]);
+        let encrypts = sessions.ok().map(|sessions| sessions.has_key());
+        assert_eq!(encrypts, cfg!(feature = "encryption").then_some(true));
+    }
+}

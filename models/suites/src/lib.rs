@@ -19,6 +19,7 @@ mod candidates;
 mod case;
 mod cyclon;
 mod exact;
+mod handshake;
 mod key_rotation;
 mod member;
 mod membership;
@@ -107,6 +108,7 @@ pub fn catalogue() -> Vec<Suite> {
         membership::suites(),
         key_rotation::suites(),
         rendezvous::suites(),
+        handshake::suites(),
         reference::suites(),
     ];
     protocols.into_iter().flatten().collect()

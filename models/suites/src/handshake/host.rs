@@ -1,0 +1,157 @@
+//! A protocol around the handshake, in the place of the driver. It sends pings, answers them, and logs all nonces.
+
+use rumormill_core::endpoint::session::crypto::{Nonce, SessionId, Signed};
+use rumormill_core::endpoint::session::{OpenError, handshake as real};
+use rumormill_core::{Context, Never, Protocol, Ticks};
+use rumormill_models::ModelPeer;
+use serde::{Deserialize, Serialize};
+
+use super::symbolic::{Cipher, Symbolic};
+use crate::bugs::handshake as seeded;
+
+pub(super) type Real = Host<real::Handshake<Symbolic>>;
+
+/// The same machine, which can have bugs.
+pub(super) type Seeded = Host<seeded::Handshake<Symbolic>>;
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub(super) struct Host<H> {
+    pub(super) handshake: H,
+    /// The handshake after a restart, until there is one.
+    pub(super) next_life: Option<H>,
+    /// What it does at each of its remaining ticks.
+    pub(super) script: Vec<Request>,
+    /// The destination of a ping that waits for a session.
+    pub(super) waiting: Option<ModelPeer>,
+    /// The frames that all its lives have sealed.
+    pub(super) sealed: Vec<(Cipher, Nonce)>,
+    /// The frames that all its lives have accepted.
+    pub(super) accepted: Vec<(Cipher, Nonce)>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub(super) enum Datagram {
+    Handshake(Signed<Symbolic>),
+    Sealed { id: SessionId, cipher: Cipher, nonce: Nonce, is_ping: bool },
+    Unknown(SessionId),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub(super) enum Request {
+    Ping(ModelPeer),
+    /// Unlike a restart by the world, it keeps the logs, and datagrams for the earlier life still arrive.
+    Restart,
+    Idle,
+}
+
+/// The handshake and its copy with bugs are different types with the same methods.
+macro_rules! host {
+    ($host:ident, $module:ident) => {
+        impl $host {
+            fn send(
+                &mut self,
+                context: &mut Context<'_, ModelPeer, Self>,
+                to: ModelPeer,
+                is_ping: bool,
+            ) {
+                let protection = self.handshake.protect(to);
+                if let Some($module::Protection::Sealed { id, cipher, nonce, .. }) = protection {
+                    self.sealed.push((*cipher, nonce));
+                    context.send(Datagram::Sealed { id, cipher: *cipher, nonce, is_ping }, &[to]);
+                    return;
+                }
+                self.waiting = Some(to);
+                if let Some(hello) = self.handshake.connect(to) {
+                    context.send(Datagram::Handshake(hello), &[to]);
+                }
+            }
+
+            fn open(
+                &mut self,
+                context: &mut Context<'_, ModelPeer, Self>,
+                from: ModelPeer,
+                datagram: Datagram,
+            ) -> Result<Option<Signed<Symbolic>>, OpenError> {
+                match datagram {
+                    Datagram::Handshake(packet) => {
+                        Ok(self.handshake.on_packet(from, &packet)?.reply)
+                    }
+                    Datagram::Unknown(id) => self.handshake.on_unknown(from, Some(id)),
+                    Datagram::Sealed { id, cipher, nonce, is_ping } => {
+                        self.handshake.on_sealed(from, id, nonce.number, decrypt(cipher, nonce))?;
+                        self.accepted.push((cipher, nonce));
+                        if is_ping {
+                            self.send(context, from, false);
+                        }
+                        Ok(None)
+                    }
+                }
+            }
+        }
+
+        impl Protocol<ModelPeer> for $host {
+            type Message = Datagram;
+            type Timer = ();
+            type Request = Request;
+            type Notice = Never;
+
+            fn on_start(&mut self, context: &mut Context<'_, ModelPeer, Self>) {
+                if !self.script.is_empty() {
+                    context.set_timer(Ticks(1), ());
+                }
+            }
+
+            fn on_timer(&mut self, context: &mut Context<'_, ModelPeer, Self>, (): ()) {
+                let expired = self
+                    .handshake
+                    .tick(|to, packet| context.send(Datagram::Handshake(*packet), &[to]));
+                self.waiting.take_if(|to| expired.contains(to));
+                let request = self.script.remove(0);
+                self.on_request(context, request);
+                self.on_start(context);
+            }
+
+            fn on_request(&mut self, context: &mut Context<'_, ModelPeer, Self>, request: Request) {
+                match request {
+                    Request::Ping(to) => self.send(context, to, true),
+                    Request::Restart => {
+                        self.handshake = self.next_life.take().expect("it restarts once");
+                        self.waiting = None;
+                    }
+                    Request::Idle => {}
+                }
+            }
+
+            fn on_message(
+                &mut self,
+                context: &mut Context<'_, ModelPeer, Self>,
+                from: ModelPeer,
+                datagram: Datagram,
+            ) {
+                match (self.open(context, from, datagram), datagram) {
+                    (Ok(Some(reply)), _) => context.send(Datagram::Handshake(reply), &[from]),
+                    (Err(OpenError::NoSession), Datagram::Sealed { id, .. }) => {
+                        context.send(Datagram::Unknown(id), &[from]);
+                    }
+                    _ => {}
+                }
+                if let Some(to) = self.waiting.take_if(|to| self.handshake.is_validated(*to)) {
+                    self.send(context, to, true);
+                }
+            }
+        }
+    };
+}
+
+host!(Real, real);
+host!(Seeded, seeded);
+
+/// A frame opens only with the key and the nonce with which it was sealed.
+pub(super) fn decrypt(
+    cipher: Cipher,
+    nonce: Nonce,
+) -> impl FnOnce(&Cipher, Nonce) -> Result<(), OpenError> {
+    move |key, expected| {
+        ((*key, expected) == (cipher, nonce)).then_some(()).ok_or(OpenError::Forged)
+    }
+}
