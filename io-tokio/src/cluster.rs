@@ -61,7 +61,7 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Clone)]
 pub struct Cluster {
     shared: Arc<Shared>,
-    _owner: Arc<Owner>,
+    _owner: Option<Arc<Owner>>,
 }
 
 /// Ends the node with the last handle.
@@ -74,7 +74,13 @@ impl Cluster {
     }
 
     fn new(shared: Arc<Shared>) -> Self {
-        Self { _owner: Arc::new(Owner(Arc::clone(&shared))), shared }
+        Self { _owner: Some(Arc::new(Owner(Arc::clone(&shared)))), shared }
+    }
+
+    /// A handle that does not keep the node running, for background tasks. Neither do its clones.
+    #[must_use]
+    pub fn weak_clone(&self) -> Self {
+        Self { shared: Arc::clone(&self.shared), _owner: None }
     }
 
     /// The identity of this node: its advertised address, and its epoch.
@@ -196,6 +202,12 @@ impl Cluster {
             tags.insert(key.into(), text.into());
             state.endpoint.set_metadata(now, name, tags, value)
         })
+    }
+
+    /// The seeds that are host names, with the usable addresses to which each last resolved.
+    #[must_use]
+    pub fn resolved_seeds(&self) -> BTreeMap<String, Vec<SocketAddr>> {
+        self.shared.lock().resolved.clone()
     }
 
     /// Replaces the seeds.

@@ -34,7 +34,7 @@ pub enum StartError {
     #[error(transparent)]
     Driver(#[from] DriverError),
     /// No node can have this identity.
-    #[error("no node can be {0}; give the address of one host, a port, and an epoch above 0")]
+    #[error("no node can be at {0}; give the address of one host, a port, and an epoch above 0")]
     Identity(SocketPeer),
     /// No node can be at the address of this seed.
     #[error("no seed can be at {0}; give the address of one host, and a port")]

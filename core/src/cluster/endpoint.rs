@@ -14,6 +14,7 @@ use super::leaving::Phase;
 use super::readiness::Connectivity;
 use super::recent::Recent;
 use super::roster::{self, Roster};
+use super::sending::Confirming;
 use super::separations::Separations;
 use super::{
     Aggregate, Config, ConfigError, EndpointBuilder, Event, EventQueue, Links, Machine, Member,
@@ -22,7 +23,6 @@ use super::{
 use crate::SocketPeer;
 use crate::endpoint::{Driver, Dropped, SendFailure, Transmit};
 use crate::protocols::key_rotation::Storage;
-use crate::reach::Millionths;
 use crate::stacks::standard::Standard;
 
 /// A cluster node without I/O: datagrams, the time and requests go in; datagrams, a deadline and
@@ -88,8 +88,8 @@ pub struct Endpoint {
     /// The latest result of an overlay's estimator.
     pub(super) estimate: Option<(Size, Aggregate)>,
 
-    /// The required share of each confirmed message without an outcome.
-    pub(super) confirming: BTreeMap<u64, Millionths>,
+    /// The confirmed messages without an outcome.
+    pub(super) confirming: BTreeMap<u64, Confirming>,
     pub(super) recent: Recent,
     pub(super) key_jobs: KeyJobs,
     pub(super) metrics: Metrics,

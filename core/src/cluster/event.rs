@@ -2,6 +2,7 @@
 
 use alloc::boxed::Box;
 use core::net::SocketAddr;
+use core::time::Duration;
 
 use bytes::Bytes;
 
@@ -40,6 +41,8 @@ pub enum Event {
         first: u64,
         /// The sequence number of the last.
         last: u64,
+        /// Whether they arrived, and were dropped because they were not read.
+        lagged: bool,
     },
     /// A member was added to the list. A node that joins gets this for each existing member.
     Joined(Member),
@@ -69,6 +72,10 @@ pub enum Event {
         sequence: u64,
         /// How many recipients have it.
         outcome: Outcome<SocketPeer>,
+        /// The time since the message was sent.
+        elapsed: Duration,
+        /// The number of failed members that [`Recipients::live`](super::Recipients::live) left out.
+        excluded: u32,
     },
     /// Another node searches; see [`Endpoint::answer_search`](super::Endpoint::answer_search).
     /// `Cluster` answers from its catalogue instead.

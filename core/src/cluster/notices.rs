@@ -44,7 +44,8 @@ impl Endpoint {
             Missed { origin, first, last } => {
                 if let Some(first) = self.duplicates.admit(origin, first, last) {
                     self.metrics.missed = self.metrics.missed.saturating_add(last - first + 1);
-                    self.emit(Event::Missed { from: self.describe(origin), first, last });
+                    let from = self.describe(origin);
+                    self.emit(Event::Missed { from, first, last, lagged: false });
                 }
             }
             // A client rejects all messages by design.

@@ -38,7 +38,7 @@ impl EventQueue {
         while self.bytes > limit {
             match self.oldest() {
                 Some(Event::Message { from, sequence, .. }) => self.miss(from, sequence, sequence),
-                Some(Event::Missed { from, first, last }) => self.miss(from, first, last),
+                Some(Event::Missed { from, first, last, .. }) => self.miss(from, first, last),
                 Some(Event::Lagged(events)) => self.lagged += events,
                 _ => self.lagged += 1,
             }
@@ -51,7 +51,9 @@ impl EventQueue {
             return Some(Event::Lagged(mem::take(&mut self.lagged)));
         }
         match self.missed.pop_first() {
-            Some((_, (from, first, last))) => Some(Event::Missed { from, first, last }),
+            Some((_, (from, first, last))) => {
+                Some(Event::Missed { from, first, last, lagged: true })
+            }
             None => self.oldest(),
         }
     }

@@ -139,3 +139,57 @@ impl Endpoint {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn member(port: u16) -> SocketPeer {
+        SocketPeer::contact(([127, 0, 0, 1], port).into())
+    }
+
+    fn sent() -> Recent {
+        let mut recent = Recent::default();
+        recent.push(Id { origin: member(1), sequence: 0 }, b"hello", Duration::ZERO);
+        recent
+    }
+
+    /// Reviews with the members 1 to `live`. Returns the reach, the observable nodes and the members.
+    fn review(
+        recent: &mut Recent,
+        live: Option<u16>,
+        children: &[(u16, bool)],
+        second: u64,
+    ) -> (u32, u32, Option<u32>) {
+        let live = live.map(|live| (1..=live).map(member).collect());
+        let children = children.iter().map(|&(port, has_it)| (member(port), has_it));
+        let message = &mut recent.0[0];
+        message.review(true, live.as_ref(), children, Duration::from_secs(second));
+        (message.reach, message.observable, message.members())
+    }
+
+    #[test]
+    fn the_numbers_of_a_message_are_those_of_its_time() {
+        let recent = &mut sent();
+        assert_eq!(review(recent, Some(1), &[], 0), (1, 1, Some(1)));
+        assert_eq!(review(recent, Some(4), &[(2, false)], 1), (1, 2, Some(4)));
+        // Another one joins and gets the message. Then all others fail.
+        assert_eq!(review(recent, Some(5), &[(2, true), (5, true)], 2), (2, 2, Some(4)));
+        assert_eq!(review(recent, Some(1), &[], 3), (2, 2, Some(4)));
+        assert_eq!(recent.0[0].grown, Duration::from_secs(2));
+    }
+
+    #[test]
+    fn a_confirmation_counts_all_members_and_an_overlay_does_not_know_their_number() {
+        let recent = &mut sent();
+        assert_eq!(review(recent, None, &[(2, true), (3, false)], 1), (2, 3, None));
+        recent.confirm_latest(&Reach {
+            have: 6,
+            of: 8,
+            doubt: Default::default(),
+            silent: Vec::new(),
+        });
+        recent.acknowledge(recent.0[0].id);
+        assert_eq!(review(recent, None, &[(2, true)], 2), (7, 8, Some(8)));
+    }
+}

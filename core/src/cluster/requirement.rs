@@ -41,6 +41,17 @@ impl Recipients {
         self
     }
 
+    /// How many of these members have the tags, but are [left out](Self::live) because they have failed.
+    #[must_use]
+    pub fn excluded(&self, members: &[Member]) -> u32 {
+        let failed = members.iter().filter(|member| member.state == MemberState::Failed);
+        failed.filter(|member| self.only_live && self.matches(member)).count() as u32
+    }
+
+    fn matches(&self, member: &Member) -> bool {
+        self.tags.iter().all(|(key, value)| member.tag(key) == Some(value))
+    }
+
     pub(super) fn has_tags(&self) -> bool {
         !self.tags.is_empty()
     }
@@ -55,8 +66,7 @@ impl Recipients {
             next.is_some_and(|(name, _)| *name == member.name())
         };
         let counts = |member: &&Member| {
-            (member.is_live() || is_failed(member) && !is_replaced(member))
-                && self.tags.iter().all(|(key, value)| member.tag(key) == Some(value))
+            (member.is_live() || is_failed(member) && !is_replaced(member)) && self.matches(member)
         };
         members.iter().filter(counts).map(Member::id).collect()
     }

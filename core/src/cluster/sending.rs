@@ -45,6 +45,14 @@ pub enum SendError {
     Closed,
 }
 
+/// What the outcome of a confirmed message needs.
+#[derive(Default)]
+pub(super) struct Confirming {
+    share: Millionths,
+    sent: Duration,
+    excluded: u32,
+}
+
 impl Endpoint {
     /// Sends a message to all members, and returns its sequence number. A node without peers keeps
     /// the message until it has one.
@@ -83,10 +91,13 @@ impl Endpoint {
         if !self.has_joined() {
             return Err(SendError::NotJoined);
         }
-        let among = self.among(requirement.recipients.select(&self.members()));
+        let members = self.members();
+        let among = self.among(requirement.recipients.select(&members));
+        let excluded = requirement.recipients.excluded(&members);
         // The ticket of a message is its sequence number.
         let request = Request::send(self.metrics.sent, payload.clone(), among, goal);
-        self.confirming.insert(self.metrics.sent, goal.share);
+        self.confirming
+            .insert(self.metrics.sent, Confirming { share: goal.share, sent: self.now, excluded });
         let reply = self.call(request, reply).expect("with capacity, the machine replies at once");
         let progress = reply.inspect_err(|_| {
             self.confirming.remove(&self.metrics.sent);
@@ -130,8 +141,10 @@ impl Endpoint {
                 self.emit(Event::Acknowledged { sequence, by: member });
             }
             reach::Notice::Ended { ticket: sequence, outcome } => {
-                let share = self.confirming.remove(&sequence).unwrap_or_default();
-                self.emit(Event::Outcome { sequence, outcome: self.judge(outcome, share) });
+                let Confirming { share, sent, excluded } =
+                    self.confirming.remove(&sequence).unwrap_or_default();
+                let (outcome, elapsed) = (self.judge(outcome, share), self.now - sent);
+                self.emit(Event::Outcome { sequence, outcome, elapsed, excluded });
             }
             _ => {}
         }

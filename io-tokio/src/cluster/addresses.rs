@@ -17,7 +17,9 @@ pub struct AddressError {
 /// Checks that a node on `bind` can join through the node at `address`.
 pub(super) fn check_seed(address: SocketAddr, bind: SocketAddr) -> Result<(), AddressError> {
     let (from, to) = (bind.ip().to_canonical(), address.ip().to_canonical());
-    let advice = if let Some(advice) = unusable(address, bind) {
+    let advice = if address.port() == 0 {
+        "give the port on which the other node listens"
+    } else if let Some(advice) = unusable(address, bind) {
         advice
     } else if matches!(address, SocketAddr::V6(address) if !is_on_link(bind, address)) {
         "bind the link-local address of this host on the same interface, such as [fe80::1%2]:0"
@@ -60,4 +62,68 @@ fn is_on_link(bind: SocketAddr, address: SocketAddrV6) -> bool {
     };
     !address.ip().is_unicast_link_local()
         || own != 0 && (address.scope_id() == 0 || address.scope_id() == own)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn address(text: &str) -> SocketAddr {
+        text.parse().expect("an address")
+    }
+
+    #[track_caller]
+    fn is_refused(result: Result<(), AddressError>, why: &str) {
+        let error = result.expect_err("the address is unsuitable").to_string();
+        assert!(error.contains(why), "{error}");
+    }
+
+    #[test]
+    fn an_address_where_no_node_can_be_is_refused() {
+        let bind = address("0.0.0.0:0");
+        is_refused(check_seed(address("127.0.0.1:0"), bind), "give the port");
+        for nowhere in ["255.255.255.255:9", "224.0.0.1:9", "0.0.0.0:7401"] {
+            is_refused(check_seed(address(nowhere), bind), "no node can be there");
+        }
+        let multicast = check_seed(address("[ff02::1]:9"), address("[::]:0"));
+        is_refused(multicast, "no node can be there");
+    }
+
+    #[test]
+    fn an_address_that_cannot_be_reached_is_refused() {
+        for (to, from, why) in [
+            ("203.0.113.7:9", "127.0.0.1:0", "reaches only this host"),
+            ("[2001:db8::7]:9", "[::1]:0", "reaches only this host"),
+            ("[fe80::2%3]:9", "[::]:0", "on the same interface"),
+            ("[fe80::2%3]:9", "[fe80::1%4]:0", "on the same interface"),
+            ("[::1]:9", "127.0.0.1:0", "IPv6"),
+            ("127.0.0.1:9", "[::1]:0", "IPv4"),
+        ] {
+            is_refused(check_seed(address(to), address(from)), why);
+        }
+        for (to, from) in [
+            ("127.0.0.1:9", "127.0.0.1:0"),
+            ("127.0.0.1:9", "[::ffff:127.0.0.1]:0"),
+            ("[::1]:9", "[::1]:0"),
+            ("127.0.0.1:9", "[::]:0"),
+            ("203.0.113.7:9", "0.0.0.0:0"),
+            ("203.0.113.7:9", "192.0.2.1:0"),
+            ("[fe80::2%3]:9", "[fe80::1%3]:0"),
+            ("[fe80::2]:9", "[fe80::1%3]:0"),
+        ] {
+            assert!(check_seed(address(to), address(from)).is_ok(), "{to} from {from}");
+        }
+    }
+
+    #[test]
+    fn an_address_that_cannot_reach_the_node_is_not_advertised() {
+        let bind = address("127.0.0.1:0");
+        for nowhere in ["127.0.0.1:0", "255.255.255.255:7", "224.0.0.1:8", "0.0.0.0:7"] {
+            is_refused(check_advertised(address(nowhere), bind), "no node can be there");
+        }
+        is_refused(check_advertised(address("127.0.0.1:9"), address("[::1]:0")), "IPv4");
+        is_refused(check_advertised(address("[::1]:9"), bind), "IPv6");
+        assert!(check_advertised(address("192.0.2.1:9"), address("0.0.0.0:9")).is_ok());
+        assert!(check_advertised(address("192.0.2.1:9"), address("[::]:9")).is_ok());
+    }
 }

@@ -5,14 +5,13 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rumormill_core::cluster::Endpoint;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::Seed;
 use super::addresses::check_seed;
 use super::network::Network;
-use super::shared::Shared;
+use super::shared::{Shared, State};
 
 /// The pause after the first lookup. Each further one is twice as long.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
@@ -81,7 +80,7 @@ impl Resolver {
     pub(super) fn follow(mut self, shared: &Arc<Shared>) {
         let (node, bind) = (Arc::clone(shared), Some(shared.local_address));
         shared.update(|state, now| {
-            self.apply(&mut state.endpoint, now, bind);
+            self.apply(state, now, bind);
             state.resolver = JoinSet::new();
             if self.names.is_empty() || state.endpoint.poll_timeout().is_none() {
                 return;
@@ -92,7 +91,7 @@ impl Resolver {
                     let before = self.addresses(bind);
                     self.resolve(bind, pause).await;
                     if self.addresses(bind) != before {
-                        node.update(|state, now| self.apply(&mut state.endpoint, now, bind));
+                        node.update(|state, now| self.apply(state, now, bind));
                     }
                     sleep(pause).await;
                     pause = LONGEST_PAUSE.min(2 * pause);
@@ -102,10 +101,14 @@ impl Resolver {
         });
     }
 
-    fn apply(&self, endpoint: &mut Endpoint, now: Duration, bind: Option<SocketAddr>) {
-        endpoint.set_seeds(now, &self.addresses(bind));
+    fn apply(&self, state: &mut State, now: Duration, bind: Option<SocketAddr>) {
+        let usable = |name: &Name| {
+            name.addresses.iter().copied().filter(|&it| is_usable(it, bind)).collect()
+        };
+        state.resolved = self.names.iter().map(|name| (name.text.clone(), usable(name))).collect();
+        state.endpoint.set_seeds(now, &self.addresses(bind));
         if self.names.iter().any(|name| name.addresses.is_empty()) {
-            endpoint.expect_seeds();
+            state.endpoint.expect_seeds();
         }
     }
 

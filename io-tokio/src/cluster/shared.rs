@@ -50,6 +50,7 @@ pub(super) struct State {
     pub(super) asked: Asked,
     /// The task that resolves the seeds, if any has a host name. It ends when this is dropped.
     pub(super) resolver: JoinSet<()>,
+    pub(super) resolved: BTreeMap<String, Vec<SocketAddr>>,
 }
 
 impl Shared {
@@ -72,6 +73,7 @@ impl Shared {
                 key_operations: KeyOperations::new(),
                 asked: Asked::default(),
                 resolver: JoinSet::new(),
+                resolved: BTreeMap::new(),
             }),
             subscribers: Mutex::default(),
             turn: sync::Mutex::default(),
