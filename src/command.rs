@@ -4,6 +4,7 @@
 mod bounds;
 #[cfg(feature = "command")]
 mod check;
+mod client;
 #[cfg(feature = "command")]
 mod cluster;
 #[cfg(feature = "command")]
@@ -17,18 +18,17 @@ mod explore;
 #[cfg(feature = "command")]
 mod figure;
 mod found;
-mod http;
 mod keys;
+mod lines;
 #[cfg(unix)]
 mod local;
 mod logs;
 mod machines;
-mod member;
 #[cfg(unix)]
 mod members;
-mod monitor;
 mod numbers;
 mod output;
+mod parse;
 mod proof;
 mod replay;
 #[cfg(feature = "command")]
@@ -45,7 +45,6 @@ mod simulate;
 #[cfg(unix)]
 mod status;
 mod text;
-mod wish;
 
 use anyhow::Result;
 use clap::Subcommand;

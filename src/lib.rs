@@ -6,6 +6,7 @@
 //! - everything of [`rumormill_core`]: the contract (three small interfaces from which every gossip
 //!   protocol is built), the protocols, and the mathematics;
 //! - `node`, with the feature of that name: a driver that runs a machine on real sockets;
+//! - `agent`, with the feature of that name: the control socket and the HTTP server of a node;
 //! - `models`, with the feature of that name: a model checker, exact answers and a simulator;
 //! - `suites`, with the feature of that name: the properties of the built-in protocols.
 //!
@@ -13,6 +14,9 @@
 //! has only the subcommands that run and operate nodes. A library that embeds the core uses
 //! `default-features = false`.
 #![forbid(unsafe_code)]
+
+#[cfg(feature = "agent")]
+pub mod agent;
 
 pub use rumormill_core::*;
 

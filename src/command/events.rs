@@ -4,13 +4,14 @@ use std::io::{self, ErrorKind};
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
+use rumormill::agent::protocol::confirmation::Proof;
+use rumormill::agent::protocol::request::{Nothing, Request};
 use serde_json::Value;
 
 use super::Outcome;
 use super::local::{Connection, Target};
-use super::monitor::request::{Nothing, Request};
 use super::output::{Output, nothing_is_printed, printable, say_aside};
-use super::proof::Proof;
+use super::proof::describe;
 
 /// Print what happens in a running node of this user: messages, losses and changes of members
 #[derive(Args)]
@@ -90,7 +91,7 @@ fn text(event: &Value) -> Option<String> {
         }
         "reach" => {
             let proof = serde_json::from_value::<Proof>(event.clone()).ok()?;
-            format!("message {} of this node: {proof}", proof.sequence)
+            format!("message {} of this node: {}", proof.sequence, describe(&proof))
         }
         "result" => format!("found: {}  @ {}", field("text").map(printable)?, address("server")?),
         other => format!("{other}: {event}"),

@@ -3,7 +3,7 @@
 use anyhow::{Result, bail};
 use rumormill::SocketPeer;
 use rumormill::node::catalogue::Words;
-use rumormill::protocols::search::{MAX_QUERY, Mode};
+use rumormill::protocols::search::MAX_QUERY;
 
 use super::output::printable;
 
@@ -12,11 +12,6 @@ pub(super) const TTL: u8 = 7;
 
 /// The number of neighbours to which a node passes a query on: that of the paper.
 pub(super) const DEGREE: u8 = 7;
-
-/// The paper's search. Nodes of this group pass a query on to `widest` neighbours at the most.
-pub(super) fn flood(widest: u8) -> Mode {
-    Mode::Flood { ttl: TTL, degree: DEGREE.min(widest) }
-}
 
 /// The text of a query, if it can match anything.
 pub(super) fn text(query: &[u8]) -> Result<&str> {

@@ -1,25 +1,26 @@
 //! Asks a running node of this user.
 
+use std::mem;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::time::Duration;
-use std::{mem, slice};
 
 use anyhow::{Context, Result, anyhow, bail};
 use clap::Args;
 use rumormill::SocketPeer;
+use rumormill::agent::local_nodes;
+use rumormill::agent::protocol::Answer;
+use rumormill::agent::protocol::request::{Nothing, Payload, Request};
+use rumormill::cluster::Seed;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 use tokio::time::timeout;
 
-use super::monitor::protocol::Answer;
-use super::monitor::request::{Nothing, Payload, Request};
-use super::monitor::socket;
 use super::output::{quoted, say_aside};
-use super::run::seeds::{Seed, look_up_once, seed};
+use super::parse::resolve;
 
 /// How long to wait for the first answer. A node answers at once, unless it is stopped.
 const FIRST: Duration = Duration::from_secs(5);
@@ -31,7 +32,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 #[derive(Args)]
 pub(super) struct Target {
     /// The node, by its address (that of --advertise, if it has one); needed if several nodes of this user run here
-    #[arg(long, value_name = "HOST:PORT", value_parser = seed)]
+    #[arg(long, value_name = "HOST:PORT")]
     node: Option<Seed>,
 }
 
@@ -51,7 +52,7 @@ impl Target {
     }
 
     pub(super) async fn connect(&self) -> Result<Connection> {
-        let nodes = socket::nodes()?;
+        let nodes = local_nodes()?;
         let addresses = || -> Vec<_> { nodes.iter().map(|(node, _)| node.to_string()).collect() };
         match (&self.node, &nodes[..]) {
             (_, []) => bail!("no node of this user runs here; start one with `rumormill run`"),
@@ -61,7 +62,7 @@ impl Target {
             }
             (Some(wanted), _) => {
                 // Nodes name their addresses without the interface.
-                let found = look_up_once(slice::from_ref(wanted)).await?.into_iter();
+                let found = resolve(wanted)?.into_iter();
                 let found: Vec<_> = found.map(|it| SocketPeer::contact(it).address()).collect();
                 match nodes.iter().find(|(node, _)| found.contains(node)) {
                     Some((node, path)) => Connection::open(*node, path).await,
@@ -105,10 +106,10 @@ impl Connection {
         answer.map_err(|_| silent(self.node))?
     }
 
-    /// The answer to a message. Without a wish, it waits for room as long as the node answers other requests.
+    /// The answer to a message. Without a requirement, it waits for room as long as the node answers other requests.
     pub(super) async fn send(&mut self, payload: Payload) -> Result<Answer<Value>> {
         let (node, path) = (self.node, self.path.clone());
-        let within = payload.wanted.as_ref().map(|wish| wish.wanted().within);
+        let within = payload.wanted.as_ref().map(|requirement| requirement.wanted().within);
         // The node waits so long for room, and then for the members.
         let time = within.unwrap_or_default().saturating_mul(2).saturating_add(PATIENCE);
         let request = Request::Send(payload);

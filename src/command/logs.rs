@@ -38,16 +38,20 @@ static INCLUDES_ALL: OnceLock<()> = OnceLock::new();
 /// Starts the log of the driver, with the filter of the environment, or else with errors only. A closed standard error
 /// is no error.
 pub(super) fn begin() -> Result<()> {
-    begin_with(None, None, LevelFilter::ERROR)
+    begin_with(None, None, LevelFilter::ERROR, &[])
 }
 
 /// Starts the log with a filter, which replaces that of the environment. Without a valid one, the log has the usual
-/// level. With a form, it includes what the command says aside. Without one, its lines look like that.
+/// level. With a form, it includes what the command says aside. Without one, its lines look like that. No filter
+/// enables the `muted` targets.
 pub(super) fn begin_with(
     form: Option<Form>,
     filter: Option<Targets>,
     usual: LevelFilter,
+    muted: &'static [&str],
 ) -> Result<()> {
+    let mute =
+        |filter: Targets| filter.with_targets(muted.iter().map(|&it| (it, LevelFilter::OFF)));
     let wanted = filter.map_or_else(of_environment, |filter| Ok(Some(filter)));
     let log = fmt::layer().with_writer(|| Aside).log_internal_errors(false);
     let log = match form {
@@ -56,9 +60,9 @@ pub(super) fn begin_with(
         None => log.without_time().with_level(false).with_target(false).boxed(),
     };
     let valid = wanted.as_ref().ok().cloned().flatten();
-    let (filter, handle) = reload::Layer::new(valid.unwrap_or_else(|| all_from(usual)));
+    let (filter, handle) = reload::Layer::new(mute(valid.unwrap_or_else(|| all_from(usual))));
     registry().with(log).with(filter).init();
-    CHANGE.get_or_init(|| Box::new(move |filter| handle.reload(filter)));
+    CHANGE.get_or_init(|| Box::new(move |filter| handle.reload(mute(filter))));
     form.map(|_| INCLUDES_ALL.get_or_init(|| ()));
     wanted.map(drop)
 }

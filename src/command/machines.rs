@@ -1,6 +1,7 @@
 //! The machines that run on sockets, with their names in traces.
 
 use rumormill::SocketPeer;
+use rumormill::cluster::MACHINE;
 use rumormill::protocols::periodic_gossip::PeriodicGossip;
 use rumormill::stacks::broadcast::Broadcast;
 use rumormill::stacks::member::Member;
@@ -16,9 +17,6 @@ pub(super) const BROADCAST: &str = "socket/broadcast";
 /// A member of a group that finds itself, on sockets.
 const MEMBER: &str = "socket/member";
 
-/// The machine of `rumormill run`.
-pub(super) const STANDARD: &str = "socket/standard";
-
 /// Replays a trace of any machine that this program knows: those on sockets, and those of the suites. `None` if
 /// the name is unknown.
 pub(super) fn replay_any(title: &Title, entries: &[u8]) -> Option<Result<Replayed, ReplayError>> {
@@ -26,7 +24,7 @@ pub(super) fn replay_any(title: &Title, entries: &[u8]) -> Option<Result<Replaye
         PERIODIC_GOSSIP => Some(replay::<SocketPeer, PeriodicGossip<SocketPeer>>(entries)),
         BROADCAST => Some(replay::<SocketPeer, Broadcast<SocketPeer>>(entries)),
         MEMBER => Some(replay::<SocketPeer, Member<SocketPeer>>(entries)),
-        STANDARD => Some(replay::<SocketPeer, Standard<SocketPeer>>(entries)),
+        MACHINE => Some(replay::<SocketPeer, Standard<SocketPeer>>(entries)),
         #[cfg(feature = "command")]
         _ => rumormill::suites::replay(title, entries),
         #[cfg(not(feature = "command"))]

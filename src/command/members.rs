@@ -4,17 +4,17 @@ use std::net::SocketAddr;
 
 use anyhow::Result;
 use clap::Args;
+use clap::builder::{PossibleValuesParser, TypedValueParser};
+use rumormill::agent::protocol::Answer;
+use rumormill::agent::protocol::request::{Nothing, Request};
+use rumormill::agent::protocol::status::{Member, State, now};
 use serde_json::Value;
 
 use super::Outcome;
 use super::local::{Target, unexpected};
-use super::monitor::now;
-use super::monitor::protocol::Answer;
-use super::monitor::request::{Nothing, Request};
-use super::monitor::status::{Member, State};
 use super::numbers::counted;
 use super::output::{Output, printable, say_aside};
-use super::run::typed::{by_key, tag};
+use super::parse::{by_key, tag};
 use super::signals::end_when_asked;
 
 /// List the members of the cluster that a running node of this user knows
@@ -26,11 +26,16 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "KEY=VALUE", value_parser = tag)]
     tag: Vec<(String, String)>,
     /// List only the members in this state; may be repeated
-    #[arg(long)]
+    #[arg(long, value_parser = states())]
     state: Vec<State>,
     /// Print one JSON document to the standard output
     #[arg(long)]
     json: bool,
+}
+
+fn states() -> impl TypedValueParser<Value = State> {
+    PossibleValuesParser::new(State::ALL.map(State::name))
+        .try_map(|name| serde_json::from_value::<State>(name.into()))
 }
 
 #[tokio::main(flavor = "current_thread")]
@@ -102,18 +107,18 @@ pub(super) fn duration(milliseconds: u64) -> String {
 mod tests {
     use std::collections::BTreeMap;
 
-    use rumormill::SocketPeer;
-
     use super::*;
 
     #[test]
     fn text_of_members_is_harmless() {
-        let peer = "127.0.0.1:7101".parse().expect("an address");
         let member = Member {
             name: "a\x1b[2J".into(),
             state: State::Failed,
             tags: BTreeMap::from([("role".into(), "\u{9b}1m".into())]),
-            ..Member::new(SocketPeer::contact(peer))
+            peer: "127.0.0.1:7101#1".into(),
+            incarnation: None,
+            changed: u64::MAX,
+            links: Default::default(),
         };
         let line = line(&member, 16, "127.0.0.1:7102");
         assert!(

@@ -8,7 +8,6 @@ mod standard;
 use std::env;
 use std::fmt::Display;
 use std::io::{self, Write};
-use std::mem;
 use std::process;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -20,7 +19,8 @@ use super::logs;
 use super::numbers::counted;
 use super::signals::end_interrupted;
 
-pub(super) use standard::{PATIENCE, hurry};
+pub(super) use rumormill::agent::protocol::text::printable;
+pub(super) use standard::{PATIENCE, hand_over_at_once as print, hurry, writable};
 
 /// Where a subcommand prints its text: to the standard output, or, if that is kept for one JSON document,
 /// to the standard error.
@@ -119,27 +119,6 @@ pub(super) fn finish() -> Result<bool> {
     }
 }
 
-/// Prints a text within a task, and leaves an empty one. The task can be cancelled while it waits for the reader;
-/// then the text stays as it is.
-pub(super) async fn print_in_turn(text: &mut String) {
-    standard::room().await;
-    standard::hand_over(mem::take(text));
-}
-
-/// Prints a text, and leaves an empty one, unless too much waits for the reader. Returns whether it is printed.
-pub(super) fn print_at_once(text: &mut String) -> bool {
-    let has_room = standard::has_room();
-    if has_room {
-        standard::hand_over(mem::take(text));
-    }
-    has_room
-}
-
-/// Prints the last text of a node, however much waits for the reader.
-pub(super) fn print_last(text: String) {
-    standard::hand_over_at_once(text);
-}
-
 /// Says how much of the standard output is lost if the process ends now.
 pub(super) fn warn_of_unwritten() {
     let lines = counted(standard::unwritten(), "line", "lines");
@@ -207,19 +186,6 @@ pub(super) fn quoted(argument: &str) -> String {
     }
 }
 
-/// Text from elsewhere, without the characters that move the cursor, change the colours of a terminal, or reorder the
-/// text around them.
-pub(super) fn printable(text: &str) -> String {
-    let is_harmless = |c: char| c == '\t' || !c.is_control() && !is_reordering(c);
-    text.chars().map(|c| if is_harmless(c) { c } else { char::REPLACEMENT_CHARACTER }).collect()
-}
-
-/// Whether the character begins or ends an embedding, an override or an isolate (Unicode Standard Annex 9). Text that is
-/// written from right to left needs none of them. Its marks, such as U+200F, only act as a letter.
-fn is_reordering(c: char) -> bool {
-    matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
-}
-
 /// The beginning of a text that can be pages long.
 pub(super) fn shorten(text: &str) -> String {
     const ENOUGH: usize = 400;
@@ -238,12 +204,5 @@ mod tests {
         let arguments = ["target/debug/rumormill", "a folder", "it's", ""];
         let quoted = arguments.map(quoted);
         assert_eq!(quoted, ["target/debug/rumormill", "'a folder'", r"'it'\''s'", "''"]);
-    }
-
-    #[test]
-    fn text_from_elsewhere_does_not_reorder_its_line() {
-        assert_eq!(printable("evil\u{202e}\u{2067}x\u{2069}"), "evil\u{fffd}\u{fffd}x\u{fffd}");
-        let usual = "\u{5d0}\u{5d1} (\u{5d2})\u{200f}\ta";
-        assert_eq!(printable(usual), usual);
     }
 }

@@ -1,85 +1,54 @@
 //! `rumormill run`: runs a node of a group. It broadcasts the lines of its standard input, or searches for
 //! them, and prints the messages and search results that it receives.
 
-mod identity;
-mod joining;
-pub(super) mod lines;
+mod input;
+mod log;
 mod mistakes;
-mod news;
-mod observed;
-mod observer;
 mod operation;
-mod places;
-mod prediction;
 mod printer;
-mod proofs;
-mod received;
-mod refusals;
 #[cfg_attr(not(unix), path = "run/reloading/never.rs")]
 mod reloading;
 mod searches;
-pub(super) mod seeds;
-mod sending;
-mod separations;
-mod services;
 mod settings;
 mod share;
 mod sizes;
-mod talk;
+mod summary;
 mod terminal;
-pub(super) mod typed;
 mod values;
+mod warnings;
 
 use std::env;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
-use rumormill::SocketPeer;
-use rumormill::node::{Bound, Config, Handle, Loss, Recording};
-use rumormill::stacks::standard::Request;
-use rumormill::trace::Title;
+use anyhow::{Context, Result, anyhow, ensure};
+use rumormill::node::warn_of_missing_key;
 use tokio::runtime::{Builder, Runtime};
-use tokio::task::block_in_place;
-use tokio::time::timeout;
 
 use super::Outcome;
-use super::machines::STANDARD;
-use super::member::{MAX_PAYLOAD, Machine};
-use super::monitor::Monitor;
-use super::output::file;
-use super::output::{Output, PATIENCE, aside, nothing_is_printed, say_aside, warn_aside};
+use super::output::{Output, aside, file, nothing_is_printed, say_aside};
 use super::signals::{Signals, end_at_last_when_asked};
-pub(super) use identity::Identity;
-use lines::Line;
+use log::Log;
 use mistakes::Mistakes;
-pub(super) use operation::Operation;
+use printer::Printer;
 use reloading::Reloading;
-pub(super) use seeds::Seed;
-use services::Services;
 pub(crate) use settings::Arguments;
-pub(super) use settings::Settings;
+use settings::Settings;
 use share::Share;
-use talk::Talk;
 
-/// How many requests may wait for the node. Lines take fewer places, so passing one on never blocks.
-const REQUESTS: usize = 1024;
+/// How long a node that is asked to end waits until others have its messages.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How many notices may wait to be handled. They are handled at once, even if they cannot be printed.
-///
-/// Our choice: as many as a datagram has bytes. On a busy host some thousand come at once.
-const NOTICES: usize = 1 << 16;
-
-/// The driver gets a thread of its own. Allocators keep memory for each thread, so a driver that moves between threads would
-/// leave room for its stored messages in each of them.
+/// The node and its input get a thread of their own, so that output and clients do not delay its probes. It is always
+/// the same one, since allocators keep memory for each thread.
 pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
     aside::never_wait();
-    let driver = Builder::new_multi_thread().worker_threads(1).enable_all().build();
-    serve(arguments, &driver.context("cannot start the thread of the node")?)
+    let node = Builder::new_multi_thread().worker_threads(1).enable_all().build();
+    check_and_serve(arguments, &node.context("cannot start the thread of the node")?)
 }
 
-#[tokio::main]
-async fn serve(arguments: &Arguments, driver: &Runtime) -> Result<Outcome> {
+#[tokio::main(flavor = "current_thread")]
+async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcome> {
     let mut mistakes = Mistakes::default();
     let settings = Settings::noting(arguments, &mut mistakes).inspect_err(|_| {
         // The error in the file is the one to report.
@@ -99,7 +68,13 @@ async fn serve(arguments: &Arguments, driver: &Runtime) -> Result<Outcome> {
         share = Share::open(&settings) => mistakes.note(share),
     };
     if arguments.check_config {
-        return services::check(&settings, mistakes);
+        mistakes.note(settings.operation.token());
+        mistakes.conclude(())?;
+        if settings.keys.is_none() {
+            warn_of_missing_key(settings.bind);
+        }
+        say_aside("the settings are valid");
+        return Ok(Outcome::Holds);
     }
     let share = mistakes.conclude(share)?;
     if !settings.idle.is_empty() {
@@ -107,66 +82,58 @@ async fn serve(arguments: &Arguments, driver: &Runtime) -> Result<Outcome> {
         let idle = settings.idle.join(" and ");
         say_aside(format_args!("{idle}: no effect {condition} --overlay"));
     }
-    let http = services::bind(&settings.operation).await?;
-    let guard = http.as_ref().map(|http| Arc::clone(&http.guard));
-    let mut reloading = Reloading::listen(arguments, &settings)?;
-    let mut node = block_in_place(|| driver.block_on(start(&settings)))?;
-    let mut notices = node.notices().context("the notices of a new node were taken before")?;
-    let mut lines = lines::of_standard_input(MAX_PAYLOAD);
-    let (monitor, duties) = Monitor::new();
-    let services = Services::start(node.peer(), http, &monitor);
-    let observed = (&monitor, duties);
-    let mut talk = Talk::new(arguments.form(), &settings, &node, share, observed).await?;
-    let talked = tokio::select! {
-        () = signals.asked_to_end() => Ok(()),
-        () = reloading.asked_to_end(&monitor, guard.as_ref()) => Ok(()),
-        failed = talk.run(&node, &mut lines, &mut notices) => failed,
-        failed = nothing_is_printed() => Err(failed),
-    };
-    drop(services);
-    // Both fail if the node has stopped by itself. The lines that no other node has by then are counted below.
-    let _sent = timeout(PATIENCE, talk.send_rest(&node)).await;
-    if let Ok(Ok(Line::Text(line))) = lines.try_recv() {
-        let line = lines::beginning(&line);
-        warn_aside(format_args!("not sent: `{line}`, and the rest of the standard input"));
+    serve(arguments, &settings, share, signals, node).await.map(|()| Outcome::Holds)
+}
+
+/// Runs the node with four independent loops: input, output, log and reload.
+async fn serve(
+    arguments: &Arguments,
+    settings: &Settings,
+    share: Share,
+    mut signals: Signals,
+    node: &Runtime,
+) -> Result<()> {
+    let http = settings.operation.bind_http().await?;
+    let mut reloading = Reloading::listen(arguments, settings)?;
+    let cluster = node.spawn(settings.builder().catalogue(share.catalogue).start()).await??;
+    #[cfg(unix)]
+    let control = operation::serve_control_socket(&cluster);
+    let http = http.map(|listener| listener.serve(&cluster));
+    if let Some(server) = &http {
+        say_aside(format_args!("serving http://{}", server.address()));
     }
-    let _stopped = node.request_now(Request::leave()).await;
-    let finished = node.shutdown().await?;
-    let saved = match (&settings.record, &finished.trace) {
-        (Some(path), Some(trace)) => save(path, trace, settings.keys.is_some()),
+
+    // In this order, both get all events since the start.
+    let mut log = Log::start(&cluster, settings);
+    let mut printer = Printer::start(&cluster, arguments.form(), share.titles);
+    let input = node.spawn(input::run(cluster.clone(), arguments.form()));
+    let stopped = || Err(anyhow!("the node has stopped by itself; start it again"));
+    let ended = tokio::select! {
+        () = signals.asked_to_end() => Ok(()),
+        () = reloading.asked_to_end(&cluster, http.as_ref()) => Ok(()),
+        () = printer.run() => stopped(),
+        () = log.run() => stopped(),
+        failure = nothing_is_printed() => Err(failure),
+    };
+
+    log.flush();
+    tokio::select! {
+        // The summary reports unconfirmed messages.
+        _ = cluster.leave_within(FLUSH_TIMEOUT) => {}
+        () = printer.run() => {}
+    }
+    let saved = match (&settings.record, cluster.take_trace()) {
+        (Some(path), Some(trace)) => save(path, &trace, cluster.is_encrypted()),
         _ => Ok(()),
     };
-    talked?;
-    talk.finish(&mut notices, &finished).await?;
-    monitor.feed.end().await;
-    saved.map(|()| Outcome::Holds)
-}
-
-/// Starts a node that joins its group through the addresses in the settings.
-pub(super) async fn start(settings: &Settings) -> Result<Handle<Machine>> {
-    let contacts = seeds::addresses(&settings.join).into_iter().map(SocketPeer::contact).collect();
-    let bound = Bound::bind(configuration(settings)).await?.with_keys(settings.keys.clone())?;
-    let bound = bound.with_key_file(settings.key_file.clone());
-    let machine = settings.ways.machine(bound.peer(), contacts);
-    Ok(bound.spawn(machine)?)
-}
-
-fn configuration(settings: &Settings) -> Config {
-    let mut config = Config::new(settings.bind);
-    config.label = settings.label;
-    config.max_datagram = settings.ways.max_datagram;
-    config.advertise = settings.advertise;
-    (config.requests, config.notices) = (REQUESTS, NOTICES);
-    if let Some(seed) = settings.seed {
-        config.seed = seed;
+    let searches = input.await?;
+    ended?;
+    summary::print(&cluster, printer, &log, searches);
+    #[cfg(unix)]
+    if let Some(control) = control {
+        control.closed().await;
     }
-    // Another stream than the draws of the machine, and the phases of its timers.
-    config.loss = Loss { probability: settings.loss, seed: config.seed.rotate_left(32) };
-    if settings.record.is_some() {
-        let title = Title { machine: STANDARD.into(), about: "a node of `rumormill run`".into() };
-        config.recording = Some(Recording::new(title));
-    }
-    config
+    saved
 }
 
 /// Refuses a recording that would replace a secret of the node.

@@ -6,29 +6,23 @@ mod joining;
 mod mode;
 mod quality;
 
-use std::net::{SocketAddr, UdpSocket};
+use std::net::SocketAddr;
 use std::num::NonZeroU32;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail};
-use bytes::Bytes;
+use anyhow::{Context, Result};
 use clap::Args;
-use rumormill::node::{Handle, Notices};
-use rumormill::protocols::search::{Mode, Notice};
-use rumormill::stacks::standard::{self, Request};
-use tokio::time::timeout;
+use rumormill::cluster::{Cluster, Config, MAX_MEMBERS, OverlayConfig, Seed};
+use rumormill::protocols::search::Mode;
+use tokio::time::{Instant, timeout};
 
-use super::Outcome;
-use super::found;
-use super::member::Machine;
 use super::output::Output;
-use super::run::seeds::{Seed, look_up_once, seed};
-use super::run::typed::{address, milliseconds};
-use super::run::{Settings, start};
+use super::parse::{address, milliseconds};
 use super::signals::{Signals, end_at_last_when_asked};
+use super::{Outcome, client, found};
 use finds::{Document, End, Finds};
-use joining::join;
+use joining::wait_for_neighbors;
 use mode::ModeFlags;
 use quality::{Quality, QualityFlags};
 
@@ -40,7 +34,7 @@ pub(crate) struct Arguments {
     /// The words to search for, at most 128 bytes; a title matches if it contains all of them
     query: String,
     /// The address or the host name of a node of the cluster; may be repeated
-    #[arg(long, required = true, value_name = "HOST:PORT", value_parser = seed)]
+    #[arg(long, required = true, value_name = "HOST:PORT")]
     via: Vec<Seed>,
     /// The nodes of the cluster run with --overlay
     #[arg(long)]
@@ -80,89 +74,66 @@ pub(crate) struct Arguments {
     json: bool,
 }
 
-/// The tag of the only search.
-const TAG: u8 = 0;
-
 impl Arguments {
-    async fn settings(&self) -> Result<Settings> {
-        let (label, key_file) = (self.label.as_deref(), self.key_file.as_deref());
-        visitor(&self.via, self.bind, label, key_file, self.upkeep_ms, self.overlay).await
+    fn config(&self) -> Config {
+        let mut config = client::config(self.label.as_deref());
+        config.probe_interval = self.upkeep_ms.map(duration);
+        config.overlay = self.overlay.then(OverlayConfig::default);
+        config
     }
 
-    fn join_patience(&self) -> Duration {
-        Duration::from_millis(self.join_ms.get().into())
-    }
-
-    /// How long to wait for results.
-    fn patience(&self) -> Duration {
-        let usual = self.mode.usual_patience();
-        self.for_ms.map_or(usual, |ms| Duration::from_millis(ms.get().into()))
-    }
-}
-
-/// The settings of a node that visits a group through these addresses. Without `bind`, it listens on a free port.
-pub(super) async fn visitor(
-    seeds: &[Seed],
-    bind: Option<SocketAddr>,
-    label: Option<&str>,
-    key_file: Option<&Path>,
-    upkeep_ms: Option<NonZeroU32>,
-    overlay: bool,
-) -> Result<Settings> {
-    let mut via = look_up_once(seeds).await?;
-    let first = *via.first().context("--via names no address")?;
-    let bind = bind.map_or_else(|| any_port(first), Ok)?;
-    if seeds.iter().any(|seed| matches!(seed, Seed::Name(_))) {
-        // A name may have addresses of both families.
-        via.retain(|address| address.is_ipv4() == bind.is_ipv4());
-    }
-    Settings::visiting(bind, &via, label, key_file, upkeep_ms, overlay)
-}
-
-/// The address from which this host sends to the other, with any free port.
-fn any_port(to: SocketAddr) -> Result<SocketAddr> {
-    let from = || -> std::io::Result<SocketAddr> {
-        let any: SocketAddr = match to {
-            SocketAddr::V4(_) => ([0; 4], 0).into(),
-            SocketAddr::V6(_) => ([0; 16], 0).into(),
+    async fn join(&self, config: &Config) -> Result<Cluster> {
+        let mut builder = client::builder(config, &self.via, self.key_file.as_deref())?;
+        if let Some(address) = self.bind {
+            builder = builder.bind(address);
+        }
+        let advice = |via| {
+            format!(
+                "no node of the cluster `{}` answers at {via} within {} ms; check --via, --label, --key-file and \
+                 --overlay, or wait longer with --join-ms",
+                config.label, self.join_ms
+            )
         };
-        // This chooses a route and sends nothing.
-        let socket = UdpSocket::bind(any)?;
-        socket.connect(to)?;
-        socket.local_addr()
-    };
-    let from = from().with_context(|| format!("there is no route to {to}; check --via"))?;
-    Ok(with_any_port(from))
+        let joined = builder.join_timeout(duration(self.join_ms)).join().await;
+        joined.map_err(|error| client::explain(error, advice))
+    }
 }
 
-/// A link-local address keeps its interface.
-fn with_any_port(mut address: SocketAddr) -> SocketAddr {
-    address.set_port(0);
-    address
+fn duration(milliseconds: NonZeroU32) -> Duration {
+    Duration::from_millis(milliseconds.get().into())
 }
 
-#[tokio::main]
+// This thread prints, while the node runs in another.
+#[tokio::main(worker_threads = 1)]
 pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     let output = Output { json: arguments.json };
     found::text(arguments.query.as_bytes())?;
-    let settings = arguments.settings().await?;
-    let limits = settings.ways.search();
-    let quality = arguments.quality.plan(settings.ways.view(), &limits)?;
+    let config = arguments.config();
+    let limits = config.search();
+    let view = config.overlay.map_or(MAX_MEMBERS, |overlay| overlay.view);
+    let quality = arguments.quality.plan(view, &limits)?;
     let asked_for = arguments.mode.mode(&limits)?;
     let mode = quality.map_or(Ok(asked_for), |quality| quality.mode(asked_for))?;
     quality.iter().for_each(Quality::say);
     end_at_last_when_asked()?;
     let mut signals = Signals::listen()?;
-    let mut node = start(&settings).await?;
-    let mut notices = node.notices().context("the notices of a new node were taken before")?;
-    let mut finds = Finds::new(output);
+    let (mut node, mut finds) = (None, Finds::new(output));
+    let searching = async {
+        let deadline = Instant::now() + duration(arguments.join_ms);
+        let cluster = node.insert(arguments.join(&config).await?);
+        finds.begin(wait_for_neighbors(cluster, mode.copies().into(), deadline).await);
+        let limit = arguments.for_ms.map_or(arguments.mode.default_timeout(), duration);
+        timeout(limit, search(cluster, &arguments.query, mode, &mut finds))
+            .await
+            .unwrap_or(Ok(End::Deadline))
+    };
     let searched = tokio::select! {
         () = signals.asked_to_end() => Ok(End::Interrupted),
-        end = search(arguments, &settings, mode, &node, &mut notices, &mut finds) => end,
+        end = searching => end,
     };
-    // The request fails if the node has stopped by itself.
-    let _stopped = node.request(Request::leave()).await;
-    node.shutdown().await?;
+    if let Some(cluster) = node {
+        cluster.leave().await?;
+    }
     let end = searched?;
     finds.sum_up(end);
     quality.iter().for_each(|quality| quality.compare(&finds));
@@ -170,50 +141,11 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     Ok(if end == End::Interrupted { Outcome::Interrupted } else { Outcome::of(finds.is_any()) })
 }
 
-/// Waits for neighbours, sends them the query, and collects the results.
-async fn search(
-    arguments: &Arguments,
-    settings: &Settings,
-    mode: Mode,
-    node: &Handle<Machine>,
-    notices: &mut Notices<Machine>,
-    finds: &mut Finds,
-) -> Result<End> {
-    let neighbors = join(node, settings, mode.copies().into(), arguments.join_patience()).await?;
-    let query = Bytes::copy_from_slice(arguments.query.as_bytes());
-    node.request(Request::search(TAG, query, mode)).await?;
-    finds.begin(neighbors);
-    match timeout(arguments.patience(), listen(notices, finds)).await {
-        Ok(end) => end,
-        Err(_) => Ok(End::Deadline),
-    }
-}
-
 /// Collects results until the search ends.
-async fn listen(notices: &mut Notices<Machine>, finds: &mut Finds) -> Result<End> {
-    while let Some(notice) = notices.next().await {
-        match notice {
-            standard::Notice::Search(Notice::Hit { server, hops, results, .. }) => {
-                finds.add(server, hops, &results).await;
-            }
-            standard::Notice::Search(Notice::Ended { .. }) => return Ok(End::Over),
-            standard::Notice::Search(Notice::Failed { failure, .. }) => {
-                bail!("cannot search: {failure}")
-            }
-            _ => {}
-        }
+async fn search(cluster: &Cluster, query: &str, mode: Mode, finds: &mut Finds) -> Result<End> {
+    let mut hits = cluster.search_with(query.to_owned(), mode).context("cannot search")?;
+    while let Some(hit) = hits.next().await {
+        finds.add(hit.from.id(), hit.hops, &hit.results).await;
     }
-    bail!("the node has stopped by itself; try again")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_search_listens_on_the_interface_of_a_link_local_address() -> Result<()> {
-        assert_eq!(any_port("127.0.0.1:9".parse()?)?, "127.0.0.1:0".parse()?);
-        assert_eq!(with_any_port("[fe80::1%2]:9".parse()?), "[fe80::1%2]:0".parse()?);
-        Ok(())
-    }
+    Ok(End::Over)
 }

@@ -7,25 +7,22 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Result, bail};
-use clap::Args;
-use serde::Serialize;
-
 use super::Outcome;
+use super::lines::{Line, Lines};
 use super::local::{Connection, Target, unexpected};
-use super::member::MAX_PAYLOAD;
-use super::monitor::Sent;
-use super::monitor::protocol::Answer;
-use super::monitor::request::{Payload, check_length};
 use super::numbers::counted;
 use super::output::{Output, say_aside};
-use super::proof::{Kind, Proof};
-use super::run::lines::{Line, Lines};
-use super::run::seeds::{Seed, seed};
-use super::run::typed::{by_key, duration, tag};
+use super::parse::{by_key, duration, tag};
+use super::proof::describe;
 use super::signals::end_when_asked;
-use super::wish::Wish;
+use anyhow::{Error, Result, bail};
+use clap::Args;
 use guest::Guest;
+use rumormill::agent::protocol::confirmation::{Confirmation, Kind, Proof};
+use rumormill::agent::protocol::request::{Payload, check_length};
+use rumormill::agent::protocol::{Answer, Sent};
+use rumormill::cluster::{MAX_MESSAGE, Seed};
+use serde::Serialize;
 
 /// Broadcast a message, or each line of the standard input, and prove how many members have it
 ///
@@ -42,7 +39,7 @@ pub(crate) struct Arguments {
     #[command(flatten)]
     target: Target,
     /// Send as a guest of the group, which joins for a moment through this node and is not counted; may be repeated
-    #[arg(long, value_name = "HOST:PORT", value_parser = seed, conflicts_with = "node")]
+    #[arg(long, value_name = "HOST:PORT", conflicts_with = "node")]
     via: Vec<Seed>,
     /// The share of the members that must have the message [default with a proof: 1]
     #[arg(long, value_name = "SHARE", allow_negative_numbers = true)]
@@ -101,24 +98,24 @@ struct Log {
     worst: Option<Kind>,
 }
 
-// The standard input is read in this thread, while a guest runs in others.
-#[tokio::main]
+// The standard input is read in this thread, while a guest runs in another.
+#[tokio::main(worker_threads = 1)]
 pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     let output = Output { json: arguments.json };
     if arguments.json {
         end_when_asked(output)?;
     }
-    let wish = arguments.wish()?;
+    let required = arguments.required()?;
     let mut log = Log::default();
     let sent = match &arguments.message {
         Some(message) if message.is_empty() => bail!("the message is empty; nothing was sent"),
         Some(message) => {
             let mut way = arguments.open().await?;
-            log.send(&mut way, message.as_bytes(), wish.as_ref(), output).await
+            log.send(&mut way, message.as_bytes(), required.as_ref(), output).await
         }
-        None => log.send_lines(arguments, wish.as_ref(), output).await,
+        None => log.send_lines(arguments, required.as_ref(), output).await,
     };
-    log.say_accepted(arguments.json || wish.is_some());
+    log.say_accepted(arguments.json || required.is_some());
     sent?;
     if log.accepted == 0 && log.worst.is_none() {
         say_aside("no message was sent: the standard input is empty");
@@ -133,17 +130,17 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
 
 impl Arguments {
     /// What is wanted; `None` if it is enough that a node accepts the message.
-    fn wish(&self) -> Result<Option<Wish>> {
+    fn required(&self) -> Result<Option<Confirmation>> {
         let Self { via, share, doubt, within, tag: tags, .. } = self;
         let is_wanted = share.is_some() || doubt.is_some() || within.is_some() || !tags.is_empty();
         if via.is_empty() && !is_wanted {
             return Ok(None);
         }
-        let mut wish = Wish::of_all(self.time());
-        (wish.share, wish.doubt) = (share.unwrap_or(1.0), doubt.unwrap_or(0.0));
-        wish.tags = by_key(tags)?;
-        wish.wanted().in_ticks(Duration::from_millis(1))?;
-        Ok(Some(wish))
+        let mut required = Confirmation::of_all(self.time());
+        (required.share, required.doubt) = (share.unwrap_or(1.0), doubt.unwrap_or(0.0));
+        required.tags = by_key(tags)?;
+        required.wanted().in_ticks(Duration::from_millis(1))?;
+        Ok(Some(required))
     }
 
     /// How long to wait for the members.
@@ -162,15 +159,16 @@ impl Arguments {
 }
 
 impl Way {
-    async fn send(&mut self, message: &[u8], wish: Option<&Wish>) -> Result<Message> {
-        check_length(message.len())?;
-        match (self, wish) {
-            (Self::Guest(guest), Some(wish)) => {
-                Ok(Message::Proven(guest.send(message, wish).await?))
+    async fn send(&mut self, message: &[u8], required: Option<&Confirmation>) -> Result<Message> {
+        check_length(message.len()).map_err(Error::msg)?;
+        match (self, required) {
+            (Self::Guest(guest), Some(required)) => {
+                Ok(Message::Proven(guest.send(message, required).await?))
             }
             (Self::Guest(_), None) => bail!("a guest always proves its messages"),
-            (Self::Local(node), wish) => {
-                match (node.send(Payload::of(message).wanting(wish.cloned())).await?, wish) {
+            (Self::Local(node), required) => {
+                match (node.send(Payload::of(message).wanting(required.cloned())).await?, required)
+                {
                     (Answer::Sent(sent), None) => Ok(Message::Accepted(sent)),
                     (Answer::Proven(proof), Some(_)) => Ok(Message::Proven(proof)),
                     _ => Err(unexpected()),
@@ -186,18 +184,18 @@ impl Log {
     async fn send_lines(
         &mut self,
         arguments: &Arguments,
-        wish: Option<&Wish>,
+        required: Option<&Confirmation>,
         output: Output,
     ) -> Result<()> {
-        let mut input = Lines::of(io::stdin().lock(), MAX_PAYLOAD);
+        let mut input = Lines::of(io::stdin().lock(), MAX_MESSAGE);
         let mut way = None;
         while let Some(line) = input.read()? {
-            let Line::Text(line) = line else { bail!("a line is longer than {MAX_PAYLOAD} bytes") };
+            let Line::Text(line) = line else { bail!("a line is longer than {MAX_MESSAGE} bytes") };
             let mut open = match way.take() {
                 Some(way) => way,
                 None => arguments.open().await?,
             };
-            self.send(&mut open, &line, wish, output).await?;
+            self.send(&mut open, &line, required, output).await?;
             way = input.has_more().then_some(open);
         }
         Ok(())
@@ -207,10 +205,10 @@ impl Log {
         &mut self,
         way: &mut Way,
         message: &[u8],
-        wish: Option<&Wish>,
+        required: Option<&Confirmation>,
         output: Output,
     ) -> Result<()> {
-        let sent = way.send(message, wish).await?;
+        let sent = way.send(message, required).await?;
         match &sent {
             Message::Accepted(sent) => {
                 self.accepted += 1;
@@ -218,7 +216,7 @@ impl Log {
             }
             Message::Proven(proof) => {
                 self.worst = self.worst.max(Some(proof.outcome));
-                output.say(proof);
+                output.say(describe(proof));
             }
         }
         if output.json {

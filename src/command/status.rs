@@ -2,16 +2,15 @@
 
 use anyhow::Result;
 use clap::Args;
+use rumormill::agent::protocol::Answer;
+use rumormill::agent::protocol::request::{Nothing, Request};
+use rumormill::agent::protocol::status::{Member, Obstacle, State, Totals, now};
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::Outcome;
 use super::local::{Target, unexpected};
 use super::members::duration;
-use super::monitor::now;
-use super::monitor::protocol::Answer;
-use super::monitor::request::{Nothing, Request};
-use super::monitor::status::{Member, Obstacle, State, Totals};
 use super::numbers::{count, counted};
 use super::output::Output;
 use super::signals::end_when_asked;
@@ -35,6 +34,7 @@ struct Shown {
     encrypted: Option<bool>,
     ready: bool,
     obstacle: Option<Obstacle>,
+    mismatch: Option<String>,
     members: Vec<Member>,
     totals: Totals,
 }
@@ -58,7 +58,9 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
             None => "",
         };
         output.say(format_args!("{address} in `{cluster}`: {state}; started {since} ago{secrecy}"));
-        if let Some(obstacle) = shown.obstacle {
+        if let Some(mismatch) = &shown.mismatch {
+            output.say(format_args!("reason: {mismatch}"));
+        } else if let Some(obstacle) = shown.obstacle {
             output.say(format_args!("reason: {obstacle}; the log of the node may tell more"));
         }
         output.say(format_args!("members: {}", members(&shown.members)));

@@ -1,5 +1,6 @@
 //! How a running node is asked, watched and operated.
 
+mod application;
 mod http;
 mod proofs;
 mod rotation;
@@ -334,4 +335,41 @@ fn both_sides_report_a_long_separation() {
     assert!(b.says_aside("long separation: ").contains(&at_a));
     a.says_aside("long separation: ");
     nodes.wait_for(&at_a, "the count", |status| status["totals"]["separations"].as_u64() > Some(0));
+}
+
+#[test]
+fn a_node_whose_settings_differ_does_not_join_and_its_status_names_the_setting() {
+    let nodes = Nodes::of("mismatches");
+    let (_seed, seed) = nodes.node(&[]);
+    for (flag, setting) in [("--max-datagram=600", "`max-datagram`"), ("--overlay", "`overlay`")] {
+        let (node, at) = nodes.node(&["--join", &seed, flag]);
+        let status = nodes.wait_for(&at, "the setting", |status| status["mismatch"].is_string());
+        assert_eq!((&status["obstacle"], members(&status, "alive")), (&"joining".into(), 1));
+        let text = nodes.ask(&["status", "--node", &at], "");
+        assert!(text.code == Some(1) && text.out.contains(setting), "{text:?}");
+        let log = node.end("TERM").err;
+        assert_eq!(log.matches(&seed).count(), 1, "one warning: {log}");
+    }
+}
+
+/// Tokio takes the variable in place of the number of processors.
+#[test]
+fn the_number_of_threads_does_not_follow_the_number_of_processors() {
+    let nodes = Nodes::of("threads");
+    let start = |arguments: &[&str]| {
+        let mut command = command(arguments);
+        command.env("RUMORMILL_SOCKETS", &nodes.sockets).env("TOKIO_WORKER_THREADS", "64");
+        Running::of(command)
+    };
+    let mut node = start(&["run", "--http", "127.0.0.1:0"]);
+    let at = address(&mut node);
+    let mut send = start(&["send", "--via", &at]);
+    send.hears(b"hello\n");
+    send.says("1 of 1");
+    let mut events = start(&["events"]);
+    events.says_aside("listening to");
+    let mut search = start(&["search", "x", "--via", &at, "--for-ms=60000", "--upkeep-ms=10000"]);
+    search.says_aside("searching");
+    let threads = [&node, &send, &events, &search].map(Running::threads);
+    assert!(threads.iter().flatten().all(|&threads| threads <= 8), "{threads:?}");
 }

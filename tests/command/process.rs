@@ -170,6 +170,11 @@ impl Running {
         self.status("VmHWM:")?.strip_suffix(" kB")?.parse().ok()
     }
 
+    /// Its number of threads; `None` if the system does not say.
+    pub(crate) fn threads(&self) -> Option<u32> {
+        self.status("Threads:")?.parse().ok()
+    }
+
     /// Whether it handles SIGTERM; `None` if the system does not say.
     pub(crate) fn listens_for_signals(&self) -> Option<bool> {
         let caught = u64::from_str_radix(&self.status("SigCgt:")?, 16).ok()?;

@@ -59,6 +59,8 @@ fn a_group_averages_the_values_of_its_nodes_and_their_changes() {
     a.says_aside("the values are 5 on average, from -0.5 to 10.5");
     b.hears(b"/value one\n/value 5.5\n");
     b.says_aside("`one` is not a number");
+    b.hears(b"/value NaN\n");
+    b.says_aside("the value is unchanged: `value` is out of range");
     a.says_aside("the values are 8 on average, from 5.5");
     let values = &a.end("TERM").json()["values"];
     b.end("TERM");
@@ -218,7 +220,7 @@ fn nodes_with_unread_output_end_when_they_are_interrupted() {
 
 #[test]
 fn settings_come_from_a_file_and_a_flag_overrides_it() {
-    let (mut a, at_a) = node(&["--label", "filed"]);
+    let (mut a, at_a) = node(&["--label", "filed", "--max-datagram", "600"]);
     let file = folder("settings").join("node.toml");
     let settings = format!(
         "bind = \"127.0.0.1:0\"\njoin = [\"{at_a}\"]\nlabel = \"filed\"\nsize = 2\nmargin = -1\n\
@@ -357,7 +359,8 @@ fn one_live_address_of_several_is_enough() {
 fn a_node_cannot_join_through_a_node_of_another_cluster() {
     let (strange, at) = node(&["--label", "elsewhere"]);
     let (mut lost, _) = node(&["--join", &at]);
-    lost.says_aside("no node of the cluster `rumormill` answers there");
+    let said = lost.says_aside("cannot join: ");
+    assert!(said.contains(&at) && said.contains("label"), "{said}");
     let finished = lost.end("TERM");
     assert!(!finished.err.contains("joined: "), "{finished:?}");
     strange.end("TERM");
@@ -441,7 +444,12 @@ fn settings_and_titles_are_read_as_windows_saves_them() {
 
 #[test]
 fn a_value_that_is_wrong_is_named_with_its_range_or_form() {
-    let wrong: [(&[&str], &str); 8] = [
+    let wrong: [(&[&str], &str); 13] = [
+        (&["--name", "a\nb"], "a control character"),
+        (&["--tag", "role"], "such as role=web"),
+        (&["--tag", "value=3"], "use --value"),
+        (&["--tag", "a=1", "--tag", "a=2"], "the same key"),
+        (&["--tag", "a=b\tc"], "a control character"),
         (&["--join", "home"], "'home' for '--join <HOST:PORT>': add the port, such as home:7101"),
         (&["--join", "127.0.0.1"], "add the port, such as 127.0.0.1:7101"),
         (&["--view", "many"], "'many' for '--view <NODES>': give a whole number from 1 to 250"),

@@ -9,7 +9,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
-PAGE = Path(__file__).parents[2] / "src/command/http/page.html"
+PAGE = Path(__file__).parents[2] / "src/agent/http/page.html"
 
 KEY = "a2V5"
 

@@ -24,7 +24,9 @@ impl Cluster {
     /// # Errors
     /// If the query is longer than 128 bytes, four searches run already, or the node has no neighbour.
     pub fn search(&self, query: impl Into<Bytes>) -> Result<Search, Failure> {
-        self.search_with(query, Mode::Flood { ttl: 7, degree: 7 })
+        // A small view allows fewer.
+        let degree = self.config().search().degree.min(7);
+        self.search_with(query, Mode::Flood { ttl: 7, degree })
     }
 
     /// As [`search`](Self::search), in another mode.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use rumormill::SocketPeer;
+use rumormill::agent::protocol::confirmation::{Kind, Proof};
 use rumormill::analysis::delivery::{Group, plan};
 use rumormill::cluster::{Cluster, Event, Events};
 use rumormill::reach::Wanted;
@@ -13,7 +14,7 @@ use tokio::time::{Instant, sleep};
 use super::Arguments;
 use crate::command::numbers::{counted, seconds};
 use crate::command::output::{Output, mark};
-use crate::command::proof::{Kind, Proof};
+use crate::command::proof::describe;
 
 /// How long a datagram takes. Our choice: usual on a busy host.
 const LATENCY: Duration = Duration::from_millis(1);
@@ -132,8 +133,10 @@ impl Confirmation {
     pub(super) fn failure(&self) -> Option<String> {
         let Self { proof, received, .. } = self;
         match self.is_true() {
-            true => (proof.outcome != Kind::Met).then(|| proof.to_string()),
-            false => Some(format!("the sender reports that {proof}, but only {received} do")),
+            true => (proof.outcome != Kind::Met).then(|| describe(proof).to_string()),
+            false => {
+                Some(format!("the sender reports that {}, but only {received} do", describe(proof)))
+            }
         }
     }
 
@@ -142,7 +145,7 @@ impl Confirmation {
             "   {} The sender reports: {}.\n     Theory predicts {}, as an average.\n   \
              {} The nodes' own events show that {} had it by then.",
             mark(self.proof.outcome == Kind::Met),
-            self.proof,
+            describe(&self.proof),
             seconds(self.planned_seconds),
             mark(self.is_true()),
             self.received

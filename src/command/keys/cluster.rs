@@ -2,14 +2,14 @@
 
 use anyhow::Result;
 use clap::{Args, Subcommand};
+use rumormill::agent::protocol::Answer;
+use rumormill::agent::protocol::keys::{Keys, Use};
+use rumormill::agent::protocol::request::{Nothing, Request};
 use serde_json::Value;
 
 use super::rotate;
 use crate::command::Outcome;
 use crate::command::local::{Target, unexpected};
-use crate::command::monitor::keys::{Keys, Use};
-use crate::command::monitor::protocol::Answer;
-use crate::command::monitor::request::{Nothing, Request};
 use crate::command::output::Output;
 use crate::command::signals::end_when_asked;
 

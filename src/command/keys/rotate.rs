@@ -6,6 +6,11 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 use clap::Args;
+use rumormill::agent::protocol::Answer;
+use rumormill::agent::protocol::keys::Rotation;
+use rumormill::agent::protocol::request::{Nothing, Request};
+use rumormill::agent::protocol::request::{Rotate, Secret};
+use rumormill::agent::protocol::status::State;
 use rumormill::node::rotation::Progress;
 use rumormill::node::{KeyId, KeyRing};
 use serde_json::Value;
@@ -15,14 +20,9 @@ use super::cluster::PATIENCE;
 use crate::command::Outcome;
 use crate::command::local::{Connection, Target, unexpected};
 use crate::command::members;
-use crate::command::monitor::keys::Rotation;
-use crate::command::monitor::protocol::Answer;
-use crate::command::monitor::request::{Nothing, Request};
-use crate::command::monitor::request::{Rotate, Secret};
-use crate::command::monitor::status::State;
 use crate::command::numbers::{count, counted};
 use crate::command::output::{Output, say_aside};
-use crate::command::run::typed::{address, duration};
+use crate::command::parse::{address, duration};
 use crate::command::signals::end_when_asked_after;
 
 /// How many members are named in a line.
@@ -123,7 +123,7 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
             return Err(unexpected());
         };
         report(output, last.as_ref(), &now);
-        if now.is_over() || Instant::now() >= end {
+        if is_over(&now) || Instant::now() >= end {
             break now;
         }
         if last.as_ref() == Some(&now) {
@@ -134,7 +134,7 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     };
     let is_done = rotation.progress == Progress::Done;
     if !is_done {
-        output.say(format_args!("not finished: {}", rotation.advice(arguments)));
+        output.say(format_args!("not finished: {}", advice(&rotation, arguments)));
     }
     if is_done && !rotation.absent.is_empty() {
         let absent = listed(&rotation.absent);
@@ -168,49 +168,47 @@ fn report(output: Output, last: Option<&Rotation>, now: &Rotation) {
     }
 }
 
-impl Rotation {
-    /// Whether waiting changes nothing.
-    fn is_over(&self) -> bool {
-        matches!(self.progress, Progress::Uses | Progress::Refuses | Progress::Done)
-    }
+/// Whether waiting changes nothing.
+fn is_over(rotation: &Rotation) -> bool {
+    matches!(rotation.progress, Progress::Uses | Progress::Refuses | Progress::Done)
+}
 
-    /// Why the rotation is not finished, and what to do.
-    fn advice(&self, arguments: &Arguments) -> String {
-        let members = listed(&self.waiting);
-        let again = format!("run `{}`", arguments.again(self.key));
-        match self.progress {
-            Progress::Silent => format!(
-                "no answer of {members}. No key is retired before all members have stored the next one. When they run \
-                 again, {again}. Those that are gone for ever are left out by --without IP:PORT, and all that have failed \
-                 or left by --without-failed"
-            ),
-            Progress::Lacks => format!(
-                "no room for another key on {members}. Remove keys from their key files, send them SIGHUP, and {again}"
-            ),
-            Progress::Accepts | Progress::Stores | Progress::Done => {
-                format!("the time is over. To go on, {again}")
-            }
-            Progress::Uses => format!(
-                "{members} cannot store the key, so the previous one is not retired. Put the next key before it where \
-                 these members have their keys from, restart those that have them from RUMORMILL_KEY, and {again}{}",
-                self.place(arguments)
-            ),
-            Progress::Refuses => format!(
-                "{members} would accept other keys again after a restart. Remove them where these members have their keys \
-                 from, and restart those that have them from RUMORMILL_KEY"
-            ),
+/// Why the rotation is not finished, and what to do.
+fn advice(rotation: &Rotation, arguments: &Arguments) -> String {
+    let members = listed(&rotation.waiting);
+    let again = format!("run `{}`", arguments.again(rotation.key));
+    match rotation.progress {
+        Progress::Silent => format!(
+            "no answer of {members}. No key is retired before all members have stored the next one. When they run \
+             again, {again}. Those that are gone for ever are left out by --without IP:PORT, and all that have failed \
+             or left by --without-failed"
+        ),
+        Progress::Lacks => format!(
+            "no room for another key on {members}. Remove keys from their key files, send them SIGHUP, and {again}"
+        ),
+        Progress::Accepts | Progress::Stores | Progress::Done => {
+            format!("the time is over. To go on, {again}")
         }
+        Progress::Uses => format!(
+            "{members} cannot store the key, so the previous one is not retired. Put the next key before it where \
+             these members have their keys from, restart those that have them from RUMORMILL_KEY, and {again}{}",
+            place(rotation, arguments)
+        ),
+        Progress::Refuses => format!(
+            "{members} would accept other keys again after a restart. Remove them where these members have their keys \
+             from, and restart those that have them from RUMORMILL_KEY"
+        ),
     }
+}
 
-    /// Where the next key is.
-    fn place(&self, arguments: &Arguments) -> String {
-        match (&arguments.file, &self.stored_by) {
-            (Some(file), _) => format!(". The next key is in {}", file.display()),
-            (None, Some(member)) => format!(
-                ". The next key is the first one of {member}, in its key file or its RUMORMILL_KEY"
-            ),
-            (None, None) => String::new(),
-        }
+/// Where the next key is.
+fn place(rotation: &Rotation, arguments: &Arguments) -> String {
+    match (&arguments.file, &rotation.stored_by) {
+        (Some(file), _) => format!(". The next key is in {}", file.display()),
+        (None, Some(member)) => format!(
+            ". The next key is the first one of {member}, in its key file or its RUMORMILL_KEY"
+        ),
+        (None, None) => String::new(),
     }
 }
 

@@ -1,8 +1,11 @@
 //! The standard error. In a node, a thread of its own writes it, so a reader that stalls does not stop the node.
 
 use std::io::{self, Write};
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Condvar, Mutex, MutexGuard, Once, PoisonError};
 use std::{mem, thread};
+
+use rumormill::agent::DROPPED_LOG_LINES;
 
 use super::{PATIENCE, warn_aside};
 use crate::command::numbers::counted;
@@ -13,14 +16,13 @@ use crate::command::numbers::counted;
 const ENOUGH: usize = 1 << 20;
 
 static THREAD: Once = Once::new();
-static QUEUE: Mutex<Queue> = Mutex::new(Queue { lines: Vec::new(), is_written: true, dropped: 0 });
+static QUEUE: Mutex<Queue> = Mutex::new(Queue { lines: Vec::new(), is_written: true });
 static CHANGED: Condvar = Condvar::new();
 
 struct Queue {
     lines: Vec<u8>,
     /// Whether no line waits, here or in the thread.
     is_written: bool,
-    dropped: u64,
 }
 
 /// Takes a whole line in each call.
@@ -37,7 +39,7 @@ impl Write for Aside {
             queue.is_written = false;
             CHANGED.notify_all();
         } else {
-            queue.dropped += 1;
+            DROPPED_LOG_LINES.fetch_add(1, Relaxed);
         }
         Ok(line.len())
     }
@@ -50,11 +52,6 @@ impl Write for Aside {
 /// From now on, no caller waits for the reader. The process must call [`finish_aside`] before it ends.
 pub(in crate::command) fn never_wait() {
     THREAD.call_once(|| drop(thread::spawn(write_on)));
-}
-
-/// The number of lines that were dropped.
-pub(in crate::command) fn dropped() -> u64 {
-    queue().dropped
 }
 
 /// Waits until the standard error is written, for [`PATIENCE`] at the most.
@@ -90,5 +87,5 @@ fn next_lines() -> (Vec<u8>, u64) {
     CHANGED.notify_all();
     let queue = CHANGED.wait_while(queue, |queue| queue.lines.is_empty());
     let mut queue = queue.unwrap_or_else(PoisonError::into_inner);
-    (mem::take(&mut queue.lines), queue.dropped)
+    (mem::take(&mut queue.lines), DROPPED_LOG_LINES.load(Relaxed))
 }

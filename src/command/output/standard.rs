@@ -36,7 +36,7 @@ struct Standard {
     queue: Mutex<Queue>,
     /// Wakes threads when the queue changes.
     changed: Condvar,
-    /// Wakes tasks when a text was written, or cannot be.
+    /// Wakes tasks when a text was taken or written, or cannot be.
     written: Notify,
 }
 
@@ -62,7 +62,7 @@ pub(super) fn hand_over(text: String) {
 }
 
 /// As [`hand_over`], with or without room.
-pub(super) fn hand_over_at_once(text: String) {
+pub(in crate::command) fn hand_over_at_once(text: String) {
     STANDARD.lock().push(text);
     STANDARD.changed.notify_all();
 }
@@ -74,18 +74,13 @@ pub(super) fn unwritten() -> usize {
 
 /// As [`hand_over`], within a task. The task can be cancelled while it waits.
 pub(super) async fn hand_over_in_turn(text: String) {
-    room().await;
+    writable().await;
     hand_over(text);
 }
 
 /// Waits until there is room for a text.
-pub(super) async fn room() {
+pub(in crate::command) async fn writable() {
     STANDARD.until(|queue| queue.has_room().then_some(())).await;
-}
-
-/// Whether there is room for a text now.
-pub(super) fn has_room() -> bool {
-    STANDARD.lock().has_room()
 }
 
 /// Returns when a text cannot be written, with the reason.
@@ -149,6 +144,7 @@ impl Standard {
             let is_empty = |queue: &mut Queue| queue.texts.is_empty();
             let queue = self.changed.wait_while(self.lock(), is_empty);
             let text = queue.unwrap_or_else(PoisonError::into_inner).first();
+            self.written.notify_waiters();
             let written = pieces(&text)
                 .try_for_each(|piece| write(piece).map(|()| self.lock().unwritten -= lines(piece)));
             self.lock().close(written);

@@ -1,29 +1,45 @@
-//! The settings of what surrounds a node: its log, and HTTP.
+//! What surrounds a node: its log, its control socket, and HTTP.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
+use std::{env, fs};
 
-use anyhow::Result;
+use anyhow::{Context, Result, bail};
+use rumormill::agent::{self, HttpListener, HttpOptions};
+use rumormill::cluster::Seed;
+use rumormill::node::check_secrecy;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 
-use crate::command::logs;
+use super::warnings;
+use crate::command::{logs, text};
+use crate::usage::without_keys;
+
+/// The environment variable with the token.
+const TOKEN: &str = "RUMORMILL_HTTP_TOKEN";
+/// The largest file with a token in bytes.
+const LARGEST_FILE: u64 = 1 << 10;
 
 /// The settings of what surrounds a node.
 #[derive(Clone, Default)]
-pub(in crate::command) struct Operation {
+pub(super) struct Operation {
     /// Where to serve HTTP.
-    pub(in crate::command) http: Option<SocketAddr>,
-    pub(in crate::command) http_token_file: Option<PathBuf>,
+    pub(super) http: Option<SocketAddr>,
+    pub(super) http_token_file: Option<PathBuf>,
     /// Further names in the URLs of the server.
-    pub(in crate::command) http_host: Vec<String>,
-    pub(in crate::command) log_format: Option<logs::Form>,
-    pub(in crate::command) log_level: Option<Targets>,
+    pub(super) http_host: Vec<String>,
+    pub(super) log_format: Option<logs::Form>,
+    pub(super) log_level: Option<Targets>,
 }
 
 impl Operation {
     /// Starts the log. Advice on the limits of the system is for nodes that run for long.
     pub(super) fn begin_log(&self) -> Result<()> {
-        logs::begin_with(self.log_format, self.log_level.clone(), self.usual_level())
+        logs::begin_with(
+            self.log_format,
+            self.log_level.clone(),
+            self.usual_level(),
+            &[warnings::TARGET],
+        )
     }
 
     /// What is logged, unless the environment has another filter.
@@ -31,7 +47,74 @@ impl Operation {
         self.log_level.clone().unwrap_or_else(|| logs::all_from(self.usual_level()))
     }
 
+    /// Binds the HTTP server, if one is wanted.
+    pub(super) async fn bind_http(&self) -> Result<Option<HttpListener>> {
+        let Some(address) = self.http else { return Ok(None) };
+        let mut options = self.http_host.iter().fold(HttpOptions::new(address), HttpOptions::host);
+        if let Some(token) = self.token()? {
+            options = options.token(token);
+        }
+        Ok(Some(options.bind().await.context("--http")?))
+    }
+
+    /// Reads the token from its file or from the environment.
+    pub(super) fn token(&self) -> Result<Option<agent::Token>> {
+        let (token, source) = if let Some(path) = &self.http_token_file {
+            let source = without_keys(&path.to_string_lossy());
+            check_secrecy(
+                path,
+                &fs::metadata(path).with_context(|| format!("cannot read {source}"))?,
+            )?;
+            (text::read(path, LARGEST_FILE)?, source)
+        } else if let Some(token) = env::var_os(TOKEN) {
+            (token.to_string_lossy().into(), TOKEN.into())
+        } else if self.http.is_none_or(|address| address.ip().is_loopback()) {
+            return Ok(None);
+        } else {
+            bail!(
+                "other computers can reach --http; give a token with --http-token-file FILE or in {TOKEN}, or serve at \
+                 127.0.0.1"
+            );
+        };
+        token.parse().map(Some).with_context(|| format!("the token in {source} is invalid"))
+    }
+
     fn usual_level(&self) -> LevelFilter {
         if self.log_format.is_some() { LevelFilter::INFO } else { LevelFilter::WARN }
+    }
+}
+
+/// Without a control socket the node runs nevertheless.
+#[cfg(unix)]
+pub(super) fn serve_control_socket(cluster: &rumormill::Cluster) -> Option<agent::ControlSocket> {
+    let effect = "the subcommands `members`, `status`, `send` and `events` cannot reach this node";
+    let served = agent::serve_control_socket(cluster).context(effect);
+    served.map_err(|error| crate::command::output::warn_aside(format_args!("{error:#}"))).ok()
+}
+
+/// Checks a name under which the page is to be opened.
+pub(super) fn check_host(name: &str) -> Result<()> {
+    let is_address = name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
+    if !is_address && format!("{name}:80").parse::<Seed>().is_err() {
+        bail!(
+            "`{name}` in --http-host is not a host name; give one without scheme, port and path, such as \
+             node-1.example.org"
+        );
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_page_is_opened_under_a_host_name() {
+        for name in ["node-1.example.org", "Node", "10.0.0.1", "::1", "[::1]"] {
+            assert!(check_host(name).is_ok(), "{name}");
+        }
+        for wrong in ["", "http://foo/", "foo/", "foo:8080", "a b"] {
+            assert!(check_host(wrong).is_err(), "{wrong}");
+        }
     }
 }

@@ -4,7 +4,6 @@
 use std::fs::{self, File};
 use std::future::poll_fn;
 use std::ops::RangeInclusive;
-use std::sync::Arc;
 use std::task::Poll;
 use std::thread;
 use std::time::Duration;
@@ -12,6 +11,8 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use nix::sys::signal::Signal as Known;
 use nix::unistd::tcgetpgrp;
+use rumormill::Cluster;
+use rumormill::agent::HttpServer;
 use rumormill::node::{KeyId, KeyRing};
 use serde_json::{Map, Value};
 use signal_hook::consts::{SIGALRM, SIGIO, SIGPROF, SIGUSR1, SIGUSR2, SIGVTALRM, SIGXFSZ};
@@ -20,9 +21,7 @@ use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use super::settings::{Arguments, Settings};
-use crate::command::http::guard::Guard;
 use crate::command::logs;
-use crate::command::monitor::{Monitor, Order};
 use crate::command::output::{hurry, say_aside, warn_aside};
 
 /// The settings that a running node can change.
@@ -77,7 +76,7 @@ impl<'a> Reloading<'a> {
 
     /// Reloads the settings at each SIGHUP. Returns when the terminal is closed, or at one of the
     /// signals that end the node.
-    pub(super) async fn asked_to_end(&mut self, monitor: &Monitor, guard: Option<&Arc<Guard>>) {
+    pub(super) async fn asked_to_end(&mut self, cluster: &Cluster, http: Option<&HttpServer>) {
         loop {
             tokio::select! {
                 _ = self.hang_up.recv() => {}
@@ -86,7 +85,7 @@ impl<'a> Reloading<'a> {
             if self.terminal.as_ref().is_some_and(|terminal| tcgetpgrp(terminal).is_err()) {
                 break;
             }
-            if let Err(error) = self.reload(monitor, guard).await {
+            if let Err(error) = self.reload(cluster, http).await {
                 for mistake in format!("{error:#}").lines() {
                     warn_aside(format_args!("the settings are unchanged: {mistake}"));
                 }
@@ -96,26 +95,29 @@ impl<'a> Reloading<'a> {
     }
 
     /// Reloads the settings. Those that need a restart are named each time until then.
-    async fn reload(&mut self, monitor: &Monitor, guard: Option<&Arc<Guard>>) -> Result<()> {
-        let (arguments, guard) = (self.arguments.clone(), guard.cloned());
-        let (mut given, settings) =
-            read_apart(move || Ok((arguments.given()?, Settings::of(&arguments)?))).await?;
-        let operation = settings.operation.clone();
-        let has_other_token =
-            read_apart(move || guard.map_or(Ok(false), |it| it.read_token_again(&operation)))
-                .await?;
+    async fn reload(&mut self, cluster: &Cluster, http: Option<&HttpServer>) -> Result<()> {
+        let (arguments, needs_token) = (self.arguments.clone(), http.is_some());
+        let (mut given, token, settings) = read_apart(move || {
+            let (given, settings) = (arguments.given()?, Settings::of(&arguments)?);
+            Ok((given, if needs_token { settings.operation.token()? } else { None }, settings))
+        })
+        .await?;
+        // The file may have another `bind`, which the node does not use yet.
+        settings.join.iter().try_for_each(|seed| seed.check(cluster.local_address()))?;
+        let has_other_token = http.map_or(Ok(false), |server| server.set_token(token))?;
         let names = names(&self.given, &given);
         let (mut changed, fixed): (Vec<_>, Vec<_>) = names.into_iter().partition(|name| {
             let is_of_list = name == "join" && settings.is_overlay();
             CHANGEABLE.contains(&name.as_str()) && !is_of_list
         });
         if changed.iter().any(|name| IDENTITY.contains(&name.as_str())) {
-            monitor.order(Order::Describe(settings.identity.clone())).await?;
+            let config = settings.config.clone();
+            cluster.set_metadata(config.name, config.tags, config.value)?;
         }
         for name in &changed {
             match name.as_str() {
                 "log_level" => logs::change(settings.operation.filter())?,
-                "join" => monitor.order(Order::Join(settings.join.clone())).await?,
+                "join" => cluster.set_seeds(settings.join.clone())?,
                 _ => {}
             }
             let value = given.remove(name).unwrap_or(Value::Null);
@@ -129,7 +131,7 @@ impl<'a> Reloading<'a> {
             && !fixed.iter().any(|name| name == "key_file")
             && let Some(ring) = settings.keys
         {
-            let differ = monitor.replace_keys(ring).await?;
+            let differ = cluster.replace_keys(ring)?;
             changed.extend(differ.then(|| "key_file".into()));
             self.keys = keys;
         }
@@ -145,7 +147,8 @@ impl<'a> Reloading<'a> {
     }
 }
 
-/// Reads files in a thread of its own, so that one that blocks does not stop the node.
+/// Reads files in a thread of its own, so that one that blocks does not stop the node. `read` must change nothing:
+/// it may finish after the timeout.
 async fn read_apart<T: Send + 'static>(
     read: impl FnOnce() -> Result<T> + Send + 'static,
 ) -> Result<T> {

@@ -1,29 +1,22 @@
-//! Answers the searches of other nodes, and starts those that are typed.
+//! The searches that `/find` starts.
 
-use std::collections::BTreeMap;
-use std::fmt::Display;
-
-use bytes::Bytes;
-use rumormill::SocketPeer;
-use rumormill::node::catalogue::{Asked, Catalogue, Desk};
-use rumormill::protocols::search::{Mode, Notice};
-use rumormill::stacks::standard::Request;
+use anyhow::{Result, ensure};
+use rumormill::cluster::{Cluster, Search};
 use serde::Serialize;
+use tokio::task::JoinSet;
 
-use super::settings::Settings;
+use super::printer::{Form, print_hit};
 use crate::command::found;
 use crate::command::numbers::counted;
-use crate::command::output::{printable, say_aside};
+use crate::command::output::{printable, say_aside, writable};
 
-/// The command that starts a search. The query follows it.
-const FIND: &[u8] = b"/find ";
+/// The most searches whose results wait for the standard output.
+const UNPRINTED: usize = 16;
 
 pub(super) struct Searches {
-    desk: Desk<Box<dyn Catalogue>>,
-    mode: Mode,
-    /// The queries of the searches that were started here, by their tags.
-    own: BTreeMap<u8, String>,
-    next_tag: u8,
+    form: Form,
+    /// Each returns its numbers of servers and of results.
+    running: JoinSet<(u64, u64)>,
     counted: Counted,
 }
 
@@ -38,74 +31,57 @@ pub(super) struct Counted {
     results: u64,
 }
 
-/// The query in a line that starts a search.
-pub(super) fn query(line: &Bytes) -> Option<Bytes> {
-    line.starts_with(FIND).then(|| line.slice(FIND.len()..))
-}
-
 impl Searches {
-    pub(super) fn new(settings: &Settings, catalogue: Box<dyn Catalogue>) -> Self {
-        Self {
-            desk: Desk::of(catalogue),
-            mode: found::flood(settings.ways.search().degree),
-            own: BTreeMap::new(),
-            next_tag: 0,
-            counted: Counted::default(),
-        }
+    pub(super) fn new(form: Form) -> Self {
+        Self { form, running: JoinSet::new(), counted: Counted::default() }
     }
 
-    /// Returns the request that starts the search, unless the query is invalid.
-    pub(super) fn begin(&mut self, query: Bytes) -> Option<Request<SocketPeer>> {
+    /// Starts a search, or says why not.
+    pub(super) fn start(&mut self, cluster: &Cluster, query: &[u8]) {
+        while let Some(Ok(found)) = self.running.try_join_next() {
+            self.count(found);
+        }
         self.counted.typed += 1;
-        match found::text(&query) {
-            Ok(text) => {
-                // Tags are reused after 256 searches. The machine runs only a few at a time, so the earlier one has
-                // ended.
-                self.own.insert(self.next_tag, printable(text));
-            }
-            Err(error) => {
-                self.refuse(error);
-                return None;
-            }
+        if let Err(why) = self.try_start(cluster, query) {
+            self.counted.not_begun += 1;
+            say_aside(format_args!("not searched: {why}"));
         }
-        let request = Request::search(self.next_tag, query, self.mode);
-        self.next_tag = self.next_tag.wrapping_add(1);
-        Some(request)
     }
 
-    fn refuse(&mut self, why: impl Display) {
-        self.counted.not_begun += 1;
-        say_aside(format_args!("not searched: {why}"));
+    fn try_start(&mut self, cluster: &Cluster, query: &[u8]) -> Result<()> {
+        ensure!(self.running.len() < UNPRINTED, "the standard output is read too slowly");
+        let text = printable(found::text(query)?);
+        let hits = cluster.search(query.to_vec())?;
+        self.running.spawn(print(cluster.clone(), text, hits, self.form));
+        Ok(())
     }
 
-    /// Handles a notice. Returns the request to send to the machine, if any.
-    pub(super) fn handle(&mut self, notice: &Notice<SocketPeer>) -> Option<Request<SocketPeer>> {
-        match notice {
-            Notice::Hit { results, .. } => {
-                self.counted.servers += 1;
-                self.counted.results += results.len() as u64;
-            }
-            Notice::Ended { tag, servers } => self.end(*tag, *servers),
-            Notice::Failed { tag, failure } => {
-                self.own.remove(tag);
-                self.refuse(failure);
-            }
-            Notice::Asked { .. } | Notice::LeftOut { .. } | Notice::Refused { .. } => {}
+    /// Waits for the searches, which end with the node.
+    pub(super) async fn finish(mut self) -> Counted {
+        while let Some(Ok(found)) = self.running.join_next().await {
+            self.count(found);
         }
-        self.desk.hear(notice).map(Request::Search)
-    }
-
-    fn end(&mut self, tag: u8, servers: u16) {
-        let Some(text) = self.own.remove(&tag) else { return };
-        let servers = counted(servers.into(), "node has it", "nodes have it");
-        say_aside(format_args!("the search for `{text}` has ended: {servers}"));
-    }
-
-    pub(super) fn asked(&self) -> Asked {
-        self.desk.asked()
-    }
-
-    pub(super) fn counted(&self) -> Counted {
         self.counted
     }
+
+    fn count(&mut self, (servers, results): (u64, u64)) {
+        self.counted.servers += servers;
+        self.counted.results += results;
+    }
+}
+
+async fn print(cluster: Cluster, query: String, mut hits: Search, form: Form) -> (u64, u64) {
+    let (mut servers, mut results) = (0, 0);
+    while let Some(hit) = hits.next().await {
+        tokio::select! {
+            () = writable() => {}
+            () = cluster.closed() => {}
+        }
+        print_hit(form, &hit);
+        servers += 1;
+        results += hit.results.len() as u64;
+    }
+    let have = counted(servers as usize, "node has it", "nodes have it");
+    say_aside(format_args!("the search for `{query}` has ended: {have}"));
+    (servers, results)
 }

@@ -3,28 +3,28 @@
 mod file;
 mod readers;
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::num::{NonZeroU16, NonZeroU32};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, anyhow, bail};
 use clap::Args;
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use rumormill::Bias;
+use rumormill::cluster::{
+    Cluster, ClusterBuilder, Config, ConfigError, OverlayConfig, Preset, Seed,
+};
 use rumormill::node::KeyRing;
-use rumormill::wire::{DEFAULT_MAX_DATAGRAM, Label};
-use rumormill::{Bias, Ticks};
+use rumormill::wire::Label;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::identity::Identity;
 use super::mistakes::Mistakes;
-use super::operation::Operation;
-use super::places::{can_be_advertised, can_be_joined, can_be_opened};
+use super::operation::{Operation, check_host};
 use super::printer::Form;
-use super::seeds::{Seed, addresses, seed};
-use super::typed::list;
-use super::values::in_parts;
-use crate::command::member::{Neighbors, Part, Preset, Ways};
+use crate::command::parse::{self, list};
 use crate::command::{keys, logs};
 
 /// Run a node that broadcasts the lines of its standard input and prints the messages it receives
@@ -92,7 +92,7 @@ struct Flags {
     #[serde(default, deserialize_with = "readers::address::file")]
     advertise: Option<SocketAddr>,
     /// The address or the host name of a node of the cluster to join; may be repeated
-    #[arg(long, visible_alias = "peer", value_name = "HOST:PORT", value_parser = seed)]
+    #[arg(long, visible_alias = "peer", value_name = "HOST:PORT")]
     #[serde(default, alias = "peers", deserialize_with = "list")]
     join: Vec<Seed>,
     /// The name of the cluster, at most 32 bytes; messages of other clusters are ignored
@@ -111,7 +111,7 @@ struct Flags {
     #[serde(default, alias = "tags", deserialize_with = "list")]
     tag: Vec<String>,
     /// The network between the nodes; the same on all nodes of the cluster [default: local]
-    #[arg(long, value_name = "NETWORK")]
+    #[arg(long, value_name = "NETWORK", value_parser = presets())]
     preset: Option<Preset>,
     /// Know a part of the cluster instead of all members, for more than 5000 nodes; the same on all nodes
     /// of the cluster
@@ -220,7 +220,7 @@ struct Flags {
     #[arg(long, value_name = "FILE")]
     share_list: Option<PathBuf>,
     /// Serve a page for operators, metrics and probes at this address
-    #[arg(long, value_name = "HOST:PORT", value_parser = seed)]
+    #[arg(long, value_name = "HOST:PORT")]
     http: Option<Seed>,
     /// A file with the token that HTTP requests need if they change something, or if other computers can
     /// reach --http
@@ -238,31 +238,35 @@ struct Flags {
     log_level: Option<String>,
 }
 
-/// The number of nodes up to which the count of the group has its full confidence. Our choice: with more nodes, the
-/// count is less certain.
-pub(super) const MOST_NODES: u32 = 1_000_000;
+fn presets() -> impl TypedValueParser<Value = Preset> {
+    let presets = [
+        ("one-host", "All nodes on one host: a failure is detected soonest"),
+        ("local", "A local network"),
+        ("wide", "Several places, with round trips of up to a second"),
+    ];
+    PossibleValuesParser::new(presets.map(|(name, help)| PossibleValue::new(name).help(help)))
+        .try_map(|name| serde_json::from_value::<Preset>(name.into()))
+}
 
 /// The settings of a node.
-pub(in crate::command) struct Settings {
-    pub(in crate::command) bind: SocketAddr,
-    pub(in crate::command) advertise: Option<SocketAddr>,
-    pub(in crate::command) join: Vec<Seed>,
-    pub(in crate::command) label: Label,
-    pub(in crate::command) keys: Option<KeyRing>,
+pub(super) struct Settings {
+    pub(super) bind: SocketAddr,
+    pub(super) advertise: Option<SocketAddr>,
+    pub(super) join: Vec<Seed>,
+    pub(super) config: Config,
+    pub(super) keys: Option<KeyRing>,
     /// Where a member stores its keys when they are changed.
-    pub(in crate::command) key_file: Option<PathBuf>,
+    pub(super) key_file: Option<PathBuf>,
     /// Whether the user has chosen the label.
-    pub(in crate::command) has_label: bool,
-    pub(in crate::command) identity: Identity,
+    pub(super) has_label: bool,
     /// The flags that were given, but have no effect.
-    pub(in crate::command) idle: Vec<&'static str>,
-    pub(in crate::command) ways: Ways,
-    pub(in crate::command) seed: Option<u64>,
-    pub(in crate::command) loss: Bias,
-    pub(in crate::command) record: Option<PathBuf>,
-    pub(in crate::command) share: Option<PathBuf>,
-    pub(in crate::command) share_list: Option<PathBuf>,
-    pub(in crate::command) operation: Operation,
+    pub(super) idle: Vec<&'static str>,
+    pub(super) seed: Option<u64>,
+    pub(super) loss: Bias,
+    pub(super) record: Option<PathBuf>,
+    pub(super) share: Option<PathBuf>,
+    pub(super) share_list: Option<PathBuf>,
+    pub(super) operation: Operation,
 }
 
 impl Settings {
@@ -278,62 +282,45 @@ impl Settings {
         Self::merged(&arguments.flags, arguments.file()?, mistakes)
     }
 
-    /// The settings of a node that uses a group for a short time and is not counted as a member. All other settings
-    /// have their defaults.
-    pub(in crate::command) fn visiting(
-        bind: SocketAddr,
-        join: &[SocketAddr],
-        label: Option<&str>,
-        key_file: Option<&Path>,
-        upkeep_ms: Option<NonZeroU32>,
-        overlay: bool,
-    ) -> Result<Self> {
-        let (bind, label) = (Some(bind), label.map(Into::into));
-        let join = join.iter().copied().map(Seed::Address).collect();
-        let key_file = key_file.map(Into::into);
-        let flags = Flags { bind, join, label, key_file, upkeep_ms, overlay, ..Flags::default() };
-        let mut mistakes = Mistakes::default();
-        let settings = Self::merged(&flags, Flags::default(), &mut mistakes)?;
-        let mut settings = mistakes.conclude(settings)?;
-        settings.key_file = None;
-        settings.ways.neighbors = match settings.ways.neighbors {
-            Neighbors::Overlay(part) => Neighbors::Overlay(Part { value: None, ..part }),
-            _ => Neighbors::Guest,
-        };
-        Ok(settings)
+    /// The node with these settings.
+    pub(super) fn builder(&self) -> ClusterBuilder {
+        let mut builder = addressed(self.bind, self.advertise)
+            .config(self.config.clone())
+            .seeds(&self.join)
+            .inject_loss(self.loss);
+        if let Some(keys) = &self.keys {
+            builder = builder.keys(keys.clone());
+        }
+        if let Some(path) = &self.key_file {
+            builder = builder.key_file(path);
+        }
+        if let Some(seed) = self.seed {
+            builder = builder.rng_seed(seed);
+        }
+        if self.record.is_some() { builder.record("a node of `rumormill run`") } else { builder }
     }
 
     /// Whether the node knows only a part of the group.
-    pub(in crate::command) fn is_overlay(&self) -> bool {
-        matches!(self.ways.neighbors, Neighbors::Overlay(_))
+    pub(super) fn is_overlay(&self) -> bool {
+        self.config.overlay.is_some()
     }
 
     /// Combines flags and a file. A flag overrides the file.
     fn merged(flags: &Flags, file: Flags, mistakes: &mut Mistakes) -> Result<Self> {
+        let config = config(flags, &file, mistakes);
         let join = if flags.join.is_empty() { file.join } else { flags.join.clone() };
-        let label = flags.label.as_deref().or(file.label.as_deref()).unwrap_or("rumormill");
-        let size = flags.size.or(file.size).map_or(1000, NonZeroU32::get);
-        let preset = flags.preset.or(file.preset).unwrap_or_default();
-        let usual = preset.settings().period;
-        let upkeep = flags.upkeep_ms.or(file.upkeep_ms).map_or(usual, |ms| Ticks(ms.get()));
-        let period = flags.period_ms.or(file.period_ms).map_or(500, NonZeroU32::get);
         let bind = flags.bind.or(file.bind).unwrap_or(([127, 0, 0, 1], 0).into());
         let advertise = flags.advertise.or(file.advertise);
-        for address in addresses(&join) {
-            mistakes.note(can_be_joined(address, bind));
+        let seeds = join.iter().map(|seed| seed.check(bind).map_err(Into::into));
+        for checked in seeds.chain([addressed(bind, advertise).validate()]) {
+            // Here, the advice to bind another address is about a flag.
+            mistakes
+                .note(checked.map_err(|it| anyhow!(it.to_string().replace(" bind ", " --bind "))));
         }
-        mistakes.note(advertise.map_or(Ok(()), |address| can_be_advertised(address, bind)));
-        let value = mistakes.note(in_parts(flags.value.or(file.value).unwrap_or(0.0)));
-        let tags = if flags.tag.is_empty() { &file.tag } else { &flags.tag };
-        let max_datagram = flags.max_datagram.or(file.max_datagram).unwrap_or(DEFAULT_MAX_DATAGRAM);
-        let identity = Identity::new(flags.name.as_deref().or(file.name.as_deref()), tags, value);
-        let identity = mistakes.note(identity).with_limit(max_datagram);
-        let view = flags.view.or(file.view).unwrap_or(20);
-        let is_overlay = flags.overlay || file.overlay;
-        let idle: &[(&'static str, bool)] = match is_overlay {
+        let idle: &[(&'static str, bool)] = match config.overlay.is_some() {
             true => &[
                 ("--name", flags.name.is_some() || file.name.is_some()),
-                ("--tag", !tags.is_empty()),
+                ("--tag", !config.tags.is_empty()),
             ],
             false => &[
                 ("--size", flags.size.or(file.size).is_some()),
@@ -341,48 +328,31 @@ impl Settings {
             ],
         };
         let idle = idle.iter().filter(|(_, is_given)| *is_given).map(|(flag, _)| *flag).collect();
-        let mut ways = Ways {
-            neighbors: Neighbors::Guest,
-            margin: fixed_point(flags.margin.or(file.margin).unwrap_or(4.0)),
-            upkeep,
-            period: Ticks(period),
-            hot: flags.hot.or(file.hot).unwrap_or(const { NonZeroU16::new(10).unwrap() }),
-            max_datagram,
-        };
-        ways.neighbors = match is_overlay {
-            true => Neighbors::Overlay(Part { size, most: MOST_NODES, view, value: Some(value) }),
-            false => {
-                let profile = identity.profile(ways.longest_profile());
-                Neighbors::List(preset, mistakes.note(profile))
-            }
-        };
         let http_host =
             if flags.http_host.is_empty() { file.http_host } else { flags.http_host.clone() };
         for name in &http_host {
-            mistakes.note(can_be_opened(name));
+            mistakes.note(check_host(name));
         }
-        let http = flags.http.as_ref().or(file.http.as_ref()).map(Seed::look_up).transpose();
+        let http = flags.http.as_ref().or(file.http.as_ref()).map(parse::resolve).transpose();
         let log_level = flags.log_level.as_deref().or(file.log_level.as_deref());
         let log_level = log_level.map(|level| logs::read(level, "--log-level")).transpose();
         Ok(Self {
             bind,
             advertise,
             join,
-            label: mistakes.note(Label::new(label).map_err(Into::into)),
+            config,
             keys: mistakes
                 .note(keys::of_group(flags.key_file.as_deref().or(file.key_file.as_deref()))),
             key_file: flags.key_file.clone().or(file.key_file),
             has_label: flags.label.is_some() || file.label.is_some(),
-            identity,
             idle,
-            ways,
             seed: flags.seed.or(file.seed),
             loss: Bias::new(flags.loss.or(file.loss).unwrap_or(0), 100)?,
             record: flags.record.clone().or(file.record),
             share: flags.share.clone().or(file.share),
             share_list: flags.share_list.clone().or(file.share_list),
             operation: Operation {
-                http: mistakes.note(http),
+                http: mistakes.note(http).and_then(|addresses| addresses.first().copied()),
                 http_token_file: flags.http_token_file.clone().or(file.http_token_file),
                 http_host,
                 log_format: flags.log_format.or(file.log_format),
@@ -390,13 +360,49 @@ impl Settings {
             },
         })
     }
-
-    pub(in crate::command) fn upkeep(&self) -> Duration {
-        Duration::from_millis(self.ways.upkeep.0.into())
-    }
 }
 
-/// The margin in the unit of the protocol, 1/64 of a peer.
-fn fixed_point(margin: f64) -> i16 {
-    (margin * 64.0).ceil() as i16
+fn addressed(bind: SocketAddr, advertise: Option<SocketAddr>) -> ClusterBuilder {
+    advertise.into_iter().fold(Cluster::builder().bind(bind), ClusterBuilder::advertise)
+}
+
+/// The library's defaults, overridden by the file and then by the flags.
+fn config(flags: &Flags, file: &Flags, mistakes: &mut Mistakes) -> Config {
+    let duration = |ms: NonZeroU32| Duration::from_millis(ms.get().into());
+    let mut config = Config::from(flags.preset.or(file.preset).unwrap_or_default());
+    let mut overlay = OverlayConfig::default();
+    overlay.view = flags.view.or(file.view).unwrap_or(overlay.view);
+    overlay.initial_size = flags.size.or(file.size).map_or(overlay.initial_size, NonZeroU32::get);
+    config.overlay = (flags.overlay || file.overlay).then_some(overlay);
+    config.probe_interval = flags.upkeep_ms.or(file.upkeep_ms).map(duration);
+    config.gossip_interval =
+        flags.period_ms.or(file.period_ms).map_or(config.gossip_interval, duration);
+    let periods = flags.hot.or(file.hot).map_or(10, NonZeroU16::get).min(255);
+    config.stall_timeout = config.gossip_interval * periods.into();
+    config.fanout_margin = flags.margin.or(file.margin).unwrap_or(config.fanout_margin);
+    config.max_datagram = flags.max_datagram.or(file.max_datagram).unwrap_or(config.max_datagram);
+    config.value = flags.value.or(file.value).unwrap_or(config.value);
+    config.name = mistakes.note(name(flags.name.as_deref().or(file.name.as_deref())));
+    config.tags = mistakes.note(tags(if flags.tag.is_empty() { &file.tag } else { &flags.tag }));
+    mistakes.note(config.validate().map_err(|error| match error {
+        ConfigError::ReservedTag(key) => anyhow!("the tag `{key}` has another flag: use --{key}"),
+        error => error.into(),
+    }));
+    // Checked apart, since validation stops at the first mistake.
+    config.label = flags.label.clone().or(file.label.clone()).unwrap_or(config.label);
+    mistakes.note(Label::new(&config.label).map_err(Into::into));
+    config
+}
+
+fn name(name: Option<&str>) -> Result<String> {
+    if name == Some("") {
+        bail!("the name is empty; leave --name out if the node needs none");
+    }
+    Ok(name.unwrap_or_default().into())
+}
+
+fn tags(tags: &[String]) -> Result<BTreeMap<String, String>> {
+    let split =
+        |tag: &String| parse::tag(tag).map_err(|advice| anyhow!("{tag:?} is not a tag; {advice}"));
+    parse::by_key(&tags.iter().map(split).collect::<Result<Vec<_>>>()?)
 }

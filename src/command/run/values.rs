@@ -1,22 +1,13 @@
 //! The value that a node supplies, and the averages of the group.
 
-use anyhow::{Error, Result, anyhow, bail};
-use bytes::Bytes;
-use rumormill::SocketPeer;
-use rumormill::protocols::system_size::Notice as Size;
-use rumormill::stacks::census::Notice;
+use anyhow::{Result, anyhow};
+use rumormill::cluster::{Aggregate, Cluster, Config, Size};
 use serde::Serialize;
 
 use crate::command::output::say_aside;
 
 /// The command that changes the value of the node. The number follows it.
 const VALUE: &[u8] = b"/value";
-
-/// Values are averaged in whole millionths.
-const PARTS: f64 = 1e6;
-
-/// The greatest value. Our choice: its millionths fit into 64 bits with a sign.
-pub(super) const MOST: f64 = 1e12;
 
 /// The averages of the last epoch over all nodes.
 #[derive(Clone, Copy, PartialEq, Debug, Default, Serialize)]
@@ -38,70 +29,33 @@ pub(super) struct Values {
     printed: Average,
 }
 
-/// A value in millionths.
-pub(super) fn in_parts(value: f64) -> Result<i64> {
-    if !(-MOST..=MOST).contains(&value) {
-        bail!("the value {value} is out of range; choose one from {:e} to {MOST:e}", -MOST);
-    }
-    Ok((value * PARTS).round() as i64)
-}
-
-/// The same value as a number.
-pub(super) fn as_number(parts: i64) -> f64 {
-    parts as f64 / PARTS
-}
-
 /// The value in a line that changes it.
-pub(super) fn typed(line: &Bytes) -> Option<Result<i64>> {
+pub(super) fn typed(line: &[u8]) -> Option<Result<f64>> {
     let rest = line.strip_prefix(VALUE)?;
     let ends_there = rest.first().is_none_or(u8::is_ascii_whitespace);
     ends_there.then(|| {
         let number = String::from_utf8_lossy(rest.trim_ascii());
-        let value = number
-            .parse()
-            .map_err(|_| anyhow!("`{number}` is not a number; give one such as 36.6"));
-        in_parts(value?)
+        number.parse().map_err(|_| anyhow!("`{number}` is not a number; give one such as 36.6"))
     })
 }
 
-/// Prints whether the value that was typed is accepted.
-pub(super) fn confirm(value: &Result<i64, &Error>) {
-    match value {
-        Ok(value) => {
-            let value = rounded(as_number(*value));
-            say_aside(format_args!("this node supplies {value}"));
-        }
+/// Changes the value of the node, or says why not.
+pub(super) fn set(cluster: &Cluster, value: Result<f64>) {
+    let Config { name, tags, .. } = cluster.config();
+    match value.and_then(|value| Ok(cluster.set_metadata(name, tags, value).map(|()| value)?)) {
+        Ok(value) => say_aside(format_args!("this node supplies {}", rounded(value))),
         Err(error) => say_aside(format_args!("the value is unchanged: {error}")),
     }
 }
 
 impl Values {
-    /// Takes the values of all members, of which there is at least one. Prints averages that have changed.
-    pub(super) fn see(&mut self, values: &[i64]) {
-        let sum = as_number(1) * values.iter().map(|&value| i128::from(value)).sum::<i128>() as f64;
-        let least = values.iter().copied().min().unwrap_or_default();
-        let greatest = values.iter().copied().max().unwrap_or_default();
-        self.take(Average {
-            mean: sum / values.len().max(1) as f64,
-            least: as_number(least),
-            greatest: as_number(greatest),
-            sum: Some([sum, sum]),
-        });
-    }
-
-    /// Handles a notice. Prints averages that have changed.
-    pub(super) fn handle(&mut self, notice: &Notice<SocketPeer>) {
-        let Notice::Size(Size::Estimated { averaged, low, high }) = notice else { return };
-        let [mean, least, greatest] =
-            [averaged.average, averaged.least, averaged.greatest].map(as_number);
-        let sum = (*high < u64::MAX).then(|| {
-            let [low, high] = [*low, *high].map(|size| size as f64 * mean);
+    /// Prints averages that have changed.
+    pub(super) fn update(&mut self, Aggregate { mean, min, max, .. }: Aggregate, size: Size) {
+        let sum = (size.high < u64::MAX).then(|| {
+            let [low, high] = [size.low, size.high].map(|size| size as f64 * mean);
             [low.min(high), low.max(high)]
         });
-        self.take(Average { mean, least, greatest, sum });
-    }
-
-    fn take(&mut self, now: Average) {
+        let now = Average { mean, least: min, greatest: max, sum };
         self.last = Some(now);
         if now.differs_from(&self.printed) {
             self.printed = now;
@@ -118,7 +72,7 @@ impl Average {
 
     /// Whether a printed figure changes by more than the rounding errors of an epoch.
     fn differs_from(&self, before: &Self) -> bool {
-        const ROUNDING: f64 = 100.0 / PARTS;
+        const ROUNDING: f64 = 1e-4;
         let mut pairs = self.figures().into_iter().zip(before.figures());
         pairs
             .any(|(now, before)| (now - before).abs() > ROUNDING && rounded(now) != rounded(before))
@@ -159,12 +113,11 @@ mod tests {
 
     #[test]
     fn a_line_has_a_valid_value_or_is_refused() {
-        let typed = |line: &'static str| typed(&Bytes::from_static(line.as_bytes()));
+        let typed = |line: &'static str| typed(line.as_bytes());
         assert!(typed("/values 1").is_none() && typed("value 1").is_none());
-        assert_eq!(typed("/value  -0.25 ").and_then(Result::ok), Some(-250_000));
-        assert_eq!(typed("/value\t7").and_then(Result::ok), Some(7_000_000));
-        for wrong in ["/value", "/value ", "/value one", "/value NaN", "/value 1e13", "/value inf"]
-        {
+        assert_eq!(typed("/value  -0.25 ").and_then(Result::ok), Some(-0.25));
+        assert_eq!(typed("/value\t7").and_then(Result::ok), Some(7.0));
+        for wrong in ["/value", "/value ", "/value one"] {
             assert!(typed(wrong).is_some_and(|value| value.is_err()), "{wrong}");
         }
     }

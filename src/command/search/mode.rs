@@ -7,7 +7,7 @@ use clap::{Args, ValueEnum};
 use rumormill::protocols::search::{Mode, Settings};
 
 use crate::command::found::{DEGREE, TTL};
-use crate::command::run::typed::whole;
+use crate::command::parse::whole;
 
 #[derive(Args)]
 pub(super) struct ModeFlags {
@@ -88,7 +88,7 @@ impl ModeFlags {
     ///
     /// Our choice: in a slow group a message takes eight hops in a second. The results of a flood of seven hops and of
     /// a walk of 32 arrive in time.
-    pub(super) fn usual_patience(&self) -> Duration {
+    pub(super) fn default_timeout(&self) -> Duration {
         Duration::from_secs(match self.mode {
             Kind::Flood => 5,
             Kind::Walk => 10,

@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::finds::Finds;
 use crate::command::numbers::{counted, surely};
 use crate::command::output::say_aside;
-use crate::command::run::typed::{number, whole};
+use crate::command::parse::{number, whole};
 
 #[derive(Args)]
 pub(super) struct QualityFlags {

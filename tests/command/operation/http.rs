@@ -5,6 +5,7 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
+use std::time::Instant;
 use std::{fs, process, thread};
 
 use serde_json::Value;
@@ -13,7 +14,7 @@ use super::Nodes;
 use crate::process::{LIMIT, Running, command, folder};
 use crate::run::address;
 
-const TOKEN: &str = "0123456789abcdef0123456789abcdef";
+pub(super) const TOKEN: &str = "0123456789abcdef0123456789abcdef";
 
 /// A node with a token, and the address of its server.
 fn server(nodes: &Nodes, arguments: &[&str]) -> (Running, String, String) {
@@ -49,7 +50,7 @@ fn raw(site: &str, request: &[u8]) -> String {
 }
 
 /// The status code, the head and the body of the response to a request with these headers.
-fn ask(site: &str, request: &str, headers: &str, body: &str) -> (u16, String, String) {
+pub(super) fn ask(site: &str, request: &str, headers: &str, body: &str) -> (u16, String, String) {
     let length = body.len();
     let head = format!("{request} HTTP/1.1\r\n{headers}Content-Length: {length}\r\n\r\n{body}");
     let response = raw(site, head.as_bytes());
@@ -58,7 +59,7 @@ fn ask(site: &str, request: &str, headers: &str, body: &str) -> (u16, String, St
     (code, head.into(), body.into())
 }
 
-fn get(site: &str, path: &str) -> (u16, String, String) {
+pub(super) fn get(site: &str, path: &str) -> (u16, String, String) {
     ask(site, &format!("GET {path}"), &format!("Host: {site}\r\n"), "")
 }
 
@@ -156,7 +157,7 @@ fn an_open_server_without_a_token_is_refused() {
     let mut short = command(&["run", "--check-config"]);
     short.env("RUMORMILL_HTTP_TOKEN", "short");
     let short = Running::of(short).finish();
-    assert!(short.error().contains("the token in RUMORMILL_HTTP_TOKEN needs"), "{short:?}");
+    assert!(short.error().contains("the token in RUMORMILL_HTTP_TOKEN is invalid"), "{short:?}");
 }
 
 #[test]
@@ -170,8 +171,30 @@ fn a_hang_up_reloads_the_token() {
     node.says_aside("reloaded: http_token_file\n");
     fs::write(&file, "short").expect("our file");
     node.signal("HUP");
-    node.says_aside(&format!("the settings are unchanged: the token in {path} needs at least"));
+    node.says_aside(&format!("the settings are unchanged: the token in {path} is invalid"));
     node.end("TERM");
+}
+
+#[test]
+fn a_token_that_is_read_too_late_is_not_applied() {
+    let (nodes, file) = (Nodes::of("late-token"), token_file("late-token-file", 0o600));
+    let path = file.to_str().expect("a path of ASCII");
+    let mut node = nodes.start_node(&["--http", "127.0.0.1:0", "--http-token-file", path]);
+    address(&mut node);
+    fs::remove_file(&file).expect("our file");
+    let pipe = process::Command::new("mkfifo").args(["-m", "600", path]).status();
+    assert!(pipe.is_ok_and(|status| status.success()));
+    node.signal("HUP");
+    node.says_aside("a file cannot be read in time");
+    let threads = node.threads();
+    fs::write(&file, TOKEN.replace('0', "1")).expect("our pipe");
+    let since = Instant::now();
+    while threads.is_some() && node.threads() == threads {
+        assert!(since.elapsed() < LIMIT, "the reading thread does not end");
+    }
+    token_file("late-token-file", 0o600);
+    node.signal("HUP");
+    assert_eq!(node.says_aside("reloaded: "), "reloaded: no setting has changed\n");
 }
 
 /// The lines of a text in the format of Prometheus, by metric: its type, and its samples by labels.
@@ -230,5 +253,5 @@ fn a_message_without_room_is_refused() {
     nodes.fill(&mut full, &at);
     let headers = format!("Host: {site}\r\nAuthorization: Bearer {TOKEN}\r\n");
     let (code, _, reason) = ask(&site, "POST /messages", &headers, "a message");
-    assert!(code == 503 && reason.contains("it was not sent"), "{code}: {reason}");
+    assert!(code == 503 && reason.contains("this one was not sent"), "{code}: {reason}");
 }

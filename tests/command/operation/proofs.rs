@@ -98,7 +98,7 @@ fn a_wish_that_cannot_be_met_is_refused_with_the_reason() {
     }
 }
 
-/// There are more proofs than places in the queue of requests, and the long lines fill the store.
+/// There are more proofs than the node follows at once, and the long lines fill the store.
 #[test]
 fn lines_wait_for_room_after_any_number_of_proofs() {
     const PROOFS: u64 = 1100;
@@ -115,7 +115,7 @@ fn lines_wait_for_room_after_any_number_of_proofs() {
     }
     sender.hears(&[&vec![b'x'; 1 << 20][..], b"\n"].concat().repeat(5));
     sender.hears(("short\n".repeat(LINES) + "the last line\n").as_bytes());
-    nodes.wait_for(&at, "lines", |status| status["totals"]["sent"].as_u64() > Some(PROOFS + 60));
+    nodes.wait_for(&at, "lines", |status| status["totals"]["sent"].as_u64() >= Some(PROOFS + 3));
     let (mut receiver, _) = nodes.node(&["--join", &at]);
     receiver.says("the last line");
     assert_eq!(receiver.end("TERM").out.matches("short").count(), LINES);

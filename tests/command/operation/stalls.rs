@@ -13,10 +13,10 @@ use crate::process::{LIMIT, Lines, Running, command, folder, full_stream};
 use crate::run::address;
 
 impl Nodes {
-    /// Lets a lone node accept no further message. Its store takes four of the lines, and each queue one.
+    /// Lets a lone node accept no further message. Its store takes four of the lines, and the fifth waits.
     pub(super) fn fill(&self, node: &mut Running, at: &str) {
         node.hears(&[&vec![b'x'; 1 << 20][..], b"\n"].concat().repeat(8));
-        self.wait_for(at, "a full store", |status| status["totals"]["sent"].as_u64() >= Some(7));
+        self.wait_for(at, "a full store", |status| status["totals"]["sent"].as_u64() >= Some(4));
     }
 
     /// The address of the only node, as soon as it answers.
@@ -102,7 +102,7 @@ fn waiting_messages_leave_places_for_questions_and_are_withdrawn_with_their_clie
     drop(waiting);
     let since = Instant::now();
     let hurried = ["send", "withdrawn", "--within", "3s"];
-    while !nodes.ask(&hurried, "").error().contains("no room for the message, so it was not") {
+    while !nodes.ask(&hurried, "").error().contains("in flight, so this one was not sent") {
         assert!(since.elapsed() < LIMIT, "the places are not free again");
     }
 

@@ -100,7 +100,7 @@ fn settings_of_the_overlay_are_named_if_they_have_no_effect() {
 fn a_node_with_longer_datagrams_than_others_accept_says_so() {
     let (first, at) = node(&[]);
     let (mut longer, _) = node(&["--join", &at, "--max-datagram", "9000"]);
-    longer.says_aside("accepts no datagrams of more than 1200 bytes");
+    longer.says_aside("has max-datagram 1200, and this node has 9000");
     longer.end("TERM");
     first.end("TERM");
 }

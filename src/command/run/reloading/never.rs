@@ -1,13 +1,12 @@
 //! A system without SIGHUP: the settings change only by a restart.
 
 use std::future;
-use std::sync::Arc;
 
 use anyhow::Result;
+use rumormill::Cluster;
+use rumormill::agent::HttpServer;
 
 use super::settings::{Arguments, Settings};
-use crate::command::http::guard::Guard;
-use crate::command::monitor::Monitor;
 
 pub(super) struct Reloading;
 
@@ -16,7 +15,7 @@ impl Reloading {
         Ok(Self)
     }
 
-    pub(super) async fn asked_to_end(&mut self, _: &Monitor, _: Option<&Arc<Guard>>) {
+    pub(super) async fn asked_to_end(&mut self, _: &Cluster, _: Option<&HttpServer>) {
         future::pending().await
     }
 }

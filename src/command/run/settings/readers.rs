@@ -4,13 +4,11 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::num::{NonZeroU16, NonZeroU32};
 
-use rumormill::node::MAX_DATAGRAM;
+use rumormill::cluster::{Config, OverlayConfig};
 use serde::Deserializer;
 use serde::de::{Error, Visitor};
 
-use crate::command::member::{MAX_VIEW, MIN_DATAGRAM};
-use crate::command::run::typed::{self, number, whole};
-use crate::command::run::values::MOST;
+use crate::command::parse::{self, number, whole};
 
 /// Makes a module for each kind of setting: its `flag` reads a text, and its `file` a value in the file.
 macro_rules! readers {
@@ -31,13 +29,13 @@ macro_rules! readers {
 }
 
 readers! {
-    address(text) -> SocketAddr { typed::address(text) }
+    address(text) -> SocketAddr { parse::address(text) }
     positive(text) -> NonZeroU32 { whole(NonZeroU32::MIN..=NonZeroU32::MAX, text) }
-    view(text) -> u32 { whole(1..=MAX_VIEW, text) }
+    view(text) -> u32 { whole(OverlayConfig::VIEWS, text) }
     margin(text) -> f64 { number(-32.0..=32.0, text) }
     hot(text) -> NonZeroU16 { whole(NonZeroU16::MIN..=NonZeroU16::MAX, text) }
-    max_datagram(text) -> usize { whole(MIN_DATAGRAM..=MAX_DATAGRAM, text) }
-    value(text) -> f64 { number(-MOST..=MOST, text) }
+    max_datagram(text) -> usize { whole(Config::DATAGRAMS, text) }
+    value(text) -> f64 { number(Config::VALUES, text) }
     seed(text) -> u64 { whole(0..=u64::MAX, text) }
     loss(text) -> u32 { whole(0..=90, text) }
 }

@@ -1,0 +1,39 @@
+//! The control socket and the HTTP server of a node.
+//!
+//! With the control socket, `rumormill members`, `status`, `send`, `events` and `keys` work on an application. The HTTP
+//! server has probes, Prometheus metrics and a page for operators.
+//!
+//! ```no_run
+//! use rumormill::{Cluster, agent};
+//!
+//! # async fn run() -> Result<(), Box<dyn std::error::Error>> {
+//! let cluster = Cluster::builder().seed("seed.example:7101").join().await?;
+//! # #[cfg(unix)]
+//! agent::serve_control_socket(&cluster)?;
+//! agent::serve_http(&cluster, "127.0.0.1:8080").await?;
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! Both run as tasks of the current runtime until the node stops, even if their handles are dropped. They do not keep
+//! the node running, and take no events away from the application.
+
+#[cfg(unix)]
+mod control;
+mod http;
+mod prediction;
+#[doc(hidden)]
+pub mod protocol;
+mod service;
+
+#[cfg(unix)]
+#[doc(hidden)]
+pub use control::socket::local_nodes;
+#[cfg(unix)]
+pub use control::{
+    ControlSocket, serve_control_socket, serve_control_socket_in, socket::SocketError,
+};
+pub use http::guard::{InvalidToken, Token};
+pub use http::server::{HttpError, HttpListener, HttpOptions, HttpServer, serve_http};
+#[doc(hidden)]
+pub use service::DROPPED_LOG_LINES;

@@ -1,0 +1,328 @@
+//! The control socket: serves the local clients of a node.
+
+pub(super) mod socket;
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use nix::unistd::geteuid;
+use serde::Serialize;
+use serde_json::json;
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, Interest};
+use tokio::net::UnixStream;
+use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
+use tokio::sync::Semaphore;
+use tokio::task::JoinHandle;
+use tokio::time::{error::Elapsed, sleep, timeout};
+
+use super::protocol::Answer;
+use super::protocol::events::{Encoder, Record};
+use super::protocol::request::{LONGEST, Request, Rotate};
+use super::protocol::status::Status;
+use super::service::{Result, Service, count_refused, count_slow};
+use crate::cluster::{Cluster, Event, Events, Rotation, RotationError};
+use crate::node::KeyRing;
+use socket::{Socket, SocketError};
+
+/// The most clients at the same time.
+const CLIENTS: usize = 64;
+
+/// How long the node waits for a client that does not write its request, or does not read the answer.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How long to wait after an error, such as too many open files, before the next client is accepted.
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// How often the node checks that a waiting client is still there, and the file of its socket.
+const BETWEEN_CHECKS: Duration = Duration::from_secs(1);
+
+/// How long the clients of a stopped node have to read their last events.
+const LINGER: Duration = Duration::from_secs(1);
+/// Events are written in batches of about this number of bytes.
+const BATCH: usize = 1 << 16;
+
+/// A control socket that is being served. Dropping this handle does not stop it.
+#[derive(Debug)]
+pub struct ControlSocket {
+    path: PathBuf,
+    task: JoinHandle<()>,
+}
+
+/// Serves the control socket until the node stops, and then removes it. Only this user and root can connect.
+///
+/// It is where the command looks for it: in `$RUMORMILL_SOCKETS`, or else in `$XDG_RUNTIME_DIR/rumormill`, or else in a
+/// temporary folder of this user.
+///
+/// # Errors
+/// If the socket cannot be created, or other users have access to its folder.
+///
+/// # Panics
+/// Outside a tokio runtime.
+pub fn serve_control_socket(cluster: &Cluster) -> Result<ControlSocket, SocketError> {
+    serve_control_socket_in(cluster, socket::folder())
+}
+
+/// As [`serve_control_socket`], in this folder. The command finds it through `RUMORMILL_SOCKETS`.
+///
+/// # Errors
+/// If the socket cannot be created, or other users have access to its folder.
+pub fn serve_control_socket_in(
+    cluster: &Cluster,
+    folder: impl AsRef<Path>,
+) -> Result<ControlSocket, SocketError> {
+    let socket = Socket::open(folder.as_ref(), cluster.address())?;
+    let (path, service) = (socket.path.clone(), Service::new(cluster));
+    let task = tokio::spawn(async move {
+        let slots = Arc::new(Semaphore::new(CLIENTS));
+        tokio::select! {
+            () = service.cluster.closed() => {}
+            () = accept(socket, &service, &slots) => {}
+        }
+        let _too_slow = timeout(LINGER, slots.acquire_many(CLIENTS as u32)).await;
+    });
+    Ok(ControlSocket { path, task })
+}
+
+impl ControlSocket {
+    /// The file of the socket.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Waits until the node has stopped, the file is removed, and the clients have had up to a second to read their last
+    /// events. If the process exits earlier, `rumormill events` reports that some may be missing.
+    pub async fn closed(self) {
+        let _cancelled = self.task.await;
+    }
+}
+
+async fn accept(mut socket: Socket, service: &Service, slots: &Arc<Semaphore>) {
+    loop {
+        let Ok(accepted) = timeout(BETWEEN_CHECKS, socket.listener.accept()).await else {
+            if let Err(error) = socket.restore() {
+                tracing::debug!(%error, "cannot restore the local socket");
+            }
+            continue;
+        };
+        let client = match accepted {
+            Ok((client, _)) => client,
+            Err(error) => {
+                tracing::debug!(%error, "cannot accept a local client");
+                sleep(PAUSE).await;
+                continue;
+            }
+        };
+        let (slot, service) = (Arc::clone(slots).try_acquire_owned(), service.clone());
+        tokio::spawn(async move {
+            let mut client = Client::of(client);
+            let served = match slot {
+                Ok(_slot) => client.serve(&service).await,
+                Err(_full) => client.refuse("too many clients; try again later").await,
+            };
+            match served {
+                Err(error) if error.is::<Elapsed>() => count_slow(),
+                // The client has gone, or got the reason.
+                _ => {}
+            }
+        });
+    }
+}
+
+struct Client {
+    input: BufReader<OwnedReadHalf>,
+    output: OwnedWriteHalf,
+}
+
+impl Client {
+    fn of(stream: UnixStream) -> Self {
+        let (input, output) = stream.into_split();
+        Self { input: BufReader::new(input), output }
+    }
+
+    /// Answers requests until the client goes.
+    async fn serve(&mut self, service: &Service) -> Result<()> {
+        let user = self.output.as_ref().peer_cred()?.uid();
+        if user != geteuid().as_raw() && user != 0 {
+            return self.refuse("only the user of the node and root can ask it").await;
+        }
+        while let Some(line) = self.next_line().await? {
+            if line.len() > LONGEST {
+                return self.refuse("the request is too long").await;
+            }
+            let request = match serde_json::from_slice(&line) {
+                Ok(request) => request,
+                Err(error) => return self.refuse(&error.to_string()).await,
+            };
+            let answered = tokio::select! {
+                answered = answer(service, request) => answered,
+                gone = self.has_gone() => return gone,
+            };
+            match answered {
+                Ok(Some(answer)) => self.write(&answer).await?,
+                Ok(None) => return self.pass_on_events(service).await,
+                Err(error) => return self.refuse(&error.to_string()).await,
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns when the client can read no answer any more. The end of its requests does not mean this.
+    async fn has_gone(&self) -> Result<()> {
+        loop {
+            sleep(BETWEEN_CHECKS).await;
+            if self.output.ready(Interest::WRITABLE).await?.is_write_closed() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// The next request, or the beginning of one that is too long.
+    async fn next_line(&mut self) -> Result<Option<Vec<u8>>> {
+        let mut line = Vec::new();
+        let mut input = (&mut self.input).take(LONGEST as u64 + 1);
+        timeout(IDLE_TIMEOUT, input.read_until(b'\n', &mut line)).await??;
+        Ok((!line.is_empty()).then_some(line))
+    }
+
+    /// Writes each event when it happens, until the client goes or the node ends.
+    async fn pass_on_events(&mut self, service: &Service) -> Result<()> {
+        let mut events = service.cluster.observe();
+        self.write(&Record::Listening).await?;
+        loop {
+            let mut byte = [0];
+            let event = tokio::select! {
+                event = events.next() => event,
+                read = self.input.read(&mut byte) => match read? {
+                    0 => return Ok(()),
+                    _ => return self.refuse("no request can follow `events`").await,
+                },
+            };
+            let Some(event) = event else { return self.write(&Record::End(json!({}))).await };
+            match batch(&service.cluster, event, &mut events) {
+                Ok(lines) => self.write_line(lines.as_bytes()).await?,
+                Err(lost) => {
+                    count_slow();
+                    let reason = format!(
+                        "at least {lost} events were lost because they were read too slowly"
+                    );
+                    return self.write(&Answer::<Status>::Error(reason)).await;
+                }
+            }
+        }
+    }
+
+    async fn refuse(&mut self, reason: &str) -> Result<()> {
+        count_refused();
+        self.write(&Answer::<Status>::Error(reason.into())).await
+    }
+
+    async fn write(&mut self, answer: &impl Serialize) -> Result<()> {
+        let line = serde_json::to_string(answer)? + "\n";
+        self.write_line(line.as_bytes()).await
+    }
+
+    async fn write_line(&mut self, line: &[u8]) -> Result<()> {
+        let written: io::Result<()> = timeout(IDLE_TIMEOUT, self.output.write_all(line)).await?;
+        Ok(written?)
+    }
+}
+
+/// The answer to a request; `None` if events are to follow.
+async fn answer(service: &Service, request: Request) -> Result<Option<Answer<Status>>> {
+    Ok(Some(match request {
+        Request::Members(_) => Answer::Members(service.members()),
+        Request::Status(_) => Answer::Status(service.status()),
+        Request::Send(mut payload) => match payload.wanted.take() {
+            Some(wanted) => {
+                let _slot = service.admit_sender()?;
+                let (proof, _) = wanted.send(&service.cluster, payload.message()?).await?;
+                Answer::Proven(proof)
+            }
+            None => Answer::Sent(service.broadcast(payload.message()?).await?),
+        },
+        Request::Keys(_) => Answer::Keys(service.cluster.list_keys().await?.into()),
+        Request::Rotate(request) => {
+            Answer::Rotation(rotate(&service.cluster, request).await?.into())
+        }
+        Request::Events(_) => return Ok(None),
+    }))
+}
+
+/// Takes one step of a key rotation. The errors name the flags of `rumormill keys rotate`.
+async fn rotate(cluster: &Cluster, request: Rotate) -> Result<Rotation> {
+    let mut rotation =
+        cluster.rotate_key().without(request.without).without_failed(request.without_failed);
+    if let Some(key) = request.key {
+        let ring: KeyRing =
+            key.0.parse().map_err(|error| format!("cannot use the next key: {error}"))?;
+        rotation = rotation.key(ring.keys()[0].clone());
+    } else if let Some(id) = request.to {
+        rotation = rotation.key_id(id);
+    }
+    let cannot_store = "it has no --key-file in which it can store the next key; create the key with \
+                        `rumormill keygen next.key`, and run `rumormill keys rotate next.key`";
+    rotation.step().await.map_err(|error| match error {
+        RotationError::Undecided(keys) => format!("{keys}; choose it with --to").into(),
+        RotationError::CannotStore => cannot_store.into(),
+        error => error.into(),
+    })
+}
+
+/// The lines of an event and of those behind it, or the number of events that the stream has dropped.
+fn batch(cluster: &Cluster, first: Event, events: &mut Events) -> Result<String, u64> {
+    let (encoder, mut lines, mut next) = (Encoder::new(cluster), String::new(), Some(first));
+    while let Some(event) = next {
+        match event {
+            Event::Lagged(lost) => return Err(lost),
+            Event::Missed { first, last, lagged: true, .. } => return Err(last - first + 1),
+            _ => lines.extend(encoder.record(&event).as_ref().map(Record::line)),
+        }
+        next = if lines.len() < BATCH { events.try_next() } else { None };
+    }
+    Ok(lines)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::{MAX_MESSAGE, MemoryNetwork};
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_reader_blocks_no_sender_and_learns_how_much_it_lost() -> Result<()> {
+        let builder = Cluster::builder().network(&MemoryNetwork::new(1));
+        let watched = builder.clone().join().await?;
+        let sender = builder.seed(watched.address()).join().await?;
+        assert_eq!(sender.send("all events of the join are over").await?.reach().have, 2);
+        let mut events = watched.observe();
+        for _ in 0..17 {
+            assert_eq!(sender.send(vec![0; MAX_MESSAGE]).await?.reach().have, 2);
+        }
+        let first = events.next().await.expect("the node runs");
+        assert_eq!(batch(&watched, first, &mut events).err(), Some(2));
+        Ok(())
+    }
+
+    /// The clock jumps while nothing else happens.
+    #[tokio::test(start_paused = true)]
+    async fn a_client_that_pauses_within_a_request_is_cut_off() -> Result<()> {
+        let cluster = Cluster::builder().start().await?;
+        let service = Service::new(&cluster);
+        let (mut silent, client) = UnixStream::pair()?;
+        silent.write_all(b"{\"members\"").await?;
+        let served = Client::of(client).serve(&service).await;
+        assert!(served.is_err_and(|error| error.is::<Elapsed>()));
+        Ok(())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_client_that_does_not_read_is_cut_off() -> Result<()> {
+        let (_unread, client) = UnixStream::pair()?;
+        let mut client = Client::of(client);
+        let long = vec![b'x'; 4 << 20];
+        assert!(client.write_line(&long).await.is_err_and(|error| error.is::<Elapsed>()));
+        Ok(())
+    }
+}

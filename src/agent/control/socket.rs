@@ -1,0 +1,134 @@
+//! Where the local sockets of nodes are: one for each node, in a folder that only its user can open.
+
+use std::env;
+use std::fs::{self, DirBuilder};
+use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
+use std::os::unix::net::UnixStream;
+use std::path::{Path, PathBuf};
+use std::process;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+use nix::unistd::geteuid;
+use tokio::net::UnixListener;
+
+/// The environment variable that names the folder.
+const FOLDER: &str = "RUMORMILL_SOCKETS";
+
+const ENDING: &str = ".sock";
+
+/// Why a control socket cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum SocketError {
+    /// The operating system refuses this folder or socket.
+    #[error("cannot use {}; set {FOLDER} to another folder", .0.display())]
+    Io(PathBuf, #[source] io::Error),
+    /// A node already serves this socket.
+    #[error("another node answers at {}; set {FOLDER} to another folder", .0.display())]
+    InUse(PathBuf),
+    /// This is not a folder, or belongs to another user.
+    #[error("{} is no folder of this user; set {FOLDER} to another one", .0.display())]
+    NotOwned(PathBuf),
+    /// Other users have access to this folder.
+    #[error("other users can open {folder}; protect it with `chmod 700 {folder}`", folder = .0.display())]
+    Exposed(PathBuf),
+}
+
+type Result<T> = std::result::Result<T, SocketError>;
+
+fn at(path: &Path) -> impl Fn(io::Error) -> SocketError {
+    |error| SocketError::Io(path.into(), error)
+}
+
+/// The socket of this node. Its file is removed when this is dropped.
+pub(super) struct Socket {
+    pub(super) listener: UnixListener,
+    pub(super) path: PathBuf,
+}
+
+impl Socket {
+    /// Makes the socket of the node with this address. A socket that an earlier process left behind is replaced.
+    pub(super) fn open(folder: &Path, node: SocketAddr) -> Result<Self> {
+        let path = folder.join(format!("{node}{ENDING}"));
+        Ok(Self { listener: Self::listen(&path)?, path })
+    }
+
+    /// Makes the socket again if its file was removed, as old files in `/tmp` are.
+    pub(super) fn restore(&mut self) -> Result<()> {
+        if !self.path.exists() {
+            self.listener = Self::listen(&self.path)?;
+        }
+        Ok(())
+    }
+
+    fn listen(path: &Path) -> Result<UnixListener> {
+        static COUNT: AtomicU32 = AtomicU32::new(0);
+        let folder = path.parent().unwrap_or(path);
+        DirBuilder::new().recursive(true).mode(0o700).create(folder).map_err(at(folder))?;
+        check(folder)?;
+        if UnixStream::connect(path).is_ok() {
+            return Err(SocketError::InUse(path.into()));
+        }
+        // It has its name only when it listens, so no client takes it for one that was left behind.
+        let count = COUNT.fetch_add(1, Ordering::Relaxed);
+        let unnamed = folder.join(format!(".{}.{count}", process::id()));
+        let _left_behind = fs::remove_file(&unnamed);
+        let listener = UnixListener::bind(&unnamed).map_err(at(&unnamed))?;
+        fs::rename(&unnamed, path).map_err(at(path))?;
+        Ok(listener)
+    }
+}
+
+impl Drop for Socket {
+    fn drop(&mut self) {
+        // The folder may have been removed.
+        let _removed = fs::remove_file(&self.path);
+    }
+}
+
+/// The nodes of this user that answer, with the paths of their sockets. Sockets that were left behind are removed.
+pub fn local_nodes() -> Result<Vec<(SocketAddr, PathBuf)>> {
+    let folder = folder();
+    let entries = match fs::read_dir(&folder) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
+        entries => entries.map_err(at(&folder))?,
+    };
+    check(&folder)?;
+    let mut nodes = Vec::new();
+    for entry in entries {
+        let path = entry.map_err(at(&folder))?.path();
+        let name = path.file_name().and_then(|name| name.to_str());
+        let address = name.and_then(|name| name.strip_suffix(ENDING)?.parse().ok());
+        let Some(address) = address else { continue };
+        match UnixStream::connect(&path).map_err(|error| error.kind()) {
+            Ok(_) => nodes.push((address, path)),
+            // Another client may have removed it.
+            Err(ErrorKind::ConnectionRefused) => drop(fs::remove_file(&path)),
+            Err(_) => {}
+        }
+    }
+    nodes.sort_unstable();
+    Ok(nodes)
+}
+
+pub(super) fn folder() -> PathBuf {
+    let given = env::var_os(FOLDER).map(PathBuf::from);
+    let usual =
+        || env::var_os("XDG_RUNTIME_DIR").map(|folder| Path::new(&folder).join("rumormill"));
+    given.or_else(usual).unwrap_or_else(|| env::temp_dir().join(format!("rumormill-{}", geteuid())))
+}
+
+/// Refuses a folder in which another user could put sockets.
+fn check(folder: &Path) -> Result<()> {
+    let about = fs::symlink_metadata(folder).map_err(at(folder))?;
+    let me = geteuid();
+    if !about.is_dir() || !(about.uid() == me.as_raw() || me.is_root()) {
+        return Err(SocketError::NotOwned(folder.into()));
+    }
+    if about.mode() & 0o077 != 0 {
+        return Err(SocketError::Exposed(folder.into()));
+    }
+    Ok(())
+}

@@ -1,0 +1,283 @@
+//! Decides which HTTP requests are served.
+//!
+//! - The host in the URL is an IP address, `localhost`, or a name from the settings. So a web site cannot reach the
+//!   node under a name of its own (DNS rebinding).
+//! - Pages of other sites get nothing, and can change nothing. A link to the page works.
+//! - Requests that change something need the token. If others than this computer can reach the server, all requests
+//!   need it, except for the probes.
+
+use std::fmt;
+use std::net::IpAddr;
+use std::str::FromStr;
+use std::sync::{PoisonError, RwLock};
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use hyper::StatusCode;
+use hyper::header::{AUTHORIZATION, HOST, ORIGIN};
+use hyper::http::request::Parts;
+use hyper::http::uri::Authority;
+use subtle::ConstantTimeEq;
+
+/// The shortest token. Our choice: too long to be guessed if it is random.
+const SHORTEST: usize = 16;
+
+/// What the server knows about permitted requests.
+#[derive(Debug)]
+pub(super) struct Guard {
+    token: RwLock<Option<Token>>,
+    /// Whether only this computer can reach the server.
+    is_local: bool,
+    /// Further names of the server.
+    names: Vec<String>,
+}
+
+/// The secret of an HTTP server, parsed from at least 16 printable ASCII characters. Whitespace around them is ignored.
+/// It is never printed.
+#[derive(Clone)]
+pub struct Token(Vec<u8>);
+
+/// A text that is not a [`Token`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[error(
+    "a token needs at least {SHORTEST} printable characters without blanks; make one with `openssl rand -hex 32`"
+)]
+#[non_exhaustive]
+pub struct InvalidToken;
+
+/// What a request wants.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Access {
+    /// Whether the node works.
+    Probe,
+    /// The page, without the status of the node.
+    Page,
+    /// The status of the node.
+    Read,
+    /// To change something.
+    Change,
+}
+
+/// Why a request is not served.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+pub(super) enum Refusal {
+    #[error(
+        "the host in the URL is unknown; use the IP address, or start the node with --http-host NAME"
+    )]
+    Host,
+    #[error("the request comes from another web site")]
+    Site,
+    #[error("the token is missing or wrong")]
+    Token,
+    #[error("a password does not permit changes; use \"Authorization: Bearer TOKEN\"")]
+    Password,
+    #[error("the node has no token; start it with --http-token-file FILE")]
+    NoToken,
+}
+
+impl Refusal {
+    pub(super) fn status(self) -> StatusCode {
+        match self {
+            Self::Host => StatusCode::MISDIRECTED_REQUEST,
+            Self::Site | Self::NoToken => StatusCode::FORBIDDEN,
+            Self::Token | Self::Password => StatusCode::UNAUTHORIZED,
+        }
+    }
+}
+
+impl Access {
+    /// How a client can show the token. Only a browser that is asked for a password lets its user type one.
+    pub(super) fn challenge(self) -> &'static str {
+        match self {
+            Self::Change => "Bearer realm=\"rumormill\"",
+            _ => "Basic realm=\"rumormill\", charset=\"UTF-8\"",
+        }
+    }
+}
+
+impl Guard {
+    /// The names are in lower case.
+    pub(super) fn new(is_local: bool, names: Vec<String>) -> Self {
+        Self { token: RwLock::new(None), is_local, names }
+    }
+
+    /// Returns whether the token has changed.
+    pub(super) fn set_token(&self, token: Option<Token>) -> bool {
+        let mut known = self.token.write().unwrap_or_else(PoisonError::into_inner);
+        let differs = *known != token;
+        *known = token;
+        differs
+    }
+
+    pub(super) fn check(&self, head: &Parts, access: Access) -> Result<(), Refusal> {
+        let header = |name| head.headers.get(name).and_then(|value| value.to_str().ok());
+        let host = header(HOST.as_str()).and_then(|host| host.parse::<Authority>().ok());
+        let host = host.filter(|host| self.knows(host.host())).ok_or(Refusal::Host)?;
+        let is_own = |origin: &str| {
+            origin
+                .split_once("://")
+                .is_some_and(|(_, site)| site.eq_ignore_ascii_case(host.as_str()))
+        };
+        let follows_link = access == Access::Page && header("sec-fetch-mode") == Some("navigate");
+        let is_from_elsewhere =
+            matches!(header("sec-fetch-site"), Some("cross-site" | "same-site"));
+        if head.headers.contains_key(ORIGIN) && !header(ORIGIN.as_str()).is_some_and(is_own)
+            || is_from_elsewhere && !follows_link
+        {
+            return Err(Refusal::Site);
+        }
+        let needs_token = match access {
+            Access::Probe => false,
+            Access::Page | Access::Read => !self.is_local,
+            Access::Change => true,
+        };
+        if needs_token { self.check_token(header(AUTHORIZATION.as_str()), access) } else { Ok(()) }
+    }
+
+    fn knows(&self, host: &str) -> bool {
+        let host = host.to_ascii_lowercase();
+        let address = host.trim_start_matches('[').trim_end_matches(']');
+        address.parse::<IpAddr>().is_ok() || host == "localhost" || self.names.contains(&host)
+    }
+
+    /// Browsers send a password by themselves, also with a request that another site caused. So it is no permission to
+    /// change something.
+    fn check_token(&self, given: Option<&str>, access: Access) -> Result<(), Refusal> {
+        let token = self.token.read().unwrap_or_else(PoisonError::into_inner);
+        let token = token.as_ref().ok_or(Refusal::NoToken)?;
+        let (scheme, value) =
+            given.and_then(|given| given.split_once(' ')).ok_or(Refusal::Token)?;
+        let is_password = scheme.eq_ignore_ascii_case("basic");
+        let is_right = if is_password {
+            let both = BASE64_STANDARD.decode(value.trim()).unwrap_or_default();
+            let colon = both.iter().position(|&byte| byte == b':');
+            colon.is_some_and(|colon| token.is(&both[colon + 1..]))
+        } else {
+            scheme.eq_ignore_ascii_case("bearer") && token.is(value.trim().as_bytes())
+        };
+        match is_right {
+            false => Err(Refusal::Token),
+            true if is_password && access == Access::Change => Err(Refusal::Password),
+            true => Ok(()),
+        }
+    }
+}
+
+impl FromStr for Token {
+    type Err = InvalidToken;
+
+    fn from_str(text: &str) -> Result<Self, InvalidToken> {
+        let token = text.trim();
+        let is_valid = token.len() >= SHORTEST && token.chars().all(|c| c.is_ascii_graphic());
+        is_valid.then(|| Self(token.into())).ok_or(InvalidToken)
+    }
+}
+
+impl fmt::Debug for Token {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Token")
+    }
+}
+
+impl Token {
+    fn is(&self, given: &[u8]) -> bool {
+        self.0.ct_eq(given).into()
+    }
+}
+
+impl PartialEq for Token {
+    fn eq(&self, other: &Self) -> bool {
+        self.is(&other.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hyper::Request;
+
+    use super::*;
+
+    const SECRET: &str = "0123456789abcdef";
+
+    fn guard(is_local: bool) -> Guard {
+        let token = RwLock::new(Some(Token(SECRET.into())));
+        Guard { token, is_local, names: vec!["node.example".into()] }
+    }
+
+    fn check(guard: &Guard, access: Access, headers: &[(&str, &str)]) -> Result<(), Refusal> {
+        let mut request = Request::builder().uri("/");
+        for (name, value) in headers {
+            request = request.header(*name, *value);
+        }
+        guard.check(&request.body(()).expect("a request").into_parts().0, access)
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn a_token_is_refused_or_works_in_a_header(text in "\\s?[ -~ü]{12,20}\\s?") {
+            if let Ok(token) = text.parse::<Token>() {
+                assert!(token.0.len() >= SHORTEST && format!("{token:?}") == "Token");
+                let (guard, bearer) = (guard(true), format!("Bearer {}", text.trim()));
+                guard.set_token(Some(token));
+                let headers = [("host", "localhost"), ("authorization", &bearer)];
+                assert_eq!(check(&guard, Access::Change, &headers), Ok(()));
+            }
+        }
+    }
+
+    #[test]
+    fn only_own_names_are_served() {
+        let guard = guard(true);
+        for host in ["127.0.0.1:80", "[::1]:80", "[::1]", "10.0.0.1", "LocalHost:1", "Node.Example"]
+        {
+            assert_eq!(check(&guard, Access::Read, &[("host", host)]), Ok(()), "{host}");
+        }
+        for host in
+            ["evil.example", "127.0.0.1.evil.example", "localhost.evil.example:80", "", "a b"]
+        {
+            assert_eq!(
+                check(&guard, Access::Probe, &[("host", host)]),
+                Err(Refusal::Host),
+                "{host}"
+            );
+        }
+        assert_eq!(check(&guard, Access::Read, &[]), Err(Refusal::Host));
+    }
+
+    #[test]
+    fn other_sites_get_only_a_link_to_the_page() {
+        let guard = guard(true);
+        let host = ("host", "127.0.0.1:80");
+        let of = |access, headers: &[_]| check(&guard, access, &[&[host], headers].concat());
+        assert_eq!(of(Access::Read, &[("origin", "http://127.0.0.1:80")]), Ok(()));
+        for origin in ["http://127.0.0.1:81", "http://evil.example", "null", "127.0.0.1:80"] {
+            assert_eq!(of(Access::Read, &[("origin", origin)]), Err(Refusal::Site), "{origin}");
+        }
+        let (elsewhere, link) = (("sec-fetch-site", "cross-site"), ("sec-fetch-mode", "navigate"));
+        assert_eq!(of(Access::Page, &[elsewhere, link]), Ok(()));
+        assert_eq!(of(Access::Page, &[elsewhere]), Err(Refusal::Site));
+        assert_eq!(of(Access::Read, &[elsewhere, link]), Err(Refusal::Site));
+        assert_eq!(of(Access::Read, &[("sec-fetch-site", "same-origin")]), Ok(()));
+    }
+
+    #[test]
+    fn changes_need_the_token_and_so_does_everything_beyond_this_computer() {
+        let basic = |password: &str| format!("Basic {}", BASE64_STANDARD.encode(password));
+        let (bearer, password) = (format!("Bearer {SECRET}"), basic(&format!("any:{SECRET}")));
+        let with = |is_local, access, token: &str| {
+            check(&guard(is_local), access, &[("host", "10.0.0.1"), ("authorization", token)])
+        };
+        assert_eq!(with(true, Access::Read, "none"), Ok(()));
+        assert_eq!(with(false, Access::Probe, "none"), Ok(()));
+        for (is_local, access) in
+            [(false, Access::Read), (false, Access::Page), (true, Access::Change)]
+        {
+            assert_eq!(with(is_local, access, &bearer), Ok(()));
+            for wrong in ["", "none", "Bearer ", &SECRET[1..], &basic("any:"), &basic(SECRET)] {
+                assert_eq!(with(is_local, access, wrong), Err(Refusal::Token), "{wrong}");
+            }
+        }
+        assert_eq!(with(false, Access::Read, &password), Ok(()));
+        assert_eq!(with(true, Access::Change, &password), Err(Refusal::Password));
+    }
+}

@@ -1,0 +1,127 @@
+//! The metrics of a node in the text format of Prometheus.
+
+use std::fmt::Write;
+
+use serde_json::{Value, json};
+
+use crate::agent::protocol::status::{State, Status};
+use crate::node::Counters;
+
+/// Metrics, one family after the other.
+#[derive(Default)]
+struct Text(String);
+
+/// The metrics of this status.
+pub(super) fn of(status: &Status) -> String {
+    let mut text = Text::default();
+    let Status { totals, counters, .. } = status;
+    let Counters { incoming, outgoing, work } = counters;
+
+    let about = [("version", status.version), ("cluster", &status.cluster), ("peer", &status.peer)];
+    text.head("rumormill_info", "gauge", "The node; always 1.");
+    text.sample("rumormill_info", &about, 1);
+    let started = format!("{}.{:03}", status.started / 1000, status.started % 1000);
+    text.head("rumormill_start_time_seconds", "gauge", "When the node started, since 1970.");
+    text.sample("rumormill_start_time_seconds", &[], started);
+    text.gauge("rumormill_ready", "Whether the node reaches its group.", status.ready.into());
+    text.gauge("rumormill_behind", "Whether messages wait for the output.", status.behind.into());
+    text.head("rumormill_members", "gauge", "Members that the node knows, itself included.");
+    for state in State::ALL {
+        let members = state.count(&status.members);
+        text.sample("rumormill_members", &[("state", state.name())], members);
+    }
+    let neighbors = status.members.iter().filter(|member| member.links.neighbor).count();
+    text.gauge("rumormill_neighbors", "Neighbours in the overlay.", neighbors as u64);
+    let unconfirmed = "Messages of this node that no other node has confirmed yet.";
+    text.gauge("rumormill_unconfirmed_messages", unconfirmed, totals.unconfirmed);
+
+    for (name, help, value) in [
+        ("sent_messages", "Messages that this node broadcast.", totals.sent),
+        ("delivered_messages", "Messages of other nodes.", totals.delivered),
+        ("missed_messages", "Messages of other nodes that were lost to this one.", totals.missed),
+        (
+            "turned_away_parts",
+            "Parts of messages without a place in this node.",
+            totals.turned_away,
+        ),
+        ("separations", "Members that returned after a long separation.", totals.separations),
+        ("dropped_log_lines", "Lines of the log without a reader.", totals.dropped_log_lines),
+        ("slow_clients", "Clients that were cut off because they were slow.", totals.slow_clients),
+        ("refused_clients", "Clients and requests that were refused.", totals.refused_clients),
+        ("received_datagrams", "Datagrams that arrived.", incoming.datagrams),
+        ("received_bytes", "Bytes of the datagrams that arrived.", incoming.bytes),
+        ("sent_datagrams", "Datagrams that the operating system accepted.", outgoing.sent),
+        ("sent_bytes", "Bytes of these datagrams.", outgoing.bytes),
+        ("receive_errors", "Errors of the socket while receiving.", incoming.failures),
+        ("requests", "Requests to the machine.", work.requests),
+        ("timers", "Timers that fired.", work.timers),
+        (
+            "skipped_periods",
+            "Periods that were skipped because the node was late.",
+            work.skipped_periods,
+        ),
+        ("notices", "Notices of the machine.", work.notices),
+        ("dropped_notices", "Notices without a place.", work.missed),
+        ("limited_steps", "Steps of the machine that reached a limit.", work.overflows),
+        ("unrecorded_steps", "Steps that are missing in the recording.", work.unrecorded),
+    ] {
+        text.counter(name, help, value);
+    }
+    let refused = by_reason(json!(incoming.refused));
+    text.by_reason("refused_datagrams", "Datagrams that were dropped on arrival.", refused);
+    let mut unsent = by_reason(json!(outgoing.failures));
+    unsent.extend([
+        ("lost".into(), outgoing.lost),
+        ("too_long".into(), outgoing.too_long),
+        ("unanswered".into(), outgoing.unanswered),
+    ]);
+    text.by_reason("unsent_datagrams", "Datagrams that were not sent.", unsent);
+    let refused = status.refused.iter().map(|(reason, &count)| (reason.clone(), count)).collect();
+    text.by_reason("refused_messages", "Messages that the protocols refused.", refused);
+    text.0
+}
+
+/// The numbers in an object.
+fn by_reason(counts: Value) -> Vec<(String, u64)> {
+    let Value::Object(counts) = counts else { return Vec::new() };
+    counts.into_iter().map(|(reason, count)| (reason, count.as_u64().unwrap_or_default())).collect()
+}
+
+impl Text {
+    fn head(&mut self, name: &str, kind: &str, help: &str) {
+        self.0 += &format!("# HELP {name} {help}\n# TYPE {name} {kind}\n");
+    }
+
+    fn sample(&mut self, name: &str, labels: &[(&str, &str)], value: impl ToString) {
+        let labels: Vec<_> =
+            labels.iter().map(|(label, value)| format!("{label}=\"{}\"", escaped(value))).collect();
+        let labels =
+            if labels.is_empty() { String::new() } else { format!("{{{}}}", labels.join(",")) };
+        // Writing into memory cannot fail.
+        let _always = writeln!(self.0, "{name}{labels} {}", value.to_string());
+    }
+
+    fn gauge(&mut self, name: &str, help: &str, value: u64) {
+        self.head(name, "gauge", help);
+        self.sample(name, &[], value);
+    }
+
+    fn counter(&mut self, what: &str, help: &str, value: u64) {
+        let name = format!("rumormill_{what}_total");
+        self.head(&name, "counter", help);
+        self.sample(&name, &[], value);
+    }
+
+    fn by_reason(&mut self, what: &str, help: &str, counts: Vec<(String, u64)>) {
+        let name = format!("rumormill_{what}_total");
+        self.head(&name, "counter", help);
+        for (reason, count) in counts {
+            self.sample(&name, &[("reason", &reason)], count);
+        }
+    }
+}
+
+/// The value of a label.
+fn escaped(value: &str) -> String {
+    value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
+}

@@ -1,0 +1,54 @@
+//! The protocol of the control socket, shared with the command. The JSON is stable; these types are not.
+//!
+//! There is one JSON object in each line, with one key.
+//!
+//! ```text
+//! {"members":{}}              {"members":[…]}
+//! {"status":{}}               {"status":{…}}
+//! {"send":{"text":"hello"}}   {"sent":{"origin":"127.0.0.1:7101#1797617858900","sequence":0,"neighbors":2}}
+//! {"send":{"text":"hello","wanted":{"share":1,"within_ms":10000}}}
+//!                             {"proven":{"outcome":"met","have":3,"of":3,…}}
+//! {"keys":{}}                 {"keys":{"members":3,"keys":[{"key":"5e6f7a8b","active":3,…}],"silent":[],…}}
+//! {"rotate":{}}               {"rotation":{"key":"5e6f7a8b","members":3,"progress":"accepts",…}}
+//! {"events":{}}               {"event":"message",…}, and a line for each further event
+//! anything else               {"error":"…"}
+//! ```
+//!
+//! A field that the node does not know is an error, so no condition of a request is ignored.
+
+pub mod confirmation;
+pub mod events;
+pub mod keys;
+pub mod request;
+pub mod status;
+pub mod text;
+
+use serde::{Deserialize, Serialize};
+
+use confirmation::Proof;
+use keys::{Keys, Rotation};
+use status::Member;
+
+/// The answer to a [request], except for `events`.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Answer<S> {
+    Members(Vec<Member>),
+    Status(S),
+    Sent(Sent),
+    Proven(Proof),
+    Keys(Keys),
+    Rotation(Rotation),
+    Error(String),
+}
+
+/// A message that the node has accepted. It knows of no other node that has the message.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Sent {
+    /// The node: its address, `#` and its epoch.
+    pub origin: String,
+    /// The number of the message.
+    pub sequence: u64,
+    /// The number of neighbours. Without any, the message is kept until there is one.
+    pub neighbors: usize,
+}

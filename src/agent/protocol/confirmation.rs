@@ -1,0 +1,152 @@
+//! Confirmed messages: what a client requires, and what it learns.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+
+use crate::SocketPeer;
+use crate::cluster::{Cluster, Recipients, SendError};
+use crate::node::Sent;
+use crate::reach::{Outcome, Reach, Wanted};
+
+/// The delivery requirement of a message. It counts only live members.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Confirmation {
+    /// The share of the audience that must have it.
+    pub share: f64,
+    /// The greatest probability that the answer is wrong.
+    #[serde(default)]
+    pub doubt: f64,
+    pub within_ms: u64,
+    /// The tags of the audience. Without any, it consists of all members.
+    #[serde(default)]
+    pub tags: BTreeMap<String, String>,
+}
+
+impl Confirmation {
+    /// All members, without doubt.
+    pub fn of_all(within: Duration) -> Self {
+        let within_ms = u64::try_from(within.as_millis()).unwrap_or(u64::MAX);
+        Self { share: 1.0, doubt: 0.0, within_ms, tags: BTreeMap::new() }
+    }
+
+    pub fn wanted(&self) -> Wanted {
+        let within = Duration::from_millis(self.within_ms);
+        Wanted { share: self.share, doubt: self.doubt, within }
+    }
+
+    /// Sends a message, and waits for the outcome. An error says why it was not sent.
+    pub async fn send(
+        &self,
+        cluster: &Cluster,
+        message: Bytes,
+    ) -> Result<(Proof, Outcome<SocketPeer>), String> {
+        let recipients =
+            self.tags.iter().fold(Recipients::live(), |all, (key, value)| all.with_tag(key, value));
+        let send = cluster.send(message).confirmed_by(recipients.clone()).share(self.share);
+        let send = send.error_probability(self.doubt).timeout(self.wanted().within);
+        let sent = send.start().await.map_err(|error| self.explain(error))?;
+        Ok(Proof::wait(cluster, &sent, &recipients).await)
+    }
+
+    fn explain(&self, error: SendError) -> String {
+        let tags: Vec<_> = self.tags.iter().map(|(key, value)| format!("{key}={value}")).collect();
+        match error {
+            SendError::NoRecipients => {
+                format!("no live member has the tag {}", tags.join(" and the tag "))
+            }
+            error => error.to_string(),
+        }
+    }
+}
+
+/// The outcome of a message.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct Proof {
+    /// The node that sent it: its address, `#` and its epoch.
+    pub origin: String,
+    /// The number of the message.
+    pub sequence: u64,
+    pub outcome: Kind,
+    /// At least so many members have it.
+    pub have: u32,
+    /// The size of the audience.
+    pub of: u32,
+    /// The number of members that counted as failed when the message was sent. They do not belong to the audience.
+    #[serde(default)]
+    pub failed: u32,
+    /// The probability that `have` is too great.
+    pub doubt: f64,
+    /// The time until the outcome.
+    pub seconds: f64,
+    /// The members that were asked, and are not known to have it.
+    pub silent: Vec<String>,
+}
+
+/// The kinds of outcomes.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Kind {
+    Met,
+    Open,
+    Missed,
+}
+
+impl Proof {
+    /// Waits for the outcome of a message that has just been sent.
+    pub async fn wait(
+        cluster: &Cluster,
+        sent: &Sent,
+        recipients: &Recipients,
+    ) -> (Self, Outcome<SocketPeer>) {
+        let (begun, failed) = (Instant::now(), recipients.excluded(&cluster.members()));
+        let outcome = sent.outcome().await;
+        (Self::at(cluster, sent.number(), &outcome, begun.elapsed(), failed), outcome)
+    }
+
+    /// The outcome of a message of this node, with the names on its member list.
+    pub fn at(
+        cluster: &Cluster,
+        sequence: u64,
+        outcome: &Outcome<SocketPeer>,
+        time: Duration,
+        failed: u32,
+    ) -> Self {
+        let name = |&id: &SocketPeer| {
+            cluster.member(id).map_or_else(|| id.address().to_string(), |it| it.to_string())
+        };
+        Self { failed, ..Self::of((cluster.id(), sequence), outcome, time, name) }
+    }
+
+    /// The outcome of message number `sequence` of a node.
+    pub fn of(
+        (origin, sequence): (SocketPeer, u64),
+        outcome: &Outcome<SocketPeer>,
+        time: Duration,
+        name: impl Fn(&SocketPeer) -> String,
+    ) -> Self {
+        let Reach { have, of, doubt, silent } = outcome.reach();
+        let mut silent: Vec<_> = silent.iter().map(name).collect();
+        silent.sort_unstable();
+        let outcome = match outcome {
+            Outcome::Met(_) => Kind::Met,
+            Outcome::Missed(_) => Kind::Missed,
+            Outcome::Open(_) => Kind::Open,
+        };
+        Self {
+            origin: origin.to_string(),
+            sequence,
+            outcome,
+            have: *have,
+            of: *of,
+            failed: 0,
+            doubt: (*doubt).into(),
+            seconds: time.as_secs_f64(),
+            silent,
+        }
+    }
+}

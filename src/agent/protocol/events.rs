@@ -1,0 +1,123 @@
+//! Events as lines of JSON.
+
+use std::cell::OnceCell;
+use std::collections::BTreeMap;
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use serde::Serialize;
+use serde_json::Value;
+
+use super::confirmation::Proof;
+use super::status::Member;
+use crate::SocketPeer;
+use crate::cluster::{self, Cluster, Event, Links};
+
+/// One line of `rumormill events --json` or of `rumormill run --events`.
+#[derive(Serialize)]
+#[serde(tag = "event", rename_all = "lowercase")]
+pub enum Record<'a> {
+    Listening,
+    Start {
+        peer: String,
+        shared: usize,
+    },
+    Message {
+        origin: String,
+        sequence: u64,
+        #[serde(flatten)]
+        payload: Content<'a>,
+    },
+    Missed {
+        origin: String,
+        first: u64,
+        last: u64,
+        cause: &'static str,
+    },
+    Member {
+        change: &'static str,
+        /// `silence`, `report` or `restart`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        cause: Option<String>,
+        #[serde(flatten)]
+        member: Member,
+    },
+    Result {
+        #[serde(flatten)]
+        title: Content<'a>,
+        server: String,
+        hops: u8,
+    },
+    /// How far a message of this node has spread.
+    Reach(Proof),
+    /// The last line. A reader that does not get it may lack others, too.
+    End(Value),
+}
+
+/// Bytes without a loss: as text if they are UTF-8.
+#[derive(Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Content<'a> {
+    Text(&'a str),
+    Base64(String),
+}
+
+impl<'a> Content<'a> {
+    pub fn of(bytes: &'a [u8]) -> Self {
+        match std::str::from_utf8(bytes) {
+            Ok(text) => Self::Text(text),
+            Err(_) => Self::Base64(BASE64_STANDARD.encode(bytes)),
+        }
+    }
+}
+
+/// Converts one batch of events. It reads the links of the node at most once.
+pub struct Encoder<'a> {
+    cluster: &'a Cluster,
+    links: OnceCell<BTreeMap<SocketPeer, Links>>,
+}
+
+impl<'a> Encoder<'a> {
+    pub fn new(cluster: &'a Cluster) -> Self {
+        Self { cluster, links: OnceCell::new() }
+    }
+
+    /// `None` for an event that only the log reports.
+    pub fn record<'e>(&self, event: &'e Event) -> Option<Record<'e>> {
+        Some(match *event {
+            Event::Message { ref from, sequence, ref payload, .. } => Record::Message {
+                origin: from.id().to_string(),
+                sequence,
+                payload: Content::of(payload),
+            },
+            Event::Missed { ref from, first, last, lagged, .. } => {
+                let cause = if lagged { "unread" } else { "lost" };
+                Record::Missed { origin: from.id().to_string(), first, last, cause }
+            }
+            Event::Outcome { sequence, ref outcome, elapsed, excluded, .. } => {
+                Record::Reach(Proof::at(self.cluster, sequence, outcome, elapsed, excluded))
+            }
+            Event::Joined(ref member) => self.member("joined", member),
+            Event::Updated(ref member) => self.member("described", member),
+            Event::Suspected(ref member) => self.member("suspected", member),
+            Event::Recovered(ref member) => self.member("recovered", member),
+            Event::Failed(ref member) => self.member("failed", member),
+            Event::Left(ref member) => self.member("left", member),
+            _ => return None,
+        })
+    }
+
+    /// The member may have changed again since the event, and so may its links.
+    fn member(&self, change: &'static str, member: &cluster::Member) -> Record<'static> {
+        let links = self.links.get_or_init(|| self.cluster.links()).get(&member.id());
+        let links = member.is_live().then(|| links.copied().unwrap_or_default());
+        let cause = member.cause().map(|cause| format!("{cause:?}").to_lowercase());
+        Record::Member { change, cause, member: Member::new(member, links.as_ref()) }
+    }
+}
+
+impl Record<'_> {
+    pub fn line(&self) -> String {
+        serde_json::to_string(self).expect("a record is an object with text keys") + "\n"
+    }
+}

@@ -1,0 +1,75 @@
+//! The answers about the keys of the cluster.
+
+use serde::{Deserialize, Serialize};
+
+use crate::cluster::{self, KeyList, KeyUsage, Member};
+use crate::node::KeyId;
+use crate::node::rotation::Progress;
+
+/// The keys of all members.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Keys {
+    /// The number of members that were asked.
+    pub members: usize,
+    /// All keys, the one that most members use first.
+    pub keys: Vec<Use>,
+    /// The members that have not answered: their addresses, and their names in parentheses.
+    pub silent: Vec<String>,
+    /// The members that count as failed, in the same form.
+    pub failed: Vec<String>,
+}
+
+/// How many members have a key.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Use {
+    pub key: KeyId,
+    /// So many encrypt with it.
+    pub active: usize,
+    pub accepted: usize,
+    /// So many will accept it after a restart.
+    pub stored: usize,
+}
+
+/// How far the members have changed to the next key.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Rotation {
+    /// The next key.
+    pub key: KeyId,
+    /// The number of members.
+    pub members: usize,
+    /// How far the last of them has changed.
+    pub progress: Progress,
+    /// The members for which the others wait: their addresses, and their names in parentheses.
+    pub waiting: Vec<String>,
+    /// Those that were left out. They do not get the key.
+    pub absent: Vec<String>,
+    /// A member that has stored the next key, and will use it after a restart.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stored_by: Option<String>,
+}
+
+impl From<KeyList> for Keys {
+    fn from(KeyList { members, keys, silent, failed, .. }: KeyList) -> Self {
+        let usage =
+            |KeyUsage { key, active, accepted, stored, .. }| Use { key, active, accepted, stored };
+        let keys = keys.into_iter().map(usage).collect();
+        Self { members, keys, silent: names(&silent), failed: names(&failed) }
+    }
+}
+
+impl From<cluster::Rotation> for Rotation {
+    fn from(rotation: cluster::Rotation) -> Self {
+        Self {
+            key: rotation.key,
+            members: rotation.members,
+            progress: rotation.progress,
+            waiting: names(&rotation.waiting),
+            absent: names(&rotation.absent),
+            stored_by: rotation.stored_by.map(|member| member.to_string()),
+        }
+    }
+}
+
+fn names(members: &[Member]) -> Vec<String> {
+    members.iter().map(Member::to_string).collect()
+}

@@ -1,0 +1,183 @@
+//! The requests of local clients.
+
+use std::fmt;
+use std::net::SocketAddr;
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::confirmation::Confirmation;
+use crate::cluster::MAX_MESSAGE;
+use crate::node::KeyId;
+
+/// The longest request in bytes: the longest message in base64, and its frame.
+pub const LONGEST: usize = (MAX_MESSAGE / 3 + 1) * 4 + 1024;
+
+/// A request of a client.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Request {
+    Members(Nothing),
+    Status(Nothing),
+    Events(Nothing),
+    Send(Payload),
+    Keys(Nothing),
+    Rotate(Rotate),
+}
+
+/// No fields yet.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Nothing {}
+
+/// A message, in one of two forms.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Payload {
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    text: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    base64: Option<String>,
+    /// The delivery requirement; without it, the node answers when it has accepted the message.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wanted: Option<Confirmation>,
+}
+
+/// Replace the key of all members: take the next step.
+#[derive(Clone, Default, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Rotate {
+    /// The next key. Without it, the one to which the members change already, or else one that the node creates.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub to: Option<KeyId>,
+    /// The next key itself.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub key: Option<Secret>,
+    /// The members that are left out.
+    pub without: Vec<SocketAddr>,
+    /// Leave out all members that have failed or left.
+    pub without_failed: bool,
+}
+
+/// The text of a key, which is never printed.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Secret(pub String);
+
+impl fmt::Debug for Secret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Secret")
+    }
+}
+
+impl Payload {
+    /// The message as text if that is short, and otherwise in base64.
+    pub fn of(message: &[u8]) -> Self {
+        match str::from_utf8(message) {
+            Ok(text) if !text.contains(|c: char| c.is_control() || c == '"' || c == '\\') => {
+                Self { text: Some(text.into()), ..Self::default() }
+            }
+            _ => Self { base64: Some(BASE64_STANDARD.encode(message)), ..Self::default() },
+        }
+    }
+
+    /// The same with this requirement.
+    pub fn wanting(self, wanted: Option<Confirmation>) -> Self {
+        Self { wanted, ..self }
+    }
+
+    /// The bytes of the message.
+    pub fn message(self) -> Result<Bytes, String> {
+        let message: Bytes = match (self.text, self.base64) {
+            (Some(text), None) => text.into(),
+            (None, Some(code)) => {
+                BASE64_STANDARD.decode(code).map_err(|error| error.to_string())?.into()
+            }
+            _ => return Err("give either `text` or `base64`".into()),
+        };
+        check_length(message.len())?;
+        Ok(message)
+    }
+}
+
+/// Refuses a message that is too long for the group.
+pub fn check_length(length: usize) -> Result<(), String> {
+    if length > MAX_MESSAGE {
+        return Err(format!(
+            "the message is too long; it has {length} bytes, and the limit is {MAX_MESSAGE}"
+        ));
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
+
+    fn read(line: &str) -> Result<Bytes> {
+        match serde_json::from_str(line)? {
+            Request::Send(payload) => Ok(payload.message()?),
+            other => panic!("not a message: {other:?}"),
+        }
+    }
+
+    #[test]
+    fn every_message_survives_and_fits_into_the_longest_request() -> Result<()> {
+        let longest = MAX_MESSAGE;
+        for message in
+            [b"".to_vec(), b"a \"b\"\n".into(), vec![0xff; longest], vec![b'\\'; longest]]
+        {
+            let line = serde_json::to_string(&Request::Send(Payload::of(&message)))?;
+            assert!(line.len() <= LONGEST && !line.contains('\n'));
+            assert!(read(&line)? == message);
+        }
+        Ok(())
+    }
+
+    /// Numbers in and beyond all ranges, and values of other types.
+    const VALUE: &str = r#"[01]|0\.[0-9]{1,9}|[1-9][0-9]{0,21}|-?1e-?[0-9]{1,3}|null|"\PC{0,8}""#;
+
+    proptest! {
+        #[test]
+        fn a_requirement_is_refused_or_within_its_ranges(share in VALUE, doubt in VALUE, time in VALUE) {
+            let line = format!(r#"{{"share":{share},"doubt":{doubt},"within_ms":{time}}}"#);
+            if let Ok(requirement) = serde_json::from_str::<Confirmation>(&line)
+                && requirement.wanted().in_ticks(Duration::from_millis(1)).is_ok()
+            {
+                prop_assert!((0.0..=1.0).contains(&requirement.share) && (0.0..=1.0).contains(&requirement.doubt));
+            }
+        }
+
+        #[test]
+        fn a_request_is_read_as_it_was_written_or_refused_if_cut(message: Vec<u8>, cut in 1..20_usize) {
+            let line = serde_json::to_string(&Request::Send(Payload::of(&message)))?;
+            prop_assert!(read(&line).is_ok_and(|read| read == message));
+            let short = &line.as_bytes()[..line.len() - cut];
+            prop_assert!(serde_json::from_slice::<Request>(short).is_err());
+        }
+    }
+
+    #[test]
+    fn an_unknown_condition_is_refused() {
+        for (line, reason) in [
+            (r#"{"send":{"text":"a","share":1}}"#, "unknown field `share`"),
+            (r#"{"send":{"text":"a","base64":"YQ=="}}"#, "either"),
+            (r#"{"send":{"base64":"*"}}"#, "Invalid symbol"),
+            (r#"{"status":{"since":1}}"#, "unknown field `since`"),
+            (r#"{"stop":{}}"#, "unknown variant `stop`"),
+        ] {
+            let error = read(line).expect_err(line).to_string();
+            assert!(error.contains(reason), "{error}");
+        }
+        let long = format!(r#"{{"send":{{"text":"{}"}}}}"#, "x".repeat(MAX_MESSAGE + 1));
+        assert!(read(&long).expect_err("too long").to_string().contains("1048577 bytes"));
+    }
+}

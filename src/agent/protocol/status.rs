@@ -1,0 +1,216 @@
+//! The status of a node, as operators and their programs get it.
+
+use std::collections::BTreeMap;
+use std::time::SystemTime;
+
+use serde::{Deserialize, Serialize};
+
+use crate::cluster::{self, MemberState, NotReady};
+use crate::node::Counters;
+
+/// Milliseconds since 1970.
+pub fn now() -> u64 {
+    SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64
+}
+
+/// The status of a node. Times are in milliseconds since 1970.
+#[derive(Clone, Debug, Serialize)]
+pub struct Status {
+    pub version: &'static str,
+    /// The name of the cluster.
+    pub cluster: String,
+    /// This node: its address, `#` and its epoch.
+    pub peer: String,
+    pub started: u64,
+    /// Whether the node encrypts its datagrams.
+    pub encrypted: bool,
+    /// Whether the node reaches its group. The first node of a group is ready without others, unless they have failed.
+    pub ready: bool,
+    /// Why it is not ready.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub obstacle: Option<Obstacle>,
+    /// Which setting keeps it from joining, as a sentence.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mismatch: Option<String>,
+    /// Whether the node accepts no messages because its events are read too slowly.
+    pub behind: bool,
+    /// The members that the node knows, itself included.
+    pub members: Vec<Member>,
+    /// The latest messages.
+    pub messages: Vec<Message>,
+    pub totals: Totals,
+    /// How often the protocols refused a message, by reason.
+    pub refused: BTreeMap<String, u64>,
+    pub counters: Counters,
+}
+
+/// Why a node does not reach its group.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, thiserror::Error)]
+#[serde(rename_all = "lowercase")]
+pub enum Obstacle {
+    #[error(
+        "no node of --join answers; check that one runs with the same --label, key and --overlay, and its --advertise"
+    )]
+    Joining,
+    #[error(
+        "the other members have failed; check that a seed runs, and the key, firewalls and routes for UDP"
+    )]
+    Deserted,
+    #[error("nothing arrives from the other members; check the key, firewalls and routes for UDP")]
+    Silence,
+    #[error("other nodes see this one at another address than it advertises; check --advertise")]
+    Unlisted,
+}
+
+impl Obstacle {
+    pub fn of(problem: NotReady) -> Option<Self> {
+        match problem {
+            NotReady::Joining | NotReady::Mismatch(..) => Some(Self::Joining),
+            NotReady::Isolated => Some(Self::Deserted),
+            NotReady::Silence => Some(Self::Silence),
+            NotReady::Unlisted => Some(Self::Unlisted),
+            _ => None,
+        }
+    }
+}
+
+/// A member of the group.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct Member {
+    /// Its address, `#` and its epoch.
+    pub peer: String,
+    /// Its name, if it has one.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub name: String,
+    /// How often it has refuted a suspicion. `None` if this is not known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub incarnation: Option<u64>,
+    pub state: State,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub tags: BTreeMap<String, String>,
+    /// When its state, its name or a tag changed last, or it refuted a suspicion.
+    pub changed: u64,
+    /// How it is connected with this node.
+    pub links: Links,
+}
+
+impl Member {
+    /// Only a neighbour has links.
+    pub fn new(member: &cluster::Member, links: Option<&cluster::Links>) -> Self {
+        let links =
+            links.map(|it| Links { neighbor: true, source: it.parent, subscriber: it.child });
+        Self {
+            peer: member.id().to_string(),
+            name: member.name().into(),
+            incarnation: member.incarnation().map(u64::from),
+            state: member.state().into(),
+            tags: member.tags().map(|(key, value)| (key.into(), value.into())).collect(),
+            changed: member.changed().as_millis() as u64,
+            links: links.unwrap_or_default(),
+        }
+    }
+}
+
+/// The state of a member, as this node sees it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum State {
+    Alive,
+    Suspected,
+    Failed,
+    Left,
+}
+
+impl State {
+    pub const ALL: [Self; 4] = [Self::Alive, Self::Suspected, Self::Failed, Self::Left];
+
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Alive => "alive",
+            Self::Suspected => "suspected",
+            Self::Failed => "failed",
+            Self::Left => "left",
+        }
+    }
+
+    /// Whether a member in this state belongs to the group.
+    pub fn is_live(self) -> bool {
+        matches!(self, Self::Alive | Self::Suspected)
+    }
+
+    /// How many of the members are in this state.
+    pub fn count(self, members: &[Member]) -> usize {
+        members.iter().filter(|member| member.state == self).count()
+    }
+}
+
+impl From<MemberState> for State {
+    fn from(state: MemberState) -> Self {
+        match state {
+            MemberState::Alive => Self::Alive,
+            MemberState::Suspected => Self::Suspected,
+            MemberState::Failed => Self::Failed,
+            _ => Self::Left,
+        }
+    }
+}
+
+/// The connections of a member with this node.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Links {
+    /// It is a neighbour in the overlay.
+    pub neighbor: bool,
+    /// Messages come from it.
+    pub source: bool,
+    /// Messages go to it.
+    pub subscriber: bool,
+}
+
+/// A message, and how far it has provably spread.
+#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+pub struct Message {
+    /// The node that sent it, as [`Status::peer`].
+    pub origin: String,
+    pub sequence: u64,
+    /// Its beginning, without control characters.
+    pub text: String,
+    /// When this node got it.
+    pub at: u64,
+    /// At least so many nodes have it. This never falls.
+    pub reach: u32,
+    /// The number of nodes that can confirm it to this one, this node included. `None` for the messages of other
+    /// nodes: only the sender learns how far they have spread.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub audience: Option<u32>,
+    /// The number of live members when it was sent, if this node sent it and knows all of them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub members: Option<u32>,
+    /// How many of the audience are expected to have it by now, if there is a prediction.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub prediction: Option<f64>,
+    /// When `reach` was last seen to grow.
+    pub grown: u64,
+}
+
+/// The numbers of messages and clients since the start.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Totals {
+    /// Messages that this node broadcast.
+    pub sent: u64,
+    /// Those of them that no other node has confirmed yet.
+    pub unconfirmed: u64,
+    /// Messages of other nodes.
+    pub delivered: u64,
+    /// Messages of other nodes that were lost to this one.
+    pub missed: u64,
+    /// Parts of messages that this node had no place for.
+    pub turned_away: u64,
+    /// Members that returned after so long that messages may be missing, and not counted as missed.
+    pub separations: u64,
+    /// Lines that were dropped because the standard error was read too slowly.
+    pub dropped_log_lines: u64,
+    /// Clients of the local socket and of HTTP that were cut off because they were too slow.
+    pub slow_clients: u64,
+    /// Clients and requests there that were refused.
+    pub refused_clients: u64,
+}

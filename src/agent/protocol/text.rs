@@ -1,0 +1,42 @@
+//! Text from the network, made safe for a terminal.
+
+/// Text from elsewhere, without the characters that move the cursor, change the colours of a terminal, or reorder the
+/// text around them.
+pub fn printable(text: &str) -> String {
+    let is_harmless = |c: char| c == '\t' || !c.is_control() && !is_reordering(c);
+    text.chars().map(|c| if is_harmless(c) { c } else { char::REPLACEMENT_CHARACTER }).collect()
+}
+
+/// Whether the character begins or ends an embedding, an override or an isolate (Unicode Standard Annex 9). Text that is
+/// written from right to left needs none of them. Its marks, such as U+200F, only act as a letter.
+fn is_reordering(c: char) -> bool {
+    matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+/// The beginning of a line, for a message about it.
+pub fn beginning(line: &[u8]) -> String {
+    const ENOUGH: usize = 60;
+    let text = printable(&String::from_utf8_lossy(line));
+    match text.char_indices().nth(ENOUGH) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_beginning_of_a_line_is_short_and_harmless() {
+        assert_eq!(beginning(b"/a\x1b\xff"), "/a\u{fffd}\u{fffd}");
+        assert_eq!(beginning("ü".repeat(61).as_bytes()), "ü".repeat(60) + "…");
+    }
+
+    #[test]
+    fn text_from_elsewhere_does_not_reorder_its_line() {
+        assert_eq!(printable("evil\u{202e}\u{2067}x\u{2069}"), "evil\u{fffd}\u{fffd}x\u{fffd}");
+        let usual = "\u{5d0}\u{5d1} (\u{5d2})\u{200f}\ta";
+        assert_eq!(printable(usual), usual);
+    }
+}

@@ -1,0 +1,121 @@
+//! What both servers do with a node: report its status, and send the messages of clients.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+use super::prediction::Prediction;
+use super::protocol::Sent;
+use super::protocol::status::{Member, Message, Obstacle, Status, Totals, now};
+use super::protocol::text::beginning;
+use crate::cluster::{Cluster, NotReady, RecentMessage};
+
+/// How many clients of a server may wait with a message. Its other slots remain for queries.
+const SENDERS: usize = 48;
+
+/// The lines that the log of this process has dropped.
+pub static DROPPED_LOG_LINES: AtomicU64 = AtomicU64::new(0);
+/// All servers of the process count together, so that the metrics include the clients of the control socket.
+static SLOW_CLIENTS: AtomicU64 = AtomicU64::new(0);
+static REFUSED_CLIENTS: AtomicU64 = AtomicU64::new(0);
+
+/// The result of a request. The client gets an error as text.
+pub(super) type Result<T, E = Box<dyn std::error::Error + Send + Sync>> = std::result::Result<T, E>;
+
+/// A server's access to its node.
+#[derive(Clone)]
+pub(super) struct Service {
+    pub(super) cluster: Cluster,
+    senders: Arc<Semaphore>,
+}
+
+pub(super) fn count_slow() {
+    SLOW_CLIENTS.fetch_add(1, Relaxed);
+}
+
+pub(super) fn count_refused() {
+    REFUSED_CLIENTS.fetch_add(1, Relaxed);
+}
+
+impl Service {
+    pub(super) fn new(cluster: &Cluster) -> Self {
+        Self { cluster: cluster.weak_clone(), senders: Arc::new(Semaphore::new(SENDERS)) }
+    }
+
+    pub(super) fn admit_sender(&self) -> Result<SemaphorePermit<'_>> {
+        self.senders.try_acquire().map_err(|_| {
+            format!("{SENDERS} other messages wait, so this one was not sent; try again later")
+                .into()
+        })
+    }
+
+    /// Waits for capacity. If the future is dropped, the message was not sent.
+    pub(super) async fn broadcast(&self, message: Bytes) -> Result<Sent> {
+        let _slot = self.admit_sender()?;
+        let sequence = self.cluster.broadcast(message).await?;
+        Ok(Sent {
+            origin: self.cluster.id().to_string(),
+            sequence,
+            neighbors: self.cluster.links().len(),
+        })
+    }
+
+    pub(super) fn members(&self) -> Vec<Member> {
+        let (members, links) = (self.cluster.members(), self.cluster.links());
+        members.iter().map(|member| Member::new(member, links.get(&member.id()))).collect()
+    }
+
+    pub(super) fn status(&self) -> Status {
+        let cluster = &self.cluster;
+        let (members, messages) = (self.members(), cluster.recent_messages());
+        let (config, metrics) = (cluster.config(), cluster.metrics());
+        let (problem, prediction) = (cluster.readiness().err(), Prediction::new(&config));
+        let mismatch = problem.filter(|problem| matches!(problem, NotReady::Mismatch(..)));
+        Status {
+            version: env!("CARGO_PKG_VERSION"),
+            cluster: config.label,
+            peer: cluster.id().to_string(),
+            started: cluster.id().epoch().0,
+            encrypted: cluster.is_encrypted(),
+            ready: problem.is_none(),
+            obstacle: problem.and_then(Obstacle::of),
+            mismatch: mismatch.map(|mismatch| mismatch.to_string()),
+            behind: metrics.paused,
+            members,
+            messages: messages.iter().map(|message| self.message(message, &prediction)).collect(),
+            totals: Totals {
+                sent: metrics.sent,
+                unconfirmed: metrics.unconfirmed,
+                delivered: metrics.delivered,
+                missed: metrics.missed,
+                turned_away: metrics.rejected_segments,
+                separations: metrics.separations,
+                dropped_log_lines: DROPPED_LOG_LINES.load(Relaxed),
+                slow_clients: SLOW_CLIENTS.load(Relaxed),
+                refused_clients: REFUSED_CLIENTS.load(Relaxed),
+            },
+            refused: metrics.refused,
+            counters: metrics.counters,
+        }
+    }
+
+    fn message(&self, message: &RecentMessage, prediction: &Prediction) -> Message {
+        let is_own = message.id.origin == self.cluster.id();
+        let audience = is_own.then_some(message.observable);
+        let age = Duration::from_millis(now()).saturating_sub(message.at);
+        Message {
+            origin: message.id.origin.to_string(),
+            sequence: message.id.sequence,
+            text: beginning(message.prefix()),
+            at: message.at.as_millis() as u64,
+            reach: message.reach,
+            audience,
+            members: message.members().filter(|_| is_own),
+            prediction: audience.map(|audience| prediction.after(age, audience)),
+            grown: message.grown.as_millis() as u64,
+        }
+    }
+}

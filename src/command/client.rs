@@ -1,0 +1,36 @@
+//! The node of `rumormill search` and `rumormill send --via`: a client, which is not counted as a member.
+
+use std::path::Path;
+
+use anyhow::{Error, Result, anyhow};
+use rumormill::cluster::{Cluster, ClusterBuilder, Config, JoinError, NotReady, Seed};
+
+use super::keys;
+
+/// The default settings of a client.
+pub(super) fn config(label: Option<&str>) -> Config {
+    let mut config = Config::default();
+    config.client = true;
+    config.label = label.map_or(config.label, Into::into);
+    config
+}
+
+/// A client reads the key file, and never writes it.
+pub(super) fn builder(
+    config: &Config,
+    via: &[Seed],
+    key_file: Option<&Path>,
+) -> Result<ClusterBuilder> {
+    let builder = Cluster::builder().config(config.clone()).seeds(via);
+    Ok(keys::of_group(key_file)?.into_iter().fold(builder, ClusterBuilder::keys))
+}
+
+/// Why a client has not joined. `advice` gets the seeds, and names the flags to check.
+pub(super) fn explain(error: JoinError, advice: impl Fn(String) -> String) -> Error {
+    let JoinError::NotJoined { seeds, reason, .. } = error else { return error.into() };
+    let advice = advice(seeds.join(" or "));
+    match reason {
+        NotReady::Mismatch(..) => anyhow!("{advice}; {reason}"),
+        _ => anyhow!(advice),
+    }
+}

@@ -1,0 +1,163 @@
+//! Reads the values of flags. An error names the valid range or form.
+
+use std::collections::BTreeMap;
+use std::fmt::{self, Display};
+use std::marker::PhantomData;
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
+use std::num::NonZeroU32;
+use std::ops::RangeInclusive;
+use std::str::FromStr;
+use std::time::Duration;
+
+use anyhow::{Context, bail};
+use rumormill::cluster::Seed;
+use serde::de::{SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer};
+
+/// A whole number in the range.
+pub(super) fn whole<T>(range: RangeInclusive<T>, text: &str) -> Result<T, String>
+where
+    T: FromStr + PartialOrd + Display,
+{
+    within("a whole number", range, text)
+}
+
+/// Any number in the range.
+pub(super) fn number(range: RangeInclusive<f64>, text: &str) -> Result<f64, String> {
+    within("a number", range, text)
+}
+
+/// A time in milliseconds, not zero.
+pub(super) fn milliseconds(text: &str) -> Result<NonZeroU32, String> {
+    whole(NonZeroU32::MIN..=NonZeroU32::MAX, text)
+}
+
+/// A time with its unit, not zero.
+pub(super) fn duration(text: &str) -> Result<Duration, String> {
+    let number = |unit| text.strip_suffix(unit)?.parse::<f64>().ok();
+    let units = [("ms", 0.001), ("s", 1.0), ("m", 60.0), ("h", 3600.0)];
+    let seconds = units.iter().find_map(|&(unit, length)| Some(number(unit)? * length));
+    let time = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+    let time = time.filter(|time| time.as_millis() > 0);
+    time.ok_or_else(|| "give a time in ms, s, m or h, such as 500ms, 10s or 2m".into())
+}
+
+/// A key and its value.
+pub(super) fn tag(text: &str) -> Result<(String, String), String> {
+    let tag = text.split_once('=').filter(|(key, _)| !key.is_empty());
+    let tag = tag.map(|(key, value)| (key.into(), value.into()));
+    tag.ok_or_else(|| "give a key and a value, such as role=web".into())
+}
+
+/// Tags by their keys.
+pub(super) fn by_key(tags: &[(String, String)]) -> anyhow::Result<BTreeMap<String, String>> {
+    let mut all = BTreeMap::new();
+    for (key, value) in tags {
+        if all.insert(key.clone(), value.clone()).is_some() {
+            bail!("two tags have the same key, `{key}`; a member has one value for each key");
+        }
+    }
+    Ok(all)
+}
+
+/// A list in a file. The error for anything else says how to write one.
+pub(super) fn list<'de, T, D>(file: D) -> Result<Vec<T>, D::Error>
+where
+    T: Deserialize<'de>,
+    D: Deserializer<'de>,
+{
+    struct List<T>(PhantomData<T>);
+
+    impl<'de, T: Deserialize<'de>> Visitor<'de> for List<T> {
+        type Value = Vec<T>;
+
+        fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+            f.write_str("a list in square brackets")
+        }
+
+        fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Vec<T>, A::Error> {
+            std::iter::from_fn(|| items.next_element().transpose()).collect()
+        }
+    }
+
+    file.deserialize_seq(List(PhantomData))
+}
+
+fn within<T>(what: &str, range: RangeInclusive<T>, text: &str) -> Result<T, String>
+where
+    T: FromStr + PartialOrd + Display,
+{
+    let value = text.parse().ok().filter(|value| range.contains(value));
+    value.ok_or_else(|| format!("give {what} from {} to {}", range.start(), range.end()))
+}
+
+/// The address of a node.
+pub(super) fn address(text: &str) -> Result<SocketAddr, String> {
+    let advice = "give an IP address and a port, such as 127.0.0.1:7101 or [::1]:7101; host names are not looked up";
+    text.parse().map_err(|_| missing(text).unwrap_or_else(|| advice.into()))
+}
+
+/// The addresses of a host and a port, IPv4 first. This blocks while a name is looked up.
+pub(super) fn resolve(host: &Seed) -> anyhow::Result<Vec<SocketAddr>> {
+    let found =
+        host.to_string().to_socket_addrs().with_context(|| format!("cannot look up {host}"))?;
+    let mut addresses: Vec<_> = found.collect();
+    addresses.sort_by_key(SocketAddr::is_ipv6);
+    Ok(addresses)
+}
+
+/// What an incomplete address lacks; `None` if the text is none.
+fn missing(text: &str) -> Option<String> {
+    match text.parse() {
+        Ok(IpAddr::V4(_)) => Some(format!("add the port, such as {text}:7101")),
+        Ok(IpAddr::V6(_)) => Some(format!("add brackets and the port, such as [{text}]:7101")),
+        Err(_) if text.contains('%') => {
+            Some("give the interface by its number, such as [fe80::1%2]:7101".into())
+        }
+        Err(_) => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_number_outside_its_range_is_refused_with_the_range() {
+        assert_eq!((whole(1..=250, "1"), whole(1..=250, "250")), (Ok(1_u32), Ok(250)));
+        for wrong in ["0", "251", "-1", "2.5", "many", "", "99999999999999"] {
+            let advice = Err("give a whole number from 1 to 250".into());
+            assert_eq!(whole(1..=250_u32, wrong), advice, "{wrong}");
+        }
+        assert_eq!(milliseconds("0"), Err("give a whole number from 1 to 4294967295".into()));
+        assert_eq!(number(0.0..=1.0, "0.5"), Ok(0.5));
+        for wrong in ["1.1", "NaN", "half"] {
+            assert_eq!(number(0.0..=1.0, wrong), Err("give a number from 0 to 1".into()));
+        }
+    }
+
+    #[test]
+    fn a_time_has_a_unit() {
+        let times = ["500ms", "10s", "0.5m", "1h"];
+        let times = times.map(|text| duration(text).map(|it| it.as_millis()));
+        assert_eq!(times, [500, 10_000, 30_000, 3_600_000].map(Ok));
+        for wrong in ["10", "0s", "-1s", "1e99s", "NaNs", "s", "1d"] {
+            assert!(duration(wrong).is_err_and(|advice| advice.contains("such as")), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn an_address_that_is_incomplete_is_refused_with_the_missing_part() {
+        assert_eq!(address("[fe80::1%2]:7"), Ok("[fe80::1%2]:7".parse().expect("an address")));
+        for (wrong, advice) in [
+            ("127.0.0.1", "add the port, such as 127.0.0.1:7101"),
+            ("::1", "add brackets and the port, such as [::1]:7101"),
+            ("[fe80::1%eth0]:7101", "give the interface by its number"),
+            ("localhost:7101", "host names are not looked up"),
+            ("127.0.0.1:70000", "give an IP address and a port"),
+        ] {
+            let error = address(wrong).expect_err(wrong);
+            assert!(error.contains(advice), "{wrong}: {error}");
+        }
+    }
+}

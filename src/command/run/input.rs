@@ -1,0 +1,126 @@
+//! The standard input: each line is a command, or is broadcast.
+
+use std::io::{self, IsTerminal};
+use std::{mem, thread};
+
+use bytes::Bytes;
+use rumormill::agent::protocol::confirmation::Proof;
+use rumormill::agent::protocol::text::beginning;
+use rumormill::cluster::{Cluster, MAX_MESSAGE, NotReady, Recipients, SendError};
+use rumormill::node::Sent;
+use tokio::sync::mpsc;
+
+use super::printer::Form;
+use super::searches::{Counted, Searches};
+use super::{terminal, values};
+use crate::command::lines::{Line, Lines};
+use crate::command::output::{say_aside, warn_aside};
+use crate::command::proof::describe;
+
+/// How many batches of lines may wait for the node, and the most lines in one.
+const BATCHES: usize = 16;
+const BATCH: usize = 1024;
+
+struct Input {
+    cluster: Cluster,
+    is_terminal: bool,
+    searches: Searches,
+}
+
+/// Handles the lines in order, as fast as the cluster accepts them, until the node stops.
+pub(super) async fn run(cluster: Cluster, form: Form) -> Counted {
+    let (queue, mut batches) = mpsc::channel(BATCHES);
+    // A read cannot be cancelled when the process ends.
+    thread::spawn(move || {
+        if let Err(error) = read(&queue) {
+            warn_aside(format_args!(
+                "cannot read the standard input: {error}; the node runs on without it"
+            ));
+        }
+    });
+    let mut input =
+        Input { cluster, is_terminal: io::stdin().is_terminal(), searches: Searches::new(form) };
+    'reading: loop {
+        let batch = tokio::select! {
+            biased;
+            Some(batch) = batches.recv() => batch,
+            () = input.cluster.closed() => break,
+        };
+        for line in batch {
+            if input.handle(&line).await.is_err() {
+                warn_aside(format_args!(
+                    "not sent: `{}`, and the rest of the standard input",
+                    beginning(&line)
+                ));
+                break 'reading;
+            }
+        }
+        // An endless stream of commands must not outlast the node.
+        if input.cluster.readiness() == Err(NotReady::Closed) {
+            batches.close();
+        }
+    }
+    input.searches.finish().await
+}
+
+/// Queues the lines that have arrived together as one batch.
+fn read(queue: &mpsc::Sender<Vec<Bytes>>) -> io::Result<()> {
+    let (mut lines, mut batch) = (Lines::of(terminal::Input::open(), MAX_MESSAGE), Vec::new());
+    while let Some(line) = lines.read()? {
+        match line {
+            Line::Text(text) => batch.push(text),
+            Line::TooLong(length) => warn_aside(format_args!(
+                "not broadcast: the line is too long; it has {length} bytes, and the limit is {MAX_MESSAGE}"
+            )),
+        }
+        let is_complete = batch.len() == BATCH || !lines.has_line();
+        if is_complete && queue.blocking_send(mem::take(&mut batch)).is_err() {
+            break;
+        }
+    }
+    Ok(())
+}
+
+impl Input {
+    /// Only a person can mistype a command, so other lines with a `/` are text unless they are typed.
+    async fn handle(&mut self, line: &Bytes) -> Result<(), SendError> {
+        if let Some(value) = values::typed(line) {
+            values::set(&self.cluster, value);
+        } else if let Some(query) = line.strip_prefix(b"/find ") {
+            self.searches.start(&self.cluster, query);
+        } else if line.trim_ascii() == b"/size" {
+            self.cluster.sample_size();
+        } else if self.is_terminal && line.starts_with(b"/") {
+            say_aside(format_args!(
+                "not broadcast: `{}` is an unknown command; the commands are `/find WORDS`, `/size` and `/value NUMBER`; \
+                 to broadcast the line, put a blank before the `/`",
+                beginning(line)
+            ));
+        } else {
+            self.send(line).await?;
+        }
+        Ok(())
+    }
+
+    /// On a terminal, the members are asked to confirm the line. If that is not possible, it is sent all the same.
+    async fn send(&self, line: &Bytes) -> Result<(), SendError> {
+        let Self { cluster, is_terminal, .. } = self;
+        if *is_terminal
+            && cluster.readiness().is_ok()
+            && let Ok(sent) =
+                cluster.send(line.clone()).confirmed_by(Recipients::live()).start().await
+        {
+            tokio::spawn(report(cluster.clone(), beginning(line), sent));
+            return Ok(());
+        }
+        cluster.broadcast(line.clone()).await.map(drop)
+    }
+}
+
+async fn report(cluster: Cluster, text: String, sent: Sent) {
+    let (proof, _) = Proof::wait(&cluster, &sent, &Recipients::live()).await;
+    // Without other members, the log says that the line is kept.
+    if proof.of > 1 {
+        say_aside(format_args!("`{text}`: {}", describe(&proof)));
+    }
+}

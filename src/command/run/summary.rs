@@ -1,0 +1,73 @@
+//! What is printed after the node has stopped.
+
+use rumormill::cluster::{Cluster, Metrics};
+use rumormill::node::Counters;
+use rumormill::node::catalogue::Asked;
+use serde_json::json;
+
+use super::log::Log;
+use super::printer::{Form, Printer};
+use super::searches::Counted;
+use crate::command::numbers::{count, counted};
+use crate::command::output::{say_aside, warn_aside};
+
+/// Prints the remaining events, what may be lost, and the counters.
+pub(super) fn print(cluster: &Cluster, mut printer: Printer, log: &Log, searches: Counted) {
+    let (metrics, asked) = (cluster.metrics(), cluster.catalogue_metrics());
+    printer.finish(json!({
+        "asked": asked,
+        "searches": searches,
+        "size": {
+            "counted": log.sizes.counted,
+            "epochs": metrics.estimates,
+            "broken": metrics.failed_estimates,
+            "sampled": log.sizes.sampled,
+        },
+        "values": log.values,
+        "refused": metrics.refused,
+        "missed": metrics.missed,
+        "not_sent": metrics.unconfirmed,
+        "counters": metrics.counters,
+    }));
+    if metrics.paused {
+        warn_aside(
+            "the standard output was behind, so the node may not have accepted the latest messages",
+        );
+    }
+    if metrics.unconfirmed > 0 {
+        let lines = counted(metrics.unconfirmed as usize, "line", "lines");
+        warn_aside(format_args!("not sent: no other node has confirmed the last {lines}"));
+    }
+    if printer.form == Form::Text {
+        sum_up(&metrics, asked);
+    }
+}
+
+/// Prints the counters of the node. Those of dropped messages are printed only if they are not zero.
+fn sum_up(metrics: &Metrics, asked: Asked) {
+    let Counters { incoming, outgoing, work } = &metrics.counters;
+    let [sent, received] = [outgoing.sent, incoming.accepted].map(count);
+    let mut line = format!("{sent} datagrams sent, {received} received");
+    for (number, what) in [
+        (outgoing.failures.total() + outgoing.too_long, "not sent"),
+        (incoming.refused.total(), "refused"),
+        (metrics.missed, "messages missed"),
+        (metrics.rejected_segments, "parts of messages not accepted"),
+        (work.unrecorded, "steps not recorded because the trace is full"),
+        (asked.queries, "queries received"),
+        (asked.answered, "queries answered"),
+        (asked.left_out, "results not sent because they were too many or too late"),
+        (asked.refused.not_text, "queries refused because they were not text"),
+        (asked.refused.no_words, "queries refused because they had no words"),
+    ] {
+        if number > 0 {
+            line += &format!(", {} {what}", count(number));
+        }
+    }
+    if let Some((reason, _)) = metrics.refused.iter().max_by_key(|&(_, count)| count) {
+        let refused =
+            counted(metrics.refused.values().sum::<u64>() as usize, "refusal", "refusals");
+        line += &format!(", {refused} by the protocol (most often: {reason})");
+    }
+    say_aside(line);
+}

@@ -1,0 +1,84 @@
+//! The subcommands and HTTP work on an application that uses `rumormill::agent`.
+
+use std::error::Error;
+
+use rumormill::agent::{self, HttpOptions, SocketError};
+use rumormill::cluster::{Cluster, Event, MemoryNetwork};
+use tokio::runtime::{Builder, Runtime};
+use tokio::time::timeout;
+
+use super::Nodes;
+use super::http::{TOKEN, ask, get};
+use crate::process::LIMIT;
+
+type Result<T = ()> = std::result::Result<T, Box<dyn Error>>;
+
+#[test]
+fn an_application_is_operated_like_the_command() -> Result {
+    let (nodes, runtime) = (Nodes::of("application"), Runtime::new()?);
+    let (mut seed, at_seed) = nodes.node(&[]);
+    let (cluster, site) = runtime.block_on(async {
+        let cluster =
+            Cluster::builder().name("shop").tag("role", "web").seed(&at_seed).join().await?;
+        agent::serve_control_socket_in(&cluster, &nodes.sockets)?;
+        let options = HttpOptions::new("127.0.0.1:0").token(TOKEN.parse()?).host("Shop.example");
+        let site = agent::serve_http(&cluster, options).await?.address().to_string();
+        Result::Ok((cluster, site))
+    })?;
+    let at = cluster.address().to_string();
+    let command = |arguments: &[&str]| nodes.ask(&[arguments, &["--node", &at]].concat(), "").out;
+    let members = command(&["members"]);
+    assert!(
+        members.contains("shop  role=web  (this node)") && members.contains(&at_seed),
+        "{members}"
+    );
+    assert!(command(&["status"]).contains(": ready; "));
+    assert!(command(&["send", "--share", "1", "by socket"]).starts_with("2 of 2 members"));
+    seed.says(": by socket");
+
+    let headers = format!("Host: shop.example\r\nAuthorization: Bearer {TOKEN}\r\n");
+    assert_eq!(ask(&site, "POST /messages", &headers, "by HTTP").0, 200);
+    seed.says(": by HTTP");
+    assert_eq!(get(&site, "/ready").0, 200);
+    assert!(get(&site, "/metrics").2.contains("\nrumormill_sent_messages_total 2\n"));
+
+    let mut watcher = nodes.start(&["events", "--node", &at]);
+    watcher.says_aside("listening to");
+    seed.hears(b"for both\n");
+    watcher.says(": for both");
+    let mut events = cluster.events();
+    let is_it = |event| matches!(event, Event::Message { payload, .. } if payload == "for both");
+    assert!(std::iter::from_fn(|| events.try_next()).any(is_it));
+
+    // Neither the servers nor their clients keep the node running.
+    drop(cluster);
+    seed.says_aside(&format!("left: {at}"));
+    assert_eq!(watcher.finish().code, Some(0));
+    Ok(())
+}
+
+#[test]
+fn the_socket_is_removed_if_main_returns_right_after_leaving() -> Result {
+    let nodes = Nodes::of("returning");
+    let path = Builder::new_current_thread().enable_all().build()?.block_on(async {
+        let cluster = Cluster::builder().join().await?;
+        let path = agent::serve_control_socket_in(&cluster, &nodes.sockets)?.path().to_owned();
+        let second = agent::serve_control_socket_in(&cluster, &nodes.sockets);
+        assert!(matches!(second, Err(SocketError::InUse(_))) && path.exists());
+        cluster.leave().await?;
+        Result::Ok(path)
+    })?;
+    assert!(!path.exists());
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_socket_is_removed_when_the_node_stops() -> Result {
+    let cluster = Cluster::builder().network(&MemoryNetwork::new(1)).join().await?;
+    let socket = agent::serve_control_socket_in(&cluster, Nodes::of("stopping").sockets)?;
+    let path = socket.path().to_owned();
+    cluster.abort().await;
+    timeout(LIMIT, socket.closed()).await?;
+    assert!(!path.exists());
+    Ok(())
+}
