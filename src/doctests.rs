@@ -14,6 +14,7 @@ pages! {
     Checking: "docs/checking.md",
     Exact: "docs/exact.md",
     Simulating: "docs/simulating.md",
+    Keys: "docs/keys.md",
     Running: "docs/running.md",
     Membership: "docs/membership.md",
 }

@@ -13,6 +13,7 @@ mod driver;
 mod golden;
 mod horizon;
 mod hostile_bytes;
+mod key_rotation;
 mod membership;
 mod neighbor_management;
 mod neighborhood;

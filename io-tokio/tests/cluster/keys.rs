@@ -4,7 +4,8 @@ use std::io;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use rumormill_tokio::cluster::{
+use rumormill_core::{Epoch, SocketPeer};
+use rumormill_tokio::cluster::{Endpoint, Event, NextKey, RotateOptions,
     Cluster, ClusterBuilder, Member, MemoryNetwork, Rotation, RotationError,
 };
 use rumormill_tokio::rotation::Progress;
@@ -183,5 +184,43 @@ async fn a_node_that_cannot_rotate_says_why() -> Result {
     network.block(a.address(), b.address());
     let (listed, _) = tokio::join!(a.list_keys(), a.leave_within(Duration::ZERO));
     assert_eq!(listed, Err(RotationError::Stopped));
+    Ok(())
+}
+
+/// A rotation between two bare endpoints. The second one stores its keys, or ignores all events.
+fn rotate_endpoints(both_store: bool) -> Result<std::result::Result<Rotation, RotationError>> {
+    let addresses = ["192.0.2.1:7101".parse()?, "192.0.2.2:7101".parse()?];
+    let start = |index: usize| {
+        let builder = Endpoint::builder().keys(KeyRing::new(key(1)).into()).seeds([addresses[0]]);
+        builder.start(SocketPeer::new(addresses[index], Epoch(1)), &[index as u8; 32], secs(0))
+    };
+    let mut nodes = [start(0)?, start(1)?];
+    for now in (0..20_000).step_by(10).map(Duration::from_millis) {
+        let [node, other] = &mut nodes;
+        let source = node.id().address();
+        node.handle_timeout(now);
+        if now == secs(5) {
+            node.rotate_key(now, NextKey::Generated(key(2)), RotateOptions::default())?;
+        }
+        while let Some(event) = node.poll_event() {
+            match (event, node.key_ring()) {
+                (Event::StoreKeys { .. }, Some(keys)) if both_store || source == addresses[0] => node.keys_stored(now, keys.ids()),
+                (Event::RotationEnded(_, result), _) => return Ok(result.map(|it| *it)),
+                _ => {}
+            }
+        }
+        while let Some(transmit) = node.poll_transmit(1) {
+            other.handle_datagram(now, source, &mut transmit.contents.to_vec());
+        }
+        nodes.reverse();
+    }
+    Err("the rotation has not ended".into())
+}
+
+#[test]
+fn endpoints_rotate_without_a_runtime_and_one_that_ignores_events_is_not_silent() -> Result {
+    assert_eq!(rotate_endpoints(true)??.members, 2);
+    let stuck = incomplete(rotate_endpoints(false)?).to_string();
+    assert!(stuck.ends_with("1 of 2 members: 192.0.2.2:7101 cannot store its keys"), "{stuck}");
     Ok(())
 }

@@ -2,6 +2,7 @@
 
 mod consumers;
 mod joining;
+mod keys;
 mod leaving;
 mod members;
 mod network;

@@ -213,6 +213,8 @@ fn failing_store<X: Protocol<ModelPeer>>() -> Case<X, Operator> {
     case
 }
 
+/// [`DURABLE`] does not hold here: a coordinator accepts the key before its command to itself has
+/// stored it, and the other coordinator may activate the key in between.
 fn handover<X: Protocol<ModelPeer>>() -> Case<X, Operator> {
     let operator = Operator { members: 2, ignored: &[] };
     let requests = [(0, Request::Cancel(ADVANCE)), (1, operator.advance())];
