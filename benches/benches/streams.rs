@@ -1,4 +1,4 @@
-//! What streams cost in a new node, and in one that remembers as many origins as it can. The store
+//! What streams cost in a new node, and in one that remembers a thousand origins. The store
 //! is full in both.
 
 use criterion::{BenchmarkId, Criterion, criterion_group, criterion_main};
@@ -6,27 +6,15 @@ use rand::SeedableRng;
 use rand::rngs::Xoshiro256PlusPlus;
 use rumormill_benches::{Identity, ORIGINS};
 use rumormill_core::bytes::Bytes;
+use rumormill_core::cluster::Config;
 use rumormill_core::protocols::streams::{Content, Message, Part, Settings, Streams, Timer};
-use rumormill_core::{Effects, Event, FromRng, Neighborhood, Node, SocketPeer, Ticks};
+use rumormill_core::{Effects, Event, FromRng, Neighborhood, Node, SocketPeer};
 
 type Machine = Streams<SocketPeer>;
 
-/// About those of the command.
-const SETTINGS: Settings = Settings {
-    margin: 128,
-    tick: Ticks(10),
-    period: Ticks(500),
-    patience: 10,
-    max_message: 1100,
-    max_payload: 1 << 20,
-    store: 8000,
-    credit: 256,
-    subscribers: 32,
-    streams: ORIGINS as u16 + 1,
-    for_neighbors: 0,
-    forget_after: Some(3600),
-    young: 0,
-};
+fn settings() -> Settings {
+    Config::default().streams()
+}
 
 struct Receiver {
     node: Node<SocketPeer, Machine>,
@@ -37,15 +25,17 @@ struct Receiver {
 impl Receiver {
     /// A node that has a part of each origin, and a store full of those of the last one.
     fn new(origins: u32) -> Self {
-        let neighborhood = Neighborhood::of(SocketPeer::numbered(0), [SocketPeer::numbered(1)]);
+        // The last origin is a neighbour, for which slots are reserved.
+        let neighborhood =
+            Neighborhood::of(SocketPeer::numbered(0), [SocketPeer::numbered(origins)]);
         let mut receiver = Self {
-            node: Node::new(neighborhood, Streams::new(SETTINGS)),
+            node: Node::new(neighborhood, Streams::new(settings())),
             random: FromRng(Xoshiro256PlusPlus::seed_from_u64(1)),
             effects: Effects::new(),
         };
         receiver.handle(Event::Start);
         let first = (1..origins).map(|origin| part(origin, 0));
-        for event in first.chain((0..SETTINGS.store).map(|number| part(origins, number.into()))) {
+        for event in first.chain((0..settings().store).map(|number| part(origins, number.into()))) {
             receiver.handle(event);
         }
         receiver
@@ -69,7 +59,7 @@ fn streams(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("streams");
     for origins in [1, ORIGINS] {
         let mut receiver = Receiver::new(origins);
-        let mut next = u64::from(SETTINGS.store);
+        let mut next = u64::from(settings().store);
         group.bench_function(BenchmarkId::new("part", origins), |bencher| {
             bencher.iter(|| {
                 next += 1;

@@ -20,7 +20,7 @@ pub fn bare<P: Identity>(payload: usize) -> Station<P, RenyiErdos<P>> {
     Station::new(RenyiErdos::new(flood()), payload, |rumor| rumor)
 }
 
-/// The default stack on sockets, with a gossip layer of these settings.
+/// The `Broadcast` stack on sockets, with a gossip layer of these settings.
 #[must_use]
 pub fn stack(
     payload: usize,

@@ -1,11 +1,12 @@
-//! Our membership with its settings for a local network, and the frames of the driver.
+//! Our membership with the default settings of a node, and the frames of the driver.
 
 use std::time::Duration;
 
 use bytes::Bytes;
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
-use rumormill_core::protocols::membership::{Cause, Membership, Notice, Profile, Settings, Timer};
+use rumormill_core::cluster::Config;
+use rumormill_core::protocols::membership::{Cause, Membership, Notice, Profile, Timer};
 use rumormill_core::wire::{Label, decode_frame, encode_addressee, encode_message, encode_sender};
 use rumormill_core::{Effect, Effects, Epoch, Event, FromRng, Neighborhood, Node, SocketPeer};
 
@@ -35,7 +36,7 @@ impl Detector for Rumormill {
     fn start(me: usize, nodes: usize, seed: u64, outputs: &mut Outputs) -> Self {
         let peer = |node| SocketPeer::new(address(node), EPOCH);
         let others = (0..nodes).filter(|&node| node != me).map(peer);
-        let machine = Membership::new(Settings::local_network(), Profile::default(), []);
+        let machine = Membership::new(Config::default().membership(), Profile::default(), []);
         let mut rumormill = Self {
             me,
             node: Node::new(Neighborhood::of(peer(me), others), machine),
