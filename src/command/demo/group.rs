@@ -9,6 +9,7 @@ use rumormill::rumor::Notice;
 use rumormill::trace::Title;
 use rumormill::{Bias, Node, SocketPeer};
 use tokio::sync::mpsc;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
 use super::Machine;
@@ -82,13 +83,10 @@ impl Group {
         timeout_at(late, self.next()).await.ok().flatten()
     }
 
-    /// Stops all nodes, one after the other.
+    /// Stops all nodes at once, since each may wait for a handshake with one that has stopped.
     pub(super) async fn stop(&mut self) -> Result<Vec<Finished<Machine>>> {
-        let mut finished = Vec::new();
-        for node in self.nodes.drain(..) {
-            finished.push(node.shutdown().await?);
-        }
-        Ok(finished)
+        let stopping: JoinSet<_> = self.nodes.drain(..).map(Handle::shutdown).collect();
+        Ok(stopping.join_all().await.into_iter().collect::<Result<_, _>>()?)
     }
 }
 
