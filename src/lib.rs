@@ -1,6 +1,9 @@
 //! Gossip protocols as pure state machines. The machine that runs on sockets is the machine that was
 //! model-checked.
 //!
+//! To join a cluster, start at [`cluster`]: it has `Cluster` for tokio, and [`Endpoint`](cluster::Endpoint) for any other
+//! runtime. To write a protocol, start at [`Protocol`].
+//!
 //! This package contains the other packages of the project:
 //!
 //! - everything of [`rumormill_core`]: the contract (three small interfaces from which every gossip

@@ -5,13 +5,14 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, anyhow};
 use clap::Args;
-use rumormill::trace::{Replayed, Title};
+use rumormill::cluster::MACHINE;
+use rumormill::trace::{ReplayError, Replayed, Title};
 use serde::Serialize;
 
 use super::Outcome;
 use super::machines::replay_any;
 use super::output::progress::Progress;
-use super::output::{Output, printable, shorten};
+use super::output::{Output, printable, say_aside, shorten};
 use super::signals::end_when_asked;
 
 /// Run recorded nodes again, and check that they do exactly the same
@@ -24,6 +25,10 @@ pub(crate) struct Arguments {
     #[arg(long)]
     json: bool,
 }
+
+/// The steps in which the node differs from a released one.
+const CHANGES: &str = "a trace of release f6fc386 differs where the node has changed since: it announces unchanged tags at \
+    once, and accepts the messages of a node with a slightly different --max-datagram";
 
 #[derive(Serialize)]
 struct Report {
@@ -75,6 +80,9 @@ fn replay_file(file: &Path) -> Result<Report> {
         anyhow!("{file} is a trace of `{machine}`, which this program does not know; use the one that wrote it")
     })?;
     let difference = replayed.as_ref().err().map(ToString::to_string);
+    if title.machine == MACHINE && matches!(replayed, Err(ReplayError::Differs { .. })) {
+        say_aside(CHANGES);
+    }
     let Replayed { nodes, steps, draws, effects } = replayed.unwrap_or_default();
     Ok(Report {
         file: file.into(),

@@ -10,10 +10,8 @@
 //! a message that was acknowledged reaches the application.
 
 use super::{Endpoint, Request, Warning};
-use crate::SocketPeer;
-use crate::protocols::streams;
-use crate::stacks::delivery;
-use crate::stacks::standard::Message;
+use crate::stacks::standard::{Message, Standard};
+use crate::{Protocol, SocketPeer};
 
 const RESUME: usize = 1 << 19;
 const PAUSE: usize = 1 << 20;
@@ -53,7 +51,6 @@ impl Endpoint {
     }
 
     pub(super) fn must_discard(&self, message: &Message<SocketPeer>) -> bool {
-        let Message::Delivery(delivery::Message::Streams(message)) = message else { return false };
-        matches!(message, streams::Message::Part { .. }) && self.total_backlog() >= DISCARD
+        Standard::is_reliable(message) && self.total_backlog() >= DISCARD
     }
 }

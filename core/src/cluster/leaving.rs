@@ -12,9 +12,9 @@ use core::time::Duration;
 
 use super::config::BATCHING_DELAY;
 use super::{Endpoint, Request};
-use crate::SocketPeer;
 use crate::endpoint::SendFailure;
 use crate::protocols::streams::Stream;
+use crate::{Protocol, SocketPeer};
 
 /// How long the announcement waits for handshakes. Our choice: a distant node answers in this time,
 /// even if a datagram is lost.
@@ -75,7 +75,7 @@ impl Endpoint {
     /// # Errors
     /// The messages for which that is not known.
     pub fn flushed(&self) -> Result<(), Unconfirmed> {
-        let own = self.own_stream();
+        let own = &self.node().protocol.delivery.streams.streams()[0];
         let (first, sent) = (complete_before(own, own.copied), self.metrics.sent);
         if first < sent { Err(Unconfirmed { first, last: sent - 1 }) } else { Ok(()) }
     }
@@ -103,15 +103,7 @@ impl Endpoint {
     }
 
     fn is_idle(&self) -> bool {
-        let (own, view) = (self.own_stream(), &self.node().neighborhood);
-        let mut children = own.subscribers.iter().filter(|child| view.contains(&child.peer));
-        self.flushed().is_ok()
-            && self.confirming.is_empty()
-            && children.all(|child| child.acknowledged == own.next)
-    }
-
-    fn own_stream(&self) -> &Stream<SocketPeer> {
-        &self.node().protocol.delivery.streams.streams()[0]
+        self.confirming.is_empty() && self.node().protocol.is_flushed(&self.node().neighborhood)
     }
 }
 

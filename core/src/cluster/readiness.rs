@@ -247,7 +247,10 @@ impl Endpoint {
 
     pub(super) fn on_mismatch(&mut self, peer: SocketAddr, mismatch: Mismatch) {
         let state = &mut self.connectivity;
-        state.seeds.entry(SocketPeer::contact(peer)).and_modify(|known| *known = Some(mismatch));
+        // A peer may only have forwarded a message that exceeds a limit.
+        if !matches!(mismatch, Mismatch::Limit { .. }) {
+            state.seeds.entry(SocketPeer::contact(peer)).and_modify(|it| *it = Some(mismatch));
+        }
         if state.may_warn(self.now, Subject::Setting(peer, mismatch)) {
             self.warn(Warning::Mismatch(peer, mismatch));
         }

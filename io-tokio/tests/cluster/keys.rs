@@ -5,8 +5,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use rumormill_core::{Epoch, SocketPeer};
-use rumormill_tokio::cluster::{Endpoint, Event, NextKey, RotateOptions,
-    Cluster, ClusterBuilder, Member, MemoryNetwork, Rotation, RotationError,
+use rumormill_tokio::cluster::{
+    Cluster, ClusterBuilder, Endpoint, Event, Member, MemoryNetwork, NextKey, RotateOptions,
+    Rotation, RotationError,
 };
 use rumormill_tokio::rotation::Progress;
 use rumormill_tokio::{Key, KeyId, KeyRing};
@@ -204,7 +205,9 @@ fn rotate_endpoints(both_store: bool) -> Result<std::result::Result<Rotation, Ro
         }
         while let Some(event) = node.poll_event() {
             match (event, node.key_ring()) {
-                (Event::StoreKeys { .. }, Some(keys)) if both_store || source == addresses[0] => node.keys_stored(now, keys.ids()),
+                (Event::StoreKeys { .. }, Some(keys)) if both_store || source == addresses[0] => {
+                    node.keys_stored(now, keys.ids())
+                }
                 (Event::RotationEnded(_, result), _) => return Ok(result.map(|it| *it)),
                 _ => {}
             }
