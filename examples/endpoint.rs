@@ -14,7 +14,8 @@ pub(crate) fn main() -> Result<(), Box<dyn std::error::Error>> {
     let seed = env::var("SEED").unwrap_or("127.0.0.1:7101".into()).parse()?;
     let (keys, mut entropy) = (fs::read_to_string("group.key")?.parse()?, [0; 32]);
     getrandom::fill(&mut entropy)?;
-    let mut node = Endpoint::builder().seeds([seed]).keys(keys).start(id, &entropy, 0 * MS)?;
+    let builder = Endpoint::builder().seeds([seed]).keys(keys);
+    let mut node = builder.start(id, &entropy, start.elapsed())?;
 
     let (input, lines) = sync_channel(1);
     thread::spawn(move || io::stdin().lines().try_for_each(|it| input.send(it.map(Bytes::from))));

@@ -1,5 +1,7 @@
 //! Runs a rumormill machine on a UDP socket, with tokio.
 //!
+//! Applications use [`Cluster`]. The rest of this page is about the low-level API, for a protocol of your own.
+//!
 //! [`spawn`] binds a socket and starts one task that owns the machine, its timers and the socket. The
 //! [`Handle`] passes requests to the machine and returns its [`Notices`] and the [`Counters`]. [`Handle::send`]
 //! proves how far a message has spread.
