@@ -13,6 +13,7 @@ mod config;
 mod duplicates;
 mod endpoint;
 mod event;
+mod inbound;
 mod keys;
 mod leaving;
 mod member;

@@ -68,7 +68,7 @@ fn segments_beyond_the_backlog_limit_are_discarded_and_fetched_again() {
     for _ in 0..MESSAGES {
         nodes.all[0].broadcast(nodes.now, "").expect("the store has capacity");
     }
-    (0..10).for_each(|_| nodes.pass(10 * MS));
+    (0..30).for_each(|_| nodes.pass(10 * MS));
     let metrics = nodes.all[1].metrics();
     assert!(metrics.discarded_segments > 0 && metrics.delivered < MESSAGES, "{metrics:?}");
     assert!(nodes.all[0].metrics().unconfirmed >= MESSAGES - metrics.delivered);
@@ -80,6 +80,17 @@ fn segments_beyond_the_backlog_limit_are_discarded_and_fetched_again() {
         read += nodes.read(1);
     }
     assert_eq!(read, MESSAGES);
+}
+
+#[test]
+fn a_burst_of_short_messages_is_delivered_in_short_turns() {
+    let mut nodes = Nodes::new(2, &Config::default());
+    for _ in 0..50_000 {
+        nodes.all[0].broadcast(nodes.now, "y").expect("the store has capacity");
+    }
+    let turns: Vec<_> = (0..100).map(|_| (nodes.pass(10 * MS), nodes.read(1)).1).collect();
+    assert!(turns.iter().all(|&read| read < 3000), "{turns:?}");
+    assert_eq!(turns.iter().sum::<u64>(), 50_000);
 }
 
 /// A segment is stored, so it has a buffer. The messages within it need none.

@@ -232,7 +232,7 @@ impl Cluster {
     /// polled, the departure goes on even if the future is dropped.
     ///
     /// # Errors
-    /// The messages that no other member has confirmed. The node has stopped nevertheless.
+    /// The messages that a live member has not confirmed; see [`Endpoint::flushed`]. The node has stopped nevertheless.
     pub async fn leave(&self) -> Result<(), Unconfirmed> {
         self.leave_within(FLUSH_TIMEOUT).await
     }
@@ -240,7 +240,7 @@ impl Cluster {
     /// As [`leave`](Self::leave), with another timeout for the flush.
     ///
     /// # Errors
-    /// The messages that no other member has confirmed.
+    /// The messages that a live member has not confirmed.
     pub async fn leave_within(&self, timeout: Duration) -> Result<(), Unconfirmed> {
         self.shared.update(|state, now| state.endpoint.leave(now, timeout));
         self.closed().await;

@@ -72,6 +72,12 @@ impl FromStr for KeyRing {
     }
 }
 
+impl From<Key> for KeyRing {
+    fn from(key: Key) -> Self {
+        Self::new(key)
+    }
+}
+
 impl From<keys::KeyRing> for KeyRing {
     fn from(ring: keys::KeyRing) -> Self {
         Self(ring)

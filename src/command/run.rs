@@ -117,18 +117,19 @@ async fn serve(
     };
 
     log.flush();
-    tokio::select! {
-        // The summary reports unconfirmed messages.
-        _ = cluster.leave_within(FLUSH_TIMEOUT) => {}
-        () = printer.run() => {}
-    }
+    let (flushed, ()) = tokio::join!(cluster.leave_within(FLUSH_TIMEOUT), async {
+        tokio::select! {
+            () = printer.run() => {}
+            () = cluster.closed() => {}
+        }
+    });
     let saved = match (&settings.record, cluster.take_trace()) {
         (Some(path), Some(trace)) => save(path, &trace, cluster.is_encrypted()),
         _ => Ok(()),
     };
     let searches = input.await?;
     ended?;
-    summary::print(&cluster, printer, &log, searches);
+    summary::print(&cluster, printer, &log, searches, flushed);
     #[cfg(unix)]
     if let Some(control) = control {
         control.closed().await;

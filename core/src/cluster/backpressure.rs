@@ -8,26 +8,59 @@
 //!
 //! The machine acknowledges a message when it delivers it. So nothing is dropped after that point:
 //! a message that was acknowledged reaches the application.
+//!
+//! Applications that wait to send before they read on can block each other for ever. Each node in
+//! such a cycle is paused, has a blocked sender, and sees no event read. That ends with
+//! [`SendError::Deadlock`].
 
-use super::{Endpoint, Request, Warning};
-use crate::stacks::standard::{Message, Standard};
-use crate::{Protocol, SocketPeer};
+use core::time::Duration;
+
+use super::{Endpoint, Request, SendError, Warning};
 
 const RESUME: usize = 1 << 19;
 const PAUSE: usize = 1 << 20;
 /// Our choice: the segments in flight need less, unless many nodes send.
 const DISCARD: usize = 16 << 20;
 
+#[derive(Default)]
+pub(super) struct Backpressure {
+    /// The bytes of events that wait in the application.
+    backlog: usize,
+    /// When the senders stop waiting for this node.
+    stalled_at: Option<Duration>,
+    /// When a blocked sender of this node counts as deadlocked, unless an event is read before.
+    deadlocked_at: Option<Duration>,
+}
+
 impl Endpoint {
     /// Reports the size of the events that the application has polled and not yet handled, in bytes.
     /// Call it if you pass events on to a queue of your own: they then cause backpressure, as events
     /// that were not polled do.
     pub fn set_backlog(&mut self, bytes: usize) {
-        self.backlog = bytes;
+        if bytes < self.backpressure.backlog {
+            self.on_event_read();
+        }
+        self.backpressure.backlog = bytes;
+    }
+
+    /// A deadlock is reported until the node resumes. Otherwise each event would take a stall timeout.
+    pub(super) fn on_event_read(&mut self) {
+        self.backpressure.deadlocked_at.take_if(|at| *at > self.now);
+    }
+
+    /// Whether a message of this node can be sent, given whether it fits.
+    pub(super) fn check_flow(&mut self, fits: bool) -> Result<(), SendError> {
+        if fits || !self.metrics.paused {
+            self.backpressure.deadlocked_at = None;
+            return if fits { Ok(()) } else { Err(SendError::Blocked) };
+        }
+        let deadline = self.now.saturating_add(self.config.stall_timeout);
+        let is_deadlocked = *self.backpressure.deadlocked_at.get_or_insert(deadline) <= self.now;
+        Err(if is_deadlocked { SendError::Deadlock } else { SendError::Blocked })
     }
 
     fn total_backlog(&self) -> usize {
-        self.backlog.saturating_add(self.events.bytes())
+        self.backpressure.backlog.saturating_add(self.events.bytes())
     }
 
     /// Whether the node has to pause or to resume.
@@ -42,15 +75,17 @@ impl Endpoint {
         if self.must_adjust_flow() {
             let paused = !self.metrics.paused;
             self.metrics.paused = paused;
-            self.stalled_at = paused.then(|| self.now.saturating_add(self.config.stall_timeout));
+            self.backpressure.stalled_at =
+                paused.then(|| self.now.saturating_add(self.config.stall_timeout));
+            self.backpressure.deadlocked_at = None;
             self.request(Request::accept(!paused));
         }
-        if self.stalled_at.take_if(|at| *at <= self.now).is_some() {
+        if self.backpressure.stalled_at.take_if(|at| *at <= self.now).is_some() {
             self.warn(Warning::SlowConsumer);
         }
     }
 
-    pub(super) fn must_discard(&self, message: &Message<SocketPeer>) -> bool {
-        Standard::is_reliable(message) && self.total_backlog() >= DISCARD
+    pub(super) fn must_discard(&self) -> bool {
+        self.total_backlog() >= DISCARD
     }
 }

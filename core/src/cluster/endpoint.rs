@@ -7,10 +7,12 @@ use core::fmt;
 use core::net::SocketAddr;
 use core::time::Duration;
 
+use super::backpressure::Backpressure;
 use super::config::millionths;
 use super::duplicates::Duplicates;
+use super::inbound::Inbound;
 use super::keys::KeyJobs;
-use super::leaving::Phase;
+use super::leaving::Departure;
 use super::readiness::Connectivity;
 use super::recent::Recent;
 use super::roster::{self, Roster};
@@ -68,18 +70,16 @@ use crate::stacks::standard::Standard;
 pub struct Endpoint {
     pub(super) config: Config,
     pub(super) driver: Driver<Standard<SocketPeer>>,
-    pub(super) phase: Phase,
+    pub(super) departure: Departure,
     /// The latest time that the caller has passed.
     pub(super) now: Duration,
     /// The same moment as the time since 1970.
     pub(super) system_time: Duration,
     next_review: Duration,
 
+    pub(super) inbound: Inbound,
     pub(super) events: EventQueue,
-    /// The bytes of events that wait in the application.
-    pub(super) backlog: usize,
-    /// When the senders stop waiting for a paused node.
-    pub(super) stalled_at: Option<Duration>,
+    pub(super) backpressure: Backpressure,
     pub(super) duplicates: Duplicates,
 
     pub(super) roster: Roster,
@@ -110,13 +110,13 @@ impl Endpoint {
         let id = driver.node().me();
         let mut endpoint = Self {
             driver,
-            phase: Phase::Running,
+            departure: Departure::default(),
             now,
             system_time: Duration::from_millis(id.epoch().0),
             next_review: now,
+            inbound: Inbound::default(),
             events: EventQueue::default(),
-            backlog: 0,
-            stalled_at: None,
+            backpressure: Backpressure::default(),
             duplicates: Duplicates::default(),
             roster: Roster::default(),
             connectivity: Connectivity::new(id, seeds, now),
@@ -142,11 +142,7 @@ impl Endpoint {
         self.adjust_flow();
         if let Some((from, message)) = self.driver.receive(self.now, source, datagram) {
             self.connectivity.heard = self.now;
-            if self.must_discard(&message) {
-                self.metrics.discarded_segments += 1;
-            } else {
-                self.driver.handle_message(self.now, from, message);
-            }
+            self.receive(from, message);
         }
         self.drain();
         self.continue_joining();
@@ -160,6 +156,7 @@ impl Endpoint {
         }
         self.advance(now);
         self.adjust_flow();
+        self.begin_turn();
         self.driver.handle_timeout(self.now);
         self.drain();
         if self.next_review <= self.now {
@@ -174,9 +171,9 @@ impl Endpoint {
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Duration> {
         let deadlines = [
-            self.must_adjust_flow().then_some(self.now),
+            (self.must_adjust_flow() || !self.inbound.is_empty()).then_some(self.now),
             self.driver.poll_timeout(),
-            self.phase.deadline(self.now),
+            self.departure.deadline(),
             self.connectivity.deadline().filter(|_| !self.is_leaving()),
             Some(self.next_review),
         ];
@@ -212,7 +209,7 @@ impl Endpoint {
 
     /// The next event. A backlog of 1 MiB slows the senders.
     pub fn poll_event(&mut self) -> Option<Event> {
-        self.events.pop()
+        self.events.pop().inspect(|_| self.on_event_read())
     }
 
     /// States the time since 1970 at the moment `now`. Optional: the node otherwise counts on from
@@ -347,6 +344,9 @@ impl Endpoint {
         let (members, me) = (self.members(), self.id());
         let live = members.iter().filter(|member| member.is_live());
         if self.config.overlay.is_some() {
+            for member in self.roster.displaced(&members) {
+                self.emit(Event::Removed(member));
+            }
             for member in live.filter(|member| member.id != me) {
                 if !self.roster.get(member.id).is_some_and(Member::is_live) {
                     self.emit(Event::Joined(member.clone()));
@@ -361,6 +361,7 @@ impl Endpoint {
         self.connectivity.is_isolated = self.is_isolated(&members);
         self.review_recent(&members);
         self.roster.replace(members);
+        self.departure.newcomers.retain(|id| self.roster.get(*id).is_some());
         let streams = self.driver.node().protocol.delivery.streams.streams();
         let has_stream = |id| streams.iter().any(|stream| stream.origin == id);
         self.duplicates.forget(|id| self.roster.get(id).is_some() || has_stream(id));

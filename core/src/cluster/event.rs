@@ -56,6 +56,8 @@ pub enum Event {
     Failed(Member),
     /// A member has left.
     Left(Member),
+    /// In an overlay: a shuffle has taken a member out of the partial view. It may still be running.
+    Removed(Member),
     /// A recipient has acknowledged a confirmed message of this node. `Cluster` reports this through
     /// the message's `Sent` instead.
     #[non_exhaustive]
@@ -66,6 +68,7 @@ pub enum Event {
         by: SocketPeer,
     },
     /// The outcome of a confirmed message of this node. Each has one, unless the node stops first.
+    /// `Cluster` also returns it to the sender.
     #[non_exhaustive]
     Outcome {
         /// The message.

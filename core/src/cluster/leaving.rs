@@ -2,49 +2,77 @@
 //!
 //! ```text
 //! accept no further messages of the application
-//! wait until delayed acknowledgements have left, the children in this node's broadcast tree have
-//!     all its messages, and all confirmations have an outcome; or until the timeout
+//! wait until delayed acknowledgements have left, and all confirmations have an outcome
+//! ask the live members until each has all messages of this node; or until the timeout
 //! announce the departure
 //! wait for the handshakes that the announcement needs
 //! ```
+//!
+//! A copy at one member is not enough: that member may leave, too, before the others have read it.
 
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use core::fmt;
 use core::time::Duration;
 
 use super::config::BATCHING_DELAY;
-use super::{Endpoint, Request};
+use super::{Endpoint, Member, Request};
 use crate::endpoint::SendFailure;
+use crate::protocols::reach;
 use crate::protocols::streams::Stream;
+use crate::stacks::delivery::Message::Reach;
+use crate::stacks::standard::Message;
 use crate::{Protocol, SocketPeer};
 
 /// How long the announcement waits for handshakes. Our choice: a distant node answers in this time,
 /// even if a datagram is lost.
 const LINGER: Duration = Duration::from_millis(400);
 
-/// Messages of this node that no other member has acknowledged.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("no other member has confirmed messages {first} to {last}; they may be lost")]
+/// The time between two acknowledgement requests. Our choice: a short flush has many attempts.
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Messages of this node that a live member has not acknowledged, or that no other node has.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub struct Unconfirmed {
     /// The sequence number of the first.
     pub first: u64,
     /// The sequence number of the last.
     pub last: u64,
+    /// The live members that may lack some of them.
+    pub silent: Vec<Member>,
 }
 
-#[derive(Clone, Copy, PartialEq)]
-pub(super) enum Phase {
+#[derive(Default)]
+pub(super) struct Departure {
+    phase: Phase,
+    /// The members that have joined since the latest message. A flush does not wait for them.
+    pub(super) newcomers: BTreeSet<SocketPeer>,
+    /// The members for which the flush waits, each with the first message that it may lack.
+    lagging: BTreeMap<SocketPeer, u64>,
+}
+
+#[derive(Clone, Copy, PartialEq, Default)]
+enum Phase {
+    #[default]
     Running,
-    Flushing { earliest: Duration, latest: Duration },
-    Announcing { latest: Duration },
+    Flushing {
+        retry: Duration,
+        earliest: Duration,
+        latest: Duration,
+    },
+    Announcing {
+        latest: Duration,
+    },
     Closed,
 }
 
-impl Phase {
-    pub(super) fn deadline(self, now: Duration) -> Option<Duration> {
-        match self {
-            Self::Flushing { earliest, latest } if now < earliest => Some(earliest.min(latest)),
-            Self::Flushing { latest, .. } | Self::Announcing { latest } => Some(latest),
-            Self::Running | Self::Closed => None,
+impl Departure {
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        match self.phase {
+            Phase::Flushing { retry, latest, .. } => Some(retry.min(latest)),
+            Phase::Announcing { latest } => Some(latest),
+            Phase::Running | Phase::Closed => None,
         }
     }
 }
@@ -56,54 +84,124 @@ impl Endpoint {
     /// datagrams are sent. Then check [`flushed`](Self::flushed).
     pub fn leave(&mut self, now: Duration, timeout: Duration) {
         self.advance(now);
-        if !self.is_leaving() {
-            let (earliest, latest) = (now + 2 * BATCHING_DELAY, now.saturating_add(timeout));
-            self.phase = Phase::Flushing { earliest, latest };
+        if self.is_leaving() {
+            return;
+        }
+        let (earliest, latest) = (now + 2 * BATCHING_DELAY, now.saturating_add(timeout));
+        self.departure.phase = Phase::Flushing { retry: earliest, earliest, latest };
+        let is_offered = self.own_stream().is_told(&self.config.streams())
+            || self.first_uncopied() < self.metrics.sent;
+        if is_offered && self.config.overlay.is_none() {
+            let Departure { newcomers, lagging, .. } = &mut self.departure;
+            let members = self.driver.node().neighborhood.peers().iter();
+            lagging.extend(members.filter(|id| !newcomers.contains(id)).map(|id| (*id, 0)));
         }
     }
 
     /// Stops the node at once, as a crash would. Its state can still be read.
     pub fn abort(&mut self) {
-        self.phase = Phase::Closed;
+        self.departure.phase = Phase::Closed;
         while self.driver.poll_transmit(1).is_some() {
             self.driver.transmit_failed(SendFailure::OTHER);
         }
     }
 
-    /// Whether another member has every message of this node, so that they spread without it.
+    /// After [`leave`](Self::leave): whether every live member has received the messages of this
+    /// node, or has reported them as missed. Members that joined after the last one do not count.
+    /// In an overlay, only the node's children in its broadcast tree count.
     ///
     /// # Errors
-    /// The messages for which that is not known.
+    /// The messages for which that is not known, or which no other node has.
     pub fn flushed(&self) -> Result<(), Unconfirmed> {
-        let own = &self.node().protocol.delivery.streams.streams()[0];
-        let (first, sent) = (complete_before(own, own.copied), self.metrics.sent);
-        if first < sent { Err(Unconfirmed { first, last: sent - 1 }) } else { Ok(()) }
+        let (own, view) = (self.own_stream(), &self.node().neighborhood);
+        let children = own.subscribers.iter().filter(|child| view.contains(&child.peer));
+        let children = children.map(|it| (it.peer, complete_before(own, it.acknowledged)));
+        let mut lagging = self.departure.lagging.clone();
+        lagging.extend(children);
+        lagging.retain(|id, next| *next < self.metrics.sent && view.contains(id));
+        let first = lagging.values().copied().fold(self.first_uncopied(), u64::min);
+        if first == self.metrics.sent {
+            return Ok(());
+        }
+        let silent = lagging.into_keys().map(|id| self.describe(id)).collect();
+        Err(Unconfirmed { first, last: self.metrics.sent - 1, silent })
+    }
+
+    /// The first message of this node that no other node is known to have.
+    pub(super) fn first_uncopied(&self) -> u64 {
+        complete_before(self.own_stream(), self.own_stream().copied)
     }
 
     pub(super) fn is_leaving(&self) -> bool {
-        self.phase != Phase::Running
+        self.departure.phase != Phase::Running
     }
 
     pub(super) fn is_closed(&self) -> bool {
-        self.phase == Phase::Closed
+        self.departure.phase == Phase::Closed
+    }
+
+    /// A member has the messages of this node before `next`, or will never have them.
+    pub(super) fn on_flush_progress(&mut self, member: SocketPeer, next: u64) {
+        if next >= self.metrics.sent {
+            self.departure.lagging.remove(&member);
+        } else {
+            self.departure.lagging.entry(member).and_modify(|known| *known = next.max(*known));
+        }
     }
 
     pub(super) fn continue_leaving(&mut self) {
-        if let Phase::Flushing { earliest, latest } = self.phase
-            && (latest <= self.now || earliest <= self.now && (self.is_idle() || self.is_alone()))
-        {
-            self.request(Request::leave());
-            self.phase = Phase::Announcing { latest: self.now + LINGER };
+        if let Phase::Flushing { retry, earliest, latest } = self.departure.phase {
+            if retry <= self.now {
+                let retry = self.now + RETRY_INTERVAL;
+                self.departure.phase = Phase::Flushing { retry, earliest, latest };
+                self.ask_lagging();
+            }
+            if latest <= self.now || earliest <= self.now && (self.is_idle() || self.is_alone()) {
+                self.request(Request::leave());
+                self.departure.phase = Phase::Announcing { latest: self.now + LINGER };
+            }
         }
-        if let Phase::Announcing { latest } = self.phase
+        if let Phase::Announcing { latest } = self.departure.phase
             && (latest <= self.now || !self.driver.is_handshaking())
         {
-            self.phase = Phase::Closed;
+            self.departure.phase = Phase::Closed;
+        }
+    }
+
+    /// A member remembers one request of each node, so those of confirmations come first.
+    fn ask_lagging(&mut self) {
+        let view = &self.driver.node().neighborhood;
+        self.departure.lagging.retain(|id, _| view.contains(id));
+        if self.confirming.is_empty() {
+            let key = self.node().protocol.delivery.reach.key();
+            for (&member, &number) in &self.departure.lagging {
+                let request = Message::Delivery(Reach(reach::Message::Ask { key, number }));
+                self.driver.send(self.now, &[member], &request);
+            }
         }
     }
 
     fn is_idle(&self) -> bool {
-        self.confirming.is_empty() && self.node().protocol.is_flushed(&self.node().neighborhood)
+        self.confirming.is_empty()
+            && self.departure.lagging.is_empty()
+            && self.node().protocol.is_flushed(&self.node().neighborhood)
+    }
+
+    fn own_stream(&self) -> &Stream<SocketPeer> {
+        &self.node().protocol.delivery.streams.streams()[0]
+    }
+}
+
+impl fmt::Display for Unconfirmed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.silent[..] {
+            [] => write!(f, "no other member has confirmed")?,
+            [member] => write!(f, "{member} has not confirmed")?,
+            [member, ..] => {
+                write!(f, "{} members, such as {member}, have not confirmed", self.silent.len())?
+            }
+        }
+        write!(f, " messages {} to {}; they may be lost", self.first, self.last)
     }
 }
 

@@ -51,7 +51,7 @@ impl Endpoint {
     #[must_use]
     pub fn metrics(&self) -> Metrics {
         Metrics {
-            unconfirmed: self.flushed().map_or_else(|it| it.last - it.first + 1, |()| 0),
+            unconfirmed: self.metrics.sent - self.first_uncopied(),
             separations: self.separations.count,
             counters: self.driver.counters(),
             ..self.metrics.clone()

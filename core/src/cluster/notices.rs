@@ -63,7 +63,12 @@ impl Endpoint {
         use MemberState::{Alive, Failed, Left, Suspected};
         use membership::Notice as List;
         match notice {
-            List::Joined(id) => self.on_profile(Event::Joined, id),
+            List::Joined(id) => {
+                if self.has_joined() {
+                    self.departure.newcomers.insert(id);
+                }
+                self.on_profile(Event::Joined, id);
+            }
             List::Described(id) => self.on_profile(Event::Updated, id),
             List::Recovered(id) => self.on_change(Event::Recovered, id, (Alive, None)),
             List::Left(id) => self.on_change(Event::Left, id, (Left, None)),

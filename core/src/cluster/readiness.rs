@@ -5,8 +5,9 @@ use core::net::SocketAddr;
 use core::time::Duration;
 
 use super::config::MAX_DATAGRAM_TAG;
+use super::requirement::missing;
 use super::roster::neighbors;
-use super::{Endpoint, Member, MemberState, Request, Warning};
+use super::{Endpoint, Member, Request, Warning};
 use crate::endpoint::Mismatch;
 use crate::stacks::provider::Provider;
 use crate::wire::DEFAULT_MAX_DATAGRAM;
@@ -178,8 +179,7 @@ impl Endpoint {
 
     /// Failed members are forgotten after some time, which does not bring them back.
     pub(super) fn is_isolated(&self, members: &[Member]) -> bool {
-        let has_failed = |member: &Member| member.state == MemberState::Failed;
-        self.is_alone() && (self.connectivity.is_isolated || members.iter().any(has_failed))
+        self.is_alone() && (self.connectivity.is_isolated || missing(members).next().is_some())
     }
 
     /// Whether the node has the whole member list. A node with seeds is no cluster of its own.

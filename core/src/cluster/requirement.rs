@@ -57,19 +57,21 @@ impl Recipients {
     }
 
     pub(super) fn select(&self, members: &[Member]) -> Vec<SocketPeer> {
-        let is_failed = |member: &Member| !self.only_live && member.state == MemberState::Failed;
-        // A successor has started later. Two processes that share a name may both be running.
-        let named = members.iter().filter(|member| !member.name().is_empty());
-        let starts: BTreeSet<_> = named.map(|it| (it.name(), it.id.epoch())).collect();
-        let is_replaced = |member: &Member| {
-            let next = starts.range((member.name(), member.id.epoch())..).nth(1);
-            next.is_some_and(|(name, _)| *name == member.name())
-        };
-        let counts = |member: &&Member| {
-            (member.is_live() || is_failed(member) && !is_replaced(member)) && self.matches(member)
-        };
-        members.iter().filter(counts).map(Member::id).collect()
+        let live = members.iter().filter(|member| member.is_live());
+        let failed = missing(members).filter(|_| !self.only_live);
+        live.chain(failed).filter(|member| self.matches(member)).map(Member::id).collect()
     }
+}
+
+/// The failed members that no later process with the same name has replaced.
+pub(super) fn missing(members: &[Member]) -> impl Iterator<Item = &Member> {
+    // A successor has started later. Two processes that share a name may both be running.
+    let named = members.iter().filter(|member| !member.name().is_empty());
+    let starts: BTreeSet<_> = named.map(|it| (it.name(), it.id.epoch())).collect();
+    members.iter().filter(|member| member.state == MemberState::Failed).filter(move |member| {
+        let next = starts.range((member.name(), member.id.epoch())..).nth(1);
+        next.is_none_or(|(name, _)| *name != member.name())
+    })
 }
 
 /// A delivery requirement. By default, all members must acknowledge within ten seconds.

@@ -43,6 +43,12 @@ impl Roster {
         member
     }
 
+    /// The live members that are not among these, which are ordered by identity.
+    pub(super) fn displaced(&self, members: &[Member]) -> Vec<Member> {
+        let is_gone = |it: &&Member| members.binary_search_by_key(&it.id, Member::id).is_err();
+        self.0.values().filter(|it| it.is_live()).filter(is_gone).cloned().collect()
+    }
+
     pub(super) fn replace(&mut self, members: Vec<Member>) {
         self.0 = members.into_iter().map(|member| (member.id.to_contact(), member)).collect();
     }

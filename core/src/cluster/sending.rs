@@ -20,9 +20,16 @@ pub enum SendError {
     /// It is longer than [`MAX_MESSAGE`].
     #[error(transparent)]
     TooLong(#[from] PayloadTooLong),
-    /// Backpressure: earlier messages are still in flight.
+    /// Backpressure: earlier messages are still in flight, or 1,000 confirmations are in progress.
     #[error("earlier messages are still in flight, so this one was not sent; try again later")]
     Blocked,
+    /// The message was blocked for the stall timeout, in which the application read no event although
+    /// it is behind. The other members may be waiting for this node in the same way.
+    #[error(
+        "the cluster accepts no messages while this node's events are unread, so this one was not sent; \
+         read the events independently of sending"
+    )]
+    Deadlock,
     /// The node does not have the member list, so it cannot know the recipients.
     #[error(
         "the node does not reach its cluster, so it does not know the members; check its seeds"
@@ -109,19 +116,26 @@ impl Endpoint {
         Ok(progress)
     }
 
+    /// `false` while [`send`](Self::send) is blocked by the confirmations in progress. These do not
+    /// block a [`broadcast`](Self::broadcast).
+    #[must_use]
+    pub fn has_confirmation_slot(&self) -> bool {
+        self.is_leaving() || self.node().protocol.delivery.reach.has_room()
+    }
+
     fn admit(&mut self, now: Duration, payload: &Bytes) -> Result<(), SendError> {
         self.advance(now);
         PayloadTooLong::check(payload, MAX_MESSAGE as u32)?;
         if self.is_leaving() {
             return Err(SendError::Closed);
         }
-        let has_capacity = self.node().protocol.delivery.streams.has_room(payload.len());
-        if has_capacity { Ok(()) } else { Err(SendError::Blocked) }
+        self.check_flow(self.node().protocol.delivery.streams.has_room(payload.len()))
     }
 
     fn count_sent(&mut self, payload: &[u8]) -> u64 {
         let sequence = self.metrics.sent;
         self.metrics.sent += 1;
+        self.departure.newcomers.clear();
         self.recent.push(Id { origin: self.id(), sequence }, payload, self.system_time);
         sequence
     }

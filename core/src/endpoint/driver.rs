@@ -125,6 +125,12 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         self.step(now, Event::Request(request), Step::Other);
     }
 
+    /// Sends a message that the machine has not produced. Answers to it are recorded as usual.
+    pub(crate) fn send(&mut self, now: Duration, to: &[SocketPeer], message: &X::Message) {
+        self.outbound.send(&mut self.sessions, MAGIC, to, message, &mut self.counters.outgoing);
+        self.arm_handshake_timer(now);
+    }
+
     /// Fires the timers that are due. An early call does nothing.
     pub fn handle_timeout(&mut self, now: Duration) {
         if self.handshake_deadline.take_if(|deadline| *deadline <= now).is_some() {

@@ -142,7 +142,13 @@ impl<P: Peer> Prover<P> {
         self.polls.iter().map(Poll::followed).sum()
     }
 
-    fn has_room(&self) -> bool {
+    /// What the answers to this process must contain.
+    pub(crate) fn key(&self) -> u64 {
+        self.key
+    }
+
+    /// Whether another message can be followed.
+    pub(crate) fn has_room(&self) -> bool {
         self.leaving.is_none() && self.followed() < self.settings.messages as usize
     }
 

@@ -220,7 +220,8 @@ impl ClusterBuilder {
     }
 
     /// Starts the node on the current runtime. It joins in the background, and never gives up: use this if the seeds may
-    /// start later. Without [`bind`](Self::bind), it waits for the address of a seed.
+    /// start later. Without [`bind`](Self::bind), it first needs the address of a seed, within the
+    /// [timeout](Self::join_timeout).
     ///
     /// # Errors
     /// If a setting is invalid, the key file cannot be used, or the socket cannot be bound.

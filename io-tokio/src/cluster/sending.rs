@@ -29,7 +29,7 @@ impl Cluster {
     /// If the future is dropped before it completes, the message was not sent.
     ///
     /// # Errors
-    /// If the message is longer than 1 MiB, or the node has left.
+    /// If the message is longer than 1 MiB, the node has left, or the wait may be a [deadlock](SendError::Deadlock).
     pub async fn broadcast(&self, payload: impl Into<Bytes>) -> Result<u64, SendError> {
         let payload = payload.into();
         self.in_turn(|state, now| state.endpoint.broadcast(now, payload.clone())).await
@@ -38,10 +38,21 @@ impl Cluster {
     /// Sends a message to all members, and finds out who has it. By default, [all](Recipients::all) members must
     /// acknowledge it within ten seconds.
     ///
-    /// An error means that the message was not sent. After any outcome, it may still spread.
+    /// An error means that the message was not sent. After any outcome, it may still spread. Up to 1,000 confirmations
+    /// are in progress at a time; further calls wait.
     pub fn send(&self, payload: impl Into<Bytes>) -> ConfirmedSend {
         let (cluster, payload) = (self.clone(), payload.into());
         ConfirmedSend { cluster, payload, requirement: Requirement::default() }
+    }
+
+    /// As [`in_turn`](Self::in_turn), once a confirmation can begin.
+    async fn with_slot<T>(
+        &self,
+        attempt: impl FnMut(&mut State, Duration) -> Result<T, SendError>,
+    ) -> Result<T, SendError> {
+        let _turn = self.shared.confirmation_turn.lock().await;
+        self.shared.wait(|state, _| state.endpoint.has_confirmation_slot().then_some(())).await;
+        self.in_turn(attempt).await
     }
 
     /// Repeats an attempt while it is blocked, after those of earlier callers.
@@ -108,7 +119,7 @@ impl ConfirmedSend {
             loop {
                 let progress = cluster.shared.progress.notified();
                 obstacle = SendError::Blocked;
-                match cluster.in_turn(&mut attempt).await {
+                match cluster.with_slot(&mut attempt).await {
                     Err(SendError::NotJoined) => obstacle = SendError::NotJoined,
                     result => return result,
                 }

@@ -33,6 +33,8 @@ pub(super) struct Shared {
     pub(super) subscribers: Mutex<Subscribers>,
     /// Senders wait for capacity in turn, so that short messages do not starve a long one.
     pub(super) turn: sync::Mutex<()>,
+    /// Confirmed sends wait for a slot in turn. Meanwhile they delay no broadcast.
+    pub(super) confirmation_turn: sync::Mutex<()>,
     /// Wakes the task.
     pub(super) work: Notify,
     /// Wakes the handles after each turn of the task.
@@ -77,6 +79,7 @@ impl Shared {
             }),
             subscribers: Mutex::default(),
             turn: sync::Mutex::default(),
+            confirmation_turn: sync::Mutex::default(),
             work: Notify::new(),
             progress: Notify::new(),
             is_closed: watch::Sender::new(false),

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use rumormill_tokio::cluster::{Cluster, MAX_MESSAGE, MemoryNetwork, Outcome};
-use tokio::time::sleep;
+use rumormill_tokio::cluster::{Cluster, MAX_MESSAGE, MemoryNetwork, Outcome, SendError};
+use tokio::time::{sleep, timeout};
 
 use crate::support::*;
 
@@ -77,4 +77,40 @@ async fn each_stream_gets_every_message_and_dropping_a_slow_one_releases_the_sen
     let (one, other, ()) = tokio::join!(arrivals(&mut one, 3), arrivals(&mut other, 3), release);
     assert_eq!([one, other], [[true; 3]; 2]);
     Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn applications_that_send_before_they_read_get_an_error_and_lose_nothing() -> Result {
+    let [a, b] = cluster(&MemoryNetwork::new(1)).await?;
+    let mut streams = [a.events(), b.events()];
+    let send = async |node: &Cluster| loop {
+        if let Err(error) = node.broadcast(vec![0; 100_000]).await {
+            return error;
+        }
+    };
+    let errors = timeout(secs(60), async { tokio::join!(send(&a), send(&b)) }).await?;
+    assert_eq!(errors, (SendError::Deadlock, SendError::Deadlock));
+    for (events, sender) in streams.iter_mut().zip([&b, &a]) {
+        assert!(!arrivals(events, sender.metrics().sent as usize).await.contains(&false));
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_consumers_that_keep_reading_are_no_deadlock() -> Result {
+    let [a, b] = cluster(&MemoryNetwork::new(1)).await?;
+    for mut events in [a.events(), b.events()] {
+        tokio::spawn(async move {
+            while events.next().await.is_some() {
+                sleep(secs(2)).await;
+            }
+        });
+    }
+    let send = async |node: &Cluster| {
+        for _ in 0..120 {
+            node.broadcast(vec![0; 100_000]).await?;
+        }
+        Result::Ok(())
+    };
+    tokio::try_join!(send(&a), send(&b)).map(drop)
 }

@@ -63,3 +63,32 @@ async fn nothing_waits_for_a_stopped_node_and_its_address_is_free() -> Result {
     assert!(node(&network).bind(a.address()).join().await?.id() > a.id());
     Ok(())
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_copy_at_a_member_that_leaves_too_is_no_flush() -> Result {
+    let [a, b, slow] = cluster(&MemoryNetwork::new(1)).await?;
+    let _unread = slow.events();
+    for sender in [&a, &b] {
+        for _ in 0..3000 {
+            sender.broadcast(vec![0; 1000]).await?;
+        }
+    }
+    let errors = <[_; 2]>::from(tokio::join!(a.leave(), b.leave()));
+    let errors = errors.map(|left| left.expect_err("a member lacks messages"));
+    assert_eq!(errors[0].first + errors[1].first, slow.metrics().delivered);
+    for error in errors {
+        assert!(error.last == 2999 && error.to_string().contains("(n2) has not confirmed"));
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_flush_does_not_wait_for_a_member_that_joined_after_the_last_message() -> Result {
+    let network = MemoryNetwork::new(1);
+    let [a, b] = cluster(&network).await?;
+    a.broadcast("early").await?;
+    let late = node(&network).seed(b.address()).join().await?;
+    until(|| a.members().len() == 3).await;
+    network.partition([late.address()], [a.address()]);
+    Ok(a.leave_within(secs(1)).await?)
+}

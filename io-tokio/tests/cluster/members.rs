@@ -1,6 +1,8 @@
 //! Membership events and readiness.
 
-use rumormill_tokio::cluster::{Event, Events, MemoryNetwork, NotReady, Warning};
+use std::collections::BTreeSet;
+
+use rumormill_tokio::cluster::{Event, Events, MemoryNetwork, NotReady, OverlayConfig, Warning};
 use tokio::time::sleep;
 
 use crate::support::*;
@@ -57,5 +59,42 @@ async fn a_long_separation_is_reported() -> Result {
     let is_it =
         |event| matches!(event, Event::Warning(Warning::Separation(it)) if it.id() == b.id());
     find(&mut a.events(), |event| is_it(event).then_some(())).await;
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_member_that_was_replaced_does_not_isolate_a_founder() -> Result {
+    let network = MemoryNetwork::new(1);
+    let [a, b] = cluster(&network).await?;
+    b.abort().await;
+    until(|| a.readiness().is_err()).await;
+    node(&network).name("n1").seed(a.address()).join().await?.leave().await?;
+    until(|| a.members().iter().filter(|member| member.is_live()).count() == 1).await;
+    Ok(a.readiness()?)
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_events_of_an_overlay_add_up_to_its_partial_view() -> Result {
+    let network = MemoryNetwork::new(1);
+    let mut overlay = OverlayConfig::default();
+    overlay.view = 4;
+    let builder = node(&network).config(config(|it| it.overlay = Some(overlay)));
+    let mut nodes = vec![builder.clone().join().await?];
+    for _ in 0..11 {
+        nodes.push(builder.clone().seed(nodes[0].address()).join().await?);
+    }
+    let (mut events, mut view, mut removals) = (nodes[0].events(), BTreeSet::new(), 0);
+    find(&mut events, |event| {
+        match event {
+            Event::Joined(member) => assert!(view.insert(member.id()) && view.len() <= 4),
+            Event::Removed(member) => {
+                assert!(view.remove(&member.id()));
+                removals += 1;
+            }
+            _ => {}
+        }
+        (removals == 50).then_some(())
+    })
+    .await;
     Ok(())
 }

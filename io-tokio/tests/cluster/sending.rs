@@ -94,3 +94,15 @@ async fn more_concurrent_sends_than_slots_are_all_confirmed() -> Result {
     assert_eq!(b.metrics().delivered, 2500);
     Ok(())
 }
+
+#[tokio::test(start_paused = true)]
+async fn sends_that_wait_for_a_slot_delay_no_broadcast() -> Result {
+    let [a, _b, crashed] = cluster(&MemoryNetwork::new(1)).await?;
+    crashed.abort().await;
+    for _ in 0..1100 {
+        tokio::spawn(a.send("pending").timeout(secs(60)).into_future());
+    }
+    until(|| a.metrics().sent == 1000).await;
+    assert_eq!(tokio::time::timeout(secs(1), a.broadcast("prompt")).await??, 1000);
+    Ok(())
+}

@@ -1,6 +1,7 @@
 //! The standard input: each line is a command, or is broadcast.
 
 use std::io::{self, IsTerminal};
+use std::time::Duration;
 use std::{mem, thread};
 
 use bytes::Bytes;
@@ -9,6 +10,7 @@ use rumormill::agent::protocol::text::beginning;
 use rumormill::cluster::{Cluster, MAX_MESSAGE, NotReady, Recipients, SendError};
 use rumormill::node::Sent;
 use tokio::sync::mpsc;
+use tokio::time::sleep;
 
 use super::printer::Form;
 use super::searches::{Counted, Searches};
@@ -20,6 +22,9 @@ use crate::command::proof::describe;
 /// How many batches of lines may wait for the node, and the most lines in one.
 const BATCHES: usize = 16;
 const BATCH: usize = 1024;
+
+/// The time between attempts to send a line while the output is not read, either.
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 struct Input {
     cluster: Cluster,
@@ -113,7 +118,13 @@ impl Input {
             tokio::spawn(report(cluster.clone(), beginning(line), sent));
             return Ok(());
         }
-        cluster.broadcast(line.clone()).await.map(drop)
+        // The output is printed independently of this loop.
+        loop {
+            match cluster.broadcast(line.clone()).await {
+                Err(SendError::Deadlock) => sleep(RETRY_INTERVAL).await,
+                sent => return sent.map(drop),
+            }
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! What is printed after the node has stopped.
 
-use rumormill::cluster::{Cluster, Metrics};
+use rumormill::cluster::{Cluster, Metrics, Unconfirmed};
 use rumormill::node::Counters;
 use rumormill::node::catalogue::Asked;
 use serde_json::json;
@@ -12,7 +12,13 @@ use crate::command::numbers::{count, counted};
 use crate::command::output::{say_aside, warn_aside};
 
 /// Prints the remaining events, what may be lost, and the counters.
-pub(super) fn print(cluster: &Cluster, mut printer: Printer, log: &Log, searches: Counted) {
+pub(super) fn print(
+    cluster: &Cluster,
+    mut printer: Printer,
+    log: &Log,
+    searches: Counted,
+    flushed: Result<(), Unconfirmed>,
+) {
     let (metrics, asked) = (cluster.metrics(), cluster.catalogue_metrics());
     printer.finish(json!({
         "asked": asked,
@@ -37,6 +43,8 @@ pub(super) fn print(cluster: &Cluster, mut printer: Printer, log: &Log, searches
     if metrics.unconfirmed > 0 {
         let lines = counted(metrics.unconfirmed as usize, "line", "lines");
         warn_aside(format_args!("not sent: no other node has confirmed the last {lines}"));
+    } else if let Err(unconfirmed) = flushed {
+        warn_aside(unconfirmed);
     }
     if printer.form == Form::Text {
         sum_up(&metrics, asked);

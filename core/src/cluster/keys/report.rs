@@ -154,6 +154,9 @@ impl fmt::Display for Rotation {
             return write!(f, "all members have only the key {key}");
         };
         let reason = match self.progress {
+            Progress::Silent if !first.is_live() => {
+                "has failed or left, and must be left out unless it is restarting"
+            }
             Progress::Silent => "does not reply",
             Progress::Lacks => "has not installed it, and may have too many keys",
             Progress::Accepts => "has not activated it",

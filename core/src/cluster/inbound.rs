@@ -1,0 +1,74 @@
+//! Lets probes and acknowledgements overtake bulk data.
+//!
+//! A segment holds up to some hundred short messages, and a sender's window some hundred segments.
+//! To deliver them all takes longer than a short probe timeout. So the node delivers a limited
+//! number of messages between two calls of `handle_timeout`, and further segments wait here.
+
+use alloc::collections::VecDeque;
+
+use super::Endpoint;
+use crate::protocols::reach;
+use crate::stacks::delivery::Message::Reach;
+use crate::stacks::standard::{Message, Standard};
+use crate::{Protocol, SocketPeer};
+
+/// The messages after which a turn ends. Our choice: they take less than a millisecond.
+const TURN: u64 = 1024;
+
+/// The most segments that wait. Our choice: as many as a socket's buffer holds.
+const CAPACITY: usize = 4096;
+
+#[derive(Default)]
+pub(super) struct Inbound {
+    waiting: VecDeque<(SocketPeer, Message<SocketPeer>)>,
+    /// The number of delivered messages at the start of this turn.
+    turn_began: u64,
+}
+
+impl Inbound {
+    pub(super) fn is_empty(&self) -> bool {
+        self.waiting.is_empty()
+    }
+}
+
+impl Endpoint {
+    pub(super) fn receive(&mut self, from: SocketPeer, message: Message<SocketPeer>) {
+        if !Standard::is_reliable(&message) {
+            if let Message::Delivery(Reach(reach::Message::Have { key, next, .. })) = message
+                && key == self.node().protocol.delivery.reach.key()
+            {
+                self.on_flush_progress(from, next);
+            }
+            self.driver.handle_message(self.now, from, message);
+        } else if self.inbound.is_empty() && !self.is_turn_over() {
+            self.receive_segment(from, message);
+        } else if self.inbound.waiting.len() < CAPACITY {
+            self.inbound.waiting.push_back((from, message));
+        } else {
+            self.metrics.discarded_segments += 1;
+        }
+    }
+
+    pub(super) fn begin_turn(&mut self) {
+        self.inbound.turn_began = self.metrics.delivered;
+        while !self.is_turn_over()
+            && let Some((from, segment)) = self.inbound.waiting.pop_front()
+        {
+            self.adjust_flow();
+            self.receive_segment(from, segment);
+            self.drain();
+        }
+    }
+
+    fn is_turn_over(&self) -> bool {
+        self.metrics.delivered - self.inbound.turn_began >= TURN
+    }
+
+    fn receive_segment(&mut self, from: SocketPeer, segment: Message<SocketPeer>) {
+        if self.must_discard() {
+            self.metrics.discarded_segments += 1;
+        } else {
+            self.driver.handle_message(self.now, from, segment);
+        }
+    }
+}
