@@ -25,12 +25,14 @@ pub(super) fn builder(
     Ok(keys::of_group(key_file)?.into_iter().fold(builder, ClusterBuilder::keys))
 }
 
-/// Why a client has not joined. `advice` gets the seeds, and names the flags to check.
+/// Why a client has not joined. If no seed has answered, `advice` gets the seeds, and names the flags to check.
 pub(super) fn explain(error: JoinError, advice: impl Fn(String) -> String) -> Error {
     let JoinError::NotJoined { seeds, reason, .. } = error else { return error.into() };
-    let advice = advice(seeds.join(" or "));
+    let seeds = seeds.join(" or ");
     match reason {
-        NotReady::Mismatch(..) => anyhow!("{advice}; {reason}"),
-        _ => anyhow!(advice),
+        NotReady::Mismatch(..) => {
+            anyhow!("cannot join through {seeds}: {reason}; check --via, --label and --key-file")
+        }
+        _ => anyhow!(advice(seeds)),
     }
 }

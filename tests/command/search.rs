@@ -318,10 +318,12 @@ fn a_search_that_cannot_start_is_an_error_with_its_cause() {
     let dead = ["search", "song", "--join-ms", "300", "--upkeep-ms", "50", "--via"];
     let silent = UdpSocket::bind("127.0.0.1:0").expect("a socket");
     let at_silent = silent.local_addr().expect("an address").to_string();
-    for unsuitable in [&at_silent, &at] {
+    for (unsuitable, complaint) in [
+        (&at_silent, format!("no node of the cluster `rumormill` answers at {at_silent}")),
+        (&at, format!("cannot join through {at}: the setting `label` differs")),
+    ] {
         let finished = finish(&[&dead[..], &[unsuitable]].concat());
         let error = finished.error();
-        let complaint = format!("no node of the cluster `rumormill` answers at {unsuitable}");
         assert!(error.starts_with(&complaint) && error.contains("--label"), "{finished:?}");
     }
     let wrong: [(&[&str], &str); 7] = [

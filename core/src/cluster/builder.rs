@@ -117,6 +117,7 @@ impl EndpointBuilder {
             parameters: Some(Parameters {
                 max_datagram: config.max_datagram as u16,
                 overlay: config.overlay.is_some(),
+                adapts: config.client,
             }),
             ..driver
         };

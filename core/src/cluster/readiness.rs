@@ -33,7 +33,8 @@ pub enum NotReady {
     /// No seed has answered yet, or all other members have left.
     #[error("no seed answers; check that one runs with the same label and key")]
     Joining,
-    /// Every seed has an incompatible setting. This is the first of them.
+    /// Every seed has an incompatible setting, and this is the first of them. For a client, one seed
+    /// with another `max_datagram` is enough: it should start again with that.
     #[error("the setting `{}` differs from that of the seed: {}", .1.setting(), .1.describe(*.0))]
     Mismatch(SocketAddr, Mismatch),
     /// All other members have failed.
@@ -165,12 +166,16 @@ impl Endpoint {
         }
     }
 
-    /// The mismatch with the first seed, if every seed has one.
+    /// The mismatch for [`NotReady::Mismatch`].
     fn rejection(&self) -> Option<NotReady> {
         let seeds = &self.connectivity.seeds;
-        let (seed, mismatch) = seeds.first_key_value()?;
-        let rejection = NotReady::Mismatch(seed.address(), (*mismatch)?);
-        seeds.values().all(Option::is_some).then_some(rejection)
+        let mut known = seeds.iter().filter_map(|(seed, it)| Some((seed.address(), (*it)?)));
+        let is_final = seeds.values().all(Option::is_some);
+        let is_adoptable =
+            |it: &_| self.config.client && matches!(it, Mismatch::MaxDatagram { .. });
+        let found = known.clone().find(|(_, it)| is_adoptable(it));
+        let (seed, mismatch) = found.or_else(|| known.next().filter(|_| is_final))?;
+        Some(NotReady::Mismatch(seed, mismatch))
     }
 
     pub(super) fn is_alone(&self) -> bool {
@@ -187,9 +192,9 @@ impl Endpoint {
         let is_complete = match &self.node().protocol.neighbors {
             Provider::List(list) => list.is_complete(),
             Provider::Guest(copy) => copy.is_complete(),
-            Provider::Overlay(_) => false,
+            Provider::Overlay(_) => return false,
         };
-        is_complete && (!self.is_alone() || self.connectivity.is_founder())
+        if self.is_alone() { self.connectivity.is_founder() } else { is_complete }
     }
 
     /// Whether confirmations can count on the member list.
@@ -210,7 +215,7 @@ impl Endpoint {
             self.connectivity.join = Join::Announcing { latest };
         }
         if let Join::Announcing { latest } = self.connectivity.join
-            && (latest <= self.now || !self.driver.is_handshaking())
+            && (latest <= self.now || self.config.client || !self.driver.is_handshaking())
         {
             self.connectivity.join = Join::Done;
             self.connectivity.seeds.values_mut().for_each(|mismatch| *mismatch = None);

@@ -21,7 +21,9 @@ pub enum SendError {
     #[error(transparent)]
     TooLong(#[from] PayloadTooLong),
     /// Backpressure: earlier messages are still in flight, or 1,000 confirmations are in progress.
-    #[error("earlier messages are still in flight, so this one was not sent; try again later")]
+    #[error(
+        "the node is full of messages that others have not acknowledged, so this one was not sent; try again later"
+    )]
     Blocked,
     /// The message was blocked for the stall timeout, in which the application read no event although
     /// it is behind. The other members may be waiting for this node in the same way.

@@ -273,8 +273,9 @@ impl Sessions {
     ) -> Result<Option<Packet>, OpenError> {
         let received = self.handshake.on_packet(from, &format::decode(datagram)?)?;
         let ours = self.handshake.extensions;
-        self.mismatch =
-            received.conflict.and_then(|(peer, theirs)| Some((peer, ours.mismatch(theirs)?)));
+        self.mismatch = received
+            .conflict
+            .and_then(|(peer, theirs)| Some((peer, ours.lasting_mismatch(theirs)?)));
         Ok(received.reply)
     }
 

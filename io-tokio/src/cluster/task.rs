@@ -18,6 +18,9 @@ use crate::rotation::log_change;
 /// The most datagrams in a turn. Our choice: a turn takes some hundred microseconds.
 const BATCH: usize = 64;
 
+/// The log target of both drivers. Released filters name it.
+const TARGET: &str = "rumormill_tokio::driver";
+
 pub(super) struct Task {
     /// Released before the handles learn that the node has stopped.
     socket: Socket,
@@ -45,7 +48,7 @@ impl Task {
     pub(super) async fn run(mut self) {
         let shared = Arc::clone(&self.closer.0);
         let mut timer = pin!(sleep_until(shared.start));
-        tracing::info!(me = %shared.id, "started");
+        tracing::info!(target: TARGET, me = %shared.id, "started");
         loop {
             let (deadline, is_busy) = self.turn(&shared);
             self.handle_deferred(&shared);
@@ -67,7 +70,7 @@ impl Task {
             }
             coop::consume_budget().await;
         }
-        tracing::info!(me = %shared.id, "stopped");
+        tracing::info!(target: TARGET, me = %shared.id, "stopped");
     }
 
     /// Returns the next deadline, and whether there is more to do at once.
@@ -89,13 +92,13 @@ impl Task {
                 Ok((source, datagram)) => {
                     endpoint.handle_datagram(now, source, datagram);
                     if let Some(reason) = endpoint.last_dropped() {
-                        tracing::debug!(%source, %reason, "datagram dropped");
+                        tracing::debug!(target: TARGET, %source, %reason, "datagram dropped");
                     }
                 }
                 Err(error) if error.kind() == ErrorKind::WouldBlock => return false,
                 Err(error) => {
                     endpoint.receive_failed();
-                    tracing::debug!(%error, "receive failed");
+                    tracing::debug!(target: TARGET, %error, "receive failed");
                 }
             }
             if endpoint.should_transmit() {

@@ -125,3 +125,22 @@ async fn errors_say_what_to_do() -> Result {
     assert!(matches!(new().key_file("no such file").join().await, Err(JoinError::KeyFile(_))));
     Ok(())
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_dead_seed_does_not_delay_a_client_and_adopting_causes_no_warning() -> Result {
+    let network = MemoryNetwork::new(1);
+    let seed = node(&network).config(config(|it| it.max_datagram = 1400)).join().await?;
+    let client = node(&network).config(config(|it| it.client = true));
+    let client = client.seed(seed.address()).seed("127.0.0.1:9").join_timeout(secs(1) / 10);
+    assert_eq!(client.join().await?.config().max_datagram, 1400);
+    assert_eq!(seed.events().try_next(), None);
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_whose_seeds_are_removed_founds_a_cluster() -> Result {
+    let lone = node(&MemoryNetwork::new(1)).seed("127.0.0.1:9").start().await?;
+    lone.set_seeds([])?;
+    assert_eq!(lone.send("x").await?.reach().have, 1);
+    Ok(())
+}

@@ -35,7 +35,9 @@ pub enum Record<'a> {
         cause: &'static str,
     },
     Member {
-        change: &'static str,
+        /// Not in an overlay.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        change: Option<&'static str>,
         /// `silence`, `report` or `restart`.
         #[serde(skip_serializing_if = "Option::is_none")]
         cause: Option<String>,
@@ -112,6 +114,7 @@ impl<'a> Encoder<'a> {
         let links = self.links.get_or_init(|| self.cluster.links()).get(&member.id());
         let links = member.is_live().then(|| links.copied().unwrap_or_default());
         let cause = member.cause().map(|cause| format!("{cause:?}").to_lowercase());
+        let change = self.cluster.config().overlay.is_none().then_some(change);
         Record::Member { change, cause, member: Member::new(member, links.as_ref()) }
     }
 }

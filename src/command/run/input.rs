@@ -10,6 +10,7 @@ use rumormill::agent::protocol::text::beginning;
 use rumormill::cluster::{Cluster, MAX_MESSAGE, NotReady, Recipients, SendError};
 use rumormill::node::Sent;
 use tokio::sync::mpsc;
+use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
 use super::printer::Form;
@@ -30,6 +31,8 @@ struct Input {
     cluster: Cluster,
     is_terminal: bool,
     searches: Searches,
+    /// The task that prints the outcome of the latest typed line.
+    report: Option<JoinHandle<()>>,
 }
 
 /// Handles the lines in order, as fast as the cluster accepts them, until the node stops.
@@ -43,8 +46,12 @@ pub(super) async fn run(cluster: Cluster, form: Form) -> Counted {
             ));
         }
     });
-    let mut input =
-        Input { cluster, is_terminal: io::stdin().is_terminal(), searches: Searches::new(form) };
+    let mut input = Input {
+        cluster,
+        is_terminal: io::stdin().is_terminal(),
+        searches: Searches::new(form),
+        report: None,
+    };
     'reading: loop {
         let batch = tokio::select! {
             biased;
@@ -108,14 +115,15 @@ impl Input {
     }
 
     /// On a terminal, the members are asked to confirm the line. If that is not possible, it is sent all the same.
-    async fn send(&self, line: &Bytes) -> Result<(), SendError> {
+    async fn send(&mut self, line: &Bytes) -> Result<(), SendError> {
         let Self { cluster, is_terminal, .. } = self;
         if *is_terminal
             && cluster.readiness().is_ok()
             && let Ok(sent) =
                 cluster.send(line.clone()).confirmed_by(Recipients::live()).start().await
         {
-            tokio::spawn(report(cluster.clone(), beginning(line), sent));
+            let report = report(cluster.clone(), beginning(line), sent, self.report.take());
+            self.report = Some(tokio::spawn(report));
             return Ok(());
         }
         // The output is printed independently of this loop.
@@ -128,8 +136,12 @@ impl Input {
     }
 }
 
-async fn report(cluster: Cluster, text: String, sent: Sent) {
+/// Prints the outcome of a line, after that of the previous one.
+async fn report(cluster: Cluster, text: String, sent: Sent, previous: Option<JoinHandle<()>>) {
     let (proof, _) = Proof::wait(&cluster, &sent, &Recipients::live()).await;
+    if let Some(previous) = previous {
+        let _cancelled = previous.await;
+    }
     // Without other members, the log says that the line is kept.
     if proof.of > 1 {
         say_aside(format_args!("`{text}`: {}", describe(&proof)));

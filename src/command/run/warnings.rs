@@ -24,8 +24,10 @@ pub(super) fn print(cluster: &Cluster, warning: &Warning) {
         {
             format!("cannot join: {warning}. This node keeps trying")
         }
-        // Strangers can cause these, so --log-level always applies.
-        Warning::Mismatch(..) => return tracing::warn!(target: "rumormill", "{warning}"),
+        // Strangers can cause these, so --log-level always applies. Released filters name this target.
+        Warning::Mismatch(..) => {
+            return tracing::warn!(target: "rumormill_tokio::warnings", "{warning}");
+        }
         Warning::SilentSeed(seed) => silent_seed(cluster, *seed),
         Warning::NameConflict(_) => format!("{warning} (--name)"),
         Warning::AddressConflict(_) => format!("{warning} (--advertise)"),

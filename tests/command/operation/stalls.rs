@@ -102,7 +102,7 @@ fn waiting_messages_leave_places_for_questions_and_are_withdrawn_with_their_clie
     drop(waiting);
     let since = Instant::now();
     let hurried = ["send", "withdrawn", "--within", "3s"];
-    while !nodes.ask(&hurried, "").error().contains("in flight, so this one was not sent") {
+    while !nodes.ask(&hurried, "").error().contains("not acknowledged, so this one was not sent") {
         assert!(since.elapsed() < LIMIT, "the places are not free again");
     }
 

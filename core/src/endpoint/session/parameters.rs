@@ -14,18 +14,20 @@ pub struct Parameters {
     pub max_datagram: u16,
     /// Whether the node keeps a partial view instead of a list of all members.
     pub overlay: bool,
+    /// Whether the node starts again with its peer's `max_datagram` if that differs. The peer then reports no mismatch.
+    pub adapts: bool,
 }
 
 impl Parameters {
     /// The parameters with these values.
     #[must_use]
     pub const fn new(max_datagram: u16, overlay: bool) -> Self {
-        Self { max_datagram, overlay }
+        Self { max_datagram, overlay, adapts: false }
     }
 }
 
-/// The bytes in which a node announces its [`Parameters`]: `max_datagram` (2; zero for none), flags (1; the lowest bit
-/// is `overlay`), and 13 reserved ones. Reserved bits are sent as zeros, authenticated, and ignored.
+/// The bytes in which a node announces its [`Parameters`]: `max_datagram` (2; zero for none), flags (1; from the lowest
+/// bit: `overlay`, `adapts`), and 13 reserved ones. Reserved bits are sent as zeros, authenticated, and ignored.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 pub struct Extensions(pub(super) [u8; 16]);
 
@@ -36,7 +38,13 @@ impl Extensions {
         self.mismatch(theirs).is_some()
     }
 
-    pub(super) fn mismatch(self, theirs: Self) -> Option<Mismatch> {
+    /// The mismatch, unless the peer resolves it.
+    pub(super) fn lasting_mismatch(self, theirs: Self) -> Option<Mismatch> {
+        let adapts = theirs.parameters()?.adapts;
+        self.mismatch(theirs).filter(|it| !(adapts && matches!(it, Mismatch::MaxDatagram { .. })))
+    }
+
+    fn mismatch(self, theirs: Self) -> Option<Mismatch> {
         let (ours, theirs) = (self.parameters()?, theirs.parameters()?);
         if ours.max_datagram != theirs.max_datagram {
             let (ours, theirs) = (ours.max_datagram.into(), Some(theirs.max_datagram.into()));
@@ -48,7 +56,8 @@ impl Extensions {
     pub(super) fn parameters(self) -> Option<Parameters> {
         let [high, low, flags, ..] = self.0;
         let max_datagram = u16::from_be_bytes([high, low]);
-        (max_datagram != 0).then_some(Parameters { max_datagram, overlay: flags & 1 == 1 })
+        let (overlay, adapts) = (flags & 1 != 0, flags & 2 != 0);
+        (max_datagram != 0).then_some(Parameters { max_datagram, overlay, adapts })
     }
 }
 
@@ -56,7 +65,7 @@ impl From<Parameters> for Extensions {
     fn from(parameters: Parameters) -> Self {
         let mut bytes = [0; 16];
         bytes[..2].copy_from_slice(&parameters.max_datagram.to_be_bytes());
-        bytes[2] = parameters.overlay.into();
+        bytes[2] = u8::from(parameters.overlay) | u8::from(parameters.adapts) << 1;
         Self(bytes)
     }
 }
@@ -75,10 +84,10 @@ mod tests {
 
     proptest! {
         #[test]
-        fn reserved_bits_are_ignored(max_datagram in 1..=u16::MAX, overlay: bool, flags: u8, rest: [u8; 13]) {
-            let parameters = Parameters { max_datagram, overlay };
+        fn reserved_bits_are_ignored(max_datagram in 1..=u16::MAX, overlay: bool, adapts: bool, flags: u8, rest: [u8; 13]) {
+            let parameters = Parameters { max_datagram, overlay, adapts };
             let mut later = Extensions::from(parameters);
-            later.0[2] |= flags << 1;
+            later.0[2] |= flags << 2;
             later.0[3..].copy_from_slice(&rest);
             prop_assert_eq!(later.parameters(), Some(parameters));
             prop_assert!(!later.conflict_with(parameters.into()));
