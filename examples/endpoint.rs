@@ -3,7 +3,7 @@ use std::sync::mpsc::{TryRecvError, sync_channel};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 use std::{env, fs, io, net::UdpSocket, thread};
 
-use rumormill::cluster::{Endpoint, Event, Requirement, SendError};
+use rumormill::cluster::{Endpoint, Event, Requirement};
 use rumormill::{Epoch, SocketPeer, bytes::Bytes};
 
 const MS: Duration = Duration::from_millis(1);
@@ -31,7 +31,7 @@ pub(crate) fn main() -> Result<(), Box<dyn std::error::Error>> {
         node.handle_timeout(now);
         match waiting.take().map_or_else(|| lines.try_recv(), |line| Ok(Ok(line))) {
             Ok(Ok(line)) => match node.send(now, line.clone(), &Requirement::default()) {
-                Err(SendError::Blocked | SendError::NotJoined) => waiting = Some(line),
+                Err(error) if error.is_transient() => waiting = Some(line),
                 sent => drop(sent?),
             },
             Ok(Err(error)) => return Err(error.into()),

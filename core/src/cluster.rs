@@ -9,16 +9,22 @@
 
 mod backpressure;
 mod builder;
+mod certainty;
 mod config;
 mod duplicates;
 mod endpoint;
 mod event;
+mod forgetting;
+mod frame;
 mod inbound;
+mod indirect;
+mod joining;
 mod keys;
 mod leaving;
 mod member;
 mod metrics;
 mod notices;
+mod processing;
 mod queue;
 mod readiness;
 mod recent;
@@ -31,9 +37,13 @@ mod size;
 
 pub use crate::reach::Outcome;
 pub use builder::{EndpointBuilder, StartError};
+pub use certainty::Uncertainty;
+#[doc(hidden)]
+pub use config::Limits;
 pub use config::{Config, ConfigError, MAX_MEMBERS, MAX_MESSAGE, OverlayConfig, Preset};
 pub use endpoint::Endpoint;
 pub use event::{Event, Warning};
+pub use forgetting::ForgetError;
 pub use keys::{KeyList, KeyUsage, NextKey, RotateOptions, Rotation, RotationError};
 pub use leaving::Unconfirmed;
 pub use member::{Links, Member, MemberState};
@@ -47,7 +57,11 @@ pub use search::{Hit, SearchId};
 pub use sending::SendError;
 pub use size::{Aggregate, Size};
 
+use alloc::vec::Vec;
+
+use crate::protocols::{membership, reach};
 use crate::stacks::standard::{self, Standard};
+use crate::stacks::{delivery, provider};
 use crate::{Node, SocketPeer};
 
 /// The name of the node's machine in a [trace](crate::trace::Title).
@@ -56,3 +70,16 @@ pub const MACHINE: &str = "socket/standard";
 type Machine = Node<SocketPeer, Standard<SocketPeer>>;
 type Request = standard::Request<SocketPeer>;
 type Notice = standard::Notice<SocketPeer>;
+type Message = standard::Message<SocketPeer>;
+
+/// A membership message without a digest, so that its receivers copy no list because of it.
+fn list_message(
+    kind: membership::Kind<SocketPeer>,
+    records: Vec<membership::Record<SocketPeer>>,
+) -> Message {
+    Message::Neighbors(provider::Message::List(membership::Message { kind, digest: 0, records }))
+}
+
+fn reach_message(message: reach::Message) -> Message {
+    Message::Delivery(delivery::Message::Reach(message))
+}

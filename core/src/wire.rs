@@ -289,6 +289,13 @@ impl<'a> Reader<'a> {
         self.datagram.len() - self.at
     }
 
+    /// Reads the next byte if it is this one.
+    pub(crate) fn take_if(&mut self, byte: u8) -> bool {
+        let is_it = self.datagram.get(self.at) == Some(&byte);
+        self.at += usize::from(is_it);
+        is_it
+    }
+
     /// One byte.
     ///
     /// # Errors

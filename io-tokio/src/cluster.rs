@@ -126,6 +126,15 @@ impl Cluster {
         self.shared.lock().endpoint.member(id)
     }
 
+    /// Lets the failed members with this name or address count as having left, on all nodes that this one reaches. Returns
+    /// them; none if they have left already. One that is running rejoins by itself.
+    ///
+    /// # Errors
+    /// If there is no such member, or only a live one.
+    pub fn forget(&self, member: &str) -> Result<Vec<Member>, ForgetError> {
+        self.shared.update(|state, now| state.endpoint.forget(now, member))
+    }
+
     /// The neighbours, and their places in the broadcast trees.
     #[must_use]
     pub fn links(&self) -> BTreeMap<SocketPeer, Links> {

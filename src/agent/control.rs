@@ -20,7 +20,7 @@ use tokio::time::{error::Elapsed, sleep, timeout};
 use super::protocol::Answer;
 use super::protocol::events::{Encoder, Record};
 use super::protocol::request::{LONGEST, Request, Rotate};
-use super::protocol::status::Status;
+use super::protocol::status::{Member, Status};
 use super::service::{Result, Service, count_refused, count_slow};
 use crate::cluster::{Cluster, Event, Events, Rotation, RotationError};
 use crate::node::KeyRing;
@@ -246,6 +246,10 @@ async fn answer(service: &Service, request: Request) -> Result<Option<Answer<Sta
         Request::Keys(_) => Answer::Keys(service.cluster.list_keys().await?.into()),
         Request::Rotate(request) => {
             Answer::Rotation(rotate(&service.cluster, request).await?.into())
+        }
+        Request::Forget(request) => {
+            let members = service.cluster.forget(&request.member)?;
+            Answer::Forgotten(members.iter().map(|member| Member::new(member, None)).collect())
         }
         Request::Events(_) => return Ok(None),
     }))

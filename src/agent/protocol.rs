@@ -10,6 +10,7 @@
 //!                             {"proven":{"outcome":"met","have":3,"of":3,…}}
 //! {"keys":{}}                 {"keys":{"members":3,"keys":[{"key":"5e6f7a8b","active":3,…}],"silent":[],…}}
 //! {"rotate":{}}               {"rotation":{"key":"5e6f7a8b","members":3,"progress":"accepts",…}}
+//! {"forget":{"member":"web-1"}}   {"forgotten":[…]}
 //! {"events":{}}               {"event":"message",…}, and a line for each further event
 //! anything else               {"error":"…"}
 //! ```
@@ -39,6 +40,7 @@ pub enum Answer<S> {
     Proven(Proof),
     Keys(Keys),
     Rotation(Rotation),
+    Forgotten(Vec<Member>),
     Error(String),
 }
 

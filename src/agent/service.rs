@@ -73,7 +73,8 @@ impl Service {
         let (members, messages) = (self.members(), cluster.recent_messages());
         let (config, metrics) = (cluster.config(), cluster.metrics());
         let (problem, prediction) = (cluster.readiness().err(), Prediction::new(&config));
-        let mismatch = problem.filter(|problem| matches!(problem, NotReady::Mismatch(..)));
+        let reason = problem
+            .filter(|problem| matches!(problem, NotReady::Mismatch(..) | NotReady::SeedNotJoined));
         Status {
             version: env!("CARGO_PKG_VERSION"),
             cluster: config.label,
@@ -82,7 +83,7 @@ impl Service {
             encrypted: cluster.is_encrypted(),
             ready: problem.is_none(),
             obstacle: problem.and_then(Obstacle::of),
-            mismatch: mismatch.map(|mismatch| mismatch.to_string()),
+            reason: reason.map(|reason| reason.to_string()),
             behind: metrics.paused,
             members,
             messages: messages.iter().map(|message| self.message(message, &prediction)).collect(),

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Error, Result, anyhow};
+use rumormill::agent::protocol::confirmation::TRUST;
 use rumormill::cluster::{Cluster, ClusterBuilder, Config, JoinError, NotReady, Seed};
 
 use super::keys;
@@ -32,6 +33,12 @@ pub(super) fn explain(error: JoinError, advice: impl Fn(String) -> String) -> Er
     match reason {
         NotReady::Mismatch(..) => {
             anyhow!("cannot join through {seeds}: {reason}; check --via, --label and --key-file")
+        }
+        NotReady::SeedNotJoined => {
+            anyhow!("cannot send through {seeds}: {reason}, or send through another member")
+        }
+        NotReady::SeedJustStarted => {
+            anyhow!("cannot send through {seeds}: {reason}; wait longer with --within, or {TRUST}")
         }
         _ => anyhow!(advice(seeds)),
     }

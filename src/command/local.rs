@@ -32,7 +32,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 #[derive(Args)]
 pub(super) struct Target {
     /// The node, by its address (that of --advertise, if it has one); needed if several nodes of this user run here
-    #[arg(long, value_name = "HOST:PORT")]
+    #[arg(long, value_name = "HOST:PORT", global = true)]
     node: Option<Seed>,
 }
 

@@ -3,15 +3,15 @@
 use std::net::SocketAddr;
 
 use anyhow::Result;
-use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap::{Args, Subcommand};
 use rumormill::agent::protocol::Answer;
-use rumormill::agent::protocol::request::{Nothing, Request};
+use rumormill::agent::protocol::request::{Forget, Nothing, Request};
 use rumormill::agent::protocol::status::{Member, State, now};
 use serde_json::Value;
 
 use super::Outcome;
-use super::local::{Target, unexpected};
+use super::local::{Connection, Target, unexpected};
 use super::numbers::counted;
 use super::output::{Output, printable, say_aside};
 use super::parse::{by_key, tag};
@@ -29,8 +29,20 @@ pub(crate) struct Arguments {
     #[arg(long, value_parser = states())]
     state: Vec<State>,
     /// Print one JSON document to the standard output
-    #[arg(long)]
+    #[arg(long, global = true)]
     json: bool,
+    #[command(subcommand)]
+    action: Option<Action>,
+}
+
+#[derive(Subcommand)]
+enum Action {
+    /// Let a failed member count as having left, on all nodes, so that confirmations no longer wait for it
+    Forget {
+        /// The member
+        #[arg(value_name = "NAME|ADDRESS")]
+        member: String,
+    },
 }
 
 fn states() -> impl TypedValueParser<Value = State> {
@@ -44,6 +56,9 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     let tags = by_key(&arguments.tag)?;
     end_when_asked(output)?;
     let mut node = arguments.target.connect().await?;
+    if let Some(Action::Forget { member }) = &arguments.action {
+        return forget(&mut node, member, output).await;
+    }
     let Answer::Members(mut members) = node.ask::<Value>(&Request::Members(Nothing {})).await?
     else {
         return Err(unexpected());
@@ -65,6 +80,22 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
         let own = node.node.to_string();
         let width = members.iter().map(|member| address(member).len()).max().unwrap_or_default();
         members.iter().for_each(|member| output.say(line(member, width, &own)));
+    }
+    output.document(&members)?;
+    Ok(Outcome::Holds)
+}
+
+async fn forget(node: &mut Connection, member: &str, output: Output) -> Result<Outcome> {
+    let request = Request::Forget(Forget { member: member.into() });
+    let Answer::Forgotten(members) = node.ask::<Value>(&request).await? else {
+        return Err(unexpected());
+    };
+    if members.is_empty() {
+        say_aside(format_args!("{} has left already", printable(member)));
+    }
+    for member in &members {
+        output
+            .say(format!("forgotten: {} {}", address(member), printable(&member.name)).trim_end());
     }
     output.document(&members)?;
     Ok(Outcome::Holds)

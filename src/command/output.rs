@@ -20,7 +20,7 @@ use super::numbers::counted;
 use super::signals::end_interrupted;
 
 pub(super) use rumormill::agent::protocol::text::printable;
-pub(super) use standard::{PATIENCE, hand_over_at_once as print, hurry, writable};
+pub(super) use standard::{PATIENCE, hand_over_at_once as print, hurry, print_then, writable};
 
 /// Where a subcommand prints its text: to the standard output, or, if that is kept for one JSON document,
 /// to the standard error.

@@ -83,7 +83,8 @@ impl Arguments {
     }
 
     async fn join(&self, config: &Config) -> Result<Cluster> {
-        let mut builder = client::builder(config, &self.via, self.key_file.as_deref())?;
+        let mut builder =
+            client::builder(config, &self.via, self.key_file.as_deref())?.trust_seeds();
         if let Some(address) = self.bind {
             builder = builder.bind(address);
         }

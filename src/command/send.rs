@@ -4,6 +4,7 @@
 mod guest;
 
 use std::io;
+use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -27,10 +28,11 @@ use serde::Serialize;
 /// Broadcast a message, or each line of the standard input, and prove how many members have it
 ///
 /// The message leaves through a running node of this user, or with --via through a guest of the group. The proof
-/// is the default with --via; otherwise it needs one of the flags --share, --doubt, --within and --tag.
+/// is the default with --via; otherwise it needs a flag that states a requirement, such as --share.
 ///
 /// Exit codes: 0 the wanted share has each message, or without a proof: the node has accepted them; 1 the time is
-/// over, and too many members count as failed, left or skipped a message; 2 an error; 4 the time is over, and a
+/// over, and too many members count as failed, left or skipped a message; 2 an error, or the node
+/// cannot vouch for its member list; 4 the time is over, and a
 /// message may still spread.
 #[derive(Args)]
 pub(crate) struct Arguments {
@@ -44,6 +46,22 @@ pub(crate) struct Arguments {
     /// The share of the members that must have the message [default with a proof: 1]
     #[arg(long, value_name = "SHARE", allow_negative_numbers = true)]
     share: Option<f64>,
+    /// The number of members that must have the message, instead of a share
+    #[arg(long, value_name = "MEMBERS", conflicts_with = "share", allow_negative_numbers = true)]
+    at_least: Option<NonZeroU32>,
+    /// Count failed members, too, until they leave, are replaced or are forgotten
+    #[arg(long)]
+    all: bool,
+    /// Count only live members; they must be a majority of those that the node knows [default]
+    #[arg(long, conflicts_with = "all")]
+    live: bool,
+    /// Count a member only when its application has processed the message; `run` does that by writing the line
+    #[arg(long)]
+    processed: bool,
+    /// Send even if the node cannot vouch for its member list: it has not joined, has just started alone, sees no
+    /// majority, or knows fewer members than expected
+    #[arg(long)]
+    trust_list: bool,
     /// The greatest probability that the answer is wrong; with 0, each member is counted [default: 0]
     #[arg(long, value_name = "PROBABILITY", allow_negative_numbers = true)]
     doubt: Option<f64>,
@@ -132,11 +150,19 @@ impl Arguments {
     /// What is wanted; `None` if it is enough that a node accepts the message.
     fn required(&self) -> Result<Option<Confirmation>> {
         let Self { via, share, doubt, within, tag: tags, .. } = self;
+        let &Self { at_least, all, live, processed, trust_list, .. } = self;
         let is_wanted = share.is_some() || doubt.is_some() || within.is_some() || !tags.is_empty();
+        let is_wanted = is_wanted || at_least.is_some() || all || live || processed || trust_list;
         if via.is_empty() && !is_wanted {
             return Ok(None);
         }
-        let mut required = Confirmation::of_all(self.time());
+        let mut required = Confirmation {
+            at_least,
+            all,
+            processed,
+            trust_list,
+            ..Confirmation::of_all(self.time())
+        };
         (required.share, required.doubt) = (share.unwrap_or(1.0), doubt.unwrap_or(0.0));
         required.tags = by_key(tags)?;
         required.wanted().in_ticks(Duration::from_millis(1))?;
@@ -153,7 +179,14 @@ impl Arguments {
             return Ok(Way::Local(self.target.connect().await?));
         }
         let (label, key_file) = (self.label.as_deref(), self.key_file.as_deref());
-        let guest = Guest::join(&self.via, label, key_file, self.time()).await?;
+        let guest = Guest::join(
+            &self.via,
+            label,
+            key_file,
+            self.time(),
+            self.trust_list || self.at_least.is_some(),
+        )
+        .await?;
         Ok(Way::Guest(Box::new(guest)))
     }
 }

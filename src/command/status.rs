@@ -34,7 +34,7 @@ struct Shown {
     encrypted: Option<bool>,
     ready: bool,
     obstacle: Option<Obstacle>,
-    mismatch: Option<String>,
+    reason: Option<String>,
     members: Vec<Member>,
     totals: Totals,
 }
@@ -58,8 +58,8 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
             None => "",
         };
         output.say(format_args!("{address} in `{cluster}`: {state}; started {since} ago{secrecy}"));
-        if let Some(mismatch) = &shown.mismatch {
-            output.say(format_args!("reason: {mismatch}"));
+        if let Some(reason) = &shown.reason {
+            output.say(format_args!("reason: {reason}"));
         } else if let Some(obstacle) = shown.obstacle {
             output.say(format_args!("reason: {obstacle}; the log of the node may tell more"));
         }

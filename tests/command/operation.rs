@@ -1,6 +1,7 @@
 //! How a running node is asked, watched and operated.
 
 mod application;
+mod confirmations;
 mod http;
 mod proofs;
 mod rotation;
@@ -343,7 +344,7 @@ fn a_node_whose_settings_differ_does_not_join_and_its_status_names_the_setting()
     let (_seed, seed) = nodes.node(&[]);
     for (flag, setting) in [("--max-datagram=600", "`max-datagram`"), ("--overlay", "`overlay`")] {
         let (node, at) = nodes.node(&["--join", &seed, flag]);
-        let status = nodes.wait_for(&at, "the setting", |status| status["mismatch"].is_string());
+        let status = nodes.wait_for(&at, "the setting", |status| status["reason"].is_string());
         assert_eq!((&status["obstacle"], members(&status, "alive")), (&"joining".into(), 1));
         let text = nodes.ask(&["status", "--node", &at], "");
         assert!(text.code == Some(1) && text.out.contains(setting), "{text:?}");

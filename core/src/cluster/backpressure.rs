@@ -1,9 +1,9 @@
 //! Slows the senders while the application is behind.
 //!
 //! ```text
-//! backlog ≥ PAUSE    grant no more credit; segments in flight still arrive
-//! backlog ≥ DISCARD  discard segments before the machine sees them, as a network may
-//! backlog < RESUME   grant credit again, and fetch what is still stored
+//! backlog ≥ limit       grant no more credit; segments in flight still arrive
+//! backlog ≥ 16 · limit  discard segments before the machine sees them, as a network may
+//! backlog < limit / 2   grant credit again, and fetch what is still stored
 //! ```
 //!
 //! The machine acknowledges a message when it delivers it. So nothing is dropped after that point:
@@ -17,10 +17,8 @@ use core::time::Duration;
 
 use super::{Endpoint, Request, SendError, Warning};
 
-const RESUME: usize = 1 << 19;
-const PAUSE: usize = 1 << 20;
 /// Our choice: the segments in flight need less, unless many nodes send.
-const DISCARD: usize = 16 << 20;
+const DISCARD_FACTOR: usize = 16;
 
 #[derive(Default)]
 pub(super) struct Backpressure {
@@ -66,8 +64,8 @@ impl Endpoint {
     /// Whether the node has to pause or to resume.
     pub(super) fn must_adjust_flow(&self) -> bool {
         match self.metrics.paused {
-            true => self.total_backlog() < RESUME,
-            false => self.total_backlog() >= PAUSE,
+            true => self.total_backlog() < self.config.limits.backlog / 2,
+            false => self.total_backlog() >= self.config.limits.backlog,
         }
     }
 
@@ -86,6 +84,6 @@ impl Endpoint {
     }
 
     pub(super) fn must_discard(&self) -> bool {
-        self.total_backlog() >= DISCARD
+        self.total_backlog() >= DISCARD_FACTOR * self.config.limits.backlog
     }
 }

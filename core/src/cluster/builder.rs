@@ -20,6 +20,7 @@ pub struct EndpointBuilder {
     config: Config,
     seeds: Vec<SocketAddr>,
     rng_seed: Option<u64>,
+    trusts_seeds: bool,
     driver: DriverConfig,
 }
 
@@ -54,6 +55,12 @@ impl EndpointBuilder {
     pub fn seeds(mut self, seeds: impl IntoIterator<Item = SocketAddr>) -> Self {
         self.seeds.extend(seeds);
         self
+    }
+
+    /// Lets a [client](Config::client) copy the list of a seed that cannot vouch for it yet. This
+    /// suits a search; a confirmation may then overlook members.
+    pub fn trust_seeds(self) -> Self {
+        Self { trusts_seeds: true, ..self }
     }
 
     /// Encrypts all datagrams. This needs the feature `encryption`.
@@ -95,7 +102,7 @@ impl EndpointBuilder {
         entropy: &[u8; 32],
         now: Duration,
     ) -> Result<Endpoint, StartError> {
-        let Self { config, seeds, rng_seed, driver } = self;
+        let Self { config, seeds, rng_seed, trusts_seeds, driver } = self;
         let contacts = || seeds.iter().copied().map(SocketPeer::contact);
         if id.names_no_process() {
             return Err(StartError::Identity(id));
@@ -121,6 +128,9 @@ impl EndpointBuilder {
             }),
             ..driver
         };
-        Ok(Endpoint::new(config, Driver::new(&driver, node, entropy, now)?, &seeds, now))
+        let driver = Driver::new(&driver, node, entropy, now)?;
+        let mut endpoint = Endpoint::new(config, driver, &seeds, rng_seed.rotate_left(16), now);
+        endpoint.joining.trusts_seeds = trusts_seeds;
+        Ok(endpoint)
     }
 }

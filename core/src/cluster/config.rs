@@ -2,6 +2,7 @@
 
 mod duration;
 mod layers;
+mod limits;
 
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
@@ -15,6 +16,7 @@ use crate::protocols::membership::{BadProfile, Profile};
 use crate::wire::{DEFAULT_MAX_DATAGRAM, Label, LabelTooLong};
 
 pub(super) use layers::{BATCHING_DELAY, TICK};
+pub use limits::Limits;
 
 /// The longest message, in bytes.
 pub const MAX_MESSAGE: usize = 1 << 20;
@@ -75,11 +77,18 @@ pub struct Config {
     pub fanout_margin: f64,
     /// The largest datagram in bytes, before encryption adds 32. Default: 1200.
     pub max_datagram: usize,
+    /// How many members the cluster should have. A confirmation by all members then needs a list of at
+    /// least this size, and one by the live members needs a majority of it. A client takes that of its
+    /// seed. Default: none.
+    pub expected_size: Option<u32>,
     /// Keep a partial view instead of the member list. Names, tags and confirmations need the list.
     pub overlay: Option<OverlayConfig>,
     /// Use the cluster briefly without becoming a member. A client copies the member list once, can
     /// send and search, and is not counted.
     pub client: bool,
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub limits: Limits,
 }
 
 /// The network between the nodes.
@@ -162,8 +171,10 @@ impl From<Preset> for Config {
             stall_timeout: Duration::from_secs(5),
             fanout_margin: 4.0,
             max_datagram: DEFAULT_MAX_DATAGRAM,
+            expected_size: None,
             overlay: None,
             client: false,
+            limits: Limits::default(),
         }
     }
 }
@@ -200,6 +211,11 @@ impl Config {
             ("stall_timeout", self.stall_timeout >= TICK, "at least 1 ms"),
             ("fanout_margin", self.fanout_margin.abs() <= 32.0, "-32 to 32"),
             ("max_datagram", Self::DATAGRAMS.contains(&self.max_datagram), "233 to 65507 bytes"),
+            (
+                "expected_size",
+                self.expected_size.is_none_or(|it| (1..=MAX_MEMBERS).contains(&it)),
+                "1 to 5000",
+            ),
             ("overlay.view", OverlayConfig::VIEWS.contains(&overlay.view), "1 to 250"),
             ("overlay.initial_size", overlay.initial_size > 0, "at least 1"),
         ] {

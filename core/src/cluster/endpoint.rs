@@ -10,9 +10,12 @@ use core::time::Duration;
 use super::backpressure::Backpressure;
 use super::config::millionths;
 use super::duplicates::Duplicates;
+use super::frame::{Extension, Frame};
 use super::inbound::Inbound;
+use super::joining::Joining;
 use super::keys::KeyJobs;
 use super::leaving::Departure;
+use super::processing::Processing;
 use super::readiness::Connectivity;
 use super::recent::Recent;
 use super::roster::{self, Roster};
@@ -84,12 +87,16 @@ pub struct Endpoint {
 
     pub(super) roster: Roster,
     pub(super) connectivity: Connectivity,
+    pub(super) joining: Joining,
     pub(super) separations: Separations,
     /// The latest result of an overlay's estimator.
     pub(super) estimate: Option<(Size, Aggregate)>,
 
     /// The confirmed messages without an outcome.
     pub(super) confirming: BTreeMap<u64, Confirming>,
+    pub(super) processing: Processing,
+    /// When silent members are queried through others.
+    next_query: Duration,
     pub(super) recent: Recent,
     pub(super) key_jobs: KeyJobs,
     pub(super) metrics: Metrics,
@@ -105,6 +112,7 @@ impl Endpoint {
         config: Config,
         driver: Driver<Standard<SocketPeer>>,
         seeds: &[SocketAddr],
+        rng_seed: u64,
         now: Duration,
     ) -> Self {
         let id = driver.node().me();
@@ -120,9 +128,12 @@ impl Endpoint {
             duplicates: Duplicates::default(),
             roster: Roster::default(),
             connectivity: Connectivity::new(id, seeds, now),
+            joining: Joining::default(),
             separations: Separations::new(id, config.retention()),
             estimate: None,
             confirming: BTreeMap::new(),
+            processing: Processing::new(id, config.reach(), rng_seed),
+            next_query: now,
             recent: Recent::default(),
             key_jobs: KeyJobs::default(),
             metrics: Metrics::default(),
@@ -140,9 +151,11 @@ impl Endpoint {
         }
         self.advance(now);
         self.adjust_flow();
-        if let Some((from, message)) = self.driver.receive(self.now, source, datagram) {
+        if let Some((from, frame)) = self.driver.receive_as(self.now, source, datagram) {
             self.connectivity.heard = self.now;
-            self.receive(from, message);
+            self.receive(from, frame);
+        } else if let Some(reason) = self.last_dropped() {
+            self.on_dropped(reason);
         }
         self.drain();
         self.continue_joining();
@@ -159,6 +172,12 @@ impl Endpoint {
         self.begin_turn();
         self.driver.handle_timeout(self.now);
         self.drain();
+        self.handle_processing_timeout();
+        // Timers of the machine wake the node at least this often.
+        if self.next_query <= self.now {
+            self.next_query = self.now + self.config.gossip_interval * 3 / 4;
+            self.query_indirectly();
+        }
         if self.next_review <= self.now {
             self.review();
         }
@@ -174,7 +193,8 @@ impl Endpoint {
             (self.must_adjust_flow() || !self.inbound.is_empty()).then_some(self.now),
             self.driver.poll_timeout(),
             self.departure.deadline(),
-            self.connectivity.deadline().filter(|_| !self.is_leaving()),
+            self.joining.deadline().filter(|_| !self.is_leaving()),
+            self.processing.deadline,
             Some(self.next_review),
         ];
         deadlines.into_iter().flatten().min().filter(|_| !self.is_closed())
@@ -306,6 +326,10 @@ impl Endpoint {
         self.emit(Event::Warning(warning));
     }
 
+    pub(super) fn send_extension(&mut self, to: &[SocketPeer], extension: Extension) {
+        self.driver.send(self.now, to, &Frame::Extension(extension));
+    }
+
     pub(super) fn request(&mut self, request: Request) {
         self.call(request, |_| None::<()>);
     }
@@ -353,6 +377,9 @@ impl Endpoint {
                 }
             }
         } else {
+            for member in self.roster.forgotten(&members) {
+                self.emit(Event::Left(member));
+            }
             let time = self.system_time.as_millis() as u64;
             for id in self.separations.see(live.map(Member::id), time) {
                 self.warn(Warning::Separation(self.describe(id)));

@@ -54,7 +54,7 @@ pub enum Event {
     Recovered(Member),
     /// A member has failed, or a new process runs at its address.
     Failed(Member),
-    /// A member has left.
+    /// A member has left, or a failed one was [forgotten](super::Endpoint::forget).
     Left(Member),
     /// In an overlay: a shuffle has taken a member out of the partial view. It may still be running.
     Removed(Member),

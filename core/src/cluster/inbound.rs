@@ -1,4 +1,4 @@
-//! Lets probes and acknowledgements overtake bulk data.
+//! Dispatches frames, and lets probes and acknowledgements overtake bulk data.
 //!
 //! A segment holds up to some hundred short messages, and a sender's window some hundred segments.
 //! To deliver them all takes longer than a short probe timeout. So the node delivers a limited
@@ -7,10 +7,12 @@
 use alloc::collections::VecDeque;
 
 use super::Endpoint;
+use super::frame::{Extension, Frame};
 use crate::protocols::reach;
 use crate::stacks::delivery::Message::Reach;
+use crate::stacks::provider::Message::List;
 use crate::stacks::standard::{Message, Standard};
-use crate::{Protocol, SocketPeer};
+use crate::{Event, Protocol, SocketPeer};
 
 /// The messages after which a turn ends. Our choice: they take less than a millisecond.
 const TURN: u64 = 1024;
@@ -32,13 +34,32 @@ impl Inbound {
 }
 
 impl Endpoint {
-    pub(super) fn receive(&mut self, from: SocketPeer, message: Message<SocketPeer>) {
-        if !Standard::is_reliable(&message) {
-            if let Message::Delivery(Reach(reach::Message::Have { key, next, .. })) = message
-                && key == self.node().protocol.delivery.reach.key()
-            {
-                self.on_flush_progress(from, next);
+    pub(super) fn receive(&mut self, from: SocketPeer, frame: Frame) {
+        match frame {
+            Frame::Machine(message) => self.receive_message(from, message),
+            Frame::Extension(Extension::Status(status)) => self.on_status(from, status),
+            Frame::Extension(Extension::Processing(message)) => {
+                self.process(Event::Message { from, message });
             }
+            Frame::Extension(Extension::Relay { to, receipt }) => self.on_relay(from, to, receipt),
+            Frame::Extension(Extension::Relayed { from: origin, receipt }) => {
+                self.on_relayed(from, origin, receipt);
+            }
+        }
+    }
+
+    pub(super) fn receive_message(&mut self, from: SocketPeer, mut message: Message<SocketPeer>) {
+        if let Message::Neighbors(List(message)) = &mut message
+            && !self.on_list_message(from, message)
+        {
+            return;
+        }
+        if let Message::Delivery(Reach(reach::Message::Have { key, next, .. })) = message
+            && key == self.prover(false).key()
+        {
+            self.on_flush_progress(from, next);
+        }
+        if !Standard::is_reliable(&message) {
             self.driver.handle_message(self.now, from, message);
         } else if self.inbound.is_empty() && !self.is_turn_over() {
             self.receive_segment(from, message);

@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 use core::net::SocketAddr;
 use core::time::Duration;
 
-use super::{Endpoint, Event, Member, MemberState};
+use super::{Endpoint, Event, Member, MemberState, Uncertainty};
 use crate::SocketPeer;
 use crate::endpoint::Keys;
 use crate::keys::{Key, KeyId, KeyRing};
@@ -316,6 +316,10 @@ impl Endpoint {
             return Err(RotationError::Client);
         }
         let members = self.key_holders()?;
+        if let Some(why @ Uncertainty::BelowExpectedSize { .. }) = self.uncertainty(false, &members)
+        {
+            return Err(RotationError::Uncertain(why));
+        }
         let is_named = |member: &Member| options.without.contains(&member.address());
         if let Some(live) = members.iter().find(|member| is_named(member) && member.is_live()) {
             return Err(RotationError::NotGone(Box::new(live.clone())));

@@ -16,12 +16,10 @@ use core::fmt;
 use core::time::Duration;
 
 use super::config::BATCHING_DELAY;
-use super::{Endpoint, Member, Request};
+use super::{Endpoint, Member, Request, reach_message};
 use crate::endpoint::SendFailure;
 use crate::protocols::reach;
 use crate::protocols::streams::Stream;
-use crate::stacks::delivery::Message::Reach;
-use crate::stacks::standard::Message;
 use crate::{Protocol, SocketPeer};
 
 /// How long the announcement waits for handshakes. Our choice: a distant node answers in this time,
@@ -68,6 +66,12 @@ enum Phase {
 }
 
 impl Departure {
+    /// The members for which the flush has waited longer than a round trip should take.
+    pub(super) fn lagging(&self) -> impl Iterator<Item = (SocketPeer, u64)> {
+        let is_late = matches!(self.phase, Phase::Flushing { retry, earliest, .. } if retry > earliest + LINGER);
+        self.lagging.iter().filter(move |_| is_late).map(|(member, next)| (*member, *next))
+    }
+
     pub(super) fn deadline(&self) -> Option<Duration> {
         match self.phase {
             Phase::Flushing { retry, latest, .. } => Some(retry.min(latest)),
@@ -173,9 +177,9 @@ impl Endpoint {
         let view = &self.driver.node().neighborhood;
         self.departure.lagging.retain(|id, _| view.contains(id));
         if self.confirming.is_empty() {
-            let key = self.node().protocol.delivery.reach.key();
+            let key = self.prover(false).key();
             for (&member, &number) in &self.departure.lagging {
-                let request = Message::Delivery(Reach(reach::Message::Ask { key, number }));
+                let request = reach_message(reach::Message::Ask { key, number });
                 self.driver.send(self.now, &[member], &request);
             }
         }

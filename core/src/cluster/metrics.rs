@@ -22,10 +22,16 @@ pub struct Metrics {
     pub missed: u64,
     /// Whether the node applies backpressure at the moment.
     pub paused: bool,
+    /// Segments that the node stores for retransmission at the moment.
+    pub stored_segments: u64,
+    /// Senders that it remembers at the moment, with itself.
+    pub origins: u64,
     /// Segments that were discarded under backpressure. They are requested again.
     pub discarded_segments: u64,
     /// Segments that were too long, or whose sender found no free slot.
     pub rejected_segments: u64,
+    /// Acknowledgements that came through another member, because the direct path had failed.
+    pub indirect_acknowledgements: u64,
     /// Members that returned after so long that messages may be missing without a report.
     pub separations: u64,
     /// Searches that this node has attempted.
@@ -50,7 +56,10 @@ impl Endpoint {
     /// The current counters.
     #[must_use]
     pub fn metrics(&self) -> Metrics {
+        let streams = self.node().protocol.delivery.streams.streams();
         Metrics {
+            stored_segments: streams.iter().map(|stream| stream.stored() as u64).sum(),
+            origins: streams.len() as u64,
             unconfirmed: self.metrics.sent - self.first_uncopied(),
             separations: self.separations.count,
             counters: self.driver.counters(),

@@ -64,6 +64,7 @@ impl Endpoint {
         use membership::Notice as List;
         match notice {
             List::Joined(id) => {
+                self.connectivity.is_isolated = false;
                 if self.has_joined() {
                     self.departure.newcomers.insert(id);
                 }

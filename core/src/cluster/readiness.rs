@@ -1,4 +1,4 @@
-//! Joining, and whether the node reaches its cluster.
+//! The seeds of a node, and whether it reaches its cluster.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use core::net::SocketAddr;
@@ -8,7 +8,9 @@ use super::config::MAX_DATAGRAM_TAG;
 use super::requirement::missing;
 use super::roster::neighbors;
 use super::{Endpoint, Member, Request, Warning};
-use crate::endpoint::Mismatch;
+use crate::endpoint::session::OpenError;
+use crate::endpoint::{Dropped, Mismatch, Refused};
+use crate::protocols::membership::Membership;
 use crate::stacks::provider::Provider;
 use crate::wire::DEFAULT_MAX_DATAGRAM;
 use crate::{Peer, SocketPeer};
@@ -33,6 +35,12 @@ pub enum NotReady {
     /// No seed has answered yet, or all other members have left.
     #[error("no seed answers; check that one runs with the same label and key")]
     Joining,
+    /// The seeds that answer have not joined a cluster themselves.
+    #[error("the seed has not joined its cluster; check that its own seeds run")]
+    SeedNotJoined,
+    /// The seed of a client [cannot vouch](super::Uncertainty::JustStarted) for its list yet.
+    #[error("the seed has just started alone, and members of an earlier run may still find it")]
+    SeedJustStarted,
     /// Every seed has an incompatible setting, and this is the first of them. For a client, one seed
     /// with another `max_datagram` is enough: it should start again with that.
     #[error("the setting `{}` differs from that of the seed: {}", .1.setting(), .1.describe(*.0))]
@@ -56,23 +64,14 @@ pub(super) struct Connectivity {
     seeds: BTreeMap<SocketPeer, Option<Mismatch>>,
     /// Whether further seeds are being resolved.
     expects_seeds: bool,
-    join: Join,
+    is_own_seed: bool,
+    /// The start of the node, or the latest datagram for an earlier process at its address.
+    started: Duration,
     pub(super) is_isolated: bool,
     /// When the latest message arrived.
     pub(super) heard: Duration,
     /// The latest rate-limited warnings, oldest first.
     warned: VecDeque<(Duration, Subject)>,
-}
-
-/// The first contact with other members.
-#[derive(Clone, Copy, PartialEq)]
-enum Join {
-    Seeking,
-    /// The announcement waits for handshakes.
-    Announcing {
-        latest: Duration,
-    },
-    Done,
 }
 
 /// What a rate-limited warning is about.
@@ -87,7 +86,8 @@ impl Connectivity {
         let mut new = Self {
             seeds: BTreeMap::new(),
             expects_seeds: false,
-            join: Join::Seeking,
+            is_own_seed: false,
+            started: now,
             is_isolated: false,
             heard: now,
             warned: VecDeque::new(),
@@ -98,17 +98,14 @@ impl Connectivity {
 
     fn set_seeds(&mut self, me: SocketPeer, seeds: &[SocketAddr]) {
         let seeds = seeds.iter().copied().map(SocketPeer::contact);
+        self.is_own_seed = seeds.clone().any(|seed| seed.shares_place_with(&me));
         let others = seeds.filter(|seed| !seed.shares_place_with(&me));
         self.seeds = others.map(|seed| (seed, self.mismatch(seed))).collect();
         self.expects_seeds = false;
     }
 
-    pub(super) fn deadline(&self) -> Option<Duration> {
-        if let Join::Announcing { latest } = self.join { Some(latest) } else { None }
-    }
-
     /// Whether the node is a cluster even without others.
-    fn is_founder(&self) -> bool {
+    pub(super) fn is_founder(&self) -> bool {
         self.seeds.is_empty() && !self.expects_seeds
     }
 
@@ -148,10 +145,9 @@ impl Endpoint {
         let silence = (self.config.probe_interval() * SILENT_INTERVALS).max(SHORTEST_SILENCE);
         if self.is_leaving() {
             Err(NotReady::Closed)
-        } else if matches!(&self.node().protocol.neighbors, Provider::List(it) if it.is_unlisted())
-        {
+        } else if self.list().is_some_and(Membership::is_unlisted) {
             Err(NotReady::Unlisted)
-        } else if state.join == Join::Done && !self.is_alone() {
+        } else if self.joining.is_done() && !self.is_alone() {
             // No member probes a client.
             let is_silent = !self.config.client && self.now - state.heard >= silence;
             if is_silent { Err(NotReady::Silence) } else { Ok(()) }
@@ -162,7 +158,7 @@ impl Endpoint {
         } else if state.is_founder() {
             Ok(())
         } else {
-            Err(NotReady::Joining)
+            Err(self.joining.obstacle())
         }
     }
 
@@ -197,48 +193,50 @@ impl Endpoint {
         if self.is_alone() { self.connectivity.is_founder() } else { is_complete }
     }
 
-    /// Whether confirmations can count on the member list.
+    /// Whether the node has the member list, and its members know the node.
     pub(super) fn has_joined(&self) -> bool {
-        let state = &self.connectivity;
-        self.has_member_list() && (state.join == Join::Done || state.is_founder())
+        self.has_member_list() && (self.joining.is_done() || self.is_alone())
     }
 
-    /// A node that has copied the list announces itself without waiting for gossip, so that the
-    /// members know its name before its first message.
-    pub(super) fn continue_joining(&mut self) {
-        if self.connectivity.join == Join::Done || self.is_leaving() {
-            return;
-        }
-        if self.connectivity.join == Join::Seeking && self.has_found_cluster() {
-            self.request(Request::describe(self.describe(self.id()).profile));
-            let latest = self.now + self.config.probe_interval() / 2;
-            self.connectivity.join = Join::Announcing { latest };
-        }
-        if let Join::Announcing { latest } = self.connectivity.join
-            && (latest <= self.now || self.config.client || !self.driver.is_handshaking())
+    pub(super) fn on_joined(&mut self) {
+        self.connectivity.seeds.values_mut().for_each(|mismatch| *mismatch = None);
+        self.review();
+    }
+
+    /// Members try a lost seed or a failed member again within this time.
+    pub(super) fn has_just_started(&self) -> bool {
+        let intervals = u32::from(self.config.membership().pause) + 1;
+        self.now < self.connectivity.started + self.config.probe_interval() * intervals
+    }
+
+    /// A datagram for an earlier process shows that a member is still looking for it, and may need
+    /// another attempt. Any host can send one for an unknown session, so that only prolongs the start.
+    pub(super) fn on_dropped(&mut self, reason: Dropped) {
+        if matches!(reason, Dropped::Frame(Refused::AnotherEpoch { .. }))
+            || reason == Dropped::Session(OpenError::NoSession) && self.has_just_started()
         {
-            self.connectivity.join = Join::Done;
-            self.connectivity.seeds.values_mut().for_each(|mismatch| *mismatch = None);
-            self.review();
+            self.connectivity.started = self.now;
         }
     }
 
-    fn has_found_cluster(&mut self) -> bool {
-        let me = self.id();
-        if self.config.overlay.is_some() {
-            return !self.is_alone();
-        }
-        self.has_member_list()
-            && self
-                .members()
-                .iter()
-                .any(|it| it.is_live() && it.id != me && self.check_settings(it))
+    /// A node may be its own seed, if all have the same ones.
+    pub(super) fn has_reached_a_seed(&self) -> bool {
+        self.connectivity.is_own_seed || self.connectivity.seeds.keys().any(|it| self.lists(it))
+    }
+
+    pub(super) fn has_reached_all_seeds(&self) -> bool {
+        !self.connectivity.expects_seeds && self.connectivity.seeds.keys().all(|it| self.lists(it))
+    }
+
+    fn lists(&self, seed: &SocketPeer) -> bool {
+        neighbors(self.node()).any(|member| member.shares_place_with(seed))
     }
 
     /// Whether the tags of a member agree with the settings of this node. Warns if not.
     pub(super) fn check_settings(&mut self, member: &Member) -> bool {
-        let is_unknown = matches!(&self.node().protocol.neighbors, Provider::List(list)
-            if list.member(&member.id).is_none_or(|entry| entry.version == 0));
+        let is_unknown = self
+            .list()
+            .is_some_and(|list| list.member(&member.id).is_none_or(|entry| entry.version == 0));
         let ours = self.config.max_datagram;
         let theirs = member.tag(MAX_DATAGRAM_TAG).and_then(|limit| limit.parse().ok());
         let theirs = theirs.unwrap_or(ours.min(DEFAULT_MAX_DATAGRAM));

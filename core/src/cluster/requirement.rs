@@ -15,17 +15,19 @@ use crate::reach::Wanted;
 #[must_use]
 pub struct Recipients {
     tags: Vec<(String, String)>,
-    only_live: bool,
+    pub(super) only_live: bool,
 }
 
 impl Recipients {
     /// All members. A failed member counts, since it may only be cut off, until a process with its
-    /// name or address replaces it, or it drops off the list after 7,200 probe intervals.
+    /// name or address replaces it, it is [forgotten](super::Endpoint::forget), or it drops off the
+    /// list after 7,200 probe intervals.
     pub fn all() -> Self {
         Self::default()
     }
 
-    /// The members that are alive or suspected. In a partition, these are only one side.
+    /// The members that are alive or suspected. In a partition, these are only one side; a node that
+    /// sees no majority therefore [refuses](super::Uncertainty::NoMajority).
     pub fn live() -> Self {
         Self { only_live: true, ..Self::default() }
     }
@@ -82,6 +84,15 @@ pub struct Requirement {
     pub recipients: Recipients,
     /// The share of them that must have the message, above 0 and up to 1.
     pub share: f64,
+    /// The number of them that must have the message, instead of a share; 0 counts as 1. Since it does not depend
+    /// on the member list, the node need not vouch for that.
+    pub at_least: Option<u32>,
+    /// Whether a member counts only when its application has [acknowledged](super::Endpoint::acknowledge)
+    /// the message. The sender counts at once.
+    pub processed: bool,
+    /// Whether to count the recipients on the member list even if the node has not joined, or
+    /// [cannot vouch](super::Uncertainty) for the list.
+    pub trust_member_list: bool,
     /// The greatest probability that [`Met`](crate::reach::Outcome::Met) is wrong. Above 0, a large
     /// cluster is sampled instead of counted.
     pub error_probability: f64,
@@ -103,6 +114,14 @@ impl Default for Requirement {
 
 impl From<Recipients> for Requirement {
     fn from(recipients: Recipients) -> Self {
-        Self { recipients, share: 1.0, error_probability: 0.0, timeout: Duration::from_secs(10) }
+        Self {
+            recipients,
+            share: 1.0,
+            at_least: None,
+            processed: false,
+            trust_member_list: false,
+            error_probability: 0.0,
+            timeout: Duration::from_secs(10),
+        }
     }
 }

@@ -49,6 +49,18 @@ impl Roster {
         self.0.values().filter(|it| it.is_live()).filter(is_gone).cloned().collect()
     }
 
+    /// Those of these members that had failed, and now count as having left.
+    pub(super) fn forgotten(&self, members: &[Member]) -> Vec<Member> {
+        let had_failed =
+            |it: &&Member| self.get(it.id).is_some_and(|it| it.state == MemberState::Failed);
+        members
+            .iter()
+            .filter(|it| it.state == MemberState::Left)
+            .filter(had_failed)
+            .cloned()
+            .collect()
+    }
+
     pub(super) fn replace(&mut self, members: Vec<Member>) {
         self.0 = members.into_iter().map(|member| (member.id.to_contact(), member)).collect();
     }

@@ -6,7 +6,7 @@ use core::time::Duration;
 use bytes::Bytes;
 
 use super::config::TICK;
-use super::{Endpoint, Event, MAX_MESSAGE, Member, Notice, Request, Requirement};
+use super::{Endpoint, Event, Member, Notice, Request, Requirement, Uncertainty};
 use crate::SocketPeer;
 use crate::protocols::reach::{self, Among, Progress, Refusal};
 use crate::reach::{Millionths, OutOfRange, Outcome};
@@ -17,7 +17,7 @@ use crate::stacks::delivery;
 #[derive(Clone, Copy, PartialEq, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum SendError {
-    /// It is longer than [`MAX_MESSAGE`].
+    /// It is longer than [`MAX_MESSAGE`](super::MAX_MESSAGE).
     #[error(transparent)]
     TooLong(#[from] PayloadTooLong),
     /// Backpressure: earlier messages are still in flight, or 1,000 confirmations are in progress.
@@ -37,6 +37,20 @@ pub enum SendError {
         "the node does not reach its cluster, so it does not know the members; check its seeds"
     )]
     NotJoined,
+    /// The member list may lack members; see [`Requirement::trust_member_list`].
+    #[error("{0}, so the message was not sent; wait, or trust the member list")]
+    Uncertain(Uncertainty),
+    /// Fewer members match the recipients than [must have](Requirement::at_least) the message.
+    #[error(
+        "{needed} members must have the message, but only {known} count; wait, or require fewer"
+    )]
+    #[non_exhaustive]
+    TooFewRecipients {
+        /// The number of recipients.
+        known: u32,
+        /// The required number.
+        needed: u32,
+    },
     /// No member matches the recipients.
     #[error("no member matches the recipients; check the tags")]
     NoRecipients,
@@ -52,6 +66,15 @@ pub enum SendError {
     /// The node is leaving, or has stopped.
     #[error("the node has left the cluster; start a new one")]
     Closed,
+}
+
+impl SendError {
+    /// Whether the same call may succeed after the node has handled a datagram or a timeout.
+    #[must_use]
+    pub fn is_transient(&self) -> bool {
+        use SendError::{Blocked, NotJoined, TooFewRecipients, Uncertain};
+        matches!(self, Blocked | NotJoined | Uncertain(_) | TooFewRecipients { .. })
+    }
 }
 
 /// What the outcome of a confirmed message needs.
@@ -84,7 +107,7 @@ impl Endpoint {
     /// number and its reach so far. [`Event::Acknowledged`] and one [`Event::Outcome`] follow.
     ///
     /// # Errors
-    /// After [`SendError::Blocked`] or [`SendError::NotJoined`], try again when the node has handled a
+    /// After a [transient](SendError::is_transient) error, try again when the node has handled a
     /// datagram or a timeout.
     pub fn send(
         &mut self,
@@ -92,22 +115,32 @@ impl Endpoint {
         payload: impl Into<Bytes>,
         requirement: &Requirement,
     ) -> Result<Progress<SocketPeer>, SendError> {
-        let (payload, goal) = (payload.into(), requirement.wanted().in_ticks(TICK)?);
-        if self.config.overlay.is_some() {
-            return Err(SendError::Overlay);
-        }
+        let (payload, mut goal) = (payload.into(), requirement.wanted().in_ticks(TICK)?);
         self.admit(now, &payload)?;
-        if !self.has_joined() {
-            return Err(SendError::NotJoined);
+        if !self.has_confirmation_slot() {
+            return Err(SendError::Blocked);
         }
         let members = self.members();
-        let among = self.among(requirement.recipients.select(&members));
-        let excluded = requirement.recipients.excluded(&members);
+        self.check_list(requirement, &members)?;
+        let recipients = requirement.recipients.select(&members);
+        if let Some(needed) = requirement.at_least {
+            goal.share = share_for(needed.max(1), recipients.len() as u32)?;
+        }
         // The ticket of a message is its sequence number.
-        let request = Request::send(self.metrics.sent, payload.clone(), among, goal);
-        self.confirming
-            .insert(self.metrics.sent, Confirming { share: goal.share, sent: self.now, excluded });
-        let reply = self.call(request, reply).expect("with capacity, the machine replies at once");
+        let (ticket, excluded) = (self.metrics.sent, requirement.recipients.excluded(&members));
+        self.confirming.insert(ticket, Confirming { share: goal.share, sent: self.now, excluded });
+        let reply = if requirement.processed {
+            let (payload, among) = (payload.clone(), Among::These(recipients));
+            let request = reach::Request::Send { ticket, payload, among, goal };
+            self.process(crate::Event::Request(request)).iter().find_map(reply)
+        } else {
+            let request = Request::send(ticket, payload.clone(), self.among(recipients), goal);
+            self.call(request, |notice| match notice {
+                Notice::Delivery(delivery::Notice::Reach(notice)) => reply(notice),
+                _ => None,
+            })
+        };
+        let reply = reply.expect("with capacity, the protocol replies at once");
         let progress = reply.inspect_err(|_| {
             self.confirming.remove(&self.metrics.sent);
         })?;
@@ -122,12 +155,12 @@ impl Endpoint {
     /// block a [`broadcast`](Self::broadcast).
     #[must_use]
     pub fn has_confirmation_slot(&self) -> bool {
-        self.is_leaving() || self.node().protocol.delivery.reach.has_room()
+        self.is_leaving() || self.prover(false).has_room() && self.prover(true).has_room()
     }
 
     fn admit(&mut self, now: Duration, payload: &Bytes) -> Result<(), SendError> {
         self.advance(now);
-        PayloadTooLong::check(payload, MAX_MESSAGE as u32)?;
+        PayloadTooLong::check(payload, self.config.limits.message as u32)?;
         if self.is_leaving() {
             return Err(SendError::Closed);
         }
@@ -175,8 +208,15 @@ impl Endpoint {
     }
 }
 
-fn reply(notice: &Notice) -> Option<Result<Progress<SocketPeer>, SendError>> {
-    let Notice::Delivery(delivery::Notice::Reach(notice)) = notice else { return None };
+/// The share that is rounded up to `needed` of `known` recipients.
+fn share_for(needed: u32, known: u32) -> Result<Millionths, SendError> {
+    if known < needed {
+        return Err(SendError::TooFewRecipients { known, needed });
+    }
+    Ok(Millionths((u64::from(Millionths::ONE.0) * u64::from(needed) / u64::from(known)) as u32))
+}
+
+fn reply(notice: &reach::Notice<SocketPeer>) -> Option<Result<Progress<SocketPeer>, SendError>> {
     match notice {
         reach::Notice::Refused { why, .. } => Some(Err(match why {
             Refusal::NoRoom => SendError::Blocked,

@@ -125,8 +125,8 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         self.step(now, Event::Request(request), Step::Other);
     }
 
-    /// Sends a message that the machine has not produced. Answers to it are recorded as usual.
-    pub(crate) fn send(&mut self, now: Duration, to: &[SocketPeer], message: &X::Message) {
+    /// Sends a message that the machine has not produced.
+    pub(crate) fn send(&mut self, now: Duration, to: &[SocketPeer], message: &impl Wire) {
         self.outbound.send(&mut self.sessions, MAGIC, to, message, &mut self.counters.outgoing);
         self.arm_handshake_timer(now);
     }

@@ -196,6 +196,11 @@ impl<P: Peer> Membership<P> {
         self.seen == Seen::Elsewhere
     }
 
+    /// A hash of the live members.
+    pub(crate) fn digest(&self) -> u32 {
+        self.members.digest()
+    }
+
     /// How many members are alive or suspected, with this process.
     #[must_use]
     pub fn size(&self) -> u32 {

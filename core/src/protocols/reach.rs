@@ -147,6 +147,11 @@ impl<P: Peer> Prover<P> {
         self.key
     }
 
+    /// The members that have ignored two questions, each with the first message that it may lack.
+    pub(crate) fn overdue(&self) -> impl Iterator<Item = (P, u64)> {
+        self.polls.iter().flat_map(Poll::overdue)
+    }
+
     /// Whether another message can be followed.
     pub(crate) fn has_room(&self) -> bool {
         self.leaving.is_none() && self.followed() < self.settings.messages as usize

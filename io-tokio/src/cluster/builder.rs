@@ -139,6 +139,12 @@ impl ClusterBuilder {
         self
     }
 
+    /// Lets a [client](Config::client) copy the list of a seed that cannot vouch for it yet. This suits a search; a
+    /// confirmation may then overlook members.
+    pub fn trust_seeds(self) -> Self {
+        Self { endpoint: self.endpoint.trust_seeds(), ..self }
+    }
+
     /// Encrypts with the keys in this file, as `rumormill keygen` creates it. A key rotation updates the file.
     pub fn key_file(self, path: impl Into<PathBuf>) -> Self {
         Self { key_file: Some(path.into()), ..self }
@@ -201,7 +207,7 @@ impl ClusterBuilder {
         parse(&self.bind)?.map_or(Ok(()), |bind| self.check_addresses(bind))
     }
 
-    /// Starts the node, and waits until it has the member list. A [client](Config::client) adopts the `max_datagram` of
+    /// Starts the node, and waits until it has the member list and is on those of the others. A [client](Config::client) adopts the `max_datagram` of
     /// the cluster.
     ///
     /// # Errors

@@ -1,5 +1,6 @@
 //! Broadcasts and confirmed sends that wait for capacity.
 
+use std::ops::RangeInclusive;
 use std::pin::Pin;
 use std::time::Duration;
 
@@ -45,6 +46,26 @@ impl Cluster {
         ConfirmedSend { cluster, payload, requirement: Requirement::default() }
     }
 
+    /// Checks the member list as [`send`](Self::send) does, without sending or waiting.
+    ///
+    /// # Errors
+    /// Why a message with this requirement would have to wait, or be refused.
+    pub fn check_members(&self, requirement: &Requirement) -> Result<(), SendError> {
+        self.shared.lock().endpoint.check_members(requirement)
+    }
+
+    /// Reports that the application has processed this message, for senders that [require it](ConfirmedSend::processed).
+    ///
+    /// Acknowledge the messages of a sender in their order. One that is skipped counts as never processed.
+    pub fn acknowledge(&self, sender: SocketPeer, sequence: u64) {
+        self.acknowledge_range(sender, sequence..=sequence);
+    }
+
+    /// [Acknowledges](Self::acknowledge) consecutive messages of a sender.
+    pub fn acknowledge_range(&self, sender: SocketPeer, sequences: RangeInclusive<u64>) {
+        self.shared.update(|state, now| state.endpoint.acknowledge(now, sender, sequences));
+    }
+
     /// As [`in_turn`](Self::in_turn), once a confirmation can begin.
     async fn with_slot<T>(
         &self,
@@ -80,6 +101,30 @@ impl ConfirmedSend {
         self
     }
 
+    /// Requires this number of the recipients instead of a share. The sender is one of them if it matches.
+    pub fn at_least(mut self, members: u32) -> Self {
+        self.requirement.at_least = Some(members);
+        self
+    }
+
+    /// Counts a member only when its application has [acknowledged](Cluster::acknowledge) the message.
+    pub fn processed(mut self) -> Self {
+        self.requirement.processed = true;
+        self
+    }
+
+    /// Counts the recipients on the member list even if the node has not joined, or [cannot vouch](super::Uncertainty) for
+    /// the list.
+    pub fn trust_member_list(mut self) -> Self {
+        self.requirement.trust_member_list = true;
+        self
+    }
+
+    /// Replaces the whole requirement.
+    pub fn require(self, requirement: Requirement) -> Self {
+        Self { requirement, ..self }
+    }
+
     /// Allows `Met` to be wrong with this probability, so that a large cluster can be sampled. Default: 0.
     pub fn error_probability(mut self, probability: f64) -> Self {
         self.requirement.error_probability = probability;
@@ -97,7 +142,7 @@ impl ConfirmedSend {
     /// If the future is dropped before it completes, the message was not sent.
     ///
     /// # Errors
-    /// If the message was not sent: [`SendError::NotJoined`] and [`SendError::Blocked`] after the timeout, others at once.
+    /// If the message was not sent: a [transient](SendError::is_transient) error after the timeout, others at once.
     pub async fn start(self) -> Result<Sent, SendError> {
         let Self { cluster, payload, mut requirement } = self;
         let (begun, limit) = (Instant::now(), requirement.timeout);
@@ -120,7 +165,7 @@ impl ConfirmedSend {
                 let progress = cluster.shared.progress.notified();
                 obstacle = SendError::Blocked;
                 match cluster.with_slot(&mut attempt).await {
-                    Err(SendError::NotJoined) => obstacle = SendError::NotJoined,
+                    Err(error) if error.is_transient() => obstacle = error,
                     result => return result,
                 }
                 progress.await;

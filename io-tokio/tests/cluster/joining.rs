@@ -131,7 +131,8 @@ async fn a_dead_seed_does_not_delay_a_client_and_adopting_causes_no_warning() ->
     let network = MemoryNetwork::new(1);
     let seed = node(&network).config(config(|it| it.max_datagram = 1400)).join().await?;
     let client = node(&network).config(config(|it| it.client = true));
-    let client = client.seed(seed.address()).seed("127.0.0.1:9").join_timeout(secs(1) / 10);
+    let client =
+        client.seed(seed.address()).seed("127.0.0.1:9").trust_seeds().join_timeout(secs(1) / 10);
     assert_eq!(client.join().await?.config().max_datagram, 1400);
     assert_eq!(seed.events().try_next(), None);
     Ok(())

@@ -50,6 +50,6 @@ async fn a_recording_replays() -> Result {
     let replayed = replay::<SocketPeer, Standard<_>>(Title::read(&trace)?.1)?;
     let counters = recorded.metrics().counters;
     let events = 1 + counters.work.requests + counters.work.timers + counters.incoming.accepted;
-    assert_eq!(replayed.steps, events);
+    assert_eq!(replayed.steps, events - 1, "all but the status of the seed");
     Ok(())
 }

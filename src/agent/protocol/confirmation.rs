@@ -1,6 +1,8 @@
 //! Confirmed messages: what a client requires, and what it learns.
 
 use std::collections::BTreeMap;
+use std::num::NonZeroU32;
+use std::ops::Not;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -8,12 +10,12 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use crate::SocketPeer;
-use crate::cluster::{Cluster, Recipients, SendError};
+use crate::cluster::{Cluster, Recipients, Requirement, SendError, Uncertainty};
 use crate::node::Sent;
 use crate::reach::{Outcome, Reach, Wanted};
 
-/// The delivery requirement of a message. It counts only live members.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+/// The delivery requirement of a message. Fields that release f6fc386 lacks are written only if they are set.
+#[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Confirmation {
     /// The share of the audience that must have it.
@@ -25,13 +27,25 @@ pub struct Confirmation {
     /// The tags of the audience. Without any, it consists of all members.
     #[serde(default)]
     pub tags: BTreeMap<String, String>,
+    /// Whether failed members count, too.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub all: bool,
+    /// The number of members that must have it, instead of the share.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at_least: Option<NonZeroU32>,
+    /// Whether the applications must have processed it.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub processed: bool,
+    /// Whether to send even if the node cannot vouch for its member list.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub trust_list: bool,
 }
 
 impl Confirmation {
-    /// All members, without doubt.
+    /// All live members, without doubt.
     pub fn of_all(within: Duration) -> Self {
         let within_ms = u64::try_from(within.as_millis()).unwrap_or(u64::MAX);
-        Self { share: 1.0, doubt: 0.0, within_ms, tags: BTreeMap::new() }
+        Self { share: 1.0, within_ms, ..Self::default() }
     }
 
     pub fn wanted(&self) -> Wanted {
@@ -45,24 +59,50 @@ impl Confirmation {
         cluster: &Cluster,
         message: Bytes,
     ) -> Result<(Proof, Outcome<SocketPeer>), String> {
-        let recipients =
-            self.tags.iter().fold(Recipients::live(), |all, (key, value)| all.with_tag(key, value));
-        let send = cluster.send(message).confirmed_by(recipients.clone()).share(self.share);
-        let send = send.error_probability(self.doubt).timeout(self.wanted().within);
+        let requirement = self.requirement();
+        let send = cluster.send(message).require(requirement.clone());
         let sent = send.start().await.map_err(|error| self.explain(error))?;
-        Ok(Proof::wait(cluster, &sent, &recipients).await)
+        Ok(Proof::wait(cluster, &sent, &requirement.recipients).await)
     }
 
+    fn requirement(&self) -> Requirement {
+        let members = if self.all { Recipients::all() } else { Recipients::live() };
+        let tagged = self.tags.iter().fold(members, |all, (key, value)| all.with_tag(key, value));
+        let mut requirement = Requirement::from(tagged);
+        (requirement.share, requirement.at_least) = (self.share, self.at_least.map(Into::into));
+        (requirement.error_probability, requirement.timeout) = (self.doubt, self.wanted().within);
+        (requirement.processed, requirement.trust_member_list) = (self.processed, self.trust_list);
+        requirement
+    }
+
+    /// The errors name the flags of `rumormill send`.
     fn explain(&self, error: SendError) -> String {
         let tags: Vec<_> = self.tags.iter().map(|(key, value)| format!("{key}={value}")).collect();
         match error {
             SendError::NoRecipients => {
-                format!("no live member has the tag {}", tags.join(" and the tag "))
+                let live = if self.all { "" } else { "live " };
+                format!("no {live}member has the tag {}", tags.join(" and the tag "))
             }
+            SendError::Uncertain(why) => {
+                let remedy = match why {
+                    Uncertainty::JustStarted => {
+                        "wait longer with --within, start the node with --expected-size"
+                    }
+                    Uncertainty::NoMajority { .. } => {
+                        "remove dead members with `rumormill members forget`"
+                    }
+                    _ => "wait for the other members",
+                };
+                format!("{why}, so the message was not sent; {remedy}, or {TRUST}")
+            }
+            SendError::NotJoined => format!("{error}, or {TRUST}"),
             error => error.to_string(),
         }
     }
 }
+
+/// The advice that overrides a refusal.
+pub const TRUST: &str = "count the members that it knows with --trust-list";
 
 /// The outcome of a message.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]

@@ -25,6 +25,15 @@ pub enum Request {
     Send(Payload),
     Keys(Nothing),
     Rotate(Rotate),
+    Forget(Forget),
+}
+
+/// Let a failed member count as having left.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Forget {
+    /// Its name or address.
+    pub member: String,
 }
 
 /// No fields yet.

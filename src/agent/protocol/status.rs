@@ -29,9 +29,9 @@ pub struct Status {
     /// Why it is not ready.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub obstacle: Option<Obstacle>,
-    /// Which setting keeps it from joining, as a sentence.
+    /// What keeps it from joining although a seed answers, as a sentence.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub mismatch: Option<String>,
+    pub reason: Option<String>,
     /// Whether the node accepts no messages because its events are read too slowly.
     pub behind: bool,
     /// The members that the node knows, itself included.
@@ -65,7 +65,9 @@ pub enum Obstacle {
 impl Obstacle {
     pub fn of(problem: NotReady) -> Option<Self> {
         match problem {
-            NotReady::Joining | NotReady::Mismatch(..) => Some(Self::Joining),
+            NotReady::Joining | NotReady::Mismatch(..) | NotReady::SeedNotJoined => {
+                Some(Self::Joining)
+            }
             NotReady::Isolated => Some(Self::Deserted),
             NotReady::Silence => Some(Self::Silence),
             NotReady::Unlisted => Some(Self::Unlisted),

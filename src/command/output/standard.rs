@@ -40,10 +40,14 @@ struct Standard {
     written: Notify,
 }
 
+type Callback = Box<dyn FnOnce() + Send>;
+
 #[derive(Default)]
 struct Queue {
     /// The first text keeps its place, empty, while it is written.
     texts: VecDeque<String>,
+    /// What is called when the text in the same place is written.
+    callbacks: VecDeque<Option<Callback>>,
     /// The number of lines that are not written, or only in part.
     unwritten: usize,
     /// Nothing is written after a failure.
@@ -57,13 +61,19 @@ pub(super) fn hand_over(text: String) {
     progress::clear();
     let is_full = |queue: &mut Queue| queue.texts.len() >= WAITING;
     let queue = STANDARD.changed.wait_while(STANDARD.lock(), is_full);
-    queue.unwrap_or_else(PoisonError::into_inner).push(text);
+    queue.unwrap_or_else(PoisonError::into_inner).push(text, None);
     STANDARD.changed.notify_all();
 }
 
 /// As [`hand_over`], with or without room.
 pub(in crate::command) fn hand_over_at_once(text: String) {
-    STANDARD.lock().push(text);
+    STANDARD.lock().push(text, None);
+    STANDARD.changed.notify_all();
+}
+
+/// As [`hand_over_at_once`]. The writing thread calls `written` when it has written the whole text.
+pub(in crate::command) fn print_then(text: String, written: impl FnOnce() + Send + 'static) {
+    STANDARD.lock().push(text, Some(Box::new(written)));
     STANDARD.changed.notify_all();
 }
 
@@ -147,6 +157,8 @@ impl Standard {
             self.written.notify_waiters();
             let written = pieces(&text)
                 .try_for_each(|piece| write(piece).map(|()| self.lock().unwritten -= lines(piece)));
+            let callback = self.lock().callbacks.pop_front().flatten();
+            callback.filter(|_| written.is_ok()).into_iter().for_each(|callback| callback());
             self.lock().close(written);
             self.changed.notify_all();
             self.written.notify_waiters();
@@ -159,10 +171,11 @@ impl Queue {
         self.texts.len() < WAITING && self.texts.iter().map(String::len).sum::<usize>() < ENOUGH
     }
 
-    fn push(&mut self, text: String) {
+    fn push(&mut self, text: String, written: Option<Callback>) {
         if self.failure.is_none() {
             self.unwritten += lines(&text);
             self.texts.push_back(text);
+            self.callbacks.push_back(written);
         }
     }
 
@@ -176,6 +189,7 @@ impl Queue {
         if let Err(error) = written {
             self.failure = Some(error);
             self.texts.clear();
+            self.callbacks.clear();
         }
     }
 }

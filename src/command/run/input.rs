@@ -119,6 +119,7 @@ impl Input {
         let Self { cluster, is_terminal, .. } = self;
         if *is_terminal
             && cluster.readiness().is_ok()
+            && cluster.check_members(&Recipients::live().into()).is_ok()
             && let Ok(sent) =
                 cluster.send(line.clone()).confirmed_by(Recipients::live()).start().await
         {

@@ -1,11 +1,14 @@
 //! Prints what a node receives: as lines for people, as one document, or as an object for each event.
 
+use std::ops::RangeInclusive;
+
+use rumormill::SocketPeer;
 use rumormill::agent::protocol::events::{Content, Encoder, Record};
 use rumormill::cluster::{Cluster, Event, Events, Hit};
 use serde_json::{Value, json};
 
 use crate::command::found;
-use crate::command::output::{print, printable, say_aside, warn_aside, writable};
+use crate::command::output::{print, print_then, printable, say_aside, warn_aside, writable};
 
 /// Events are printed in batches of about this number of bytes.
 const BATCH: usize = 1 << 16;
@@ -80,8 +83,10 @@ impl Printer {
         let (encoder, mut lines, mut next) =
             (Encoder::new(&self.cluster), String::new(), Some(first));
         let text = |payload: &[u8]| printable(&String::from_utf8_lossy(payload));
+        let mut printed = Printed::default();
         while let Some(event) = next {
             warn_of_loss(&event);
+            printed.add(&event);
             match (self.form, &event) {
                 (Form::Text, Event::Message { from, payload, .. }) => {
                     lines += &format!("{}: {}\n", from.address(), text(payload));
@@ -101,8 +106,29 @@ impl Printer {
             next = if lines.len() < BATCH { self.events.try_next() } else { None };
         }
         if !lines.is_empty() {
-            print(lines);
+            let cluster = self.cluster.weak_clone();
+            print_then(lines, move || printed.acknowledge(&cluster));
         }
+    }
+}
+
+/// The messages in a batch, as runs of consecutive ones.
+#[derive(Default)]
+struct Printed(Vec<(SocketPeer, RangeInclusive<u64>)>);
+
+impl Printed {
+    fn add(&mut self, event: &Event) {
+        let &Event::Message { ref from, sequence, .. } = event else { return };
+        match self.0.last_mut() {
+            Some((sender, run)) if *sender == from.id() && run.end() + 1 == sequence => {
+                *run = *run.start()..=sequence;
+            }
+            _ => self.0.push((from.id(), sequence..=sequence)),
+        }
+    }
+
+    fn acknowledge(self, cluster: &Cluster) {
+        self.0.into_iter().for_each(|(sender, run)| cluster.acknowledge_range(sender, run));
     }
 }
 

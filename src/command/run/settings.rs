@@ -178,6 +178,16 @@ struct Flags {
     )]
     #[serde(default, deserialize_with = "readers::hot::file")]
     hot: Option<NonZeroU16>,
+    /// How many members the cluster should have; a confirmation then needs a majority of them, or with `send --all` a
+    /// list of this size [default: unknown]
+    #[arg(
+        long,
+        value_name = "MEMBERS",
+        allow_negative_numbers = true,
+        value_parser = readers::members::flag
+    )]
+    #[serde(default, deserialize_with = "readers::members::file")]
+    expected_size: Option<u32>,
     /// The largest datagram in bytes; the same on all nodes of the cluster [default: 1200]
     #[arg(
         long,
@@ -381,6 +391,7 @@ fn config(flags: &Flags, file: &Flags, mistakes: &mut Mistakes) -> Config {
     config.stall_timeout = config.gossip_interval * periods.into();
     config.fanout_margin = flags.margin.or(file.margin).unwrap_or(config.fanout_margin);
     config.max_datagram = flags.max_datagram.or(file.max_datagram).unwrap_or(config.max_datagram);
+    config.expected_size = flags.expected_size.or(file.expected_size);
     config.value = flags.value.or(file.value).unwrap_or(config.value);
     config.name = mistakes.note(name(flags.name.as_deref().or(file.name.as_deref())));
     config.tags = mistakes.note(tags(if flags.tag.is_empty() { &file.tag } else { &flags.tag }));

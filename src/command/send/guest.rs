@@ -27,9 +27,11 @@ impl Guest {
         label: Option<&str>,
         key_file: Option<&Path>,
         within: Duration,
+        trusts_seeds: bool,
     ) -> Result<Self> {
         let (config, timeout) = (client::config(label), JOIN_TIMEOUT.min(within));
         let builder = client::builder(&config, via, key_file)?.join_timeout(timeout);
+        let builder = if trusts_seeds { builder.trust_seeds() } else { builder };
         let advice = |via| {
             format!(
                 "no node of the cluster `{}` has sent the list of its members from {via} within {}; check --via, --label \
@@ -49,7 +51,8 @@ impl Guest {
         let (mut proof, outcome) = sent.map_err(Error::msg)?;
         let share = required.wanted().in_ticks(Duration::from_millis(1))?.share;
         if let Outcome::Open(reach) = outcome
-            && self.reachable(&reach).await < share.of(reach.of)
+            && self.reachable(&reach).await
+                < required.at_least.map_or(share.of(reach.of), Into::into)
         {
             proof.outcome = Kind::Missed;
         }
@@ -59,7 +62,7 @@ impl Guest {
     /// How many recipients have the message or can still get it. A client does not learn of failures, so another one
     /// copies the list again.
     async fn reachable(&self, reach: &Reach<SocketPeer>) -> u32 {
-        let Ok(current) = self.builder.clone().join().await else { return reach.of };
+        let Ok(current) = self.builder.clone().trust_seeds().join().await else { return reach.of };
         let is_gone = |id: &&SocketPeer| !current.member(**id).is_some_and(|it| it.is_live());
         reach.of - reach.silent.iter().filter(is_gone).count() as u32
     }

@@ -49,7 +49,7 @@ fn the_members_that_have_a_message_are_counted_and_the_silent_ones_are_named() {
         assert!(missed.out.contains(&format!("silent: {at_b} (db-1)")), "{missed:?}");
     }
     for way in ["--node", "--via"] {
-        let met = nodes.ask(&["send", "later", "--share", "1", way, &at_a], "");
+        let met = nodes.ask(&["send", "later", "--trust-list", way, &at_a], "");
         assert!(met.code == Some(0) && met.out.starts_with("1 of 1 members"), "{met:?}");
         assert!(met.out.ends_with("; 1 failed member is not counted\n"), "{met:?}");
     }
@@ -72,7 +72,7 @@ fn a_node_that_is_joining_does_not_take_itself_for_all_members() {
     let silent = silent.local_addr().map(|address| (address.to_string(), silent));
     let (silent, _socket) = silent.expect("an address");
     let (_lost, at) = nodes.node(&["--join", &silent]);
-    for (way, reason) in [("--node", "does not know the members"), ("--via", "still joining")] {
+    for (way, reason) in [("--node", "does not know the members"), ("--via", "has not joined")] {
         let refused = nodes.ask(&["send", "hello", "--within", "300ms", way, &at], "");
         assert!(refused.error().contains(reason), "{refused:?}");
     }
@@ -104,7 +104,7 @@ fn lines_wait_for_room_after_any_number_of_proofs() {
     const PROOFS: u64 = 1100;
     const LINES: usize = 2000;
     let nodes = Nodes::of("many-proofs");
-    let (mut sender, at) = nodes.node(&[]);
+    let (mut sender, at) = nodes.node(&["--expected-size", "1"]);
     let mut client = BufReader::new(UnixStream::connect(nodes.socket(&at)).expect("it listens"));
     let request = json!({"send": {"text": "a", "wanted": {"share": 1, "within_ms": 100}}});
     for _ in 0..PROOFS {

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::{Config, ConfigError, MAX_MEMBERS, MAX_MESSAGE, OverlayConfig, Preset, millionths};
+use super::{Config, ConfigError, MAX_MEMBERS, OverlayConfig, Preset, millionths};
 use crate::protocols::averaging::counts_within;
 use crate::protocols::membership::guest::Guest;
 use crate::protocols::membership::{self, Membership};
@@ -29,22 +29,6 @@ pub(crate) const BATCHING_DELAY: Duration = Duration::from_millis(10);
 
 /// The most bytes that the stacks add to the messages of their layers.
 const STACK_OVERHEAD: usize = 4;
-
-/// The bytes that a node stores for retransmission: eight of the longest messages.
-const STORE: usize = 8 * MAX_MESSAGE;
-
-/// The most origins that a node remembers. The last fifth of the slots is reserved for members.
-const ORIGINS: u16 = 1250;
-
-/// After how many idle gossip intervals an origin may be forgotten. Our choice: half an hour by
-/// default.
-const FORGET_AFTER: u16 = 3600;
-
-/// The most segments in flight from each origin. Our choice: they fit into a socket's buffer.
-const CREDIT: u16 = 256;
-
-/// The most confirmations in progress.
-const CONFIRMATIONS: u32 = 1000;
 
 /// The size up to which the estimate of an overlay has its full confidence.
 const LARGEST_OVERLAY: u32 = 1_000_000;
@@ -110,19 +94,19 @@ impl Config {
             period,
             patience: intervals.try_into().unwrap_or(u8::MAX),
             max_message: self.max_message() as u32,
-            max_payload: MAX_MESSAGE as u32,
+            max_payload: self.limits.message as u32,
             store: 0,
-            credit: CREDIT,
+            credit: self.limits.credit,
             subscribers: MAX_FANOUT as u8,
             streams: 1,
             for_neighbors: 0,
-            forget_after: Some(FORGET_AFTER),
+            forget_after: Some(self.limits.forget_after),
             young: 0,
         };
-        settings.store = (STORE / settings.part()) as u32;
+        settings.store = (self.limits.store / settings.part()) as u32;
         // A client has only the slot of its own stream, unless it is in the views of an overlay.
         if !self.client || self.overlay.is_some() {
-            settings.streams = u32::from(ORIGINS).min(settings.store / 2) as u16;
+            settings.streams = u32::from(self.limits.origins).min(settings.store / 2) as u16;
             settings.for_neighbors = settings.streams / 5;
         }
         settings
@@ -136,8 +120,8 @@ impl Config {
             period: ticks(self.gossip_interval),
             at_once: 256,
             asked: u32::MAX,
-            messages: CONFIRMATIONS,
-            origins: ORIGINS,
+            messages: self.limits.confirmations,
+            origins: self.limits.origins,
             silence: Millionths::ZERO,
             keys: u32::MAX,
         }
@@ -151,7 +135,7 @@ impl Config {
 
     /// For how long the messages of an idle origin are offered to nodes that lack them.
     pub(crate) fn retention(&self) -> Duration {
-        self.gossip_interval * u32::from(FORGET_AFTER / 2)
+        self.gossip_interval * u32::from(self.limits.forget_after / 2)
     }
 
     /// The settings of the size estimator of an overlay.

@@ -72,6 +72,9 @@ pub enum RotationError {
     /// The node does not have the member list yet.
     #[error("the node has not joined the cluster yet; try again later")]
     Joining,
+    /// The rotation would lock out members that the node does not know.
+    #[error("{0}, and a rotation would lock the others out; wait for them")]
+    Uncertain(crate::cluster::Uncertainty),
     /// A live member was to be left out.
     #[error("{0} has not failed or left; leave out only members that are gone for ever")]
     NotGone(Box<Member>),

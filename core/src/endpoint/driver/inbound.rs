@@ -37,6 +37,16 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         source: SocketAddr,
         datagram: &mut [u8],
     ) -> Option<(SocketPeer, X::Message)> {
+        self.receive_as(now, source, datagram)
+    }
+
+    /// As [`receive`](Self::receive), for a caller with messages of its own.
+    pub(crate) fn receive_as<M: Wire>(
+        &mut self,
+        now: Duration,
+        source: SocketAddr,
+        datagram: &mut [u8],
+    ) -> Option<(SocketPeer, M)> {
         self.dropped = None;
         let Some(opened) = self.open(now, source, datagram).transpose() else {
             self.counters.incoming.greetings += 1;

@@ -21,7 +21,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::protocols::membership::{Kind, Message, Profile, Record, State};
+use crate::protocols::membership::{Kind, Message, Profile, Record, State, is_oneself_elsewhere};
 use crate::{Context, Neighborhood, Never, Peer, Protocol, Ticks, as_set};
 
 /// A process that copies the list.
@@ -117,8 +117,9 @@ impl<P: Peer> Protocol<P> for Guest<P> {
             self.failed.clear();
         }
         let (me, most) = (context.me(), context.neighborhood().capacity() as usize);
-        let is_other =
-            |it: &Record<P>| !it.peer.names_no_process() && !it.peer.shares_place_with(&me);
+        let is_me =
+            |it: &Record<P>| it.peer.shares_place_with(&me) || is_oneself_elsewhere(&me, it);
+        let is_other = |it: &Record<P>| !it.peer.names_no_process() && !is_me(it);
         for Record { peer, state, profile, .. } in records.into_iter().filter(is_other) {
             let profile = profile.map(|known| known.profile).unwrap_or_default();
             // A view without room for further members is large enough for a search.

@@ -141,6 +141,14 @@ impl<P: Peer> Poll<P> {
         self.messages.len()
     }
 
+    /// See [`Prover::overdue`](crate::protocols::reach::Prover::overdue). `tries` is 1 before the first question.
+    pub(crate) fn overdue(&self) -> impl Iterator<Item = (P, u64)> {
+        self.asked.iter().filter(|member| member.tries > 2).filter_map(|member| {
+            let lacks = |it: &&Followed<P>| it.stage == Stage::Pending && it.number >= member.next;
+            Some((member.peer, self.messages.iter().find(lacks)?.number))
+        })
+    }
+
     /// Follows another message.
     pub fn follow(&mut self, number: u64, message: Followed<P>, mut report: impl FnMut(Notice<P>)) {
         let ticket = message.ticket;

@@ -4,7 +4,7 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::num::{NonZeroU16, NonZeroU32};
 
-use rumormill::cluster::{Config, OverlayConfig};
+use rumormill::cluster::{Config, MAX_MEMBERS, OverlayConfig};
 use serde::Deserializer;
 use serde::de::{Error, Visitor};
 
@@ -32,6 +32,7 @@ readers! {
     address(text) -> SocketAddr { parse::address(text) }
     positive(text) -> NonZeroU32 { whole(NonZeroU32::MIN..=NonZeroU32::MAX, text) }
     view(text) -> u32 { whole(OverlayConfig::VIEWS, text) }
+    members(text) -> u32 { whole(1..=MAX_MEMBERS, text) }
     margin(text) -> f64 { number(-32.0..=32.0, text) }
     hot(text) -> NonZeroU16 { whole(NonZeroU16::MIN..=NonZeroU16::MAX, text) }
     max_datagram(text) -> usize { whole(Config::DATAGRAMS, text) }

@@ -1,0 +1,86 @@
+//! Whether the member list is fit to define "all members".
+//!
+//! The list is wrong exactly when a confirmation matters most: during a join, a restart or a
+//! partition. A node that knows of such a risk sends no confirmed message.
+
+use super::requirement::missing;
+use super::{Endpoint, Member, Requirement, SendError};
+
+/// Why a node cannot vouch for its member list.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Uncertainty {
+    /// It has no seeds, is alone, and has just started: it may be a restarted member of a larger
+    /// cluster. This ends after six probe intervals.
+    #[error("the node has just started alone, and members of an earlier run may still find it")]
+    JustStarted,
+    /// Only live members were to count, and they are no majority: this may be the smaller side of a
+    /// partition.
+    #[error("the node sees only {live} of {known} members, which is no majority")]
+    #[non_exhaustive]
+    NoMajority {
+        /// The live members, with this node.
+        live: u32,
+        /// The members that are live or have failed; at least the expected size.
+        known: u32,
+    },
+    /// The list has fewer members than [expected](super::Config::expected_size).
+    #[error("the node knows only {known} of {expected} expected members")]
+    #[non_exhaustive]
+    BelowExpectedSize {
+        /// The members that are live or have failed.
+        known: u32,
+        /// The expected size.
+        expected: u32,
+    },
+    /// All other members failed so long ago that they are no longer listed.
+    #[error("the node has lost all other members")]
+    Isolated,
+}
+
+impl Endpoint {
+    /// Checks the member list as [`send`](Self::send) does, without sending.
+    ///
+    /// # Errors
+    /// Why a message with this requirement would be refused now.
+    pub fn check_members(&self, requirement: &Requirement) -> Result<(), SendError> {
+        self.check_list(requirement, &self.members())
+    }
+
+    pub(super) fn check_list(
+        &self,
+        requirement: &Requirement,
+        members: &[Member],
+    ) -> Result<(), SendError> {
+        if self.config.overlay.is_some() {
+            Err(SendError::Overlay)
+        } else if requirement.trust_member_list || requirement.at_least.is_some() {
+            Ok(())
+        } else if !self.has_joined() {
+            Err(SendError::NotJoined)
+        } else {
+            let uncertainty = self.uncertainty(requirement.recipients.only_live, members);
+            uncertainty.map_or(Ok(()), |why| Err(SendError::Uncertain(why)))
+        }
+    }
+
+    pub(super) fn uncertainty(&self, only_live: bool, members: &[Member]) -> Option<Uncertainty> {
+        let live = members.iter().filter(|member| member.is_live()).count() as u32;
+        let known = live + missing(members).count() as u32;
+        let expected = self.config.expected_size.or(self.joining.expected_size()).unwrap_or(0);
+        if only_live && 2 * live <= known.max(expected) {
+            Some(Uncertainty::NoMajority { live, known: known.max(expected) })
+        } else if !only_live && known < expected {
+            Some(Uncertainty::BelowExpectedSize { known, expected })
+        } else if self.is_alone() && self.may_be_restarting() {
+            Some(Uncertainty::JustStarted)
+        } else {
+            (known == 1 && self.is_isolated(members)).then_some(Uncertainty::Isolated)
+        }
+    }
+
+    /// An expected size says what the node would otherwise have to wait for.
+    pub(super) fn may_be_restarting(&self) -> bool {
+        !self.joining.is_done() && self.config.expected_size.is_none() && self.has_just_started()
+    }
+}

@@ -1,0 +1,38 @@
+//! The sizes of a node's tables.
+
+use super::MAX_MESSAGE;
+
+/// Not part of the public API. The stress test makes them tiny, so that every table fills.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Limits {
+    /// The longest message, in bytes.
+    pub message: usize,
+    /// The bytes that a node stores for retransmission.
+    pub store: usize,
+    /// The most origins that a node remembers. The last fifth of the slots is reserved for members.
+    pub origins: u16,
+    /// After how many idle gossip intervals an origin may be forgotten.
+    pub forget_after: u16,
+    /// The most segments in flight from each origin.
+    pub credit: u16,
+    /// The most confirmations in progress.
+    pub confirmations: u32,
+    /// The bytes of unread events at which the node applies backpressure.
+    pub backlog: usize,
+}
+
+/// Our choices: the store holds eight of the longest messages, an origin is remembered for half an
+/// hour, and its segments in flight fit into a socket's buffer.
+impl Default for Limits {
+    fn default() -> Self {
+        Self {
+            message: MAX_MESSAGE,
+            store: 8 * MAX_MESSAGE,
+            origins: 1250,
+            forget_after: 3600,
+            credit: 256,
+            confirmations: 1000,
+            backlog: 1 << 20,
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! The messages between endpoints: those of the machine, and those of the parts beside it.
+//!
+//! The first byte selects the layer. Release f6fc386 drops an [`Extension`] with a warning, so one is
+//! sent only in reply to a later release, on request of the application, or to reach a silent member.
+
+use serde::{Deserialize, Serialize};
+
+use crate::SocketPeer;
+use crate::protocols::reach;
+use crate::stacks::standard::Message;
+use crate::wire::{Malformed, Reader, Wire, Writer};
+
+/// The tag after those of the machine's layers.
+const EXTENSION: u8 = 3;
+
+#[derive(Clone, PartialEq, Debug)]
+#[expect(clippy::large_enum_variant, reason = "nearly all frames are of the machine")]
+pub(super) enum Frame {
+    Machine(Message<SocketPeer>),
+    Extension(Extension),
+}
+
+/// New variants go to the end.
+#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
+pub(super) enum Extension {
+    /// Answers the announcement of a node that joins.
+    Status(Status),
+    /// Confirms what applications have processed.
+    Processing(reach::Message),
+    /// Asks the receiver to pass a receipt on.
+    Relay { to: SocketPeer, receipt: Receipt },
+    /// A receipt of another node.
+    Relayed { from: SocketPeer, receipt: Receipt },
+}
+
+/// What a node tells one that announces itself.
+#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
+pub(super) struct Status {
+    pub(super) stage: Stage,
+    /// Of its member list.
+    pub(super) digest: u32,
+    pub(super) expected_size: Option<u32>,
+}
+
+/// How far a node has joined, in order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub(super) enum Stage {
+    /// It has reached none of its seeds.
+    Stranded,
+    /// It has reached a seed, but no node that has joined.
+    Waiting,
+    /// It has reached such a node, and its list may still be incomplete.
+    Announcing,
+    /// It founds a cluster. Others can join it, but former members may still find it.
+    Founding,
+    Joined,
+}
+
+/// An acknowledgement request or an acknowledgement that travels through another member.
+#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
+pub(super) enum Receipt {
+    Query { origin: SocketPeer, processed: bool, key: u64, number: u64 },
+    Answer { processed: bool, key: u64, first: u64, next: u64 },
+}
+
+impl Wire for Frame {
+    fn encode(&self, frame: &mut Writer<'_>) {
+        match self {
+            Self::Machine(message) => message.encode(frame),
+            Self::Extension(extension) => {
+                frame.byte(EXTENSION);
+                frame.value(extension);
+            }
+        }
+    }
+
+    fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
+        match frame.take_if(EXTENSION) {
+            true => frame.value().map(Self::Extension),
+            false => Message::decode(frame).map(Self::Machine),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec::Vec;
+
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::Epoch;
+    use crate::wire::{Header, Label, decode_frame, encode_frame, encode_header};
+
+    proptest! {
+        #[test]
+        fn any_extension_is_refused_or_reads_back(kind in 0..5_u8, fields in prop::collection::vec(0..3_u8, 0..12)) {
+            let label = Label::new("test").expect("it is short");
+            let header = Header { label, from: Epoch(1), to: Epoch(2) };
+            let (mut bytes, mut again) = (Vec::new(), Vec::new());
+            encode_header(&header, &mut bytes);
+            bytes.extend([EXTENSION, kind].into_iter().chain(fields));
+            if let Ok((_, frame)) = decode_frame::<Frame>(&label, &bytes.clone().into()) {
+                encode_frame(&header, &frame, &mut again);
+                prop_assert_eq!(again, bytes);
+            }
+        }
+    }
+}

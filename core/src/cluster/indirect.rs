@@ -1,0 +1,107 @@
+//! Acknowledgements through other members, for when the direct path fails. SWIM probes in the same way.
+//!
+//! ```text
+//! every gossip interval, for each member m that has ignored two acknowledgement requests
+//!   send(RELAY, m, QUERY) to two random members
+//! function Relay(q, m, receipt)
+//!   send(RELAYED, q, receipt) to m, if q or m is a member
+//! function Relayed(h, q, receipt)
+//!   if receipt is a QUERY, and this node has its message then send(RELAY, q, ANSWER) to h
+//!   if receipt is an ANSWER then count it as an acknowledgement of q
+//! ```
+//!
+//! A query names the origin of the message apart from its sender, since a client behind NAT is seen
+//! at another address. Relays keep no state.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+use rand::RngExt;
+
+use super::frame::{Extension, Receipt};
+use super::{Endpoint, reach_message};
+use crate::protocols::reach::{self, Prover};
+use crate::{Event, SocketPeer};
+
+/// Our choice: with the repetitions, a failed helper costs little time.
+const HELPERS: usize = 2;
+
+/// The most members that are queried in a gossip interval. Our choice: if more are silent, the
+/// cause is not a single path.
+const QUERIES: usize = 64;
+
+impl Endpoint {
+    /// Queries the silent members through others.
+    pub(super) fn query_indirectly(&mut self) {
+        let overdue = |processed| {
+            let members = self.prover(processed).overdue();
+            members.map(move |(member, number)| ((member, processed), number))
+        };
+        let flush = self.departure.lagging().map(|(member, number)| ((member, false), number));
+        let mut silent = BTreeMap::new();
+        for (query, number) in overdue(false).chain(overdue(true)).chain(flush) {
+            silent.entry(query).and_modify(|it: &mut u64| *it = number.min(*it)).or_insert(number);
+        }
+        let mut silent = Vec::from_iter(silent);
+        let first = self.processing.random.0.random_range(0..=silent.len());
+        silent.rotate_left(first);
+        for ((to, processed), number) in silent.into_iter().take(QUERIES) {
+            let (origin, key) = (self.id(), self.prover(processed).key());
+            let receipt = Receipt::Query { origin, processed, key, number };
+            let helpers = self.helpers();
+            self.send_extension(&helpers, Extension::Relay { to, receipt });
+        }
+    }
+
+    pub(super) fn on_relay(&mut self, from: SocketPeer, to: SocketPeer, receipt: Receipt) {
+        let view = &self.node().neighborhood;
+        if to == self.id() {
+            if let Some(receipt) = self.on_receipt(from, receipt) {
+                self.send_extension(&[from], Extension::Relayed { from: to, receipt });
+            }
+        } else if view.contains(&from) || view.contains(&to) {
+            self.send_extension(&[to], Extension::Relayed { from, receipt });
+        }
+    }
+
+    pub(super) fn on_relayed(&mut self, helper: SocketPeer, from: SocketPeer, receipt: Receipt) {
+        if let Some(receipt) = self.on_receipt(from, receipt) {
+            self.send_extension(&[helper], Extension::Relay { to: from, receipt });
+        }
+    }
+
+    /// Returns the answer to a query.
+    fn on_receipt(&mut self, from: SocketPeer, receipt: Receipt) -> Option<Receipt> {
+        match receipt {
+            Receipt::Query { origin, processed, key, number } => {
+                let known = self.prover(processed).origins().iter().find(|it| it.peer == origin)?;
+                let (first, next) = (known.first, known.next);
+                return (number < next).then_some(Receipt::Answer { processed, key, first, next });
+            }
+            Receipt::Answer { processed, key, .. } if key != self.prover(processed).key() => {}
+            Receipt::Answer { processed, key, first, next } => {
+                self.metrics.indirect_acknowledgements += 1;
+                let message = reach::Message::Have { key, first, next };
+                match processed {
+                    true => drop(self.process(Event::Message { from, message })),
+                    false => self.receive_message(from, reach_message(message)),
+                }
+            }
+        }
+        None
+    }
+
+    /// The silent member may be one of them: it answers a client behind NAT itself.
+    fn helpers(&mut self) -> Vec<SocketPeer> {
+        let (members, random) =
+            (self.driver.node().neighborhood.peers(), &mut self.processing.random);
+        let mut draw = || members.get(random.0.random_range(0..members.len().max(1))).copied();
+        let mut helpers: Vec<_> = (0..HELPERS).filter_map(|_| draw()).collect();
+        helpers.dedup();
+        helpers
+    }
+
+    pub(super) fn prover(&self, processed: bool) -> &Prover<SocketPeer> {
+        if processed { self.processing.prover() } else { &self.node().protocol.delivery.reach }
+    }
+}

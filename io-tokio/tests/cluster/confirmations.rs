@@ -1,0 +1,137 @@
+//! Which members a confirmation counts, and when a node refuses to count.
+
+use rumormill_tokio::Key;
+use rumormill_tokio::cluster::{
+    Cluster, Event, MemberState, MemoryNetwork, NotReady, Outcome, Recipients, RotationError,
+    SendError, Uncertainty,
+};
+use tokio::time::{Instant, sleep};
+
+use crate::support::*;
+
+#[tokio::test(start_paused = true)]
+async fn an_expected_size_outlasts_the_memory_of_failed_members() -> Result {
+    let network = MemoryNetwork::new(1);
+    let builder =
+        node(&network).config(config(|it| it.expected_size = Some(3))).keys(Key::generate());
+    let a = builder.clone().join().await?;
+    let b = builder.clone().seed(a.address()).join().await?;
+    let refused = a.send("early").await;
+    assert!(matches!(
+        refused,
+        Err(SendError::Uncertain(Uncertainty::BelowExpectedSize { known: 2, .. }))
+    ));
+    assert!(matches!(a.rotate_key().await, Err(RotationError::Uncertain(_))));
+    assert_eq!(a.send("a majority").confirmed_by(Recipients::live()).await?.reach().have, 2);
+
+    let c = builder.seed(a.address()).join().await?;
+    assert_eq!(a.send("complete").await?.reach().have, 3);
+    network.partition([a.address(), b.address()], [c.address()]);
+    sleep(secs(3 * 3600)).await;
+    assert_eq!(a.members().len(), 2);
+    assert!(matches!(a.send("x").await, Err(SendError::Uncertain(_))));
+    assert!(matches!(a.send("x").trust_member_list().await?, Outcome::Met(_)));
+
+    let client =
+        node(&network).config(config(|it| it.client = true)).keys(a.key_ring().ok_or("keys")?);
+    assert!(matches!(
+        client.seed(a.address()).join().await?.send("x").await,
+        Err(SendError::Uncertain(_))
+    ));
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_absolute_number_waits_for_enough_members() -> Result {
+    let network = MemoryNetwork::new(1);
+    let [a, _b] = cluster(&network).await?;
+    assert!(matches!(
+        a.send("x").at_least(3).await,
+        Err(SendError::TooFewRecipients { known: 2, .. })
+    ));
+    let (outcome, _c) = tokio::join!(
+        a.send("x").at_least(3).into_future(),
+        node(&network).seed(a.address()).join()
+    );
+    assert!(matches!(outcome?, Outcome::Met(reach) if reach.have == 3));
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_forgotten_member_has_left_on_all_nodes_and_rejoins_if_it_runs() -> Result {
+    let network = MemoryNetwork::new(1);
+    let [a, b, c] = cluster(&network).await?;
+    network.partition([a.address(), b.address()], [c.address()]);
+    let state = |at: &Cluster| at.member(c.id()).map(|member| member.state());
+    until(|| [&a, &b].map(state) == [Some(MemberState::Failed); 2]).await;
+    assert_eq!(a.forget(&c.address().to_string())?.len(), 1);
+    find(&mut b.events(), |event| {
+        matches!(event, Event::Left(it) if it.name() == "n2").then_some(())
+    })
+    .await;
+    assert!(matches!(b.send("x").await?, Outcome::Met(reach) if reach.of == 2));
+    assert_eq!(b.forget("n2")?, []);
+    network.heal();
+    until(|| [&a, &b].map(state) == [Some(MemberState::Alive); 2]).await;
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn processed_means_that_the_application_has_acknowledged() -> Result {
+    let network = MemoryNetwork::new(1);
+    let [a, b, _helper] = cluster(&network).await?;
+    b.set_tag("role", "db")?;
+    until(|| a.member(b.id()).is_some_and(|it| it.tag("role").is_some())).await;
+    let send = || a.send("x").confirmed_by(Recipients::tag("role", "db")).processed();
+    let (skipped, handled) = (send().start().await?, send().start().await?);
+    sleep(secs(3)).await;
+    assert_eq!((b.metrics().delivered, handled.reach().have), (2, 0));
+    network.block(b.address(), a.address());
+    b.acknowledge(a.id(), handled.number());
+    assert!(matches!(handled.outcome().await, Outcome::Met(_)));
+    assert!(matches!(skipped.outcome().await, Outcome::Missed(_)));
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn nodes_that_join_at_once_through_different_seeds_know_each_other() -> Result {
+    for seed in 0..20 {
+        let network = MemoryNetwork::new(seed);
+        network.set_latency(secs(1) / 100, secs(1) / 20);
+        let old = cluster::<6>(&network).await?;
+        let join = |via: &Cluster| node(&network).seed(via.address()).join();
+        let new = <[_; 3]>::from(tokio::try_join!(join(&old[0]), join(&old[1]), join(&old[2]))?);
+        assert!(old.iter().chain(&new).all(|node| node.members().len() == 9), "seed {seed}");
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn nodes_that_are_each_others_seeds_found_a_cluster() -> Result {
+    let address = |number| format!("127.0.0.1:710{number}");
+    // A ring; and the same three seeds, of which one is down.
+    for (seeds, waits) in [([&[1][..], &[0]], false), ([&[0, 1, 2]; 2], true)] {
+        let (network, start) = (MemoryNetwork::new(1), Instant::now());
+        let join = |me: usize| {
+            node(&network).bind(address(me)).seeds(seeds[me].iter().copied().map(address)).join()
+        };
+        let (a, _b) = tokio::try_join!(join(0), join(1))?;
+        assert_eq!((a.send("x").await?.reach().have, start.elapsed() > secs(5)), (2, waits));
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_chain_of_nodes_joins_when_its_first_one_does() -> Result {
+    let network = MemoryNetwork::new(1);
+    let mut chain = vec![node(&network).seed("127.0.0.1:7101").start().await?];
+    for previous in 0..2 {
+        chain.push(node(&network).seed(chain[previous].address()).start().await?);
+    }
+    sleep(secs(60)).await;
+    assert!(chain.iter().all(|node| node.readiness() == Err(NotReady::SeedNotJoined)));
+    let founder = node(&network).bind("127.0.0.1:7101").join().await?;
+    until(|| chain.iter().all(|node| node.readiness().is_ok())).await;
+    assert_eq!(founder.send("x").await?.reach().have, 4);
+    Ok(())
+}
