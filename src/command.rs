@@ -44,6 +44,8 @@ mod signals;
 mod simulate;
 #[cfg(unix)]
 mod status;
+#[cfg(feature = "command")]
+mod stress;
 mod text;
 
 use anyhow::Result;
@@ -83,6 +85,8 @@ pub(crate) enum Command {
     Exact(exact::Arguments),
     #[cfg(feature = "command")]
     Simulate(Box<simulate::Arguments>),
+    #[cfg(feature = "command")]
+    Stress(stress::Arguments),
     #[cfg(feature = "command")]
     Explore(explore::Arguments),
     Run(Box<run::Arguments>),
@@ -141,6 +145,8 @@ impl Command {
             Self::Exact(arguments) => exact::run(&arguments),
             #[cfg(feature = "command")]
             Self::Simulate(arguments) => simulate::run(&arguments),
+            #[cfg(feature = "command")]
+            Self::Stress(arguments) => stress::run(&arguments),
             #[cfg(feature = "command")]
             Self::Explore(arguments) => explore::run(&arguments),
             Self::Run(arguments) => run::run(&arguments),

@@ -24,6 +24,8 @@ use exploration::{graph, intern, peer, progress, property, renaming};
 pub use exploration::{diagram, draws, exact, explore, posed, space, stateright, world};
 pub use peer::ModelPeer;
 pub use renaming::sorted;
+#[cfg(feature = "stress")]
+pub use simulation::stress;
 pub use simulation::{experiments, plot, simulate};
 
 /// Runs as numbered lines, and as traces that a replay accepts.

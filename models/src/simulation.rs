@@ -3,3 +3,5 @@
 pub mod experiments;
 pub mod plot;
 pub mod simulate;
+#[cfg(feature = "stress")]
+pub mod stress;

@@ -24,4 +24,6 @@ mod run;
 mod search;
 #[cfg(feature = "command")]
 mod simulate;
+#[cfg(feature = "command")]
+mod stress;
 mod usage;

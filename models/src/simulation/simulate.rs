@@ -52,6 +52,8 @@ pub use tally::Tally;
 
 pub(crate) use chance::{Source, part, seeded, source, unit};
 use driver::{Driver, Due};
+#[cfg(feature = "stress")]
+pub(crate) use {agenda::Agenda, chance::below, shelf::Shelf};
 
 /// Thousandths in a tick: the unit of simulated time is a thousandth of a tick.
 pub const PER_TICK: u64 = 1000;

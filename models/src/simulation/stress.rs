@@ -1,0 +1,61 @@
+//! A stress test of the whole node, in the manner of TigerBeetle's VOPR and FoundationDB's simulation.
+//!
+//! A seed [draws](Scenario::draw) settings, a workload and faults. The run drives real
+//! [`Endpoint`](rumormill_core::cluster::Endpoint)s, with bytes, handshakes and keys, in simulated
+//! time. It judges what they claim against what really happened. A failure is
+//! [shrunk](Scenario::shrink) to a few steps.
+//!
+//! ```
+//! use rumormill_models::stress::Scenario;
+//!
+//! let scenario = Scenario::draw(7);
+//! let run = scenario.run();
+//! assert!(run.violation.is_none(), "{}", scenario.shrink());
+//! ```
+
+mod application;
+mod audience;
+mod coverage;
+mod draw;
+mod ledger;
+mod network;
+mod process;
+mod recovery;
+mod scenario;
+mod shrink;
+mod steps;
+mod violation;
+mod world;
+
+use std::panic::{self, AssertUnwindSafe};
+
+pub use coverage::Coverage;
+pub use scenario::Scenario;
+pub use violation::{Invariant, Violation};
+
+/// The result of a scenario.
+#[derive(Clone, PartialEq, Debug)]
+#[non_exhaustive]
+pub struct Run {
+    /// The first violated invariant, at which the run has ended.
+    pub violation: Option<Violation>,
+    /// How often each fault and each rare branch occurred.
+    pub coverage: Coverage,
+}
+
+impl Scenario {
+    /// Runs the steps, ends all faults, and waits for the cluster to recover.
+    #[must_use]
+    pub fn run(&self) -> Run {
+        let mut world = world::World::new(self);
+        let result =
+            panic::catch_unwind(AssertUnwindSafe(|| world.run())).unwrap_or_else(|cause| {
+                let text = cause.downcast_ref::<String>().map(String::as_str);
+                let text = text.or(cause.downcast_ref::<&str>().copied()).unwrap_or_default();
+                Err((Invariant::NoPanic, text.into()))
+            });
+        let violation =
+            result.err().map(|(invariant, detail)| Violation { invariant, at: world.now, detail });
+        Run { violation, coverage: world.coverage }
+    }
+}

@@ -1,0 +1,85 @@
+//! Counts what really happened, so that a fault that never strikes is noticed.
+
+use std::ops::AddAssign;
+
+macro_rules! counters {
+    ($($Counter:ident: $name:literal,)+) => {
+        #[derive(Clone, Copy)]
+        pub(super) enum Counter { $($Counter),+ }
+
+        const NAMES: &[&str] = &[$($name),+];
+    };
+}
+
+counters! {
+    Lost: "datagrams lost",
+    Duplicated: "datagrams duplicated",
+    Delayed: "datagrams delayed and reordered",
+    Congested: "datagrams dropped by a slow link",
+    Partitioned: "datagrams dropped by a partition",
+    OneWay: "datagrams dropped in one direction",
+    Blocked: "datagrams dropped between one pair",
+    Nat: "datagrams dropped by NAT",
+    Paused: "pauses",
+    Crashed: "crashes",
+    Left: "departures",
+    Restarted: "restarts at the same address",
+    Moved: "restarts at a new address",
+    Drifted: "processes with a drifting clock",
+    Client: "messages of clients",
+    Rotated: "key rotations completed",
+    Forgotten: "members forgotten",
+    Delivered: "messages delivered",
+    Longest: "messages of 1 MiB delivered",
+    Missed: "messages reported as missed",
+    Backpressure: "consumers that stalled",
+    Discarded: "segments discarded under backpressure",
+    Rejected: "segments rejected for lack of a slot",
+    Deadlock: "sends refused as a deadlock",
+    Failed: "members declared failed",
+    Recovered: "members recovered",
+    Separation: "long separations reported",
+    Indirect: "acknowledgements through another member",
+    Met: "confirmations met",
+    MetAudience: "of these, judged against other members",
+    MetProcessed: "of these, by applications",
+    Open: "confirmations open",
+    NotMet: "confirmations missed",
+    NotJoined: "sends held back: not joined",
+    JustStarted: "sends held back: just started alone",
+    NoMajority: "sends held back: no majority",
+    BelowExpected: "sends held back: below the expected size",
+    Flushed: "departures with all messages confirmed",
+    Unflushed: "departures with unconfirmed messages",
+}
+
+/// How often each fault and each rare branch occurred.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Coverage([u64; NAMES.len()]);
+
+impl Coverage {
+    /// The counters, with their names.
+    pub fn counts(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        NAMES.iter().copied().zip(self.0)
+    }
+
+    pub(super) fn add(&mut self, counter: Counter, count: u64) {
+        self.0[counter as usize] += count;
+    }
+
+    pub(super) fn count(&mut self, counter: Counter) {
+        self.add(counter, 1);
+    }
+}
+
+impl Default for Coverage {
+    fn default() -> Self {
+        Self([0; NAMES.len()])
+    }
+}
+
+impl AddAssign<&Self> for Coverage {
+    fn add_assign(&mut self, other: &Self) {
+        self.0.iter_mut().zip(other.0).for_each(|(sum, count)| *sum += count);
+    }
+}

@@ -1,0 +1,285 @@
+//! Draws a scenario. Each has only some kinds of steps (swarm testing: Groce et al. 2012), since a
+//! run with all of them rarely gets far in any one direction.
+
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use rumormill_core::cluster::{Config, Limits, Preset};
+
+use super::Scenario;
+use super::scenario::{Action, Burst, Confirmation, Fault, Quorum, Step};
+use crate::simulate::{Source, below, seeded};
+
+/// The most bytes and messages that a burst delivers in the whole cluster, so that a run stays short.
+const BYTES: usize = 12 << 20;
+const MESSAGES: usize = 6000;
+
+/// Each adds some steps at a time.
+const KINDS: &[fn(&mut Draw, Duration)] = &[
+    |draw, at| draw.step(at, |it| Action::Send(it.burst())),
+    Draw::flood,
+    Draw::all_send,
+    Draw::client,
+    Draw::restart,
+    Draw::rolling_restart,
+    Draw::late_start,
+    Draw::unread,
+    Draw::partition,
+    |draw, at| draw.step(at, |_| Action::Crash),
+    |draw, at| draw.step(at, |it| Action::Pause(it.length())),
+    |draw, at| draw.step(at, |it| Action::ReadSlowly(it.time(1..=20))),
+    |draw, at| draw.step(at, |_| Action::RotateKey),
+    Draw::forget,
+    |draw, at| draw.fault(at, |it| Fault::Loss { percent: it.one_of(&[1, 5, 20, 50]) }),
+    |draw, at| draw.fault(at, |it| Fault::Duplication { percent: it.one_of(&[5, 50]) }),
+    |draw, at| draw.fault(at, |it| Fault::Delay(it.time(1..=3000))),
+    |draw, at| draw.fault(at, |it| Fault::Bandwidth { kilobytes: it.one_of(&[10, 100, 1000]) }),
+    |draw, at| draw.fault(at, |it| Fault::Block { other: it.node() }),
+];
+
+struct Draw {
+    source: Source,
+    scenario: Scenario,
+}
+
+impl Scenario {
+    /// The scenario of this seed.
+    #[must_use]
+    pub fn draw(seed: u64) -> Self {
+        let scenario = Self {
+            seed,
+            nodes: 2,
+            late: Vec::new(),
+            seeds: 1,
+            is_chained: false,
+            config: Config::default(),
+            is_encrypted: false,
+            has_drift: false,
+            latency: Duration::ZERO,
+            steps: Vec::new(),
+        };
+        let mut draw = Draw { source: seeded(seed), scenario };
+        draw.settings();
+        let kinds: Vec<_> = (0..draw.number(1..=6)).map(|_| draw.one_of(KINDS)).collect();
+        let span = draw.one_of(&[5_000, 20_000, 60_000]);
+        for _ in 0..draw.number(1..=8) {
+            let (kind, at) = (draw.one_of(&kinds), draw.uniform_time(span));
+            kind(&mut draw, at);
+        }
+        // Whatever else happens, some senders ask who has their messages.
+        for _ in 0..draw.number(1..=8) {
+            let at = draw.uniform_time(span + 15_000);
+            draw.step(at, |it| Action::Send(it.question()));
+        }
+        draw.scenario.steps.sort_by_key(|step| step.at);
+        draw.scenario
+    }
+}
+
+impl Draw {
+    fn settings(&mut self) {
+        let most = match self.number(1..=200) {
+            1 => 100,
+            2..=12 => 30,
+            _ => 8,
+        };
+        let nodes = self.number(2..=most);
+        let mut config = Config::from(self.one_of(&[
+            Preset::Local,
+            Preset::Local,
+            Preset::OneHost,
+            Preset::Wide,
+        ]));
+        config.expected_size = self.sometimes(4).then_some(nodes as u32);
+        if self.sometimes(4) {
+            config.max_datagram = self.one_of(&[400, 1400, 9000]);
+        }
+        if self.sometimes(2) {
+            config.gossip_interval = Duration::from_millis(self.one_of(&[100, 200]));
+            config.stall_timeout = config.gossip_interval * self.one_of(&[5, 10, 10, 10, 127, 255]);
+        }
+        if self.sometimes(2) {
+            let segment = config.max_datagram;
+            config.limits = Limits {
+                message: 4 * segment,
+                store: (6 * nodes + self.number(30..=60)) * segment,
+                origins: (2 * nodes + self.number(0..=4)) as u16,
+                forget_after: self.one_of(&[100, 300]),
+                credit: self.one_of(&[2, 8, 64]),
+                confirmations: self.one_of(&[2, 16]),
+                backlog: self.one_of(&[1, 8]) * segment,
+            };
+        }
+        self.scenario.config = config;
+        self.scenario.nodes = nodes;
+        self.scenario.seeds = self.one_of(&[1, 1, 2, 3]).min(nodes);
+        self.scenario.is_chained = self.sometimes(3);
+        self.scenario.is_encrypted = self.sometimes(2);
+        self.scenario.has_drift = self.sometimes(4);
+        self.scenario.latency = Duration::from_micros(self.one_of(&[100, 1000, 1000, 20_000]));
+    }
+
+    fn flood(&mut self, at: Duration) {
+        self.step(at, |it| {
+            let Limits { store, message, .. } = it.scenario.config.limits;
+            let bytes = it.one_of(&[1, 100, 1000, message]).min(message);
+            Action::Send(
+                it.bounded(
+                    Burst { count: (3 * store / bytes) as u32, bytes, confirmation: None },
+                    1,
+                ),
+            )
+        });
+    }
+
+    fn all_send(&mut self, at: Duration) {
+        let (burst, nodes) = (self.burst(), self.scenario.nodes);
+        let burst = self.bounded(burst, nodes);
+        (0..nodes).for_each(|node| self.push(at, node, Action::Send(burst)));
+    }
+
+    fn client(&mut self, at: Duration) {
+        self.step(at, |it| Action::Client { is_behind_nat: it.sometimes(2), burst: it.question() });
+    }
+
+    /// What is sent right after a start meets the least complete lists.
+    fn start(&mut self, at: Duration, node: usize) {
+        let moves = self.sometimes(3);
+        self.push(at, node, Action::Start { moves });
+        let (burst, soon) = (self.question(), at + self.time(1..=3000));
+        match self.number(0..=3) {
+            0 => self.push(soon, node, Action::Send(burst)),
+            1 => self.push(soon, node, Action::Client { is_behind_nat: false, burst }),
+            2 => self.step(at, |_| Action::SendWhenReady { other: node, burst }),
+            _ => {}
+        }
+    }
+
+    fn restart(&mut self, at: Duration) {
+        let (node, end) = (self.node(), self.one_of(&[Action::Crash, Action::Leave]));
+        self.push(at, node, end);
+        let at = at + self.length();
+        self.start(at, node);
+    }
+
+    fn rolling_restart(&mut self, mut at: Duration) {
+        let (pause, end) = (self.time(500..=5000), self.one_of(&[Action::Crash, Action::Leave]));
+        for turn in 0..self.number(2..=30) {
+            let node = turn % self.scenario.nodes;
+            self.push(at, node, Action::Send(Burst { count: 1, bytes: 10, confirmation: None }));
+            self.push(at + pause / 4, node, end.clone());
+            self.push(at + pause / 2, node, Action::Start { moves: false });
+            at += pause;
+        }
+    }
+
+    fn late_start(&mut self, at: Duration) {
+        for _ in 0..self.number(1..=3) {
+            let node = self.node();
+            if !self.scenario.late.contains(&node) {
+                self.scenario.late.push(node);
+            }
+            self.start(at, node);
+        }
+    }
+
+    fn unread(&mut self, at: Duration) {
+        let length = 3 * self.length();
+        for _ in 0..self.number(1..=4) {
+            let at = at + self.time(1..=2000);
+            self.step(at, |_| Action::StopReading(length));
+        }
+        self.flood(at);
+    }
+
+    /// The member may only be cut off.
+    fn forget(&mut self, at: Duration) {
+        let (other, length) = (self.node(), self.time(20_000..=60_000));
+        let cut =
+            Action::Network(Fault::Partition { others: Vec::new(), is_one_way: false }, length);
+        let end = self.one_of(&[Action::Crash, cut]);
+        self.push(at, other, end);
+        self.step(at + length / 2, |_| Action::Forget { other });
+    }
+
+    fn partition(&mut self, at: Duration) {
+        self.fault(at, |it| {
+            let others = (0..it.scenario.nodes).filter(|_| it.sometimes(3)).collect();
+            Fault::Partition { others, is_one_way: it.sometimes(4) }
+        });
+    }
+
+    fn fault(&mut self, at: Duration, fault: fn(&mut Self) -> Fault) {
+        self.step(at, |it| Action::Network(fault(it), it.length()));
+    }
+
+    fn step(&mut self, at: Duration, action: impl FnOnce(&mut Self) -> Action) {
+        let (node, action) = (self.node(), action(self));
+        self.push(at, node, action);
+    }
+
+    fn push(&mut self, at: Duration, node: usize, action: Action) {
+        self.scenario.steps.push(Step { at, node, action });
+    }
+
+    fn burst(&mut self) -> Burst {
+        let confirmation = self.question().confirmation.filter(|_| self.sometimes(2));
+        let bytes = self.magnitude(1..=self.scenario.config.limits.message);
+        let count = self.magnitude(1..=200) as u32;
+        self.bounded(Burst { count, bytes, confirmation }, 1)
+    }
+
+    /// One short message with a confirmation.
+    fn question(&mut self) -> Burst {
+        let percent = self.one_of(&[100, 100, 100, 51]);
+        let number = Quorum::AtLeast(self.number(1..=self.scenario.nodes) as u32);
+        let (all, live) = (Quorum::All { percent }, Quorum::Live { percent });
+        let by = self.one_of(&[all, all, live, live, number]);
+        let confirmation = Some(Confirmation { by, processed: self.sometimes(4) });
+        Burst { count: 1, bytes: self.magnitude(1..=1000), confirmation }
+    }
+
+    fn bounded(&self, burst: Burst, senders: usize) -> Burst {
+        let copies = senders * self.scenario.nodes;
+        let bytes = burst.bytes.min(BYTES / copies);
+        let most = (BYTES / copies / bytes).min(MESSAGES / copies).max(1);
+        Burst { count: burst.count.min(most as u32), bytes, ..burst }
+    }
+
+    /// Of a fault: from less than a round trip to more than failure detection needs.
+    fn length(&mut self) -> Duration {
+        if self.sometimes(2) { self.time(10..=10_000) } else { self.time(10_000..=40_000) }
+    }
+
+    fn time(&mut self, milliseconds: RangeInclusive<usize>) -> Duration {
+        Duration::from_millis(self.magnitude(milliseconds) as u64)
+    }
+
+    fn uniform_time(&mut self, milliseconds: usize) -> Duration {
+        Duration::from_millis(self.number(0..=milliseconds) as u64)
+    }
+
+    /// A number of which each order of magnitude is about equally likely.
+    fn magnitude(&mut self, range: RangeInclusive<usize>) -> usize {
+        let (least, most) = range.into_inner();
+        let bits = self.number(least.ilog2() as usize..=most.ilog2() as usize);
+        self.number(least.max(1 << bits)..=most.min((2 << bits) - 1))
+    }
+
+    fn node(&mut self) -> usize {
+        self.number(0..=self.scenario.nodes - 1)
+    }
+
+    fn one_of<T: Clone>(&mut self, choices: &[T]) -> T {
+        choices[self.number(0..=choices.len() - 1)].clone()
+    }
+
+    /// True once in this number of times.
+    fn sometimes(&mut self, times: usize) -> bool {
+        self.number(1..=times) == 1
+    }
+
+    fn number(&mut self, range: RangeInclusive<usize>) -> usize {
+        range.start() + below(&mut self.source, (range.end() - range.start() + 1) as u64) as usize
+    }
+}

@@ -1,0 +1,205 @@
+//! The ground truth about messages, against which the claims of the nodes are judged.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use rumormill_core::SocketPeer;
+use rumormill_core::cluster::Outcome;
+
+use super::audience::Pids;
+use super::coverage::Counter;
+use super::process::{Pid, State};
+use super::scenario::{Confirmation, Quorum};
+use super::violation::{Verdict, ensure};
+use super::world::World;
+
+/// The messages of one process.
+#[derive(Default)]
+pub(super) struct Ledger {
+    pub(super) messages: Vec<Message>,
+    /// For each receiver, the first message that it has neither delivered nor reported.
+    pub(super) next: BTreeMap<Pid, u64>,
+    /// The confirmed messages without an outcome.
+    pub(super) open: usize,
+    /// The members that a flush has to wait for.
+    pub(super) audience: Pids,
+    /// When the latest message was sent.
+    pub(super) latest: Duration,
+    /// When the process stopped.
+    pub(super) ended: Option<Duration>,
+}
+
+pub(super) struct Message {
+    pub(super) payload: Bytes,
+    pub(super) claim: Option<Claim>,
+    /// The receivers that have it; for a claim of processing, those that have processed it.
+    pub(super) holders: Pids,
+    pub(super) is_met: bool,
+}
+
+/// What `Met` means for a message.
+pub(super) struct Claim {
+    pub(super) confirmation: Confirmation,
+    /// The members that the sender has to count, and those of them that it has to take for live.
+    pub(super) known: Pids,
+    pub(super) live: Pids,
+}
+
+impl World<'_> {
+    pub(super) fn judge_delivery(
+        &mut self,
+        receiver: Pid,
+        sender: Pid,
+        sequence: u64,
+        payload: &Bytes,
+    ) -> Verdict {
+        self.judge_order(receiver, sender, sequence, sequence)?;
+        let [name, from] = [receiver, sender].map(|it| &self.processes[it].name);
+        let Ledger { messages, ended, .. } = &mut self.ledgers[sender];
+        let message = &mut messages[sequence as usize];
+        ensure!(
+            message.payload == payload,
+            Delivery,
+            "{name} gets other bytes for message {sequence} of {from}"
+        );
+        if message.claim.as_ref().is_some_and(|claim| !claim.confirmation.processed) {
+            message.holders.insert(receiver);
+        }
+        // Messages are offered for half of this time. Pauses and stalls delay their expiry.
+        let config = &self.scenario.config;
+        let expiry = config.gossip_interval * config.limits.forget_after.into() + self.excused;
+        let age =
+            self.processes[receiver].clock.started.saturating_sub(ended.unwrap_or(Duration::MAX));
+        ensure!(
+            age <= expiry,
+            Limits,
+            "{name} gets message {sequence} of {from}, which had stopped {age:.1?} before its start"
+        );
+        self.coverage.count(Counter::Delivered);
+        self.coverage.add(Counter::Longest, u64::from(payload.len() == 1 << 20));
+        Ok(())
+    }
+
+    /// The messages from `first` to `last` are delivered or reported.
+    pub(super) fn judge_order(
+        &mut self,
+        receiver: Pid,
+        sender: Pid,
+        first: u64,
+        last: u64,
+    ) -> Verdict {
+        let [name, from] = [receiver, sender].map(|it| &self.processes[it].name);
+        let ledger = &mut self.ledgers[sender];
+        let next = ledger.next.insert(receiver, last + 1).unwrap_or(0);
+        ensure!(
+            first == next,
+            Delivery,
+            "{name} goes on with message {first} of {from} instead of {next}"
+        );
+        ensure!(
+            last < ledger.messages.len() as u64,
+            Delivery,
+            "{name} reports message {last} of {from}, which was never sent"
+        );
+        Ok(())
+    }
+
+    pub(super) fn judge_acknowledgement(&self, sender: Pid, sequence: u64, by: Pid) -> Verdict {
+        let [name, member] = [sender, by].map(|it| &self.processes[it].name);
+        let has_it = self.ledgers[sender].messages[sequence as usize].holders.contains(&by);
+        ensure!(
+            has_it,
+            Acknowledgement,
+            "{name} counts {member} for message {sequence}, which it does not have"
+        );
+        Ok(())
+    }
+
+    pub(super) fn judge_outcome(
+        &mut self,
+        sender: Pid,
+        sequence: u64,
+        outcome: &Outcome<SocketPeer>,
+    ) -> Verdict {
+        let (process, ledger) = (&self.processes[sender], &mut self.ledgers[sender]);
+        let (name, reach) = (&process.name, outcome.reach());
+        let Message { claim, holders, is_met, .. } = &mut ledger.messages[sequence as usize];
+        let Claim { confirmation, known, live } =
+            claim.as_ref().expect("only a confirmed message has an outcome");
+        ledger.open -= 1;
+        holders.extend((!process.is_client()).then_some(sender));
+        let count = holders.len() as u32;
+        ensure!(
+            reach.have <= count,
+            Acknowledgement,
+            "{name} reports \"{reach}\" for message {sequence}, but {count} do"
+        );
+        *is_met = matches!(outcome, Outcome::Met(_));
+        if !*is_met {
+            self.coverage.count(if matches!(outcome, Outcome::Open(_)) {
+                Counter::Open
+            } else {
+                Counter::NotMet
+            });
+            return Ok(());
+        }
+
+        let expected = self.scenario.config.expected_size.unwrap_or(0);
+        let size = expected.max(known.len() as u32);
+        let share = |percent: u32, of: u32| (percent * of).div_ceil(100);
+        let (needed, required) = match confirmation.by {
+            Quorum::All { percent } => (share(percent, size), (percent == 100).then_some(known)),
+            Quorum::Live { percent } => {
+                (share(percent, size / 2 + 1), (percent == 100).then_some(live))
+            }
+            Quorum::AtLeast(members) => (members, None),
+        };
+        let lacking = required.and_then(|members| members.difference(holders).next());
+        if let Some(member) = lacking.map(|it| &self.processes[*it].name) {
+            ensure!(
+                false,
+                Confirmation,
+                "{name} reports Met, \"{reach}\", but {member} lacks message {sequence}"
+            );
+        }
+        ensure!(
+            count >= needed,
+            Confirmation,
+            "{name} reports Met, \"{reach}\", but {needed} would have to have message {sequence}"
+        );
+        self.coverage.count(Counter::Met);
+        self.coverage.add(Counter::MetAudience, u64::from(known.iter().any(|it| *it != sender)));
+        self.coverage.add(Counter::MetProcessed, u64::from(confirmation.processed));
+        Ok(())
+    }
+
+    pub(super) fn judge_departure(&mut self, sender: Pid) -> Verdict {
+        let (process, ledger) = (&self.processes[sender], &self.ledgers[sender]);
+        if ledger.messages.is_empty() {
+            return Ok(());
+        } else if process.endpoint.flushed().is_err() {
+            self.coverage.count(Counter::Unflushed);
+            return Ok(());
+        }
+        self.coverage.count(Counter::Flushed);
+        let is_offered = self.now - ledger.latest
+            < self.scenario.config.gossip_interval
+                * (self.scenario.config.limits.forget_after / 4).into();
+        let members =
+            ledger.audience.iter().filter(|_| is_offered && self.audiences.is_calm(self.now));
+        for &member in
+            members.filter(|it| **it != sender && self.processes[**it].state == State::Running)
+        {
+            let (next, sent) =
+                (ledger.next.get(&member).map_or(0, |it| *it), ledger.messages.len() as u64);
+            let [name, member] = [sender, member].map(|it| &self.processes[it].name);
+            ensure!(
+                next == sent,
+                Flush,
+                "{name} has left without an error, but {member} knows of {next} of its {sent} messages"
+            );
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,93 @@
+//! What the current faults do to a datagram.
+
+use std::time::Duration;
+
+use super::coverage::{Counter, Coverage};
+use super::scenario::Fault;
+use crate::simulate::{Source, below};
+
+/// A slow link drops what would wait longer.
+const LONGEST_QUEUE: Duration = Duration::from_millis(200);
+
+pub(super) struct Network {
+    source: Source,
+    latency: Duration,
+    faults: Vec<Active>,
+}
+
+struct Active {
+    node: usize,
+    fault: Fault,
+    until: Duration,
+    /// When a slow link has sent its queue.
+    idle_at: Duration,
+}
+
+impl Network {
+    pub(super) fn new(source: Source, latency: Duration) -> Self {
+        Self { source, latency, faults: Vec::new() }
+    }
+
+    pub(super) fn begin(&mut self, node: usize, fault: Fault, until: Duration) {
+        self.faults.push(Active { node, fault, until, idle_at: Duration::ZERO });
+    }
+
+    /// The times at which copies of a datagram arrive. A client is in the place of its seed.
+    pub(super) fn arrivals(
+        &mut self,
+        now: Duration,
+        (from, to): (usize, usize),
+        bytes: usize,
+        coverage: &mut Coverage,
+    ) -> impl Iterator<Item = Duration> + use<> {
+        self.faults.retain(|active| active.until > now);
+        let mut copies = [Some(now + self.latency), None];
+        for Active { node, fault, idle_at, .. } in &mut self.faults {
+            let mut chance = |percent: u32| below(&mut self.source, 100) < percent.into();
+            let (counter, is_dropped) = match fault {
+                Fault::Loss { percent } => (Counter::Lost, chance(*percent)),
+                Fault::Block { other } => (
+                    Counter::Blocked,
+                    from != to && [(*node, *other), (*other, *node)].contains(&(from, to)),
+                ),
+                Fault::Partition { others, is_one_way } => {
+                    let [from, to] = [from, to].map(|it| it == *node || others.contains(&it));
+                    if *is_one_way {
+                        (Counter::OneWay, from && !to)
+                    } else {
+                        (Counter::Partitioned, from != to)
+                    }
+                }
+                Fault::Bandwidth { kilobytes } if from == *node => {
+                    let wait = idle_at.saturating_sub(now);
+                    if wait < LONGEST_QUEUE {
+                        *idle_at =
+                            now + wait + Duration::from_micros(1000 * bytes as u64 / *kilobytes);
+                        copies.iter_mut().flatten().for_each(|arrival| *arrival += *idle_at - now);
+                    }
+                    (Counter::Congested, wait >= LONGEST_QUEUE)
+                }
+                Fault::Duplication { percent } if chance(*percent) => {
+                    copies[1] = copies[0].map(|arrival| arrival + self.latency);
+                    coverage.count(Counter::Duplicated);
+                    continue;
+                }
+                Fault::Delay(most) => {
+                    for arrival in copies.iter_mut().flatten() {
+                        *arrival +=
+                            Duration::from_micros(below(&mut self.source, most.as_micros() as u64));
+                    }
+                    coverage.count(Counter::Delayed);
+                    continue;
+                }
+                Fault::Bandwidth { .. } | Fault::Duplication { .. } => continue,
+            };
+            if is_dropped {
+                coverage.count(counter);
+                copies = [None; 2];
+                break;
+            }
+        }
+        copies.into_iter().flatten()
+    }
+}

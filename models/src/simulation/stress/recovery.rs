@@ -1,0 +1,106 @@
+//! After the last fault: all lists agree, all senders proceed, and a message of each member reaches
+//! all others. Since that message arrives in order, all earlier ones were delivered or reported.
+
+use std::time::Duration;
+
+use super::process::{Pid, State};
+use super::scenario::{Burst, Confirmation, Quorum};
+use super::violation::{Verdict, ensure};
+use super::world::World;
+
+/// The most members that send a last message.
+const SENDERS: usize = 8;
+
+const LAST_MESSAGE: Burst = Burst {
+    count: 1,
+    bytes: 1,
+    confirmation: Some(Confirmation { by: Quorum::Live { percent: 100 }, processed: false }),
+};
+
+impl World<'_> {
+    pub(super) fn recover(&mut self) -> Verdict {
+        // An operator restarts what has stopped. Slow applications speed up.
+        for node in 0..self.scenario.nodes {
+            self.start_node(node, false);
+        }
+        self.members().collect::<Vec<_>>().into_iter().for_each(|pid| self.unchain(pid));
+        self.processes.iter_mut().for_each(|process| process.time_per_message = Duration::ZERO);
+        let config = &self.scenario.config;
+        // Tiny tables need the time in which their origins are forgotten.
+        let is_tiny = usize::from(config.limits.origins) < self.processes.len() * 5 / 4 + 1;
+        let expiry =
+            config.gossip_interval * u32::from(is_tiny) * config.limits.forget_after.into();
+        let limit = 3 * (self.settling + config.stall_timeout + expiry);
+        self.wait_for_recovery(limit)?;
+
+        let mut senders: Vec<_> = self.members().take(SENDERS).collect();
+        let has_reached_all = |world: &Self, pid: Pid| {
+            let ledger = &world.ledgers[pid];
+            ledger
+                .messages
+                .last()
+                .is_some_and(|last| last.is_met && last.holders.len() == world.scenario.nodes)
+        };
+        let end = self.now + limit;
+        while let Some(&first) = senders.first() {
+            let name = &self.processes[first].name;
+            ensure!(
+                self.now < end,
+                Recovery,
+                "{limit:?} after the lists agreed, no message of {name} has reached all members"
+            );
+            senders.iter().for_each(|pid| self.enqueue(self.processes[*pid].node, LAST_MESSAGE));
+            self.wait_for_recovery(limit)?;
+            senders.retain(|pid| !has_reached_all(self, *pid));
+        }
+        Ok(())
+    }
+
+    fn wait_for_recovery(&mut self, limit: Duration) -> Verdict {
+        let end = self.now + limit;
+        loop {
+            self.run_until(self.now + self.scenario.config.probe_interval())?;
+            self.hand_out_keys();
+            let Some(obstacle) = self.obstacle() else { return Ok(()) };
+            ensure!(self.now < end, Recovery, "after {limit:?} without faults, {obstacle}");
+        }
+    }
+
+    /// A rotation locks out the nodes that it cannot know of. An operator gives those the new key.
+    fn hand_out_keys(&mut self) {
+        let Some(keys) = self.nodes[0].keys.clone().filter(|_| self.may_lock_out) else { return };
+        for pid in self.members().collect::<Vec<_>>() {
+            let process = &mut self.processes[pid];
+            process
+                .endpoint
+                .replace_keys(process.clock.read(self.now), &keys)
+                .expect("it has keys");
+        }
+    }
+
+    /// What shows that the cluster has not recovered.
+    fn obstacle(&self) -> Option<String> {
+        let mut ids: Vec<_> = self.members().map(|pid| self.processes[pid].id()).collect();
+        ids.sort_unstable();
+        let mut running =
+            self.processes.iter().zip(&self.ledgers).filter(|(it, _)| it.state != State::Stopped);
+        running.find_map(|(process, ledger)| {
+            let (name, endpoint) = (&process.name, &process.endpoint);
+            if !process.outbox.is_empty() || ledger.open > 0 || !process.is_running_member() {
+                return Some(format!("{name} is still sending"));
+            } else if let Err(why) = endpoint.readiness() {
+                return Some(format!("{name} is not ready: {why}"));
+            }
+            let live: Vec<_> =
+                endpoint.members().iter().filter(|it| it.is_live()).map(|it| it.id()).collect();
+            let wrong = ids
+                .iter()
+                .find(|id| !live.contains(id))
+                .or(live.iter().find(|id| !ids.contains(id)))?;
+            Some(format!(
+                "the list of {name} is wrong about {}",
+                self.processes[self.pids[wrong]].name
+            ))
+        })
+    }
+}

@@ -1,0 +1,210 @@
+//! A scenario as data, and as text.
+
+use std::fmt;
+use std::time::Duration;
+
+use rumormill_core::cluster::{Config, Limits};
+
+/// The settings, the workload and the faults of one run. It displays as a readable sequence.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Scenario {
+    /// Decides the draws of the nodes and of the network.
+    pub(super) seed: u64,
+    /// The nodes have the numbers below this one. All start at time zero, unless they are `late`.
+    pub(super) nodes: usize,
+    pub(super) late: Vec<usize>,
+    /// The nodes below this number are the seeds of all. A single one has no seeds itself.
+    pub(super) seeds: usize,
+    /// Whether each other node has only the one before it as its seed, until it has joined.
+    pub(super) is_chained: bool,
+    pub(super) config: Config,
+    pub(super) is_encrypted: bool,
+    /// Clocks differ in speed by up to 2 %.
+    pub(super) has_drift: bool,
+    pub(super) latency: Duration,
+    /// In the order of their times. One that does not apply to the state of its node is skipped.
+    pub(super) steps: Vec<Step>,
+}
+
+#[derive(Clone, PartialEq, Debug)]
+pub(super) struct Step {
+    pub(super) at: Duration,
+    pub(super) node: usize,
+    pub(super) action: Action,
+}
+
+#[derive(Clone, PartialEq, Debug)]
+pub(super) enum Action {
+    Send(Burst),
+    /// Sends as soon as a node that is starting becomes ready.
+    SendWhenReady {
+        other: usize,
+        burst: Burst,
+    },
+    /// A client joins through the node, sends, and leaves.
+    Client {
+        is_behind_nat: bool,
+        burst: Burst,
+    },
+    Crash,
+    Leave,
+    Start {
+        moves: bool,
+    },
+    Pause(Duration),
+    StopReading(Duration),
+    /// From now on, the application takes this time for each message.
+    ReadSlowly(Duration),
+    RotateKey,
+    Forget {
+        other: usize,
+    },
+    Network(Fault, Duration),
+}
+
+/// A fault of the network. The first three affect all nodes.
+#[derive(Clone, PartialEq, Debug)]
+pub(super) enum Fault {
+    Loss {
+        percent: u32,
+    },
+    Duplication {
+        percent: u32,
+    },
+    /// Each datagram takes up to this time longer.
+    Delay(Duration),
+    /// Of the node's uplink.
+    Bandwidth {
+        kilobytes: u64,
+    },
+    /// Cuts the node and these others off from the rest, or only what they send.
+    Partition {
+        others: Vec<usize>,
+        is_one_way: bool,
+    },
+    Block {
+        other: usize,
+    },
+}
+
+/// Messages that an application sends one after the other.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub(super) struct Burst {
+    pub(super) count: u32,
+    pub(super) bytes: usize,
+    pub(super) confirmation: Option<Confirmation>,
+}
+
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub(super) struct Confirmation {
+    pub(super) by: Quorum,
+    pub(super) processed: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub(super) enum Quorum {
+    All { percent: u32 },
+    Live { percent: u32 },
+    AtLeast(u32),
+}
+
+impl fmt::Display for Scenario {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (config, usual) = (&self.config, Config::default());
+        let key = if self.is_encrypted { "encrypted" } else { "unencrypted" };
+        write!(f, "{} nodes, {key}, with a latency of {:?}; ", self.nodes, self.latency)?;
+        match self.seeds {
+            1 => writeln!(f, "n0 is the seed of the others")?,
+            seeds => writeln!(f, "the first {seeds} are the seeds of all")?,
+        }
+        for (differs, setting) in [
+            (!self.late.is_empty(), format!("not started: {}", names(&self.late))),
+            (self.is_chained, "each other node joins through the one before it".into()),
+            (self.has_drift, "clocks drift".into()),
+            (config.preset != usual.preset, format!("preset: {:?}", config.preset)),
+            (
+                config.gossip_interval != usual.gossip_interval,
+                format!("gossip_interval: {:?}", config.gossip_interval),
+            ),
+            (
+                config.stall_timeout != usual.stall_timeout,
+                format!("stall_timeout: {:?}", config.stall_timeout),
+            ),
+            (
+                config.max_datagram != usual.max_datagram,
+                format!("max_datagram: {}", config.max_datagram),
+            ),
+            (config.expected_size.is_some(), format!("expected_size: {}", self.nodes)),
+            (config.limits != Limits::default(), format!("{:?}", config.limits)),
+        ] {
+            if differs {
+                writeln!(f, "{setting}")?;
+            }
+        }
+        self.steps
+            .iter()
+            .try_for_each(|step| writeln!(f, "{:8.3} s  {step}", step.at.as_secs_f64()))
+    }
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let node = format_args!("n{}", self.node);
+        match &self.action {
+            Action::Send(burst) => write!(f, "{node} sends {burst}"),
+            Action::SendWhenReady { other, burst } => {
+                write!(f, "once n{other} is ready, {node} sends {burst}")
+            }
+            Action::Client { is_behind_nat, burst } => {
+                let nat = if *is_behind_nat { " behind NAT" } else { "" };
+                write!(f, "a client{nat} joins through {node}, and sends {burst}")
+            }
+            Action::Crash => write!(f, "{node} crashes"),
+            Action::Leave => write!(f, "{node} leaves"),
+            Action::Start { moves: false } => write!(f, "{node} starts"),
+            Action::Start { moves: true } => write!(f, "{node} starts at a new address"),
+            Action::Pause(time) => write!(f, "{node} is paused for {time:?}"),
+            Action::StopReading(time) => write!(f, "{node} reads no events for {time:?}"),
+            Action::ReadSlowly(time) => write!(f, "{node} takes {time:?} for each message"),
+            Action::RotateKey => write!(f, "{node} rotates the key"),
+            Action::Forget { other } => write!(f, "{node} forgets n{other}, if that has failed"),
+            Action::Network(fault, time) => {
+                match fault {
+                    Fault::Loss { percent } => write!(f, "{percent} % of the datagrams are lost"),
+                    Fault::Duplication { percent } => {
+                        write!(f, "{percent} % of the datagrams are duplicated")
+                    }
+                    Fault::Delay(delay) => write!(f, "datagrams are delayed by up to {delay:?}"),
+                    Fault::Bandwidth { kilobytes } => write!(f, "{node} can send {kilobytes} kB/s"),
+                    Fault::Partition { others, is_one_way } => {
+                        let side = names(&[&[self.node], &others[..]].concat());
+                        let way =
+                            if *is_one_way { "nothing leaves" } else { "a partition cuts off" };
+                        write!(f, "{way} {side}")
+                    }
+                    Fault::Block { other } => {
+                        write!(f, "nothing passes between {node} and n{other}")
+                    }
+                }?;
+                write!(f, " for {time:?}")
+            }
+        }
+    }
+}
+
+impl fmt::Display for Burst {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} × {} B", self.count, self.bytes)?;
+        let Some(Confirmation { by, processed }) = self.confirmation else { return Ok(()) };
+        write!(f, ", to be {} by ", if processed { "processed" } else { "received" })?;
+        match by {
+            Quorum::All { percent } => write!(f, "{percent} % of all members"),
+            Quorum::Live { percent } => write!(f, "{percent} % of the live members"),
+            Quorum::AtLeast(members) => write!(f, "at least {members}"),
+        }
+    }
+}
+
+fn names(nodes: &[usize]) -> String {
+    nodes.iter().map(|node| format!("n{node}")).collect::<Vec<_>>().join(", ")
+}

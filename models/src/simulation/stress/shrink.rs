@@ -1,0 +1,119 @@
+//! Shrinks a failing scenario: it keeps each simplification with which the same invariant fails.
+
+use std::time::Duration;
+
+use rumormill_core::cluster::{Config, Limits};
+
+use super::Scenario;
+use super::scenario::{Action, Fault, Step};
+
+const SETTINGS: &[fn(&mut Scenario)] = &[
+    |it| it.is_encrypted = false,
+    |it| it.has_drift = false,
+    |it| it.seeds = 1,
+    |it| it.is_chained = false,
+    |it| it.latency = Duration::from_millis(1),
+    |it| it.config.expected_size = None,
+    |it| it.config.limits = Limits::default(),
+    |it| it.config.preset = Config::default().preset,
+    |it| it.config.max_datagram = Config::default().max_datagram,
+    |it| it.config.stall_timeout = Config::default().stall_timeout,
+    |it| it.config.gossip_interval = Config::default().gossip_interval,
+];
+
+const STEPS: &[fn(&mut Action)] = &[
+    |action| {
+        if let Action::Send(burst) | Action::Client { burst, .. } = action {
+            burst.count = burst.count.div_ceil(2);
+        }
+    },
+    |action| {
+        if let Action::Send(burst)
+        | Action::SendWhenReady { burst, .. }
+        | Action::Client { burst, .. } = action
+        {
+            burst.bytes = 1;
+        }
+    },
+    |action| {
+        if let Action::Send(burst) = action {
+            burst.confirmation = None;
+        }
+    },
+];
+
+impl Scenario {
+    /// A scenario with fewer nodes, faults and messages that violates the same invariant; or this
+    /// one, if it violates none.
+    #[must_use]
+    pub fn shrink(&self) -> Self {
+        let invariant = |scenario: &Self| scenario.run().violation.map(|it| it.invariant);
+        let (mut best, Some(violated)) = (self.clone(), invariant(self)) else {
+            return self.clone();
+        };
+        let attempt = |best: &mut Self, change: &dyn Fn(&mut Self)| {
+            let mut simpler = best.clone();
+            change(&mut simpler);
+            let is_better = simpler != *best && invariant(&simpler) == Some(violated);
+            if is_better {
+                *best = simpler;
+            }
+            is_better
+        };
+        loop {
+            let before = best.clone();
+            for size in (0..=best.steps.len().max(1).ilog2()).rev().map(|bits| 1 << bits) {
+                for first in (0..best.steps.len()).step_by(size).rev() {
+                    attempt(&mut best, &|it| {
+                        drop(it.steps.drain(first..it.steps.len().min(first + size)))
+                    });
+                }
+            }
+            for node in (0..best.nodes).rev() {
+                attempt(&mut best, &|it| it.remove(node));
+                attempt(&mut best, &|it| it.late.retain(|late| *late != node));
+            }
+            for simplify in SETTINGS {
+                attempt(&mut best, simplify);
+            }
+            for index in 0..best.steps.len() {
+                for simplify in STEPS {
+                    while attempt(&mut best, &|it| simplify(&mut it.steps[index].action)) {}
+                }
+            }
+            if best == before {
+                return best;
+            }
+        }
+    }
+
+    /// Removes a node with its steps, and renumbers the later ones.
+    fn remove(&mut self, node: usize) {
+        if self.nodes <= 2 {
+            return;
+        }
+        let keep = |other: &mut usize| {
+            let stays = *other != node;
+            *other -= usize::from(*other > node);
+            stays
+        };
+        self.nodes -= 1;
+        self.seeds = (self.seeds - usize::from(node < self.seeds)).max(1);
+        self.config.expected_size = self.config.expected_size.map(|size| size - 1);
+        self.late.retain_mut(keep);
+        self.steps.retain_mut(|Step { node, action, .. }| match action {
+            Action::SendWhenReady { other, .. }
+            | Action::Forget { other }
+            | Action::Network(Fault::Block { other }, _) => keep(other) && keep(node),
+            Action::Network(Fault::Partition { others, .. }, _) => {
+                others.retain_mut(keep);
+                keep(node)
+            }
+            Action::Network(
+                Fault::Loss { .. } | Fault::Duplication { .. } | Fault::Delay(_),
+                _,
+            ) => true,
+            _ => keep(node),
+        });
+    }
+}

@@ -1,0 +1,250 @@
+//! Carries out the steps of a scenario.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use rumormill_core::cluster::{Endpoint, EndpointBuilder, NextKey, RotateOptions};
+use rumormill_core::keys::{Key, KeyRing};
+use rumormill_core::rand::RngExt;
+use rumormill_core::{Epoch, SocketPeer};
+
+use super::coverage::Counter;
+use super::ledger::Ledger;
+use super::process::{Clock, Nat, Pid, Process, State};
+use super::scenario::{Action, Burst, Step};
+use super::violation::Verdict;
+use super::world::World;
+use crate::simulate::below;
+
+/// As in `Cluster::leave`.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
+
+const FOREVER: Duration = Duration::from_secs(1 << 30);
+
+/// The system time at the start of a run, in milliseconds since 1970.
+const BEGINNING: u64 = 1_767_225_600_000;
+
+/// The address of a node in its first life.
+fn address(node: usize) -> SocketAddr {
+    ([10, 0, 0, node as u8 + 1], 7101).into()
+}
+
+impl World<'_> {
+    pub(super) fn take_step(&mut self, Step { node, action, .. }: &Step) -> Verdict {
+        let (now, node) = (self.now, *node);
+        match (action, self.running(node)) {
+            (Action::Start { moves }, _) => self.start_node(node, *moves),
+            (Action::Client { is_behind_nat, burst }, _) => {
+                self.start_client(node, *is_behind_nat, *burst)
+            }
+            (Action::Network(fault, length), _) => {
+                self.network.begin(node, fault.clone(), now + *length);
+                self.audiences.disturb(now + *length);
+                self.excused += *length;
+            }
+            (_, None) => {}
+            (Action::Send(burst), Some(_)) => self.enqueue(node, *burst),
+            (Action::SendWhenReady { other, burst }, Some(_)) => match self.running(*other) {
+                Some(pid) if !self.processes[pid].was_ready => {
+                    self.processes[pid].when_ready.push((node, *burst))
+                }
+                _ => self.enqueue(node, *burst),
+            },
+            (Action::Crash, Some(pid)) => self.crash(pid),
+            (Action::Leave, Some(pid)) => {
+                self.coverage.count(Counter::Left);
+                self.leave(pid);
+            }
+            (Action::Pause(length), Some(pid)) => {
+                let process = &mut self.processes[pid];
+                process.paused_until = process.paused_until.max(now + *length);
+                self.audiences.disturb(now + *length);
+                self.excused += *length;
+                self.coverage.count(Counter::Paused);
+            }
+            (Action::StopReading(length), Some(pid)) => {
+                let process = &mut self.processes[pid];
+                process.reads_at = process.reads_at.max(now + *length);
+                self.excused += *length;
+            }
+            (Action::ReadSlowly(time), Some(pid)) => self.processes[pid].time_per_message = *time,
+            (Action::RotateKey, Some(pid)) => {
+                if self.scenario.is_encrypted && self.audiences.of(pid).len() < self.scenario.nodes
+                {
+                    self.may_lock_out = true;
+                    self.audiences.disturb(FOREVER);
+                }
+                let (key, process) =
+                    (Key::from_bytes(self.source.0.random()), &mut self.processes[pid]);
+                let now = process.clock.read(now);
+                let _refused = process.endpoint.rotate_key(
+                    now,
+                    NextKey::Generated(key),
+                    RotateOptions::default(),
+                );
+                self.wake(pid, self.now);
+            }
+            (Action::Forget { other }, Some(pid)) => self.forget(pid, *other)?,
+        }
+        Ok(())
+    }
+
+    pub(super) fn enqueue(&mut self, node: usize, burst: Burst) {
+        if let Some(pid) = self.running(node) {
+            self.processes[pid].outbox.push_back(burst);
+            self.wake(pid, self.now);
+        }
+    }
+
+    pub(super) fn leave(&mut self, pid: Pid) {
+        let process = &mut self.processes[pid];
+        process.state = State::Leaving;
+        process.endpoint.leave(process.clock.read(self.now), FLUSH_TIMEOUT);
+        if !process.is_client() {
+            self.audiences.stop(self.now, pid);
+            self.audiences.release(pid);
+            self.last_churn = self.now;
+        }
+        self.wake(pid, self.now);
+    }
+
+    fn crash(&mut self, pid: Pid) {
+        self.stop(pid);
+        self.audiences.stop(self.now, pid);
+        self.last_churn = self.now;
+        self.coverage.count(Counter::Crashed);
+    }
+
+    fn forget(&mut self, pid: Pid, node: usize) -> Verdict {
+        let process = &mut self.processes[pid];
+        let forgotten = process.endpoint.forget(process.clock.read(self.now), &format!("n{node}"));
+        for member in forgotten.unwrap_or_default() {
+            let member = self.pid(member.id())?;
+            self.audiences.release(member);
+            self.audiences.unsettle(self.now, member);
+            self.coverage.count(Counter::Forgotten);
+        }
+        self.wake(pid, self.now);
+        Ok(())
+    }
+
+    /// A process that is still leaving is killed first, as by a service manager. Seeds keep their addresses.
+    pub(super) fn start_node(&mut self, node: usize, moves: bool) {
+        let lives = &self.nodes[node].lives;
+        let (count, previous) = (lives.len(), lives.last().copied());
+        let mut own = address(node);
+        if let Some(previous) = previous {
+            match self.processes[previous].state {
+                State::Running => return,
+                State::Leaving => self.stop(previous),
+                State::Stopped => {}
+            }
+            let moves = moves && node >= self.scenario.seeds;
+            own.set_port(self.processes[previous].id().address().port() + u16::from(moves));
+            self.audiences.release(previous);
+            self.coverage.count(if moves { Counter::Moved } else { Counter::Restarted });
+        }
+        let mut config = self.scenario.config.clone();
+        config.name = format!("n{node}");
+        let name = if count < 4 {
+            config.name.clone() + &"'".repeat(count)
+        } else {
+            format!("n{node}'{count}")
+        };
+        let is_founder = node == 0 && self.scenario.seeds == 1;
+        let seeds = match self.scenario.is_chained && node >= self.scenario.seeds {
+            true => vec![self.address_of(node - 1)],
+            false => (0..self.scenario.seeds).filter(|_| !is_founder).map(address).collect(),
+        };
+        let pid = self.spawn(name, node, Endpoint::builder().config(config).seeds(seeds), own);
+
+        let has_cluster = (0..self.scenario.seeds)
+            .filter_map(|it| self.running(it))
+            .any(|it| self.audiences.is_established(it));
+        let is_first =
+            self.nodes.iter().all(|it| it.lives.iter().all(|pid| !self.processes[*pid].was_ready));
+        if node < self.scenario.seeds
+            && !is_first
+            && !(has_cluster && self.audiences.is_calm(self.now))
+        {
+            self.audiences.start_founder(self.now, pid, is_founder);
+        } else {
+            self.audiences.start_member(self.now, pid, node < self.scenario.seeds);
+        }
+        self.nodes[node].lives.push(pid);
+        self.last_churn = self.now;
+    }
+
+    /// Ends the dependence of a node on the one before it.
+    pub(super) fn unchain(&mut self, pid: Pid) {
+        let process = &mut self.processes[pid];
+        if self.scenario.is_chained && process.node >= self.scenario.seeds {
+            let seeds: Vec<_> = (0..self.scenario.seeds).map(address).collect();
+            process.endpoint.set_seeds(process.clock.read(self.now), &seeds);
+        }
+    }
+
+    fn address_of(&self, node: usize) -> SocketAddr {
+        self.nodes[node].lives.last().map_or(address(node), |it| self.processes[*it].id().address())
+    }
+
+    fn start_client(&mut self, seed: usize, is_behind_nat: bool, burst: Burst) {
+        let mut config = self.scenario.config.clone();
+        (config.client, config.expected_size) = (true, None);
+        let port = 10_000 + self.processes.len() as u16;
+        let builder = Endpoint::builder().config(config).seeds([self.address_of(seed)]);
+        let pid = self.spawn(
+            format!("the client of n{seed}"),
+            seed,
+            builder,
+            ([10, 1, 0, 1], port).into(),
+        );
+        let process = &mut self.processes[pid];
+        process.outbox.push_back(burst);
+        if is_behind_nat {
+            let public = ([10, 2, 0, 1], port).into();
+            process.nat = Some(Nat { public, open: Default::default() });
+            self.addresses.insert(public, pid);
+        }
+        self.audiences.start_client(pid);
+    }
+
+    fn spawn(
+        &mut self,
+        name: String,
+        node: usize,
+        mut builder: EndpointBuilder,
+        own: SocketAddr,
+    ) -> Pid {
+        if let Some(keys) = self.keys_for(node) {
+            builder = builder.keys(keys);
+        }
+        self.last_epoch = (BEGINNING + self.now.as_millis() as u64).max(self.last_epoch + 1);
+        let id = SocketPeer::new(own, Epoch(self.last_epoch));
+        let endpoint = builder
+            .start(id, &self.source.0.random(), Duration::ZERO)
+            .expect("the settings are valid");
+        let speed =
+            if self.scenario.has_drift { 990 + below(&mut self.source, 21) as u32 } else { 1000 };
+        self.coverage.add(Counter::Drifted, u64::from(speed != 1000));
+        let pid = self.processes.len();
+        self.processes.push(Process::new(name, node, endpoint, Clock { started: self.now, speed }));
+        self.ledgers.push(Ledger::default());
+        self.addresses.insert(own, pid);
+        self.pids.insert(id, pid);
+        self.wake(pid, self.now);
+        pid
+    }
+
+    /// A node has its key file from its earlier life, or a copy from another node.
+    fn keys_for(&mut self, node: usize) -> Option<KeyRing> {
+        if self.nodes[node].lives.is_empty() {
+            let other = self
+                .nodes
+                .iter()
+                .find(|it| it.lives.iter().any(|pid| self.processes[*pid].was_ready));
+            self.nodes[node].keys = other.unwrap_or(&self.nodes[node]).keys.clone();
+        }
+        self.nodes[node].keys.clone()
+    }
+}

@@ -1,0 +1,73 @@
+//! What must hold in every run.
+
+use std::fmt;
+use std::time::Duration;
+
+/// A promise of the node.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Invariant {
+    /// Each message is delivered once, in order and unchanged, or is reported as missed.
+    Delivery,
+    /// A member that is counted has the message.
+    Acknowledgement,
+    /// `Met` covers the members that it has to.
+    Confirmation,
+    /// After a departure without an error, the live members have its messages.
+    Flush,
+    /// Tables stay within their limits, and old messages expire.
+    Limits,
+    /// Members that have failed or do not read block a sender only for a limited time.
+    Progress,
+    /// After the faults, lists agree and every member can reach all others.
+    Recovery,
+    /// The node does not panic.
+    NoPanic,
+}
+
+/// An invariant that does not hold.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Violation {
+    /// The invariant.
+    pub invariant: Invariant,
+    /// The simulated time.
+    pub at: Duration,
+    /// What a node claimed, and what was true.
+    pub detail: String,
+}
+
+/// Whether the run may go on.
+pub(super) type Verdict = Result<(), (Invariant, String)>;
+
+/// Ends the run unless the condition holds.
+macro_rules! ensure {
+    ($condition:expr, $invariant:ident, $($detail:tt)+) => {
+        let holds: bool = $condition;
+        if !holds {
+            return Err((super::Invariant::$invariant, format!($($detail)+)));
+        }
+    };
+}
+pub(super) use ensure;
+
+impl fmt::Display for Invariant {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Delivery => "each message is delivered once and in order, or reported",
+            Self::Acknowledgement => "a member that is counted has the message",
+            Self::Confirmation => "a confirmation covers the members that it has to",
+            Self::Flush => "a departure without an error loses no message",
+            Self::Limits => "memory stays within its limits",
+            Self::Progress => "no member blocks a sender for long",
+            Self::Recovery => "the cluster recovers after the faults",
+            Self::NoPanic => "the node does not panic",
+        })
+    }
+}
+
+impl fmt::Display for Violation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:8.3} s  {}", self.at.as_secs_f64(), self.detail)
+    }
+}

@@ -1,0 +1,307 @@
+//! The event loop: processes, the datagrams between them, and simulated time.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use bytes::Bytes;
+use rumormill_core::SocketPeer;
+use rumormill_core::cluster::MAX_MESSAGE;
+use rumormill_core::keys::{Key, KeyRing};
+use rumormill_core::rand::RngExt;
+
+use super::audience::Audiences;
+use super::coverage::{Counter, Coverage};
+use super::ledger::Ledger;
+use super::network::Network;
+use super::process::{Pid, Process, State};
+use super::scenario::Action;
+use super::violation::{Verdict, ensure};
+use super::{Invariant, Scenario};
+use crate::simulate::{Agenda, Shelf, Source, seeded, source};
+
+/// The probe intervals without a fault after which all lists are right.
+const SETTLING: u32 = 40;
+
+/// The time between two checks of the limits.
+const AUDIT_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Payloads are slices of this.
+static NOISE: LazyLock<Bytes> = LazyLock::new(|| {
+    let mut source = seeded(0);
+    (0..MAX_MESSAGE + 1024).map(|_| source.0.random::<u8>()).collect()
+});
+
+pub(super) struct World<'a> {
+    pub(super) scenario: &'a Scenario,
+    pub(super) now: Duration,
+    pub(super) source: Source,
+    pub(super) network: Network,
+    events: Agenda<Due>,
+    datagrams: Shelf<Datagram>,
+    pub(super) noise: Bytes,
+
+    pub(super) nodes: Vec<Node>,
+    pub(super) processes: Vec<Process>,
+    /// The latest process at each address.
+    pub(super) addresses: BTreeMap<SocketAddr, Pid>,
+    pub(super) pids: BTreeMap<SocketPeer, Pid>,
+    pub(super) last_epoch: u64,
+    /// Whether a key rotation has begun on a node that need not know all others.
+    pub(super) may_lock_out: bool,
+
+    /// For each process, its messages.
+    pub(super) ledgers: Vec<Ledger>,
+    pub(super) audiences: Audiences,
+    pub(super) settling: Duration,
+    /// When a member last started or stopped.
+    pub(super) last_churn: Duration,
+    /// The total length of the faults so far.
+    pub(super) excused: Duration,
+    pub(super) coverage: Coverage,
+}
+
+/// What outlasts the processes of a node.
+#[derive(Clone)]
+pub(super) struct Node {
+    pub(super) lives: Vec<Pid>,
+    pub(super) keys: Option<KeyRing>,
+}
+
+#[derive(Clone, Copy)]
+enum Due {
+    Wake(Pid),
+    Arrival(u32),
+    Audit,
+}
+
+struct Datagram {
+    from: SocketAddr,
+    to: SocketAddr,
+    bytes: Vec<u8>,
+}
+
+impl<'a> World<'a> {
+    pub(super) fn new(scenario: &'a Scenario) -> Self {
+        let mut seeds = seeded(!scenario.seed);
+        let keys = scenario.is_encrypted.then(|| KeyRing::new(Key::from_bytes([1; 32])));
+        let settling = scenario.config.probe_interval() * SETTLING;
+        Self {
+            scenario,
+            now: Duration::ZERO,
+            source: source(&mut seeds),
+            network: Network::new(source(&mut seeds), scenario.latency),
+            events: Agenda::new(),
+            datagrams: Shelf::new(),
+            noise: NOISE.clone(),
+            nodes: vec![Node { lives: Vec::new(), keys }; scenario.nodes],
+            processes: Vec::new(),
+            addresses: BTreeMap::new(),
+            pids: BTreeMap::new(),
+            last_epoch: 0,
+            may_lock_out: false,
+            ledgers: Vec::new(),
+            audiences: Audiences::new(settling),
+            settling,
+            last_churn: Duration::ZERO,
+            excused: Duration::ZERO,
+            coverage: Coverage::default(),
+        }
+    }
+
+    pub(super) fn run(&mut self) -> Verdict {
+        let scenario = self.scenario;
+        for node in (0..scenario.nodes).filter(|node| !scenario.late.contains(node)) {
+            self.start_node(node, false);
+        }
+        self.schedule(AUDIT_INTERVAL, Due::Audit);
+        let mut end = Duration::ZERO;
+        for step in &scenario.steps {
+            self.run_until(step.at)?;
+            self.take_step(step)?;
+            end = end.max(match step.action {
+                Action::Network(_, length)
+                | Action::Pause(length)
+                | Action::StopReading(length) => step.at + length,
+                _ => step.at + 5 * scenario.config.probe_interval(),
+            });
+        }
+        self.run_until(end)?;
+        self.recover()?;
+        self.members().collect::<Vec<_>>().into_iter().for_each(|pid| self.stop(pid));
+        Ok(())
+    }
+
+    pub(super) fn run_until(&mut self, end: Duration) -> Verdict {
+        while let Some((time, due)) = self.events.next(end.as_micros() as u64) {
+            self.now = Duration::from_micros(time);
+            match due {
+                Due::Wake(pid) if self.processes[pid].wakes_at == self.now => {
+                    self.processes[pid].wakes_at = Duration::MAX;
+                    self.turn(pid)?;
+                }
+                Due::Wake(_) => {}
+                Due::Arrival(datagram) => self.arrive(datagram)?,
+                Due::Audit => self.audit()?,
+            }
+        }
+        self.now = end;
+        Ok(())
+    }
+
+    /// The running process of a node.
+    pub(super) fn running(&self, node: usize) -> Option<Pid> {
+        self.nodes[node]
+            .lives
+            .last()
+            .copied()
+            .filter(|pid| self.processes[*pid].state == State::Running)
+    }
+
+    pub(super) fn members(&self) -> impl Iterator<Item = Pid> {
+        (0..self.nodes.len()).filter_map(|node| self.running(node))
+    }
+
+    pub(super) fn pid(&self, id: SocketPeer) -> Result<Pid, (Invariant, String)> {
+        self.pids
+            .get(&id)
+            .copied()
+            .ok_or_else(|| (Invariant::Delivery, format!("an event names {id}, which never ran")))
+    }
+
+    pub(super) fn wake(&mut self, pid: Pid, at: Duration) {
+        let process = &mut self.processes[pid];
+        let at = at.max(self.now).max(process.paused_until);
+        if at < process.wakes_at {
+            process.wakes_at = at;
+            self.schedule(at, Due::Wake(pid));
+        }
+    }
+
+    pub(super) fn stop(&mut self, pid: Pid) {
+        self.processes[pid].state = State::Stopped;
+        self.ledgers[pid].ended = Some(self.now);
+        let metrics = self.processes[pid].endpoint.metrics();
+        self.coverage.add(Counter::Discarded, metrics.discarded_segments);
+        self.coverage.add(Counter::Rejected, metrics.rejected_segments);
+        self.coverage.add(Counter::Indirect, metrics.indirect_acknowledgements);
+    }
+
+    fn schedule(&mut self, at: Duration, due: Due) {
+        self.events.enter(at.as_micros() as u64, due);
+    }
+
+    /// The datagram of a paused process waits in its socket.
+    fn arrive(&mut self, number: u32) -> Verdict {
+        let Datagram { from, to, mut bytes } =
+            self.datagrams.take(number).expect("it is in flight");
+        let Some(&pid) = self.addresses.get(&to) else { return Ok(()) };
+        let process = &mut self.processes[pid];
+        if process.nat.as_ref().is_some_and(|nat| nat.public != to || !nat.open.contains(&from)) {
+            self.coverage.count(Counter::Nat);
+        } else if process.paused_until > self.now {
+            let (at, number) =
+                (process.paused_until, self.datagrams.put(Datagram { from, to, bytes }));
+            self.schedule(at, Due::Arrival(number));
+        } else if process.state != State::Stopped {
+            process.endpoint.handle_datagram(process.clock.read(self.now), from, &mut bytes);
+            self.turn(pid)?;
+        }
+        Ok(())
+    }
+
+    /// What a driver does after each input.
+    fn turn(&mut self, pid: Pid) -> Verdict {
+        let process = &mut self.processes[pid];
+        if process.state == State::Stopped {
+            return Ok(());
+        } else if process.paused_until > self.now {
+            self.wake(pid, self.now);
+            return Ok(());
+        }
+        process.endpoint.handle_timeout(process.clock.read(self.now));
+        self.notice_readiness(pid);
+        self.send(pid)?;
+        self.handle_events(pid)?;
+        self.read(pid)?;
+        self.transmit(pid);
+
+        let process = &self.processes[pid];
+        if process.is_client()
+            && process.state == State::Running
+            && process.outbox.is_empty()
+            && self.ledgers[pid].open == 0
+        {
+            self.leave(pid);
+        }
+        let process = &self.processes[pid];
+        let Some(deadline) = process.endpoint.poll_timeout() else {
+            self.stop(pid);
+            return self.judge_departure(pid);
+        };
+        let reads_at = if process.inbox.is_empty() { Duration::MAX } else { process.reads_at };
+        self.wake(pid, process.clock.reaches(deadline).min(reads_at));
+        Ok(())
+    }
+
+    fn notice_readiness(&mut self, pid: Pid) {
+        let process = &mut self.processes[pid];
+        if !process.was_ready && process.is_running_member() && process.endpoint.readiness().is_ok()
+        {
+            process.was_ready = true;
+            let waiting = std::mem::take(&mut process.when_ready);
+            self.audiences.ready(pid, self.members().collect::<Vec<_>>().into_iter());
+            self.unchain(pid);
+            waiting.into_iter().for_each(|(node, burst)| self.enqueue(node, burst));
+        }
+    }
+
+    fn transmit(&mut self, pid: Pid) {
+        let (from, node) = (self.processes[pid].public_address(), self.processes[pid].node);
+        while let Some(transmit) = self.processes[pid].endpoint.poll_transmit(1) {
+            let (to, bytes) = (transmit.destination, transmit.contents.to_vec());
+            if let Some(nat) = &mut self.processes[pid].nat {
+                nat.open.insert(to);
+            }
+            let Some(&receiver) = self.addresses.get(&to) else { continue };
+            let path = (node, self.processes[receiver].node);
+            for at in self.network.arrivals(self.now, path, bytes.len(), &mut self.coverage) {
+                let number = self.datagrams.put(Datagram { from, to, bytes: bytes.clone() });
+                self.schedule(at, Due::Arrival(number));
+            }
+        }
+    }
+
+    fn audit(&mut self) -> Verdict {
+        self.schedule(self.now + AUDIT_INTERVAL, Due::Audit);
+        let members: Vec<_> = self.members().collect();
+        let (streams, limits) = (self.scenario.config.streams(), self.scenario.config.limits);
+        for process in members.iter().map(|pid| &self.processes[*pid]) {
+            let (name, metrics) = (&process.name, process.endpoint.metrics());
+            let (stored, origins, backlog) =
+                (metrics.stored_segments, metrics.origins, process.backlog);
+            ensure!(stored <= streams.store.into(), Limits, "{name} stores {stored} segments");
+            ensure!(
+                origins <= streams.streams.into(),
+                Limits,
+                "{name} remembers {origins} origins"
+            );
+            // The segment that closes a gap releases a whole window, which may hold empty messages.
+            let window = usize::from(limits.credit) * 64 * self.scenario.config.max_datagram;
+            let most = 16 * limits.backlog + limits.message + window;
+            ensure!(
+                backlog <= most,
+                Limits,
+                "{name} has delivered {backlog} bytes that are unread"
+            );
+        }
+        // Only the seeds are sure to bring all members together.
+        let has_seeds = (0..self.scenario.seeds).all(|seed| self.running(seed).is_some());
+        if !has_seeds || members.iter().any(|pid| !self.processes[*pid].was_ready) {
+            self.audiences.postpone(self.now);
+        }
+        self.audiences.settle(self.now, &members);
+        Ok(())
+    }
+}

@@ -1,0 +1,110 @@
+#!/usr/bin/env python3
+"""Checks that `rumormill stress` finds faults that the node once had.
+
+    tools/stress/seeded.py [BUG...]
+
+Builds a copy of the sources in which an environment variable switches each bug on. Exits with 1
+unless the command finds each of them within a minute, with a counterexample of at most 60 lines.
+"""
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+import time
+from pathlib import Path
+from typing import NamedTuple
+
+ROOT = Path(__file__).parents[2]
+COPY = ROOT / "target/seeded/source"
+SECONDS = 60
+LINES = 60
+
+
+class Bug(NamedTuple):
+    """An expression of the core, and the wrong one in its place."""
+
+    file: str
+    right: str
+    wrong: str
+
+
+BUGS = {
+    "a-minority-confirms": Bug("cluster/certainty.rs", "2 * live <= known.max(expected)", "false"),
+    "all-means-live": Bug("cluster/requirement.rs", "!self.only_live", "false"),
+    "a-restarted-seed-confirms": Bug("cluster/certainty.rs", "self.has_just_started()", "false"),
+    "a-stranded-node-confirms": Bug(
+        "cluster/readiness.rs", "self.connectivity.is_founder()", "true"
+    ),
+    "any-seed-is-a-cluster": Bug("cluster/joining.rs", "status.stage >= Stage::Founding", "true"),
+    "ready-before-it-is-known": Bug(
+        "cluster/joining.rs",
+        "if self.list().is_some() { Step::Announcing } else { Step::Done }",
+        "Step::Done",
+    ),
+    "a-flush-asks-no-member": Bug(
+        "cluster/leaving.rs", "is_offered && self.config.overlay.is_none()", "false"
+    ),
+    "unread-nodes-block-their-source": Bug(
+        "protocols/streams.rs", "self.accepts && *quiet < self.settings.patience", "true"
+    ),
+    "streams-never-age": Bug(
+        "protocols/streams.rs", "stream.silence = silence", "stream.silence = 0"
+    ),
+    "a-dead-subscriber-stays": Bug(
+        "protocols/streams.rs", "it.stalled / 2", "it.stalled.min(255) / 2"
+    ),
+}
+
+SWITCH = """
+extern crate std;
+pub fn is_seeded(bug: &str) -> bool {
+    static BUG: std::sync::OnceLock<alloc::string::String> = std::sync::OnceLock::new();
+    BUG.get_or_init(|| std::env::var("SEEDED_BUG").unwrap_or_default()) == bug
+}
+"""
+
+
+def seed() -> None:
+    """Copies the sources, and puts the bugs in."""
+    shutil.rmtree(COPY, ignore_errors=True)
+    shutil.copytree(ROOT, COPY, symlinks=True, ignore=shutil.ignore_patterns("target", ".git"))
+    for name, bug in BUGS.items():
+        path = COPY / "core/src" / bug.file
+        text = path.read_text()
+        if text.count(bug.right) != 1:
+            sys.exit(f"{name} no longer fits: `{bug.right}` must stand once in {bug.file}")
+        choice = f'(if crate::is_seeded("{name}") {{ {bug.wrong} }} else {{ {bug.right} }})'
+        path.write_text(text.replace(bug.right, choice))
+    with (COPY / "core/src/lib.rs").open("a") as file:
+        file.write(SWITCH)
+
+
+def is_found(name: str) -> bool:
+    """Runs the command with one bug, and prints what it finds."""
+    command = [str(COPY.parent / "debug/rumormill"), "stress", "--runs", "20000", "--json"]
+    start = time.monotonic()
+    try:
+        environment = os.environ | {"SEEDED_BUG": name}
+        done = subprocess.run(command, env=environment, capture_output=True, timeout=SECONDS)
+    except subprocess.TimeoutExpired:
+        print(f"\n== {name}: not found within {SECONDS} s")
+        return False
+    report = json.loads(done.stdout)
+    print(f"\n== {name}: {report['failures']} after {time.monotonic() - start:.1f} s")
+    print("\n".join(report["counterexample"]))
+    return 0 < len(report["counterexample"]) <= LINES
+
+
+def main() -> int:
+    """Tries the given bugs, or all."""
+    seed()
+    build = ["cargo", "build", "--locked", "--quiet", "--target-dir", str(COPY.parent)]
+    subprocess.run(build, cwd=COPY, env=os.environ | {"RUSTFLAGS": "-Awarnings"}, check=True)
+    found = [is_found(name) for name in sys.argv[1:] or BUGS]
+    return int(not all(found))
+
+
+if __name__ == "__main__":
+    sys.exit(main())
