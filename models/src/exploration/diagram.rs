@@ -120,7 +120,7 @@ impl Diagram {
             Plain::InVain(Letter { from, to, message }) => {
                 self.arrow(*from, *to, message, y, true, false);
             }
-            Plain::Lost(letter) | Plain::CrowdedOut(letter) => {
+            Plain::Lost(letter) | Plain::CutOff(letter, _) | Plain::CrowdedOut(letter) => {
                 let Letter { from, to, message } = letter;
                 self.arrow(*from, *to, message, y, true, false);
                 self.cross(at(*to), y);

@@ -32,10 +32,18 @@ impl Posed {
         setting: Setting<X, A>,
         properties: Vec<Property<X, A>>,
     ) -> Result<Self, WorldError> {
-        let engine = World::new(setting)?.engine().clone();
+        Ok(Self::of(&World::new(setting)?, properties))
+    }
+
+    /// Claims the properties of a world that is built already.
+    #[must_use]
+    pub fn of<X: Protocol<ModelPeer>, A: Application<X>>(
+        world: &World<X, A>,
+        properties: Vec<Property<X, A>>,
+    ) -> Self {
         let claims = Claimed::by(&properties).into();
         let tests = World::tests(properties.into_iter().map(|property| property.holds));
-        Ok(Self { engine, claims, tests })
+        Self { engine: world.engine().clone(), claims, tests }
     }
 
     /// The same for a world and properties that are shared.

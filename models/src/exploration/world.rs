@@ -17,6 +17,7 @@
 
 mod actions;
 mod application;
+mod builder;
 mod cast;
 mod course;
 mod difference;
@@ -27,6 +28,7 @@ mod explain;
 mod local;
 mod lockstep;
 mod machines;
+mod partition;
 mod plain;
 mod play;
 mod price;
@@ -43,17 +45,19 @@ mod views;
 
 use std::any::{Any, TypeId};
 use std::marker::PhantomData;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use rumormill_core::{Node, Protocol, Randomness};
 
 pub use actions::{Action, Claim, Kind, Parcel};
 pub use application::{Application, Seen, Witness};
+pub use builder::WorldBuilder;
 pub use course::{Told, Untold};
 pub use engine::Engine;
 pub(crate) use engine::Tests;
 pub use error::WorldError;
 pub use local::Local;
+pub(crate) use partition::Partition;
 pub(crate) use plain::{Acted, Cause, Deed, Plain};
 pub use play::Paid;
 pub use price::Price;
@@ -74,11 +78,9 @@ use explain::Happened;
 use machines::Machines;
 use rules::Rules;
 use state::State;
-use steps::{Steps, Stimulus};
-use symmetry::Symmetry;
+use steps::Stimulus;
 
 use crate::ModelPeer;
-use crate::intern::Interner;
 use crate::property::{Notion, Property};
 
 /// A group of machines and all that can happen to it.
@@ -95,22 +97,12 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> World<X, A> {
     /// # Errors
     /// When the setting contradicts itself or exceeds a limit.
     pub fn new(setting: Setting<X, A>) -> Result<Self, WorldError> {
-        let mut messages = Interner::default();
-        let mut rules = setting.rules(&mut messages);
-        rules.check(setting.symmetric)?;
-        if setting.symmetric {
-            let machines = setting.nodes.len();
-            rules.symmetry = Some(Symmetry::of(machines, &|names| setting.described(names))?);
-        }
-        let Setting { nodes, later_lives, application, scheduler, stop, .. } = setting;
-        let lives: Arc<[_]> = nodes.into_iter().chain(later_lives).collect();
-        let asked = [setting.first_requests, setting.requests];
-        let asked = asked.map(|list| list.into_iter().map(|(_, request)| request).collect());
-        let cast = Cast::new(lives.clone(), application, scheduler, asked, messages);
-        let steps: Box<Mutex<Steps>> = Box::new(Mutex::new(Steps::new(cast)));
-        let stop = stop.map(Self::test);
-        let engine = Arc::new(Engine::new(rules, stop, steps));
-        Ok(Self { engine, lives, application: PhantomData })
+        Self::builder(setting).build()
+    }
+
+    /// Begins to build a world that also has partitions or durable state.
+    pub fn builder(setting: Setting<X, A>) -> WorldBuilder<X, A> {
+        WorldBuilder::new(setting)
     }
 
     /// A property of this world. The world determines the type of the closure's argument, so the closure may
@@ -130,7 +122,8 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> World<X, A> {
         self.engine.size()
     }
 
-    /// The machine of this peer before its start, in any of its lives.
+    /// The machine of this peer before its start, in any of its lives. With durable restarts, a later life
+    /// has only this view: its protocol is recovered.
     #[must_use]
     pub fn machine(&self, me: ModelPeer) -> Option<&Node<ModelPeer, X>> {
         self.lives.iter().find(|node| node.me() == me)
@@ -149,7 +142,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> World<X, A> {
     }
 
     /// Whether each kind of fault that the setting allows has occurred at least once so far; late starts,
-    /// restarts and forgeries count as kinds of faults.
+    /// restarts, partitions and forgeries count as kinds of faults.
     #[must_use]
     pub fn every_fault_struck(&self) -> bool {
         self.engine.every_fault_struck()

@@ -11,7 +11,8 @@ pub struct Action {
     /// What happens.
     pub kind: Kind,
     /// Whether the machine crashes within it. Which of its messages are still sent is chosen next, by
-    /// [`Kind::Leave`] and [`Kind::LeaveNoMore`].
+    /// [`Kind::Leave`] and [`Kind::LeaveNoMore`]. With [`Kind::Lose`], no machine acts and the network is
+    /// torn instead: a partition begins with this loss.
     pub torn: bool,
 }
 
@@ -40,7 +41,7 @@ pub enum Kind {
     DeliverCopy(Parcel),
     /// A machine receives the forged message at that place in the world's list.
     Forge(u8),
-    /// A message is lost.
+    /// A message is lost, by itself or in a partition.
     Lose(Parcel),
     /// The network is full and drops a message.
     CrowdOut(Parcel),

@@ -26,10 +26,14 @@ use crate::intern::Interner;
 use crate::renaming::{Unreadable, disordered, encode, renamed};
 use crate::{ModelPeer, Weight};
 
+/// Makes the state of a machine after a restart of its state at the crash.
+pub(super) type Recover<X> = Box<dyn Fn(&X) -> X + Send>;
+
 /// The machines of a world and its application, with all values that have numbers.
 pub(super) struct Cast<X: Protocol<ModelPeer>, A: Application<X>> {
     /// The machines before their start, those of the group first.
     lives: Arc<[Node<ModelPeer, X>]>,
+    recover: Option<Recover<X>>,
     application: A,
     scheduler: Scheduler,
     first_requests: Vec<X::Request>,
@@ -51,6 +55,7 @@ struct Told<X: Protocol<ModelPeer>> {
 impl<X: Protocol<ModelPeer>, A: Application<X>> Cast<X, A> {
     pub(super) fn new(
         lives: Arc<[Node<ModelPeer, X>]>,
+        recover: Option<Recover<X>>,
         application: A,
         scheduler: Scheduler,
         [first_requests, requests]: [Vec<X::Request>; 2],
@@ -58,6 +63,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Cast<X, A> {
     ) -> Self {
         Self {
             lives,
+            recover,
             application,
             scheduler,
             first_requests,
@@ -116,6 +122,13 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Cast<X, A> {
             }
             Stimulus::Crash => {
                 local.crash();
+                return None;
+            }
+            Stimulus::Recover => {
+                let next = local.node.me().next_life()?;
+                let view = self.lives.iter().find(|life| life.me() == next)?.neighborhood.clone();
+                let protocol = self.recover.as_ref()?(&local.node.protocol);
+                *local = Local::unborn(Node::new(view, protocol));
                 return None;
             }
             Stimulus::Start => {
@@ -273,12 +286,13 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Machines for Cast<X, A> {
                 Cause::of(&event).tell(node, from.filter(|&from| from != ANONYMOUS))
             }
             None if stimulus == Stimulus::Crash => format!("{node} crashes"),
+            None if stimulus == Stimulus::Recover => format!("{node} recovers its durable state"),
             None => format!("time passes for {node}"),
         }
     }
 
     fn words(&mut self, happened: &Happened) -> Result<Plain, WorldError> {
-        Ok(Plain::of(&self.scene(happened)?))
+        Ok(Plain::of(&self.scene(happened)?).knowing(happened))
     }
 
     fn trace(&mut self, course: &Course, title: &Title) -> Result<Vec<u8>, WorldError> {

@@ -6,7 +6,6 @@ use super::engine::Engine;
 use super::explain::Happened;
 use super::plain::{Plain, lines};
 use super::{Successors, WorldError};
-use crate::ModelPeer;
 
 /// Why a run cannot be shown.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
@@ -104,31 +103,23 @@ impl Engine {
                 goes_on_at = Some(happened.len());
             }
         }
-        Ok(Course { lives: self.lives(&states), happened, back_to: goes_on_at })
+        Ok(Course { lives: self.lives(&happened), happened, back_to: goes_on_at })
     }
 
-    /// The machines in these states, each before its start and after its last step.
-    fn lives(&self, states: &[&[u8]]) -> Vec<(u32, u32)> {
+    /// The machines of a run with these events, each before its start and after its last whole step.
+    fn lives(&self, happened: &[Happened]) -> Vec<(u32, u32)> {
         let steps = &mut *self.steps();
-        let unborn: Vec<(ModelPeer, u32)> = self
-            .rules
-            .lives()
-            .enumerate()
-            .map(|(life, me)| (me, steps.machines.unborn(life)))
-            .collect();
-        let group = &unborn[..self.rules.group.len()];
-        let mut lives: Vec<_> = group.iter().map(|&(me, born)| (me, born, born)).collect();
-        for local in states.iter().flat_map(|state| self.decoded(state).locals) {
-            let me = steps.outline(local).me;
-            match lives.iter_mut().find(|life| life.0 == me) {
-                Some(life) => life.2 = local,
-                None => {
-                    let born = unborn.iter().find(|(other, _)| *other == me);
-                    lives.extend(born.map(|&(me, born)| (me, born, local)));
-                }
+        let group = (0..self.rules.group.len()).map(|life| steps.machines.unborn(life));
+        let mut lives: Vec<_> = group.map(|born| (born, born)).collect();
+        for happened in happened {
+            let Happened::Acted(acted) = happened else { continue };
+            let last = if acted.torn { acted.local } else { acted.outcome.local };
+            match lives.iter_mut().find(|(born, _)| steps.outline(*born).me == acted.node) {
+                Some(life) => life.1 = last,
+                None => lives.push((acted.local, last)),
             }
         }
-        lives.into_iter().map(|(_, born, last)| (born, last)).collect()
+        lives
     }
 
     /// A run of the world through these classes, of which the first is that of a first state, and where it

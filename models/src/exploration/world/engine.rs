@@ -12,7 +12,7 @@ use super::plain::Plain;
 use super::rules::Rules;
 use super::state::State;
 use super::steps::Steps;
-use super::{Action, Class, Fault, Paid, Scheduler, Successors, Tally, WorldError};
+use super::{Action, Class, Fault, Paid, Partition, Scheduler, Successors, Tally, WorldError};
 
 /// A predicate on states.
 pub(super) type Test = dyn Fn(&dyn Machines, &State) -> bool + Send + Sync;
@@ -66,14 +66,16 @@ impl Engine {
 
     /// See [`World::every_fault_struck`](super::World::every_fault_struck).
     pub(crate) fn every_fault_struck(&self) -> bool {
-        let (tally, Rules { faults, latecomers, restarts, forgeries, .. }) =
-            (self.tally(), &self.rules);
+        let Rules { faults, latecomers, restarts, partitions, forgeries, .. } = &self.rules;
+        let steps = self.steps();
+        let tally = steps.tally;
         let struck = [
             (faults.loss != Fault::Never, tally.losses),
             (faults.duplication != Fault::Never, tally.duplications),
             (faults.crash != Fault::Never, tally.crashes),
             (!latecomers.is_empty(), tally.late_starts),
             (*restarts > 0, tally.restarts),
+            (*partitions > 0, steps.partitions),
             (!forgeries.is_empty(), tally.forgeries),
         ];
         struck.into_iter().all(|(expected, times)| !expected || times > 0)
@@ -201,6 +203,9 @@ impl Engine {
             let message = steps.machines.show(Value::Message(flight.message));
             let (to, from) = (flight.to, flight.sender());
             text.push_str(&format!("in flight to {to} from {from:?}: {message}\n"));
+        }
+        if state.partition != Partition::NONE {
+            text.push_str(&format!("{}\n", state.partition));
         }
         text
     }

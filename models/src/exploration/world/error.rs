@@ -84,10 +84,10 @@ pub enum WorldError {
          make their requests at their start, or set `symmetric` to false"
     )]
     NobodyAlike,
-    /// The world forgets senders, but timers wait for messages of their machines.
+    /// The world forgets senders, but timers wait for messages of their machines, or it has partitions.
     #[error(
-        "with prompt answers, timers wait for the messages that their machines have sent; set \
-         `anonymous_senders` to false"
+        "prompt answers and partitions depend on the senders of messages; set `anonymous_senders` to \
+         false"
     )]
     SendersForgotten,
     /// More renamings than can be counted.

@@ -15,7 +15,8 @@ use super::price::Price;
 use super::state::{ANONYMOUS, Budgets, Flight};
 use super::steps::{Outcome, Outcomes, Steps};
 use super::successors::Successors;
-use super::{Rules, Scheduler, State, Stimulus, Tally, WorldError};
+use super::{Partition, Rules, Scheduler, State, Stimulus, Tally, WorldError};
+use crate::draws::{Branch, every_branch};
 use crate::{ModelPeer, Weight};
 
 impl Rules {
@@ -58,21 +59,30 @@ impl Rules {
         steps: &mut Steps,
         state: &State,
         node: u8,
-    ) -> Option<State> {
-        let local = steps.outline(state.locals[usize::from(node)]);
-        if local.alive {
+    ) -> Result<Option<State>, WorldError> {
+        let local = state.locals[usize::from(node)];
+        let outline = steps.outline(local);
+        if !outline.started {
+            return Ok(Some(state.clone()));
+        }
+        let Some(life) = self.next_life(state, outline) else { return Ok(None) };
+        let mut about = state.clone();
+        about.left.restarts -= 1;
+        about.locals[usize::from(node)] = if self.is_durable {
+            steps.outcomes(self, local, Stimulus::Recover)?[0].local
+        } else {
+            steps.machines.unborn(life)
+        };
+        Ok(Some(about))
+    }
+
+    /// The place among all lives of the one in which a machine that has started can restart now.
+    pub(super) fn next_life(&self, state: &State, machine: &Outline) -> Option<usize> {
+        if machine.alive || state.left.restarts == 0 {
             return None;
         }
-        if !local.started {
-            return Some(state.clone());
-        }
-        let restarts = state.left.restarts.checked_sub(1)?;
-        let next = local.me.next_life()?;
-        let life = self.lives().position(|me| me == next)?;
-        let mut about = state.clone();
-        about.left.restarts = restarts;
-        about.locals[usize::from(node)] = steps.machines.unborn(life);
-        Some(about)
+        let next = machine.me.next_life()?;
+        self.lives().position(|me| me == next)
     }
 
     /// Whether this life of a machine is running, so that it can receive a message.
@@ -141,6 +151,7 @@ impl Rules {
             duplications: self.faults.duplication.budget(),
             crashes: self.faults.crash.budget(),
             restarts: self.restarts,
+            partitions: self.partitions,
         };
         State { locals: unborn.collect(), left, ..State::default() }
     }
@@ -178,8 +189,15 @@ impl Rules {
         Ok(())
     }
 
+    /// Whether the timers of a machine wait for messages to arrive.
+    pub(super) fn must_wait(&self, state: &State, me: ModelPeer) -> bool {
+        let Scheduler::Prompt { in_flight } = self.scheduler else { return false };
+        state.flights.len() >= in_flight
+            || state.flights.iter().any(|flight| flight.to == me || flight.from == me)
+    }
+
     /// Whether more is in flight than there is room for.
-    fn is_overfull(&self, state: &State) -> bool {
+    pub(super) fn is_overfull(&self, state: &State) -> bool {
         match self.scheduler {
             Scheduler::Asynchronous { in_flight } => state.flights.len() > in_flight,
             Scheduler::Rounds
@@ -222,8 +240,8 @@ impl Rules {
         Ok((after, sent))
     }
 
-    /// The state after a torn step: the machine has crashed, its application has learned nothing,
-    /// and each of the messages may still leave.
+    /// The state after a torn step: the machine has crashed, and each of the messages may still leave.
+    /// The step has left no trace in the machine and its application, unless their state is written ahead.
     fn tear(
         &self,
         steps: &mut Steps,
@@ -231,7 +249,10 @@ impl Rules {
         node: u8,
         outcome: &Outcome,
     ) -> Result<State, WorldError> {
-        let mut after = self.without(steps, state, node)?;
+        let mut after = state.clone();
+        let local = &mut after.locals[usize::from(node)];
+        let kept = if self.is_durable { outcome.local } else { *local };
+        *local = steps.outcomes(self, kept, Stimulus::Crash)?[0].local;
         after.left.crashes -= 1;
         let me = steps.outline(outcome.local).me;
         after.torn.extend(self.flights(me, outcome));
@@ -314,7 +335,7 @@ impl Expansion<'_> {
     /// Latecomers start, and machines that have crashed start again.
     fn starts(&mut self) -> Result<(), WorldError> {
         for node in 0..self.rules.size() {
-            if let Some(base) = self.rules.about_to_start(self.steps, self.state, node) {
+            if let Some(base) = self.rules.about_to_start(self.steps, self.state, node)? {
                 let is_again = self.local(node).started;
                 let Tally { late_starts, restarts, .. } = &mut self.steps.tally;
                 *(if is_again { restarts } else { late_starts }) += 1;
@@ -345,7 +366,7 @@ impl Expansion<'_> {
     fn timers(&mut self) -> Result<bool, WorldError> {
         let mut any = false;
         for node in 0..self.rules.size() {
-            if self.must_wait(node) {
+            if self.rules.must_wait(self.state, self.local(node).me) {
                 continue;
             }
             for place in 0..self.local(node).timers.len() {
@@ -361,19 +382,11 @@ impl Expansion<'_> {
         Ok(any)
     }
 
-    /// Whether the timers of a machine wait for messages to arrive.
-    fn must_wait(&self, node: u8) -> bool {
-        let Scheduler::Prompt { in_flight } = self.rules.scheduler else { return false };
-        let flights = &self.state.flights;
-        let me = self.local(node).me;
-        flights.len() >= in_flight
-            || flights.iter().any(|flight| flight.to == me || flight.from == me)
-    }
-
     fn deliveries(&mut self) -> Result<(), WorldError> {
         let (faults, left) = (self.rules.faults, self.state.left);
         let is_sure = !faults.are_random()
             && left.crashes == 0
+            && self.rules.partitions == 0
             && !faults.loss.may_strike(left.losses)
             && !faults.duplication.may_strike(left.duplications);
         for flight in distinct(&self.state.flights) {
@@ -386,8 +399,12 @@ impl Expansion<'_> {
             let mut arrived = std::mem::take(&mut self.out.scratch.arrived);
             arrived.copy_from(self.state);
             arrived.remove(flight);
+            arrived.let_through(flight);
             self.deliver(Kind::Deliver(Parcel(flight)), flight, &arrived)?;
-            if faults.loss.may_strike(left.losses) {
+            if self.state.partition.cuts(flight) {
+                arrived.partition = self.state.partition;
+                self.certain(Kind::Lose(Parcel(flight)), &arrived)?;
+            } else if faults.loss.may_strike(left.losses) {
                 arrived.left.losses = left.losses.saturating_sub(1);
                 self.steps.tally.losses += 1;
                 self.certain(Kind::Lose(Parcel(flight)), &arrived)?;
@@ -396,11 +413,29 @@ impl Expansion<'_> {
             if faults.duplication.may_strike(left.duplications) {
                 let mut copied = self.state.clone();
                 copied.left.duplications = left.duplications.saturating_sub(1);
+                copied.let_through(flight);
                 self.steps.tally.duplications += 1;
                 self.deliver(Kind::DeliverCopy(Parcel(flight)), flight, &copied)?;
             }
+            if self.state.may_split_at(flight) {
+                self.split(flight)?;
+            }
         }
         Ok(())
+    }
+
+    /// A partition begins with the loss of the message.
+    fn split(&mut self, flight: Flight) -> Result<(), WorldError> {
+        let drawn = every_branch(|random| Partition::draw(flight, self.rules.size(), random));
+        let drawn = drawn.map_err(|error| WorldError::Draws { node: flight.to.place(), error })?;
+        let start = self.out.len();
+        for Branch { weight, value: partition, .. } in drawn {
+            let mut after = self.state.clone();
+            after.split(partition, flight);
+            self.out.emit(weight, &after);
+        }
+        self.steps.partitions += 1;
+        self.out.close(Action { kind: Kind::Lose(Parcel(flight)), torn: true }, start)
     }
 
     fn deliver(&mut self, kind: Kind, flight: Flight, base: &State) -> Result<(), WorldError> {
@@ -575,7 +610,7 @@ impl Expansion<'_> {
 }
 
 /// The elements of a sorted list without duplicates.
-fn distinct(flights: &[Flight]) -> impl Iterator<Item = Flight> {
+pub(super) fn distinct(flights: &[Flight]) -> impl Iterator<Item = Flight> {
     flights.chunk_by(|one, other| one == other).map(|equal| equal[0])
 }
 

@@ -5,7 +5,7 @@ use super::lockstep::Micro;
 use super::state::Flight;
 use super::steps::{Outcome, Steps};
 use super::successors::Choice;
-use super::{Fault, Rules, Scheduler, State, Stimulus, Successors, WorldError};
+use super::{Fault, Partition, Rules, Scheduler, State, Stimulus, Successors, WorldError};
 use crate::ModelPeer;
 
 /// One event, as a [`Scene`](super::Scene) shows it with its values.
@@ -15,6 +15,7 @@ pub(super) enum Happened {
     Left(Flight),
     NeverLeft(Flight),
     Lost(Flight),
+    CutOff(Flight, Partition),
     CrowdedOut(Flight),
     InVain(Flight),
     Crashed { node: ModelPeer },
@@ -35,6 +36,14 @@ pub(super) struct Acted {
     pub(super) copied: bool,
     pub(super) torn: bool,
     pub(super) forged: bool,
+}
+
+/// What an action is.
+pub(super) enum Occasion {
+    /// A step of the machine at this place, caused by the message if there is one.
+    Step((u8, Stimulus, Option<Flight>)),
+    /// Events in which no machine acts.
+    Other(Vec<Happened>),
 }
 
 impl Rules {
@@ -87,49 +96,58 @@ impl Rules {
         let leads_there =
             |choice: &&Choice| successors.outcomes(choice).any(|(_, after)| after == to);
         let Some(choice) = successors.choices().find(leads_there) else { return Ok(None) };
-        self.explain_action(steps, state, choice.action, to).map(Some)
+        let (action, mut after) = (choice.action, State::default());
+        after.decode(self.group.len(), to);
+        Ok(Some(match self.occasion(steps, state, action.kind, after.partition) {
+            Occasion::Other(happened) => happened,
+            Occasion::Step(step) => {
+                let base = self.before_step(steps, state, action.kind)?;
+                vec![self.explain_step(steps, &base, action, step, to)?]
+            }
+        }))
     }
 
-    fn explain_action(
+    /// What an action is in this state; `partition` is that of the state after it.
+    pub(super) fn occasion(
         &self,
-        steps: &mut Steps,
+        steps: &Steps,
         state: &State,
-        action: Action,
-        goal: &[u8],
-    ) -> Result<Vec<Happened>, WorldError> {
-        let (node, stimulus, flight) = match action.kind {
-            Kind::NextRound | Kind::Lockstep => return Ok(vec![Happened::NextRound]),
-            Kind::Tick => return Ok(vec![Happened::Tick]),
+        kind: Kind,
+        partition: Partition,
+    ) -> Occasion {
+        let only = |happened| Occasion::Other(vec![happened]);
+        match kind {
+            Kind::NextRound | Kind::Lockstep => only(Happened::NextRound),
+            Kind::Tick => only(Happened::Tick),
             Kind::Crash { node } => {
-                let node = steps.outline(state.locals[usize::from(node)]).me;
-                return Ok(vec![Happened::Crashed { node }]);
+                only(Happened::Crashed { node: steps.outline(state.locals[usize::from(node)]).me })
             }
-            Kind::Lose(Parcel(flight)) => return Ok(vec![Happened::Lost(flight)]),
-            Kind::CrowdOut(Parcel(flight)) => return Ok(vec![Happened::CrowdedOut(flight)]),
-            Kind::Leave(Parcel(flight)) => return Ok(vec![Happened::Left(flight)]),
+            Kind::Lose(Parcel(flight)) if partition.cuts(flight) => {
+                only(Happened::CutOff(flight, partition))
+            }
+            Kind::Lose(Parcel(flight)) => only(Happened::Lost(flight)),
+            Kind::CrowdOut(Parcel(flight)) => only(Happened::CrowdedOut(flight)),
+            Kind::Leave(Parcel(flight)) => only(Happened::Left(flight)),
             Kind::LeaveNoMore => {
-                return Ok(state.torn.iter().copied().map(Happened::NeverLeft).collect());
+                Occasion::Other(state.torn.iter().copied().map(Happened::NeverLeft).collect())
             }
             Kind::Request(place) => {
                 let node = self.requests[usize::from(place)].place();
-                (node, Stimulus::Request(place), None)
+                Occasion::Step((node, Stimulus::Request(place), None))
             }
-            Kind::Start { node } => (node, Stimulus::Start, None),
-            Kind::Timer { node, place, .. } => (node, Stimulus::Timer(place), None),
+            Kind::Start { node } => Occasion::Step((node, Stimulus::Start, None)),
+            Kind::Timer { node, place, .. } => Occasion::Step((node, Stimulus::Timer(place), None)),
             Kind::Deliver(Parcel(flight)) | Kind::DeliverCopy(Parcel(flight)) => {
                 if !self.is_there(steps, state, flight.to) {
-                    return Ok(vec![Happened::InVain(flight)]);
+                    return only(Happened::InVain(flight));
                 }
-                (flight.to.place(), flight.stimulus(), Some(flight))
+                Occasion::Step((flight.to.place(), flight.stimulus(), Some(flight)))
             }
             Kind::Forge(place) => {
                 let forged = self.forgeries[usize::from(place)];
-                (forged.to.place(), forged.stimulus(), Some(forged))
+                Occasion::Step((forged.to.place(), forged.stimulus(), Some(forged)))
             }
-        };
-        let base = self.before_step(steps, state, action.kind);
-        let happened = self.explain_step(steps, &base, action, (node, stimulus, flight), goal)?;
-        Ok(vec![happened])
+        }
     }
 
     /// A step of a machine, caused by the message if there is one; or the random fault that occurred instead.
@@ -170,20 +188,29 @@ impl Rules {
     }
 
     /// The state without the message, request or budget that the action uses up.
-    fn before_step(&self, steps: &mut Steps, state: &State, kind: Kind) -> State {
+    pub(super) fn before_step(
+        &self,
+        steps: &mut Steps,
+        state: &State,
+        kind: Kind,
+    ) -> Result<State, WorldError> {
         let mut base = state.clone();
         match kind {
             Kind::Start { node } => {
-                base = self.about_to_start(steps, state, node).unwrap_or(base);
+                base = self.about_to_start(steps, state, node)?.unwrap_or(base);
             }
             Kind::Request(place) => base.issued |= 1 << place,
-            Kind::Deliver(Parcel(flight)) => base.remove(flight),
-            Kind::DeliverCopy(_) => {
+            Kind::Deliver(Parcel(flight)) => {
+                base.remove(flight);
+                base.let_through(flight);
+            }
+            Kind::DeliverCopy(Parcel(flight)) => {
+                base.let_through(flight);
                 base.left.duplications = base.left.duplications.saturating_sub(1);
             }
             _ => {}
         }
-        base
+        Ok(base)
     }
 
     fn explain_round(
@@ -225,7 +252,7 @@ impl Rules {
     }
 
     /// The step of the machine in this state; `from` is the sender of the message that caused it, if one did.
-    fn acted(
+    pub(super) fn acted(
         &self,
         steps: &Steps,
         (local, from): (u32, Option<ModelPeer>),

@@ -5,7 +5,8 @@ use std::fmt::{Debug, Write as _};
 
 use rumormill_core::{Draw, Effect, Event, Protocol, Ticks};
 
-use super::{Handled, Letter, Scene};
+use super::explain::Happened;
+use super::{Handled, Letter, Partition, Scene};
 use crate::ModelPeer;
 
 /// A [`Scene`] in words.
@@ -14,6 +15,7 @@ pub(crate) enum Plain {
     Left(Letter<String>),
     NeverLeft(Letter<String>),
     Lost(Letter<String>),
+    CutOff(Letter<String>, Partition),
     CrowdedOut(Letter<String>),
     InVain(Letter<String>),
     Crashed { node: ModelPeer },
@@ -71,6 +73,16 @@ impl Plain {
         }
     }
 
+    /// The same with the cause of a loss, which a [`Scene`] does not have.
+    pub(super) fn knowing(self, happened: &Happened) -> Self {
+        match (self, happened) {
+            (Self::Lost(letter), &Happened::CutOff(_, partition)) => {
+                Self::CutOff(letter, partition)
+            }
+            (plain, _) => plain,
+        }
+    }
+
     /// In one line.
     pub(crate) fn tell(&self) -> String {
         match self {
@@ -78,6 +90,9 @@ impl Plain {
             Self::Tick => "a tick passes".into(),
             Self::Crashed { node } => format!("{node} crashes"),
             Self::Lost(letter) => tell_letter(letter, "is lost"),
+            Self::CutOff(letter, partition) => {
+                tell_letter(letter, &format!("is lost in {partition}"))
+            }
             Self::CrowdedOut(letter) => tell_letter(letter, "is dropped by the full network"),
             Self::Left(letter) => tell_letter(letter, "is still sent"),
             Self::NeverLeft(letter) => tell_letter(letter, "is never sent"),

@@ -9,7 +9,7 @@ use super::actions::{Action, Kind, Parcel};
 use super::lockstep::Due;
 use super::state::Flight;
 use super::steps::Steps;
-use super::{Fault, Rules, State, Stimulus, WorldError};
+use super::{Fault, Partition, Rules, State, Stimulus, WorldError};
 use crate::ModelPeer;
 
 /// The price of one run: counts, where a [`Price`](super::Price) is an average.
@@ -84,7 +84,7 @@ impl Play<'_> {
                 self.attempt(node, Stimulus::Request(place), torn)
             }
             Kind::Start { node } => {
-                let about = self.rules.about_to_start(self.steps, &self.state, node);
+                let about = self.rules.about_to_start(self.steps, &self.state, node)?;
                 self.state = about.unwrap_or_else(|| self.state.clone());
                 self.attempt(node, Stimulus::Start, torn)
             }
@@ -95,15 +95,20 @@ impl Play<'_> {
             Kind::Timer { node, place, .. } => self.attempt(node, Stimulus::Timer(place), torn),
             Kind::Deliver(Parcel(flight)) => {
                 self.state.remove(flight);
+                self.state.let_through(flight);
                 self.deliver(flight, torn)
             }
             Kind::DeliverCopy(Parcel(flight)) => {
                 left.duplications = left.duplications.saturating_sub(1);
+                self.state.let_through(flight);
                 self.receive(flight, torn)
             }
+            Kind::Lose(Parcel(flight)) if torn => {
+                self.state.split(Partition::draw(flight, self.rules.size(), self.random), flight);
+                Ok(())
+            }
             Kind::Lose(Parcel(flight)) => {
-                left.losses = left.losses.saturating_sub(1);
-                self.state.remove(flight);
+                self.state.lose(flight);
                 Ok(())
             }
             Kind::CrowdOut(Parcel(flight)) => {

@@ -14,6 +14,10 @@ pub(super) struct Rules {
     pub(super) latecomers: Vec<ModelPeer>,
     pub(super) later_lives: Vec<ModelPeer>,
     pub(super) restarts: u8,
+    /// Whether a later life recovers state from the one before.
+    pub(super) is_durable: bool,
+    /// The most partitions.
+    pub(super) partitions: u8,
     pub(super) scheduler: Scheduler,
     pub(super) faults: Faults,
     /// The receivers of the first requests.
@@ -80,7 +84,11 @@ impl Rules {
         if self.forgeries.len() > MAX_FORGERIES {
             return Err(WorldError::Forgery(MAX_FORGERIES));
         }
-        if matches!(self.scheduler, Scheduler::Prompt { .. }) && self.anonymous_senders {
+        if self.partitions > MAX_BUDGET {
+            return Err(WorldError::Budget(self.partitions));
+        }
+        let is_prompt = matches!(self.scheduler, Scheduler::Prompt { .. });
+        if self.anonymous_senders && (is_prompt || self.partitions > 0) {
             return Err(WorldError::SendersForgotten);
         }
         self.faults.check(self.scheduler)?;
@@ -118,7 +126,7 @@ impl Rules {
             return Ok(());
         }
         let choices = [self.requests.len(), self.latecomers.len(), self.forgeries.len()];
-        if choices != [0; 3] {
+        if choices != [0; 3] || self.partitions > 0 {
             return Err(WorldError::NotInLockstep);
         }
         if symmetric || self.unordered { Err(WorldError::OrderedWaves) } else { Ok(()) }

@@ -33,7 +33,7 @@ pub enum Scene<X: Protocol<ModelPeer>> {
     Left(Letter<X::Message>),
     /// A machine crashed within a step, and this message of the step was never sent.
     NeverLeft(Letter<X::Message>),
-    /// A message was lost.
+    /// A message was lost, by itself or in a partition.
     Lost(Letter<X::Message>),
     /// The network was full and dropped a message.
     CrowdedOut(Letter<X::Message>),
@@ -73,7 +73,9 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Cast<X, A> {
             }
             Happened::Left(flight) => Scene::Left(self.letter(*flight)),
             Happened::NeverLeft(flight) => Scene::NeverLeft(self.letter(*flight)),
-            Happened::Lost(flight) => Scene::Lost(self.letter(*flight)),
+            Happened::Lost(flight) | Happened::CutOff(flight, _) => {
+                Scene::Lost(self.letter(*flight))
+            }
             Happened::CrowdedOut(flight) => Scene::CrowdedOut(self.letter(*flight)),
             Happened::InVain(flight) => Scene::InVain(self.letter(*flight)),
             Happened::Crashed { node } => Scene::Crashed { node: *node },

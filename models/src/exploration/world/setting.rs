@@ -152,8 +152,8 @@ pub struct Setting<X: Protocol<ModelPeer>, A: Application<X>> {
     /// forces them to start. Messages that arrive before are lost, as at a machine that has crashed.
     pub latecomers: Vec<ModelPeer>,
     /// The machines that start after a crash, each as the next life of a machine at its place;
-    /// [`later_life`] makes one. They are part of the setting because only the author knows what a
-    /// machine keeps on its disk. The application starts again with its default state.
+    /// [`later_life`] makes one. The application starts again with its default state. For machines that
+    /// keep state on a disk, see [`durable_restarts`](super::WorldBuilder::durable_restarts).
     pub later_lives: Vec<Node<ModelPeer, X>>,
     /// The most restarts of all machines together, up to [`MAX_BUDGET`].
     pub restarts: u8,
@@ -230,6 +230,8 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Setting<X, A> {
             latecomers: self.latecomers.clone(),
             later_lives: self.later_lives.iter().map(Node::me).collect(),
             restarts: self.restarts,
+            is_durable: false,
+            partitions: 0,
             scheduler: self.scheduler,
             faults: self.faults,
             first_requests: asked(&self.first_requests),

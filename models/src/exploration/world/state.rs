@@ -1,6 +1,6 @@
 //! States of a world as numbers, and as bytes.
 
-use super::Stimulus;
+use super::{Partition, Stimulus};
 use crate::ModelPeer;
 
 /// A state of the world: small numbers that stand for machines and messages.
@@ -12,6 +12,7 @@ pub(crate) struct State {
     pub(crate) issued: u32,
     /// The faults that the adversary has left.
     pub(crate) left: Budgets,
+    pub(crate) partition: Partition,
     /// The messages in flight: a sorted multiset.
     pub(crate) flights: Vec<Flight>,
     /// After a crash within a step, the messages of the step that may still leave: a sorted multiset.
@@ -26,6 +27,7 @@ pub(crate) struct Budgets {
     pub(crate) duplications: u8,
     pub(crate) crashes: u8,
     pub(crate) restarts: u8,
+    pub(crate) partitions: u8,
 }
 
 /// The largest budget of faults.
@@ -49,6 +51,9 @@ pub(crate) const ANONYMOUS: ModelPeer = ModelPeer(u8::MAX);
 /// Separates the torn messages in a state's bytes from those in flight; no receiver has this number.
 const TORN: u8 = u8::MAX;
 
+/// The bit among a state's budgets which says that a partition follows them.
+const PARTITIONED: u64 = 1 << 52;
+
 impl Flight {
     /// The event for its receiver.
     pub(super) fn stimulus(self) -> Stimulus {
@@ -68,7 +73,7 @@ impl Flight {
 impl State {
     /// Becomes equal to the other, without an allocation where its memory suffices.
     pub(super) fn copy_from(&mut self, other: &Self) {
-        (self.issued, self.left) = (other.issued, other.left);
+        (self.issued, self.left, self.partition) = (other.issued, other.left, other.partition);
         self.locals.clone_from(&other.locals);
         self.flights.clone_from(&other.flights);
         if !(self.torn.is_empty() && other.torn.is_empty()) {
@@ -120,9 +125,16 @@ impl State {
         sent: impl Iterator<Item = Flight>,
         out: &mut Vec<u8>,
     ) {
-        let Budgets { losses, duplications, crashes, restarts } = self.left;
+        let Budgets { losses, duplications, crashes, restarts, partitions } = self.left;
         let budgets = u64::from(losses) | u64::from(duplications) << 4 | u64::from(crashes) << 8;
-        write(budgets | u64::from(self.issued) << 12 | u64::from(restarts) << 44, out);
+        let rare = u64::from(restarts) << 44 | u64::from(partitions) << 48;
+        let numbers = budgets | u64::from(self.issued) << 12 | rare;
+        if self.partition == Partition::NONE {
+            write(numbers, out);
+        } else {
+            write(numbers | PARTITIONED, out);
+            write(self.partition.0, out);
+        }
         let arrived = arrived.and_then(|flight| self.flights.binary_search(&flight).ok());
         let (before, after) = self.flights.split_at(arrived.unwrap_or(0));
         let after = &after[usize::from(arrived.is_some())..];
@@ -157,7 +169,9 @@ impl State {
             duplications: (numbers >> 4 & 15) as u8,
             crashes: (numbers >> 8 & 15) as u8,
             restarts: (numbers >> 44 & 15) as u8,
+            partitions: (numbers >> 48 & 15) as u8,
         };
+        self.partition = Partition(if numbers & PARTITIONED == 0 { 0 } else { read(&mut bytes) });
         self.issued = (numbers >> 12) as u32;
         read_flights(&mut self.flights, &mut bytes);
         if let [TORN, rest @ ..] = bytes {
@@ -235,10 +249,11 @@ mod tests {
             issued in any::<u32>(),
             (losses, duplications) in (0_u8..16, 0_u8..16),
             (crashes, restarts) in (0_u8..16, 0_u8..16),
+            (partitions, side) in (0_u8..16, prop_oneof![Just(0), any::<u64>()]),
             (flights, torn) in (flights(), flights()),
         ) -> State {
-            let left = Budgets { losses, duplications, crashes, restarts };
-            State { locals, issued, left, flights, torn }
+            let left = Budgets { losses, duplications, crashes, restarts, partitions };
+            State { locals, issued, left, partition: Partition(side), flights, torn }
         }
     }
 

@@ -33,6 +33,8 @@ pub(crate) enum Stimulus {
     /// A new round begins, or a tick has passed.
     Time,
     Crash,
+    /// It has crashed, and its next life recovers its durable state.
+    Recover,
 }
 
 /// One outcome, with its probability.
@@ -102,13 +104,15 @@ pub(super) struct Steps<M: ?Sized = dyn Machines> {
     known: Vec<Arc<Outcomes>>,
     pub(super) renamed: Renamed,
     pub(super) tally: Tally,
+    /// How often a partition began.
+    pub(super) partitions: u64,
     pub(super) machines: M,
 }
 
 impl<M> Steps<M> {
     pub(super) fn new(machines: M) -> Self {
         let (renamed, tally) = (Renamed::default(), Tally::default());
-        Self { memory: HashMap::new(), known: Vec::new(), renamed, tally, machines }
+        Self { memory: HashMap::new(), known: Vec::new(), renamed, tally, partitions: 0, machines }
     }
 }
 

@@ -93,6 +93,8 @@ impl Steps {
             let message = self.under(Value::Message(message), swap)?;
             *flight = Flight { to: swap.peer(to), from: swap.peer(from), message, ticks };
         }
+        let size = state.locals.len() as u8;
+        other.partition = state.partition.renamed(size, |place| swap.place(place));
         other.flights.sort_unstable();
         other.torn.sort_unstable();
         Ok(other)

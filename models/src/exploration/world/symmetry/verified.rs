@@ -151,7 +151,8 @@ impl Steps {
             | Stimulus::Request(_)
             | Stimulus::First(_)
             | Stimulus::Time
-            | Stimulus::Crash => stimulus,
+            | Stimulus::Crash
+            | Stimulus::Recover => stimulus,
         };
         Ok(Some((other, stimulus)))
     }

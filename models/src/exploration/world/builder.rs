@@ -1,0 +1,83 @@
+//! Worlds with partitions or durable state.
+
+use std::marker::PhantomData;
+use std::sync::{Arc, Mutex};
+
+use rumormill_core::Protocol;
+
+use super::cast::{Cast, Recover};
+use super::rules::Rules;
+use super::steps::Steps;
+use super::symmetry::Symmetry;
+use super::{Application, Engine, Setting, World, WorldError, later_life};
+use crate::ModelPeer;
+use crate::intern::Interner;
+
+/// A [`Setting`], and the faults that it has no fields for. [`World::builder`] makes one.
+#[must_use]
+pub struct WorldBuilder<X: Protocol<ModelPeer>, A: Application<X>> {
+    setting: Setting<X, A>,
+    partitions: u8,
+    recover: Option<Recover<X>>,
+}
+
+impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
+    pub(super) fn new(setting: Setting<X, A>) -> Self {
+        Self { setting, partitions: 0, recover: None }
+    }
+
+    /// The network splits in two at most so many times, up to [`MAX_BUDGET`](super::MAX_BUDGET). All
+    /// messages between the two sides are lost until it heals. An adversary chooses when it splits and
+    /// when it heals; the sides are drawn, and each division is possible.
+    pub fn partitions(mut self, at_most: u8) -> Self {
+        self.partitions = at_most;
+        self
+    }
+
+    /// Machines that have crashed restart at most so many times in all, with the state that `recover`
+    /// makes of their state at the crash: what they read from their disk.
+    ///
+    /// The state is written ahead: a machine that crashes within a step keeps the state after the step,
+    /// and only messages of the step may be missing. The next life starts with the view of its machine in
+    /// [`Setting::later_lives`]. If that list is empty, each machine can restart, with its first view.
+    pub fn durable_restarts(
+        mut self,
+        at_most: u8,
+        recover: impl Fn(&X) -> X + Send + 'static,
+    ) -> Self {
+        let Setting { nodes, later_lives, restarts, .. } = &mut self.setting;
+        if later_lives.is_empty() {
+            for node in nodes {
+                let lives = std::iter::successors(later_life(node), later_life);
+                later_lives.extend(lives.take(at_most.into()));
+            }
+        }
+        *restarts = at_most;
+        self.recover = Some(Box::new(recover));
+        self
+    }
+
+    /// Builds the world.
+    ///
+    /// # Errors
+    /// When the setting contradicts itself or exceeds a limit.
+    pub fn build(self) -> Result<World<X, A>, WorldError> {
+        let Self { setting, partitions, recover } = self;
+        let mut messages = Interner::default();
+        let is_durable = recover.is_some();
+        let mut rules = Rules { partitions, is_durable, ..setting.rules(&mut messages) };
+        rules.check(setting.symmetric)?;
+        if setting.symmetric {
+            let machines = setting.nodes.len();
+            rules.symmetry = Some(Symmetry::of(machines, &|names| setting.described(names))?);
+        }
+        let Setting { nodes, later_lives, application, scheduler, stop, .. } = setting;
+        let lives: Arc<[_]> = nodes.into_iter().chain(later_lives).collect();
+        let asked = [setting.first_requests, setting.requests];
+        let asked = asked.map(|list| list.into_iter().map(|(_, request)| request).collect());
+        let cast = Cast::new(lives.clone(), recover, application, scheduler, asked, messages);
+        let steps: Box<Mutex<Steps>> = Box::new(Mutex::new(Steps::new(cast)));
+        let engine = Arc::new(Engine::new(rules, stop.map(World::test), steps));
+        Ok(World { engine, lives, application: PhantomData })
+    }
+}
