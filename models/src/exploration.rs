@@ -10,6 +10,7 @@ pub(crate) mod peer;
 pub mod posed;
 pub(crate) mod progress;
 pub(crate) mod property;
+pub mod random;
 pub(crate) mod renaming;
 pub mod space;
 pub mod stateright;

@@ -6,6 +6,7 @@
 //!
 //! - [`explore`] visits every state of a world and judges properties.
 //! - [`stateright`] checks the same world with an independent checker.
+//! - [`random`] judges the same properties in random runs of larger worlds, and shrinks what fails.
 //! - [`story`] prints counterexamples and saves them as traces.
 //! - [`exact`] computes probabilities and expected values.
 //! - [`simulate`] runs large groups, and [`experiments`] summarise many such runs.
@@ -21,7 +22,7 @@ mod simulation;
 
 use exploration::{graph, intern, peer, progress, property, renaming};
 
-pub use exploration::{diagram, draws, exact, explore, posed, space, stateright, world};
+pub use exploration::{diagram, draws, exact, explore, posed, random, space, stateright, world};
 pub use peer::ModelPeer;
 pub use renaming::sorted;
 #[cfg(feature = "stress")]

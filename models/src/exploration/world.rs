@@ -42,6 +42,7 @@ mod story;
 mod successors;
 mod symmetry;
 mod views;
+mod walk;
 
 use std::any::{Any, TypeId};
 use std::marker::PhantomData;
@@ -71,6 +72,7 @@ pub use steps::Tally;
 pub use story::{Story, tell};
 pub use successors::{Choice, Successors};
 pub use symmetry::{Class, MAX_SYMMETRIC};
+pub(crate) use walk::{Source, Walk};
 
 use cast::Cast;
 use engine::Test;

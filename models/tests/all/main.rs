@@ -2,6 +2,7 @@
 
 mod chains;
 mod common;
+mod durable;
 mod exact;
 mod failures;
 mod fairness;
@@ -10,7 +11,10 @@ mod lives;
 mod lockstep;
 mod mongering;
 mod orders;
+mod partitions;
 mod prompt;
+mod random;
+mod roll_call;
 mod sampling;
 mod simulate;
 mod symmetry;

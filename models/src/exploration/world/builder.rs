@@ -38,8 +38,9 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
     /// makes of their state at the crash: what they read from their disk.
     ///
     /// The state is written ahead: a machine that crashes within a step keeps the state after the step,
-    /// and only messages of the step may be missing. The next life starts with the view of its machine in
-    /// [`Setting::later_lives`]. If that list is empty, each machine can restart, with its first view.
+    /// its application sees the step, and only messages of the step may be missing. The next life starts
+    /// with the view of its machine in [`Setting::later_lives`]. If that list is empty, each machine can
+    /// restart, with its first view.
     pub fn durable_restarts(
         mut self,
         at_most: u8,

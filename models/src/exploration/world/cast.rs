@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 use super::application::Application;
 use super::course::Course;
 use super::difference::Difference;
-use super::explain::Happened;
+use super::explain::{Acted, Happened};
 use super::local::{Armed, Local};
 use super::machines::{Machines, Outline, Value};
 use super::plain::{Cause, Plain};
@@ -22,6 +22,7 @@ use super::steps::{Outcome, Stimulus, Tally};
 use super::views::Views;
 use super::{Scheduler, WorldError};
 use crate::draws::{DrawError, every_branch};
+use crate::exact::seeded;
 use crate::intern::Interner;
 use crate::renaming::{Unreadable, disordered, encode, renamed};
 use crate::{ModelPeer, Weight};
@@ -76,19 +77,36 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Cast<X, A> {
         }
     }
 
-    /// The events that led from this state to the outcome.
-    pub(super) fn handled(
-        &mut self,
-        local: u32,
-        stimulus: Stimulus,
-        outcome: &Outcome,
-    ) -> Result<Vec<Handled<X>>, WorldError> {
-        let node = self.outlines[local as usize].me.place();
-        let ways = self.ways(local, stimulus, &mut Tally::default());
+    /// The events of the step, with their draws and effects.
+    pub(super) fn handled(&mut self, acted: &Acted) -> Result<Vec<Handled<X>>, WorldError> {
+        let &Acted { local, stimulus, ref outcome, seed, .. } = acted;
+        let (node, tally) = (acted.node.place(), &mut Tally::default());
+        let ways = match seed {
+            Some(seed) => Ok(vec![self.way(local, stimulus, &mut seeded(seed), tally)]),
+            None => self.ways(local, stimulus, tally),
+        };
         let ways = ways.map_err(|error| WorldError::Draws { node, error })?;
         let led_there = ways.into_iter().find(|told| told.outcome.is_alike(outcome));
         let impure = WorldError::Draws { node, error: DrawError::Impure };
         led_there.map(|told| told.handled).ok_or(impure)
+    }
+
+    /// The outcome of the step for these draws, with its events.
+    fn way(
+        &mut self,
+        local: u32,
+        stimulus: Stimulus,
+        random: &mut dyn Randomness,
+        tally: &mut Tally,
+    ) -> Told<X> {
+        let mut before = self.locals.value(local).clone();
+        match self.arrive(&mut before, stimulus) {
+            Some(event) => {
+                let run = Run::of(&self.application, self.scheduler, before, event, random);
+                self.tell(Weight::one(), run, tally)
+            }
+            None => self.told_quietly(before),
+        }
     }
 
     /// All outcomes of the step, with the events and draws of each.
@@ -202,15 +220,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Machines for Cast<X, A> {
         random: &mut dyn Randomness,
         tally: &mut Tally,
     ) -> Outcome {
-        let mut before = self.locals.value(local).clone();
-        let told = match self.arrive(&mut before, stimulus) {
-            Some(event) => {
-                let run = Run::of(&self.application, self.scheduler, before, event, random);
-                self.tell(Weight::one(), run, tally)
-            }
-            None => self.told_quietly(before),
-        };
-        told.outcome
+        self.way(local, stimulus, random, tally).outcome
     }
 
     fn compare(&self, message: u32, other: u32) -> Ordering {

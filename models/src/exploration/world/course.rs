@@ -58,8 +58,12 @@ impl Engine {
         back_to: Option<usize>,
         title: &Title,
     ) -> Result<Told, Untold> {
-        let course = self.course_through(classes, back_to)?;
-        let (scenes, trace) = (self.words(&course.happened)?, self.trace(&course, title)?);
+        Ok(self.told(&self.course_through(classes, back_to)?, title)?)
+    }
+
+    /// The run in words, with its trace.
+    pub(super) fn told(&self, course: &Course, title: &Title) -> Result<Told, WorldError> {
+        let (scenes, trace) = (self.words(&course.happened)?, self.trace(course, title)?);
         Ok(Told { scenes, back_to: course.back_to, trace })
     }
 
@@ -107,7 +111,7 @@ impl Engine {
     }
 
     /// The machines of a run with these events, each before its start and after its last whole step.
-    fn lives(&self, happened: &[Happened]) -> Vec<(u32, u32)> {
+    pub(super) fn lives(&self, happened: &[Happened]) -> Vec<(u32, u32)> {
         let steps = &mut *self.steps();
         let group = (0..self.rules.group.len()).map(|life| steps.machines.unborn(life));
         let mut lives: Vec<_> = group.map(|born| (born, born)).collect();

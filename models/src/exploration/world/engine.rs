@@ -21,11 +21,19 @@ pub(super) type Test = dyn Fn(&dyn Machines, &State) -> bool + Send + Sync;
 #[derive(Clone)]
 pub(crate) struct Tests(pub(super) Arc<[Box<Test>]>);
 
+impl Tests {
+    /// Which of them hold in the state: a bit for each.
+    pub(super) fn marks(&self, machines: &dyn Machines, state: &State) -> u64 {
+        let holds = self.0.iter().map(|test| test(machines, state));
+        holds.enumerate().fold(0, |marks, (place, holds)| marks | u64::from(holds) << place)
+    }
+}
+
 /// A world without the type of its machines. States are passed as bytes.
 pub struct Engine {
     pub(super) rules: Rules,
     /// Where the world ends.
-    stop: Option<Box<Test>>,
+    pub(super) stop: Option<Box<Test>>,
     steps: Box<Mutex<Steps>>,
 }
 
@@ -138,7 +146,9 @@ impl Engine {
         action: Action,
         random: &mut dyn Randomness,
     ) -> Result<(Vec<u8>, Paid), WorldError> {
-        self.rules.take(&mut self.steps(), self.decoded(state), action, random)
+        let (after, paid) =
+            self.rules.take(&mut self.steps(), self.decoded(state), action, random)?;
+        Ok((after.encoded(), paid))
     }
 
     /// See [`World::explain_first`](super::World::explain_first).
@@ -165,9 +175,7 @@ impl Engine {
 
     /// Which of the predicates hold in the encoded state: a bit for each.
     pub(crate) fn marks(&self, state: &[u8], tests: &Tests) -> u64 {
-        let (state, steps) = (self.decoded(state), self.steps());
-        let holds = tests.0.iter().map(|test| test(&steps.machines, &state));
-        holds.enumerate().fold(0, |marks, (place, holds)| marks | u64::from(holds) << place)
+        tests.marks(&self.steps().machines, &self.decoded(state))
     }
 
     /// Whether the predicate at that place holds in the encoded state; false where there is none.

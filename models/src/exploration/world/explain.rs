@@ -33,6 +33,8 @@ pub(super) struct Acted {
     /// The event that it handled. The sender of a message is a peer even where the world forgets senders.
     pub(super) stimulus: Stimulus,
     pub(super) outcome: Outcome,
+    /// The seed of its draws in a random run. Elsewhere the draws are found by their outcome.
+    pub(super) seed: Option<u64>,
     pub(super) copied: bool,
     pub(super) torn: bool,
     pub(super) forged: bool,
@@ -262,6 +264,6 @@ impl Rules {
         let node = steps.outline(local).me;
         let (stimulus, outcome) = (self.with_sender(node, stimulus), outcome.clone());
         let (copied, torn, forged) = (false, false, false);
-        Acted { node, from, local, stimulus, outcome, copied, torn, forged }
+        Acted { node, from, local, stimulus, outcome, seed: None, copied, torn, forged }
     }
 }

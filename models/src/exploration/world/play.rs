@@ -44,7 +44,7 @@ impl Rules {
             play.step(node, stimulus, false)?;
         }
         play.state = self.at_beginning(play.steps, &play.state)?;
-        Ok(play.finish().0)
+        Ok(play.state.encoded())
     }
 
     /// See [`World::take`](super::World::take).
@@ -54,10 +54,10 @@ impl Rules {
         state: State,
         action: Action,
         random: &mut dyn Randomness,
-    ) -> Result<(Vec<u8>, Paid), WorldError> {
+    ) -> Result<(State, Paid), WorldError> {
         let mut play = Play { rules: self, steps, random, state, paid: Paid::default() };
         play.take(action)?;
-        Ok(play.finish())
+        Ok((play.state, play.paid))
     }
 }
 
@@ -71,10 +71,6 @@ struct Play<'a> {
 }
 
 impl Play<'_> {
-    fn finish(self) -> (Vec<u8>, Paid) {
-        (self.state.encoded(), self.paid)
-    }
-
     fn take(&mut self, Action { kind, torn }: Action) -> Result<(), WorldError> {
         let left = &mut self.state.left;
         match kind {

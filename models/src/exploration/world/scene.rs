@@ -66,9 +66,8 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Cast<X, A> {
     pub(super) fn scene(&mut self, happened: &Happened) -> Result<Scene<X>, WorldError> {
         Ok(match happened {
             Happened::Acted(acted) => {
-                let &Acted { node, from, local, stimulus, ref outcome, copied, torn, forged } =
-                    acted;
-                let handled = self.handled(local, stimulus, outcome)?;
+                let &Acted { node, from, copied, torn, forged, .. } = acted;
+                let handled = self.handled(acted)?;
                 Scene::Acted { node, from, handled, copied, torn, forged }
             }
             Happened::Left(flight) => Scene::Left(self.letter(*flight)),

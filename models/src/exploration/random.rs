@@ -1,0 +1,160 @@
+//! Properties in random runs of worlds that are too large to be explored.
+//!
+//! A [`RandomCheck`] takes the [`World`]s and [`Property`]s that [`explore`](crate::explore) takes, and
+//! makes one run for each seed. A run has two phases, as in TigerBeetle's simulator:
+//!
+//! 1. **With faults.** The seed switches some of the world's kinds of faults off, and draws a rate for
+//!    each of the others (swarm testing). All other actions are equally likely.
+//! 2. **Settling.** No more faults occur. Latecomers start, machines that can restart do so, the
+//!    remaining requests are made, and the run goes on until each liveness property has held.
+//!
+//! | notion | it fails when the predicate |
+//! |---|---|
+//! | `Always` | is false in a state of a run |
+//! | `Sometimes` | is true in no state of any run |
+//! | `Surely`, `AlmostSurely`, `AlmostSurelyIfFair` | is true in no state of a run |
+//! | `PossibleFromEverywhere`, `AgainIfFair` | is true in no state after a run's last fault and request |
+//!
+//! Liveness is bounded by [`settle_within`](RandomCheck::settle_within), so a protocol that is only slow
+//! fails, too. A check that passes proves nothing about other runs.
+//!
+//! A run that fails is shrunk to few nodes, faults and steps, and returned as a [`Counterexample`].
+//! Each run has a new world, so the memory grows with the steps of one run and not with the seeds.
+
+mod fault;
+mod report;
+mod run;
+mod shrink;
+mod step;
+mod swarm;
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use rumormill_core::Protocol;
+
+pub use fault::FaultKind;
+pub use report::{Counterexample, Failure, Size, Summary};
+
+use crate::ModelPeer;
+use crate::explore::MAX_PROPERTIES;
+use crate::property::{Claimed, Notion, Property};
+use crate::world::{Application, Engine, Scheduler, Tests, World, WorldError};
+use run::Run;
+
+/// How many random runs to make, how large and how long.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[must_use]
+pub struct RandomCheck {
+    nodes: u8,
+    fewest_nodes: u8,
+    seeds: Range<u64>,
+    steps: u32,
+    settle_within: u32,
+}
+
+impl RandomCheck {
+    /// Runs of so many nodes, [`MAX_MACHINES`](crate::world::MAX_MACHINES) at most.
+    pub fn new(nodes: u8) -> Self {
+        Self { nodes, fewest_nodes: 2, seeds: 0..100, steps: 2_000, settle_within: 10_000 }
+    }
+
+    /// One run for each of these seeds; `0..100` by default. `seed..seed + 1` repeats a failure.
+    pub fn seeds(self, seeds: Range<u64>) -> Self {
+        Self { seeds, ..self }
+    }
+
+    /// The most steps of a run in which faults occur; 2,000 by default.
+    pub fn steps(self, steps: u32) -> Self {
+        Self { steps, ..self }
+    }
+
+    /// Within how many steps after the faults each liveness property must hold; 10,000 by default.
+    pub fn settle_within(self, steps: u32) -> Self {
+        Self { settle_within: steps, ..self }
+    }
+
+    /// The fewest nodes that a counterexample is shrunk to; 2 by default.
+    pub fn fewest_nodes(self, fewest_nodes: u8) -> Self {
+        Self { fewest_nodes, ..self }
+    }
+
+    /// Judges the properties in random runs. `world` builds a new world of so many nodes, the same for
+    /// the same number. Shrinking calls it with smaller numbers, and skips those that it refuses.
+    ///
+    /// # Errors
+    /// When a property fails, when a kind of fault that the world allows never occurred, or when the
+    /// world or a property does not suit random runs.
+    pub fn run<X: Protocol<ModelPeer>, A: Application<X>>(
+        &self,
+        world: impl Fn(u8) -> Result<World<X, A>, WorldError>,
+        properties: Vec<Property<X, A>>,
+    ) -> Result<Summary, Failure> {
+        let claims = Claimed::by(&properties);
+        let tests = World::tests(properties.into_iter().map(|property| property.holds));
+        let engine = &|nodes| Ok(world(nodes)?.engine().clone());
+        Subject { check: self, engine, claims, tests }.judge()
+    }
+}
+
+/// Worlds and their properties, without the type of the machines.
+struct Subject<'a> {
+    check: &'a RandomCheck,
+    engine: &'a dyn Fn(u8) -> Result<Arc<Engine>, WorldError>,
+    claims: Vec<Claimed>,
+    /// The predicates of the claims, in their order.
+    tests: Tests,
+}
+
+impl Subject<'_> {
+    fn judge(&self) -> Result<Summary, Failure> {
+        self.check_claims()?;
+        let engine = self.world(self.check.nodes)?;
+        let allowed = FaultKind::ALL.into_iter().filter(|&fault| engine.allows(fault));
+        let (mut summary, mut held) = (Summary::new(self.check.nodes, allowed), 0);
+        for seed in self.check.seeds.clone() {
+            let run = Run::begin(self, self.check.nodes, seed, None)?.at_random()?;
+            if let Some(violation) = run.violation {
+                return Err(Failure::Violated(Box::new(self.shrink(run, violation)?)));
+            }
+            summary.add(&run.steps);
+            held |= run.held;
+        }
+        if summary.runs() == 0 {
+            return Err(Failure::NoSeeds);
+        }
+        if let Some(place) = first(self.claims_that(|it| it == Notion::Sometimes) & !held) {
+            return Err(Failure::NeverHeld(self.claims[place].name));
+        }
+        let missing = summary.faults().find(|&(_, times)| times == 0);
+        missing.map_or(Ok(summary), |(fault, _)| Err(Failure::FaultNeverOccurred(fault)))
+    }
+
+    fn check_claims(&self) -> Result<(), Failure> {
+        if !(1..=MAX_PROPERTIES).contains(&self.claims.len()) {
+            return Err(Failure::Properties(self.claims.len()));
+        }
+        let bounded = first(self.claims_that(|it| matches!(it, Notion::AtLeast(_))));
+        bounded.map_or(Ok(()), |place| Err(Failure::Probability(self.claims[place].name)))
+    }
+
+    /// A new world of so many nodes.
+    fn world(&self, nodes: u8) -> Result<Arc<Engine>, Failure> {
+        let engine = (self.engine)(nodes)?;
+        if engine.scheduler() == Scheduler::Lockstep {
+            return Err(Failure::Lockstep);
+        }
+        if engine.has_random_faults() { Err(Failure::FaultByChance) } else { Ok(engine) }
+    }
+
+    /// The claims with such a notion: a bit for each.
+    fn claims_that(&self, is_meant: impl Fn(Notion) -> bool) -> u64 {
+        let claims = self.claims.iter().enumerate();
+        claims.fold(0, |bits, (place, claim)| bits | u64::from(is_meant(claim.notion)) << place)
+    }
+}
+
+/// The place of the first of these claims.
+fn first(claims: u64) -> Option<usize> {
+    (claims != 0).then(|| claims.trailing_zeros() as usize)
+}

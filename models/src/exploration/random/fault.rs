@@ -1,0 +1,49 @@
+//! The kinds of faults that a run selects and counts.
+
+use std::fmt;
+
+/// A kind of fault that a world can allow.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[non_exhaustive]
+pub enum FaultKind {
+    /// A message is lost, and not in a partition.
+    Loss,
+    /// A message is delivered and stays in flight.
+    Duplication,
+    /// The network splits in two.
+    Partition,
+    /// A machine stops, between two steps or within one.
+    Crash,
+    /// A machine that has crashed starts again.
+    Restart,
+    /// A latecomer starts.
+    LateStart,
+    /// A machine receives a forged message.
+    Forgery,
+}
+
+impl FaultKind {
+    pub(super) const ALL: [Self; 7] = [
+        Self::Loss,
+        Self::Duplication,
+        Self::Partition,
+        Self::Crash,
+        Self::Restart,
+        Self::LateStart,
+        Self::Forgery,
+    ];
+}
+
+impl fmt::Display for FaultKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(match self {
+            Self::Loss => "loss",
+            Self::Duplication => "duplication",
+            Self::Partition => "partition",
+            Self::Crash => "crash",
+            Self::Restart => "restart",
+            Self::LateStart => "late start",
+            Self::Forgery => "forgery",
+        })
+    }
+}

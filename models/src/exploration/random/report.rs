@@ -1,0 +1,182 @@
+//! The results of a random check.
+
+use std::fmt;
+
+use super::FaultKind;
+use super::run::Ending;
+use super::step::Step;
+use crate::explore::MAX_PROPERTIES;
+use crate::property::Notion;
+use crate::world::WorldError;
+
+/// The counts of a check that has passed.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Summary {
+    nodes: u8,
+    runs: u64,
+    steps: u64,
+    faults: Vec<(FaultKind, u64)>,
+}
+
+impl Summary {
+    pub(super) fn new(nodes: u8, allowed: impl Iterator<Item = FaultKind>) -> Self {
+        Self { nodes, runs: 0, steps: 0, faults: allowed.map(|fault| (fault, 0)).collect() }
+    }
+
+    pub(super) fn add(&mut self, run: &[Step]) {
+        self.runs += 1;
+        self.steps += run.len() as u64;
+        for (fault, times) in &mut self.faults {
+            *times += run.iter().filter(|step| step.fault() == Some(*fault)).count() as u64;
+        }
+    }
+
+    /// How many runs were made.
+    #[must_use]
+    pub fn runs(&self) -> u64 {
+        self.runs
+    }
+
+    /// How many steps they had together.
+    #[must_use]
+    pub fn steps(&self) -> u64 {
+        self.steps
+    }
+
+    /// Each kind of fault that the world allows, and how often it occurred in all runs.
+    pub fn faults(&self) -> impl Iterator<Item = (FaultKind, u64)> {
+        self.faults.iter().copied()
+    }
+}
+
+impl fmt::Display for Summary {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { nodes, runs, steps, .. } = self;
+        write!(
+            f,
+            "{} of {}, {}",
+            count(*runs, "run"),
+            count(*nodes, "node"),
+            count(*steps, "step")
+        )?;
+        self.faults().try_for_each(|(fault, times)| write!(f, "; {fault}: {times}"))
+    }
+}
+
+/// How large a run is. Fewer nodes count before fewer faults, and those before fewer steps.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+#[non_exhaustive]
+pub struct Size {
+    /// The nodes of its world.
+    pub nodes: u8,
+    /// Its faults, of all kinds.
+    pub faults: usize,
+    /// Its steps after the first state. For a liveness property, those before it settles.
+    pub steps: usize,
+}
+
+impl fmt::Display for Size {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (faults, steps) =
+            (count(self.faults as u64, "fault"), count(self.steps as u64, "step"));
+        write!(f, "{}, {faults}, {steps}", count(self.nodes, "node"))
+    }
+}
+
+/// A run in which a property fails, after shrinking. Print it with `{}`.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Counterexample {
+    /// The name of the property.
+    pub property: &'static str,
+    /// In which sense it was claimed.
+    pub notion: Notion,
+    /// The seed that failed. The same check with this seed alone returns the same counterexample.
+    pub seed: u64,
+    /// The size of the run of that seed.
+    pub found: Size,
+    /// The size of this run.
+    pub size: Size,
+    /// The run, a numbered line for each event.
+    pub lines: Vec<String>,
+    /// The trace of the run, which [replays](rumormill_core::trace::replay).
+    pub trace: Vec<u8>,
+    pub(super) ending: Ending,
+}
+
+impl fmt::Display for Counterexample {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { property, notion, seed, found, size, lines, ending, .. } = self;
+        writeln!(f, "✗ {notion}: {property}")?;
+        write!(f, "  seed {seed} fails with {found}; shrunk to {size}")?;
+        lines.iter().try_for_each(|line| write!(f, "\n{line}"))?;
+        match ending {
+            Ending::Unsafe => Ok(()),
+            Ending::Stuck => write!(f, "\n  … and nothing more happens"),
+            Ending::TooLate(steps) => {
+                write!(f, "\n  … and it does not hold in {} without faults", count(*steps, "step"))
+            }
+        }
+    }
+}
+
+/// Why a random check has not passed. `{:?}` prints the message, too, since a `main` that returns the
+/// error prints that.
+#[derive(Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum Failure {
+    /// A property fails in a run.
+    #[error("{0}")]
+    Violated(Box<Counterexample>),
+    /// The `sometimes` of this name held in no run.
+    #[error("`{0}` held in no state of any run; if it is only rare, use more seeds or steps")]
+    NeverHeld(&'static str),
+    /// The world allows a kind of fault that occurred in no run.
+    #[error(
+        "no {0} occurred in any run; use more seeds or steps, or remove this fault from the world"
+    )]
+    FaultNeverOccurred(FaultKind),
+    /// The same steps had another result when they were taken again.
+    #[error(
+        "seed {seed} fails, but not when its steps are repeated: the protocol, a property or the function \
+         that builds the world depends on hidden state, such as a clock, a global variable or the order \
+         of a HashMap"
+    )]
+    NotReproducible {
+        /// The seed that failed.
+        seed: u64,
+    },
+    /// The world itself is at fault.
+    #[error(transparent)]
+    World(#[from] WorldError),
+    /// The range of seeds is empty.
+    #[error("the range of seeds is empty; for one seed, use `seed..seed + 1`")]
+    NoSeeds,
+    /// No properties, or too many.
+    #[error("a check has 1 to {MAX_PROPERTIES} properties, not {0}")]
+    Properties(usize),
+    /// The property of this name claims a probability.
+    #[error("`{0}` claims a probability, which no single run refutes; leave it to `explore`")]
+    Probability(&'static str),
+    /// The world is in lockstep.
+    #[error("lockstep leaves nothing to choose in a random run; use Scheduler::Rounds")]
+    Lockstep,
+    /// The world has a fault with a fixed probability.
+    #[error(
+        "each run draws its own rates of faults; use Fault::AtMost or Fault::Unlimited, not Fault::Chance"
+    )]
+    FaultByChance,
+}
+
+impl fmt::Debug for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+/// So many things, in words.
+fn count(number: impl Into<u64>, thing: &str) -> String {
+    match number.into() {
+        1 => format!("1 {thing}"),
+        number => format!("{number} {thing}s"),
+    }
+}

@@ -1,0 +1,210 @@
+//! One run, at random or after the steps of another, and its judgement.
+
+use rumormill_core::rand::Rng;
+
+use super::step::Step;
+use super::swarm::{Swarm, one_of};
+use super::{Failure, FaultKind, Size, Subject, first};
+use crate::exact::seeded;
+use crate::property::Notion;
+use crate::world::{Action, Source, Walk};
+
+/// A run that is over.
+pub(super) struct Finished {
+    pub(super) nodes: u8,
+    pub(super) seed: u64,
+    pub(super) steps: Vec<Step>,
+    /// The claims whose predicates held in some state: a bit for each.
+    pub(super) held: u64,
+    pub(super) violation: Option<Violation>,
+}
+
+/// A claim that fails in a run.
+#[derive(Clone, Copy)]
+pub(super) struct Violation {
+    /// Its place among the claims.
+    pub(super) claim: usize,
+    pub(super) ending: Ending,
+    /// How many of the first steps cause it. Any others are those of settling.
+    pub(super) cause: usize,
+}
+
+/// How a run that fails ends.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Ending {
+    /// In a state where an `always` is false.
+    Unsafe,
+    /// Nothing more happens.
+    Stuck,
+    /// It has had so many steps to settle.
+    TooLate(u32),
+}
+
+impl Finished {
+    /// The steps that cause the violation.
+    pub(super) fn cause(&self) -> &[Step] {
+        &self.steps[..self.violation.map_or(0, |violation| violation.cause)]
+    }
+
+    /// The steps that a counterexample shows: all, except the scheduler's last ones in a run that has
+    /// had all its time to settle.
+    pub(super) fn shown(&self) -> &[Step] {
+        let Some(Violation { ending: Ending::TooLate(_), cause, .. }) = self.violation else {
+            return &self.steps;
+        };
+        let last_input = self.steps.iter().rposition(|step| step.source != Source::Scheduler);
+        &self.steps[..last_input.map_or(0, |place| place + 1).max(cause)]
+    }
+
+    /// The size of the cause.
+    pub(super) fn size(&self) -> Size {
+        let faults = self.cause().iter().filter_map(Step::fault).count();
+        Size { nodes: self.nodes, faults, steps: self.cause().len() }
+    }
+}
+
+/// What acts while a run settles: the first of these that can.
+const SETTLING: [Source; 4] = [
+    Source::Fault(FaultKind::LateStart),
+    Source::Fault(FaultKind::Restart),
+    Source::Application,
+    Source::Scheduler,
+];
+
+/// A run in progress. Sets of claims have a bit for each.
+pub(super) struct Run<'a> {
+    subject: &'a Subject<'a>,
+    walk: Walk,
+    nodes: u8,
+    seed: u64,
+    steps: Vec<Step>,
+    /// The claims that are judged.
+    judged: u64,
+    /// Those of them that must hold in each state.
+    always: u64,
+    /// The claims whose predicates hold now.
+    holding: u64,
+    /// Those whose predicates have held so far.
+    held: u64,
+}
+
+impl<'a> Run<'a> {
+    /// Begins a run in a new world. It judges all claims, or only the one at that place.
+    pub(super) fn begin(
+        subject: &'a Subject<'a>,
+        nodes: u8,
+        seed: u64,
+        only: Option<usize>,
+    ) -> Result<Self, Failure> {
+        let walk = subject.start(nodes, seed)?;
+        let judged = only.map_or(u64::MAX, |claim| 1 << claim);
+        let always = judged & subject.claims_that(|notion| notion == Notion::Always);
+        let (holding, steps) = (walk.marks(&subject.tests), Vec::new());
+        Ok(Self { subject, walk, nodes, seed, steps, judged, always, holding, held: holding })
+    }
+
+    /// Goes on with the faults and choices of its seed, and settles.
+    pub(super) fn at_random(mut self) -> Result<Finished, Failure> {
+        let mut random = seeded(Phase::Faults.seed(self.seed));
+        let swarm = Swarm::draw(self.subject.check.steps, &mut random);
+        while self.is_safe()
+            && self.steps.len() < swarm.steps as usize
+            && let Some((source, action)) = swarm.choose(&self.walk, &mut random)
+        {
+            self.take(source, action, random.0.next_u64())?;
+        }
+        self.settle()
+    }
+
+    /// Goes on with those of the steps that are possible, and settles.
+    pub(super) fn following(mut self, script: &[Step]) -> Result<Finished, Failure> {
+        let check = self.subject.check;
+        let most = check.steps as usize + check.settle_within as usize;
+        let mut script = script.iter().peekable();
+        while self.is_safe()
+            && self.steps.len() < most
+            && let Some(&step) = script.peek()
+        {
+            if let Some(action) = step.counterpart(&self.walk) {
+                self.take(step.source, action, step.seed)?;
+            } else if step.must_wait(&self.walk)
+                && let Some(&action) = self.walk.possible(Source::Scheduler).last()
+            {
+                self.take(Source::Scheduler, action, step.seed)?;
+                continue;
+            }
+            script.next();
+        }
+        self.settle()
+    }
+
+    /// Goes on without faults until each liveness property has held.
+    fn settle(mut self) -> Result<Finished, Failure> {
+        use Notion::{AgainIfFair, PossibleFromEverywhere};
+        let (subject, faults_end) = (self.subject, self.steps.len());
+        let live = self.judged & subject.claims_that(|notion| !notion.is_safety());
+        let again =
+            live & subject.claims_that(|it| matches!(it, AgainIfFair | PossibleFromEverywhere));
+        let mut awaited = live & !self.held | again & !self.holding;
+        let mut random = seeded(Phase::Settling.seed(self.seed));
+        let ending = loop {
+            if !self.is_safe() {
+                let (claims, cause) = (self.always & !self.holding, self.steps.len());
+                return Ok(self.finish(claims, Ending::Unsafe, cause));
+            }
+            let choose = |source| Some((source, one_of(&self.walk.possible(source), &mut random)?));
+            let Some((source, action)) = SETTLING.into_iter().find_map(choose) else {
+                break Ending::Stuck;
+            };
+            let limit = subject.check.settle_within;
+            if source != Source::Scheduler {
+                awaited |= again;
+            } else if awaited == 0 || self.steps.len() - faults_end >= limit as usize {
+                break Ending::TooLate(limit);
+            }
+            self.take(source, action, random.0.next_u64())?;
+            awaited &= !self.holding;
+        };
+        Ok(self.finish(awaited, ending, faults_end))
+    }
+
+    /// Ends the run. The first of these claims, if any, is its violation.
+    fn finish(self, failed: u64, ending: Ending, cause: usize) -> Finished {
+        let Self { nodes, seed, steps, held, .. } = self;
+        let violation = first(failed).map(|claim| Violation { claim, ending, cause });
+        Finished { nodes, seed, steps, held, violation }
+    }
+
+    fn is_safe(&self) -> bool {
+        self.always & !self.holding == 0
+    }
+
+    fn take(&mut self, source: Source, action: Action, seed: u64) -> Result<(), Failure> {
+        self.steps.push(Step::new(&self.walk, source, action, seed));
+        self.walk.take(action, seed)?;
+        self.holding = self.walk.marks(&self.subject.tests);
+        self.held |= self.holding;
+        Ok(())
+    }
+}
+
+/// A part of a run with its own random numbers, so that it draws the same when another part is shrunk.
+#[derive(Clone, Copy)]
+enum Phase {
+    Start,
+    Faults,
+    Settling,
+}
+
+impl Phase {
+    fn seed(self, of_run: u64) -> u64 {
+        seeded(of_run).0.next_u64().wrapping_add((self as u64) << 32)
+    }
+}
+
+impl Subject<'_> {
+    /// The first state of the run with this seed, in a new world.
+    pub(super) fn start(&self, nodes: u8, seed: u64) -> Result<Walk, Failure> {
+        Ok(Walk::begin(self.world(nodes)?, Phase::Start.seed(seed))?)
+    }
+}

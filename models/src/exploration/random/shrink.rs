@@ -1,0 +1,157 @@
+//! From a run that fails to a small one in which the same property fails.
+//!
+//! In a smaller group all draws fall differently, so the steps of a run mean nothing there: groups are
+//! shrunk by new random runs, with a bisection of their size. Then faults and steps are deleted, in
+//! ever shorter stretches (delta debugging). The effort is counted in steps and not in seconds, so the
+//! same seed gives the same counterexample.
+
+use rumormill_core::trace::Title;
+
+use super::run::{Finished, Run, Violation};
+use super::step::Step;
+use super::{Counterexample, Failure, FaultKind, Subject};
+use crate::property::Claimed;
+use crate::world::Source;
+
+/// The effort for each size of the group that is tried, and for all deletions. Our choice: some seconds.
+const SEARCH_EFFORT: usize = 50_000;
+const DELETION_EFFORT: usize = 500_000;
+
+impl Subject<'_> {
+    /// Shrinks a run with this violation.
+    pub(super) fn shrink(
+        &self,
+        run: Finished,
+        violation: Violation,
+    ) -> Result<Counterexample, Failure> {
+        let (seed, found, claim) = (run.seed, run.size(), violation.claim);
+        let mut shrinking = Shrinking { subject: self, claim, best: run, effort: 0 };
+        shrinking.fewer_nodes()?;
+        shrinking.fewer_steps()?;
+        let best = shrinking.best;
+        let again =
+            Run::begin(self, best.nodes, best.seed, Some(claim))?.following(best.cause())?;
+        let Violation { ending, .. } = again.violation.ok_or(Failure::NotReproducible { seed })?;
+        let mut walk = self.start(again.nodes, again.seed)?;
+        for step in again.shown() {
+            let action = step.counterpart(&walk).ok_or(Failure::NotReproducible { seed })?;
+            walk.record(action, step.seed)?;
+        }
+        let Claimed { name: property, notion } = self.claims[claim];
+        let title = Title { machine: format!("seed {seed}"), about: property.into() };
+        let told = walk.told(&title)?;
+        let (size, lines, trace) = (again.size(), told.lines(), told.trace);
+        Ok(Counterexample { property, notion, seed, found, size, lines, trace, ending })
+    }
+}
+
+/// A search for a smaller run in which a claim fails.
+struct Shrinking<'a> {
+    subject: &'a Subject<'a>,
+    claim: usize,
+    best: Finished,
+    /// The effort of the deletions so far.
+    effort: usize,
+}
+
+impl Shrinking<'_> {
+    /// Tries the fewest nodes first, since most bugs need no more.
+    fn fewer_nodes(&mut self) -> Result<(), Failure> {
+        let mut fewest = self.subject.check.fewest_nodes;
+        let mut nodes = fewest;
+        while fewest < self.best.nodes {
+            match self.search(nodes)? {
+                Some(run) => self.best = run,
+                None => fewest = nodes + 1,
+            }
+            nodes = fewest.midpoint(self.best.nodes);
+        }
+        Ok(())
+    }
+
+    /// A random run of so many nodes in which the claim fails.
+    fn search(&self, nodes: u8) -> Result<Option<Finished>, Failure> {
+        if self.subject.world(nodes).is_err() {
+            return Ok(None);
+        }
+        let (mut seed, mut effort) = (self.best.seed, 0);
+        while effort < SEARCH_EFFORT {
+            let run = Run::begin(self.subject, nodes, seed, Some(self.claim))?.at_random()?;
+            if run.violation.is_some() {
+                return Ok(Some(run));
+            }
+            (seed, effort) = (seed.wrapping_add(1), effort + effort_of(&run));
+        }
+        Ok(None)
+    }
+
+    fn fewer_steps(&mut self) -> Result<(), Failure> {
+        loop {
+            let before = self.best.size();
+            for fault in FaultKind::ALL.map(Source::Fault) {
+                self.delete(|_, step| step.source == fault)?;
+            }
+            for node in 0..self.best.nodes {
+                self.delete(|_, step| step.node() == Some(node))?;
+            }
+            let mut length = self.best.cause().len();
+            while length > 0 {
+                self.delete_stretches(length)?;
+                length = if length > 4 { length.div_ceil(2) } else { length - 1 };
+            }
+            self.simpler_crashes()?;
+            if self.best.size() == before {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Tries to delete each stretch of this length, from the last to the first.
+    fn delete_stretches(&mut self, length: usize) -> Result<(), Failure> {
+        // Short stretches overlap: steps that can only go together begin anywhere.
+        let stride = if length > 4 { length } else { 1 };
+        for start in (0..self.best.cause().len()).step_by(stride).rev() {
+            self.delete(|place, _| (start..start + length).contains(&place))?;
+        }
+        Ok(())
+    }
+
+    /// Tries each crash within a step as a crash between steps, from the last to the first.
+    fn simpler_crashes(&mut self) -> Result<(), Failure> {
+        for place in (0..self.best.cause().len()).rev() {
+            if let Some(crash) = self.best.cause().get(place).and_then(Step::crash_between_steps) {
+                let mut script = self.best.cause().to_vec();
+                script[place] = crash;
+                self.attempt(&script)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Tries the run without these steps, if it has any.
+    fn delete(&mut self, is_deleted: impl Fn(usize, &Step) -> bool) -> Result<(), Failure> {
+        if self.effort >= DELETION_EFFORT {
+            return Ok(());
+        }
+        let steps = self.best.cause().iter().enumerate();
+        let kept = steps.filter(|&(place, step)| !is_deleted(place, step));
+        let script: Vec<_> = kept.map(|(_, step)| step.clone()).collect();
+        if script.len() < self.best.cause().len() { self.attempt(&script) } else { Ok(()) }
+    }
+
+    /// Follows the steps, and keeps that run if it still fails and is no larger.
+    fn attempt(&mut self, script: &[Step]) -> Result<(), Failure> {
+        let Self { subject, claim, best, effort } = self;
+        let run = Run::begin(subject, best.nodes, best.seed, Some(*claim))?.following(script)?;
+        *effort += effort_of(&run);
+        if run.violation.is_some() && run.size() <= best.size() {
+            *best = run;
+        }
+        Ok(())
+    }
+}
+
+/// The steps of a run, including the starts of its nodes.
+fn effort_of(run: &Finished) -> usize {
+    run.steps.len() + usize::from(run.nodes)
+}

@@ -1,0 +1,89 @@
+//! The faults of one run: which kinds occur, how often, and for how long.
+//!
+//! Kinds of faults hide each other's bugs: where much is lost, no queue fills. So each run switches some
+//! off (swarm testing). Rates are powers of two, from every other step to once in a run, so that a small
+//! budget is not always spent at the beginning.
+
+use rumormill_core::Randomness;
+
+use super::FaultKind;
+use crate::world::{Action, Kind, Source, Walk};
+
+/// The choices of a run while faults occur.
+pub(super) struct Swarm {
+    /// For how many steps faults occur.
+    pub(super) steps: u32,
+    /// The sources that are switched on besides the scheduler; each acts once in so many steps.
+    rates: Vec<(Source, u32)>,
+    /// One in so many messages that meet a partition heals it.
+    healing: u32,
+}
+
+impl Swarm {
+    /// Draws the faults of a run of at most so many steps.
+    pub(super) fn draw(most_steps: u32, random: &mut dyn Randomness) -> Self {
+        let longest = most_steps / (power_of_two(most_steps, random) / 2);
+        let steps = longest - below(longest / 2 + 1, random);
+        let mut rates = vec![(Source::Application, power_of_two(steps, random))];
+        for fault in FaultKind::ALL {
+            if !one_in(3, random) {
+                rates.push((Source::Fault(fault), power_of_two(steps, random)));
+            }
+        }
+        Self { steps, rates, healing: power_of_two(steps, random) }
+    }
+
+    /// The next action; `None` when the faults end early.
+    pub(super) fn choose(
+        &self,
+        walk: &Walk,
+        random: &mut dyn Randomness,
+    ) -> Option<(Source, Action)> {
+        for &(source, rate) in &self.rates {
+            if one_in(rate, random)
+                && let Some(action) = one_of(&walk.possible(source), random)
+            {
+                return Some((source, action));
+            }
+        }
+        let Some(action) = one_of(&walk.possible(Source::Scheduler), random) else {
+            return self.stir(walk, random);
+        };
+        Some(match action.kind {
+            Kind::Deliver(parcel) if walk.is_cut_off(parcel) && !one_in(self.healing, random) => {
+                (Source::Fault(FaultKind::Partition), Action { kind: Kind::Lose(parcel), ..action })
+            }
+            _ => (Source::Scheduler, action),
+        })
+    }
+
+    /// Nothing happens by itself: one of the sources acts without waiting for its turn, or the faults end.
+    fn stir(&self, walk: &Walk, random: &mut dyn Randomness) -> Option<(Source, Action)> {
+        let mut choices = vec![None];
+        for &(source, _) in &self.rates {
+            choices.extend(one_of(&walk.possible(source), random).map(|it| Some((source, it))));
+        }
+        one_of(&choices, random).flatten()
+    }
+}
+
+/// One of a list, each as likely as any other.
+pub(super) fn one_of<T: Copy>(list: &[T], random: &mut dyn Randomness) -> Option<T> {
+    list.get(below(list.len() as u32, random) as usize).copied()
+}
+
+/// One of 2, 4, 8, … up to `most`. The small ones are more likely, since many runs end early by themselves.
+fn power_of_two(most: u32, random: &mut dyn Randomness) -> u32 {
+    let exponents = most.max(2).ilog2();
+    let exponents = if one_in(2, random) { exponents } else { exponents.min(3) };
+    2 << below(exponents, random)
+}
+
+fn one_in(outcomes: u32, random: &mut dyn Randomness) -> bool {
+    below(outcomes, random) == 0
+}
+
+/// Makes no draw for fewer than two outcomes.
+fn below(outcomes: u32, random: &mut dyn Randomness) -> u32 {
+    if outcomes < 2 { 0 } else { random.below(outcomes) }
+}

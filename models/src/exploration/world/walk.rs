@@ -1,0 +1,113 @@
+//! One run through a world, action by action. No draws are enumerated, so the group can be large.
+
+mod possible;
+
+use std::sync::Arc;
+
+use rumormill_core::trace::Title;
+
+use super::course::Course;
+use super::explain::{Acted, Happened, Occasion};
+use super::machines::Value;
+use super::steps::Steps;
+use super::{Action, Engine, Kind, Parcel, State, Tests, Told, WorldError};
+use crate::exact::seeded;
+pub(crate) use possible::Source;
+
+/// A run in progress. Its world has no faults by chance, and is not in lockstep.
+pub(crate) struct Walk {
+    engine: Arc<Engine>,
+    state: State,
+    /// The events before the first state, and those of the actions that were recorded.
+    happened: Vec<Happened>,
+}
+
+impl Walk {
+    /// Starts the machines and makes the first requests, with draws from the seed.
+    pub(crate) fn begin(engine: Arc<Engine>, seed: u64) -> Result<Self, WorldError> {
+        let (rules, mut steps) = (&engine.rules, engine.steps());
+        let (mut state, mut happened) = (rules.unborn(&mut steps), Vec::new());
+        for (place, (node, stimulus)) in rules.agenda().into_iter().enumerate() {
+            let (local, seed) = (state.locals[usize::from(node)], seed.wrapping_add(place as u64));
+            let outcome = steps.run_once(rules, local, stimulus, &mut seeded(seed));
+            rules.apply(&mut steps, &mut state, node, &outcome);
+            let acted = rules.acted(&steps, (local, None), stimulus, &outcome);
+            happened.push(Happened::Acted(Acted { seed: Some(seed), ..acted }));
+        }
+        let state = rules.at_beginning(&mut steps, &state)?;
+        drop(steps);
+        Ok(Self { engine, state, happened })
+    }
+
+    /// Takes a possible action, with draws from the seed.
+    pub(crate) fn take(&mut self, action: Action, seed: u64) -> Result<(), WorldError> {
+        let (steps, before) = (&mut self.engine.steps(), std::mem::take(&mut self.state));
+        (self.state, _) = self.engine.rules.take(steps, before, action, &mut seeded(seed))?;
+        Ok(())
+    }
+
+    /// The same, and keeps its events for [`told`](Self::told).
+    pub(crate) fn record(&mut self, action: Action, seed: u64) -> Result<(), WorldError> {
+        let before = self.state.clone();
+        self.take(action, seed)?;
+        let happened = self.events(&mut self.engine.steps(), &before, action, seed)?;
+        self.happened.extend(happened);
+        Ok(())
+    }
+
+    /// The events of the action that has led from `before` to the present state.
+    fn events(
+        &self,
+        steps: &mut Steps,
+        before: &State,
+        Action { kind, torn }: Action,
+        seed: u64,
+    ) -> Result<Vec<Happened>, WorldError> {
+        let rules = &self.engine.rules;
+        let (node, stimulus, flight) =
+            match rules.occasion(steps, before, kind, self.state.partition) {
+                Occasion::Step(step) => step,
+                Occasion::Other(happened) => return Ok(happened),
+            };
+        let local = rules.before_step(steps, before, kind)?.locals[usize::from(node)];
+        let outcome = steps.run_once(rules, local, stimulus, &mut seeded(seed));
+        let from = flight.and_then(|flight| flight.sender());
+        let acted = rules.acted(steps, (local, from), stimulus, &outcome);
+        let (copied, forged) =
+            (matches!(kind, Kind::DeliverCopy(_)), matches!(kind, Kind::Forge(_)));
+        Ok(vec![Happened::Acted(Acted { seed: Some(seed), copied, torn, forged, ..acted })])
+    }
+
+    /// The run in words, with its trace. All of its actions were recorded.
+    pub(crate) fn told(self, title: &Title) -> Result<Told, WorldError> {
+        let Self { engine, happened, .. } = self;
+        engine.told(&Course { lives: engine.lives(&happened), happened, back_to: None }, title)
+    }
+
+    /// Which of the predicates hold now: a bit for each.
+    pub(crate) fn marks(&self, tests: &Tests) -> u64 {
+        tests.marks(&self.engine.steps().machines, &self.state)
+    }
+
+    /// Whether the world ends here by its `stop`.
+    pub(crate) fn stops(&self) -> bool {
+        let stop = self.engine.stop.as_ref();
+        stop.is_some_and(|stop| stop(&self.engine.steps().machines, &self.state))
+    }
+
+    /// Whether the fate of messages must be decided before anything else happens: after a crash within a
+    /// step, or in a network that is too full.
+    pub(crate) fn is_interrupted(&self) -> bool {
+        !self.state.torn.is_empty() || self.engine.rules.is_overfull(&self.state)
+    }
+
+    /// Whether the message would have to cross a partition.
+    pub(crate) fn is_cut_off(&self, Parcel(flight): Parcel) -> bool {
+        self.state.partition.cuts(flight)
+    }
+
+    /// The message as text. Unlike its number, this is the same in other runs.
+    pub(crate) fn text(&self, Parcel(flight): Parcel) -> String {
+        self.engine.steps().machines.show(Value::Message(flight.message))
+    }
+}

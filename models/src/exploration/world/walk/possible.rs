@@ -1,0 +1,180 @@
+//! The actions that are possible in a state, without their outcomes.
+//!
+//! They lead to the states that `expand` finds. A crash within a step that sends nothing is listed only
+//! here, since it takes the outcomes to know that it equals a crash between steps.
+
+use super::Walk;
+use crate::random::FaultKind;
+use crate::world::expand::distinct;
+use crate::world::machines::Outline;
+use crate::world::rules::Rules;
+use crate::world::state::{Flight, State};
+use crate::world::steps::Steps;
+use crate::world::{Action, Engine, Fault, Kind, Parcel, Scheduler};
+
+/// Who chooses an action.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Source {
+    /// Timers, deliveries, the passing of time, and what an interrupted run must decide.
+    Scheduler,
+    /// Requests.
+    Application,
+    Fault(FaultKind),
+}
+
+impl Engine {
+    /// Whether the setting allows this kind of fault.
+    pub(crate) fn allows(&self, fault: FaultKind) -> bool {
+        let Rules { faults, partitions, restarts, latecomers, forgeries, .. } = &self.rules;
+        match fault {
+            FaultKind::Loss => faults.loss != Fault::Never,
+            FaultKind::Duplication => faults.duplication != Fault::Never,
+            FaultKind::Partition => *partitions > 0,
+            FaultKind::Crash => faults.crash != Fault::Never,
+            FaultKind::Restart => *restarts > 0,
+            FaultKind::LateStart => !latecomers.is_empty(),
+            FaultKind::Forgery => !forgeries.is_empty(),
+        }
+    }
+
+    /// Whether any fault occurs by chance.
+    pub(crate) fn has_random_faults(&self) -> bool {
+        self.rules.faults.are_random()
+    }
+}
+
+impl Walk {
+    /// The actions that this source can choose now.
+    pub(crate) fn possible(&self, source: Source) -> Vec<Action> {
+        if self.stops() || self.is_interrupted() && source != Source::Scheduler {
+            return Vec::new();
+        }
+        let steps = self.engine.steps();
+        let now = Now { rules: &self.engine.rules, steps: &steps, state: &self.state };
+        match source {
+            Source::Scheduler => now.scheduled().into_iter().map(Action::whole).collect(),
+            Source::Application => now.requests().map(Action::whole).collect(),
+            Source::Fault(fault) => now.faults(fault),
+        }
+    }
+}
+
+/// A state with what its numbers stand for.
+#[derive(Clone, Copy)]
+struct Now<'a> {
+    rules: &'a Rules,
+    steps: &'a Steps,
+    state: &'a State,
+}
+
+impl<'a> Now<'a> {
+    fn machines(self) -> impl Iterator<Item = &'a Outline> {
+        self.state.locals.iter().map(move |&local| self.steps.outline(local))
+    }
+
+    fn is_alive(self, place: usize) -> bool {
+        self.steps.outline(self.state.locals[place]).alive
+    }
+
+    fn parcels(self) -> impl Iterator<Item = Parcel> {
+        distinct(&self.state.flights).map(Parcel)
+    }
+
+    fn scheduled(self) -> Vec<Kind> {
+        if !self.state.torn.is_empty() {
+            let leaving = distinct(&self.state.torn).map(Parcel).map(Kind::Leave);
+            return leaving.chain([Kind::LeaveNoMore]).collect();
+        }
+        if self.rules.is_overfull(self.state) {
+            return self.parcels().map(Kind::CrowdOut).collect();
+        }
+        self.timers().chain(self.parcels().map(Kind::Deliver)).chain(self.time()).collect()
+    }
+
+    fn timers(self) -> impl Iterator<Item = Kind> {
+        let free = self.machines().filter(move |it| !self.rules.must_wait(self.state, it.me));
+        free.flat_map(|Outline { me, timers, .. }| {
+            let due = (0..).zip(timers).filter(|(_, armed)| armed.is_due());
+            due.map(|(place, armed)| Kind::Timer { node: me.place(), place, timer: armed.timer })
+        })
+    }
+
+    /// The next round or tick, if nothing must happen before it, and something waits for it.
+    fn time(self) -> Option<Kind> {
+        let flights = &self.state.flights;
+        let kind = match self.rules.scheduler {
+            Scheduler::Rounds => Kind::NextRound,
+            Scheduler::Timed { .. } => Kind::Tick,
+            _ => return None,
+        };
+        let must_arrive = |flight: &Flight| flight.ticks == 0;
+        let is_held = flights.iter().any(must_arrive) || self.machines().any(Outline::must_act);
+        let is_awaited = !flights.is_empty() || self.machines().any(|it| !it.timers.is_empty());
+        (is_awaited && !is_held).then_some(kind)
+    }
+
+    fn requests(self) -> impl Iterator<Item = Kind> {
+        let open = (0..).zip(&self.rules.requests).filter(move |&(place, node)| {
+            self.state.issued >> place & 1 == 0 && self.is_alive(node.index())
+        });
+        open.map(|(place, _)| Kind::Request(place))
+    }
+
+    fn late_starts(self) -> impl Iterator<Item = Kind> {
+        self.machines().filter(|it| !it.started).map(|it| Kind::Start { node: it.me.place() })
+    }
+
+    fn restarts(self) -> impl Iterator<Item = Kind> {
+        let can = move |it: &&Outline| it.started && self.rules.next_life(self.state, it).is_some();
+        self.machines().filter(can).map(|it| Kind::Start { node: it.me.place() })
+    }
+
+    fn forgeries(self) -> impl Iterator<Item = Kind> {
+        let all = (0..).zip(&self.rules.forgeries);
+        all.filter(move |(_, it)| self.is_alive(it.to.index())).map(|(place, _)| Kind::Forge(place))
+    }
+
+    fn faults(self, fault: FaultKind) -> Vec<Action> {
+        let (faults, left) = (self.rules.faults, self.state.left);
+        let kinds: Vec<Kind> = match fault {
+            FaultKind::Loss if faults.loss.may_strike(left.losses) => {
+                let uncut = self.parcels().filter(|parcel| !self.state.partition.cuts(parcel.0));
+                uncut.map(Kind::Lose).collect()
+            }
+            FaultKind::Duplication if faults.duplication.may_strike(left.duplications) => {
+                self.parcels().map(Kind::DeliverCopy).collect()
+            }
+            FaultKind::Partition => return self.partitions(),
+            FaultKind::Crash if left.crashes > 0 => return self.crashes(),
+            FaultKind::Restart => self.restarts().collect(),
+            FaultKind::LateStart => self.late_starts().collect(),
+            FaultKind::Forgery => self.forgeries().collect(),
+            FaultKind::Loss | FaultKind::Duplication | FaultKind::Crash => Vec::new(),
+        };
+        kinds.into_iter().map(Action::whole).collect()
+    }
+
+    /// The losses in the present partition, and those with which a new one begins.
+    fn partitions(self) -> Vec<Action> {
+        let lost = |parcel @ Parcel(flight)| {
+            let torn = self.state.may_split_at(flight);
+            let action = Action { kind: Kind::Lose(parcel), torn };
+            (torn || self.state.partition.cuts(flight)).then_some(action)
+        };
+        self.parcels().filter_map(lost).collect()
+    }
+
+    /// The crashes between steps, and within each possible step.
+    fn crashes(self) -> Vec<Action> {
+        let Self { rules, steps, state } = self;
+        let between = self.machines().filter(|it| it.alive);
+        let between = between.map(|it| Action::whole(Kind::Crash { node: it.me.place() }));
+        let received = || self.parcels().filter(|it| rules.is_there(steps, state, it.0.to));
+        let may_copy = rules.faults.duplication.may_strike(state.left.duplications);
+        let within = (self.timers().chain(self.requests()).chain(self.forgeries()))
+            .chain(self.late_starts().chain(self.restarts()))
+            .chain(received().map(Kind::Deliver))
+            .chain(received().filter(|_| may_copy).map(Kind::DeliverCopy));
+        between.chain(within.map(|kind| Action { kind, torn: true })).collect()
+    }
+}
