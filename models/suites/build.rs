@@ -158,8 +158,10 @@ fn find_bodies(tokens: TokenStream, found: &mut Vec<Range<usize>>) {
 }
 
 /// The layers of which stacks use the copies, so that they have their bugs, too.
-const LAYERS: [(&str, &str); 4] = [
+const LAYERS: [(&str, &str); 6] = [
     ("protocols", "periodic_gossip::{self,"),
+    ("protocols", "membership"),
+    ("protocols", "reach::{self,"),
     ("stacks", "crowd"),
     ("stacks", "delivery"),
     ("stacks", "provider"),

@@ -10,7 +10,7 @@ use rumormill_models::exact::export::Size;
 use rumormill_models::explore::{Exploration, Limits, Progress, Property, Verdict};
 use rumormill_models::posed::Posed;
 use rumormill_models::stateright::Search;
-use rumormill_models::world::{Application, Setting, WorldError};
+use rumormill_models::world::{Application, Setting, World, WorldError};
 
 use super::exact::{self, ExactReport, Format, Questions};
 use super::released_names::released;
@@ -26,10 +26,32 @@ pub(crate) struct Case<X: Protocol<ModelPeer>, A: Application<X>> {
 /// are kept.
 pub(crate) type Build = dyn Fn(Option<&str>) -> Result<Posed, WorldError> + Send + Sync;
 
+/// A case in whose network there is a partition, once.
+pub(crate) struct Partitioned<X: Protocol<ModelPeer>, A: Application<X>>(pub(crate) Case<X, A>);
+
+/// What a world with its properties is built from.
+pub(crate) trait Pose {
+    /// See [`Build`].
+    fn build(self, only: Option<&str>) -> Result<Posed, WorldError>;
+}
+
+impl<X: Protocol<ModelPeer>, A: Application<X>> Pose for Case<X, A> {
+    fn build(self, only: Option<&str>) -> Result<Posed, WorldError> {
+        self.with_partitions(0, only)
+    }
+}
+
+impl<X: Protocol<ModelPeer>, A: Application<X>> Pose for Partitioned<X, A> {
+    fn build(self, only: Option<&str>) -> Result<Posed, WorldError> {
+        self.0.with_partitions(1, only)
+    }
+}
+
 impl<X: Protocol<ModelPeer>, A: Application<X>> Case<X, A> {
-    pub(crate) fn build(mut self, only: Option<&str>) -> Result<Posed, WorldError> {
+    fn with_partitions(mut self, at_most: u8, only: Option<&str>) -> Result<Posed, WorldError> {
         self.properties.retain(|property| only.is_none_or(|claim| property.name == claim));
-        Posed::new(self.setting, self.properties)
+        let world = World::builder(self.setting).partitions(at_most).build()?;
+        Ok(Posed::of(&world, self.properties))
     }
 }
 

@@ -20,6 +20,7 @@ mod case;
 mod cyclon;
 mod exact;
 mod handshake;
+mod joint;
 mod key_rotation;
 mod member;
 mod membership;
@@ -46,11 +47,8 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use rumormill_core::Protocol;
 use rumormill_core::trace::{ReplayError, Replayed, Title};
-use rumormill_models::ModelPeer;
 use rumormill_models::explore::{Limits, Progress};
-use rumormill_models::world::Application;
 
 pub use bugs::list::{BUGS, Bug};
 pub use exact::{
@@ -58,7 +56,7 @@ pub use exact::{
 };
 pub use report::{BugReport, Catch, Evidence, PropertyReport, Report, SecondOpinion, SuiteError};
 
-use case::{Build, Case, Name};
+use case::{Build, Name, Pose};
 use released_names::released;
 
 /// A world with its properties and seeded bugs, under a name.
@@ -105,6 +103,7 @@ pub fn catalogue() -> Vec<Suite> {
         sampling::suites(),
         member::suites(),
         standard::suites(),
+        joint::suites(),
         membership::suites(),
         key_rotation::suites(),
         rendezvous::suites(),
@@ -115,10 +114,10 @@ pub fn catalogue() -> Vec<Suite> {
 }
 
 impl Suite {
-    pub(crate) fn new<X: Protocol<ModelPeer>, A: Application<X>>(
+    pub(crate) fn new<C: Pose>(
         name: impl Into<String>,
         about: impl Into<String>,
-        case: impl Fn() -> Case<X, A> + Send + Sync + 'static,
+        case: impl Fn() -> C + Send + Sync + 'static,
     ) -> Self {
         Self {
             name: name.into(),
@@ -133,9 +132,9 @@ impl Suite {
     }
 
     /// Bugs that the machines of this case can have, each with the claim that must catch it.
-    fn with_bugs<X: Protocol<ModelPeer>, A: Application<X>>(
+    fn with_bugs<C: Pose>(
         mut self,
-        case: impl Fn() -> Case<X, A> + Send + Sync + 'static,
+        case: impl Fn() -> C + Send + Sync + 'static,
         bugs: &[(&str, &'static str)],
     ) -> Self {
         let case: Arc<Build> = Arc::new(move |only| case().build(only));

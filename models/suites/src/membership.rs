@@ -200,7 +200,7 @@ fn news(records: impl IntoIterator<Item = Record<ModelPeer>>) -> Message<ModelPe
 }
 
 /// The first `nodes` of `members` that have known each other for a while.
-fn acquainted<X: Protocol<ModelPeer>>(
+pub(super) fn acquainted<X: Protocol<ModelPeer>>(
     (members, nodes): (u8, u8),
     settings: &Settings,
 ) -> Vec<Node<ModelPeer, X>> {

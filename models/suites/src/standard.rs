@@ -144,7 +144,7 @@ fn look_up() -> Request<ModelPeer> {
     Request::search(1, title(), Mode::Flood { ttl: 1, degree: 2 })
 }
 
-fn machine(neighbors: Provider<ModelPeer>) -> Machine {
+pub(super) fn machine(neighbors: Provider<ModelPeer>) -> Machine {
     let streams = streams::Settings { margin: MARGIN, ..super::streams::tiny() };
     let reach = reach::Settings {
         tick: Ticks(1),
