@@ -190,8 +190,9 @@ impl Rules {
     }
 
     /// Whether the timers of a machine wait for messages to arrive.
-    pub(super) fn must_wait(&self, state: &State, me: ModelPeer) -> bool {
+    pub(super) fn must_wait(&self, steps: &Steps, state: &State, node: u8) -> bool {
         let Scheduler::Prompt { in_flight } = self.scheduler else { return false };
+        let me = steps.outline(state.locals[usize::from(node)]).me;
         state.flights.len() >= in_flight
             || state.flights.iter().any(|flight| flight.to == me || flight.from == me)
     }
@@ -335,7 +336,9 @@ impl Expansion<'_> {
     /// Latecomers start, and machines that have crashed start again.
     fn starts(&mut self) -> Result<(), WorldError> {
         for node in 0..self.rules.size() {
-            if let Some(base) = self.rules.about_to_start(self.steps, self.state, node)? {
+            if !self.local(node).alive
+                && let Some(base) = self.rules.about_to_start(self.steps, self.state, node)?
+            {
                 let is_again = self.local(node).started;
                 let Tally { late_starts, restarts, .. } = &mut self.steps.tally;
                 *(if is_again { restarts } else { late_starts }) += 1;
@@ -366,7 +369,7 @@ impl Expansion<'_> {
     fn timers(&mut self) -> Result<bool, WorldError> {
         let mut any = false;
         for node in 0..self.rules.size() {
-            if self.rules.must_wait(self.state, self.local(node).me) {
+            if self.rules.must_wait(self.steps, self.state, node) {
                 continue;
             }
             for place in 0..self.local(node).timers.len() {

@@ -92,7 +92,8 @@ impl<'a> Now<'a> {
     }
 
     fn timers(self) -> impl Iterator<Item = Kind> {
-        let free = self.machines().filter(move |it| !self.rules.must_wait(self.state, it.me));
+        let Self { rules, steps, state } = self;
+        let free = self.machines().filter(move |it| !rules.must_wait(steps, state, it.me.place()));
         free.flat_map(|Outline { me, timers, .. }| {
             let due = (0..).zip(timers).filter(|(_, armed)| armed.is_due());
             due.map(|(place, armed)| Kind::Timer { node: me.place(), place, timer: armed.timer })
