@@ -24,6 +24,4 @@ mod run;
 mod search;
 #[cfg(feature = "command")]
 mod simulate;
-#[cfg(feature = "command")]
-mod stress;
 mod usage;

@@ -1,0 +1,31 @@
+//! `rumormill stress`. It keeps all processors busy, so it does not run beside the tests that use sockets.
+
+use std::process::Command;
+
+use serde_json::Value;
+
+/// The output of a run that passes.
+fn stress(arguments: &[&str]) -> String {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_rumormill"));
+    let output = command.arg("stress").args(arguments).output().expect("the command starts");
+    let out = String::from_utf8(output.stdout).expect("text");
+    assert!(output.status.success(), "{out}{}", String::from_utf8_lossy(&output.stderr));
+    out
+}
+
+/// `.ci/full` runs more seeds, and finds seeded bugs with them.
+#[test]
+fn no_seed_violates_an_invariant_and_every_fault_occurs() {
+    let report: Value = serde_json::from_str(&stress(&["--json"])).expect("a document");
+    assert_eq!(report["runs"], 1000);
+    let counts = report["coverage"].as_object().expect("counters");
+    assert!(counts.len() > 30 && counts.values().all(|count| count != 0), "{report:#}");
+}
+
+#[test]
+fn the_same_seeds_give_the_same_runs_on_any_number_of_threads() {
+    let run = |seed, threads| stress(&["--runs", "20", "--seed", seed, "--threads", threads]);
+    let first = run("1", "1");
+    assert!(first.ends_with("no violation in 20 runs\n"), "{first}");
+    assert!(first == run("1", "2") && first != run("2", "1"));
+}
