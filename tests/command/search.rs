@@ -188,18 +188,16 @@ fn what_two_of_a_hundred_nodes_have_is_found_among_two_hundred_nodes_and_two_tho
     let walks = ["shelf title", "--mode", "walk", "--hops", "8", "--json", "--for-ms", "60000"];
     // At the same time, since each of them mostly waits.
     let everywhere = library.search(&["BLUE train", "--degree", "16"]);
-    let [wanted, rings, mut walking] = [&wanted[..], &rings, &walks].map(|all| library.search(all));
-    let nothing = library.search(&["no such title", "--for-ms", "500", "--json"]);
-
-    walking.says_aside("shelf ");
-    let document = walking.end("TERM").json();
-    assert_eq!(document["end"], "interrupted");
-    assert!(document["results"].as_array().is_some_and(|results| !results.is_empty()));
+    let [wanted, rings] = [&wanted[..], &rings].map(|all| library.search(all));
 
     let found = everywhere.finish();
     assert_eq!(found.code, Some(0), "{found:?}");
     let at = addresses(&found.out, REPLICATED);
-    assert_eq!((at.len(), BTreeSet::from_iter(at)), (REPLICAS.len(), library.replicas()));
+    assert_eq!(
+        (at.len(), BTreeSet::from_iter(at)),
+        (REPLICAS.len(), library.replicas()),
+        "{found:?}"
+    );
     assert!(found.err.contains("4 results at 4 nodes"), "{found:?}");
 
     let found = wanted.finish();
@@ -214,6 +212,14 @@ fn what_two_of_a_hundred_nodes_have_is_found_among_two_hundred_nodes_and_two_tho
     let document = found.json();
     assert_eq!((&document["query"], &document["end"]), (&"blue".into(), &"over".into()));
     assert_eq!((&document["servers"], addresses_of(&document)), (&4.into(), library.replicas()));
+
+    // These end early. A client forwards the queries of others, whose hits are lost if it has left.
+    let mut walking = library.search(&walks);
+    let nothing = library.search(&["no such title", "--for-ms", "500", "--json"]);
+    walking.says_aside("shelf ");
+    let document = walking.end("TERM").json();
+    assert_eq!(document["end"], "interrupted");
+    assert!(document["results"].as_array().is_some_and(|results| !results.is_empty()));
 
     let nothing = nothing.finish();
     assert_eq!(nothing.code, Some(1), "{nothing:?}");
