@@ -70,6 +70,10 @@ def seed() -> None:
     """Copies the sources, and puts the bugs in."""
     shutil.rmtree(COPY, ignore_errors=True)
     shutil.copytree(ROOT, COPY, symlinks=True, ignore=shutil.ignore_patterns("target", ".git"))
+    # The suites put bugs of their own into the core's files, and need them unchanged.
+    link = Path("models/suites/core")
+    (COPY / link).unlink()
+    (COPY / link).symlink_to((ROOT / link).resolve())
     for name, bug in BUGS.items():
         path = COPY / "core/src" / bug.file
         text = path.read_text()
