@@ -62,15 +62,22 @@ impl Scenario {
         };
         loop {
             let before = best.clone();
-            for size in (0..=best.steps.len().max(1).ilog2()).rev().map(|bits| 1 << bits) {
+            // The time of a run grows with the square of the nodes, so they come first.
+            for size in halves(best.nodes) {
+                for first in (0..best.nodes).step_by(size).rev() {
+                    attempt(&mut best, &|it| {
+                        (first..it.nodes.min(first + size)).rev().for_each(|node| it.remove(node))
+                    });
+                }
+            }
+            for size in halves(best.steps.len()) {
                 for first in (0..best.steps.len()).step_by(size).rev() {
                     attempt(&mut best, &|it| {
                         drop(it.steps.drain(first..it.steps.len().min(first + size)))
                     });
                 }
             }
-            for node in (0..best.nodes).rev() {
-                attempt(&mut best, &|it| it.remove(node));
+            for node in best.late.clone() {
                 attempt(&mut best, &|it| it.late.retain(|late| *late != node));
             }
             for simplify in SETTINGS {
@@ -116,4 +123,9 @@ impl Scenario {
             _ => keep(node),
         });
     }
+}
+
+/// The sizes of the chunks to remove from a list: powers of two, the greatest first.
+fn halves(length: usize) -> impl Iterator<Item = usize> {
+    (0..=length.max(1).ilog2()).rev().map(|bits| 1 << bits)
 }
