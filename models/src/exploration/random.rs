@@ -54,7 +54,7 @@ pub struct RandomCheck {
 }
 
 impl RandomCheck {
-    /// Runs of so many nodes, [`MAX_MACHINES`](crate::world::MAX_MACHINES) at most.
+    /// Runs of the given number of nodes, [`MAX_MACHINES`](crate::world::MAX_MACHINES) at most.
     pub fn new(nodes: u8) -> Self {
         Self { nodes, fewest_nodes: 2, seeds: 0..100, steps: 2_000, settle_within: 10_000 }
     }
@@ -79,7 +79,7 @@ impl RandomCheck {
         Self { fewest_nodes, ..self }
     }
 
-    /// Judges the properties in random runs. `world` builds a new world of so many nodes, the same for
+    /// Judges the properties in random runs. `world` builds a new world of a given size, the same for
     /// the same number. Shrinking calls it with smaller numbers, and skips those that it refuses.
     ///
     /// # Errors
@@ -138,7 +138,7 @@ impl Subject<'_> {
         bounded.map_or(Ok(()), |place| Err(Failure::Probability(self.claims[place].name)))
     }
 
-    /// A new world of so many nodes.
+    /// A new world of this size.
     fn world(&self, nodes: u8) -> Result<Arc<Engine>, Failure> {
         let engine = (self.engine)(nodes)?;
         if engine.scheduler() == Scheduler::Lockstep {

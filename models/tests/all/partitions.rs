@@ -12,7 +12,7 @@ fn split(setting: Setting<RollCall, ()>, times: u8) -> World<RollCall, ()> {
     World::builder(setting).partitions(times).build().expect("a world")
 }
 
-/// Nothing is in flight, so many nodes have heard the call, and so many answers have arrived.
+/// Nothing is in flight, and the given numbers of nodes have heard the call and of answers have arrived.
 fn ends_with(at: &At<'_>, heard: usize, answers: u8) -> bool {
     at.in_flight().count() == 0
         && at.locals().filter(|local| local.node.protocol.heard > 0).count() == heard

@@ -173,7 +173,7 @@ impl fmt::Debug for Failure {
     }
 }
 
-/// So many things, in words.
+/// A count with its noun.
 fn count(number: impl Into<u64>, thing: &str) -> String {
     match number.into() {
         1 => format!("1 {thing}"),

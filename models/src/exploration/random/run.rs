@@ -36,7 +36,7 @@ pub(super) enum Ending {
     Unsafe,
     /// Nothing more happens.
     Stuck,
-    /// It has had so many steps to settle.
+    /// It has had this number of steps to settle.
     TooLate(u32),
 }
 

@@ -69,7 +69,7 @@ impl Shrinking<'_> {
         Ok(())
     }
 
-    /// A random run of so many nodes in which the claim fails.
+    /// A random run of this size in which the claim fails.
     fn search(&self, nodes: u8) -> Result<Option<Finished>, Failure> {
         if self.subject.world(nodes).is_err() {
             return Ok(None);

@@ -13,14 +13,14 @@ use crate::world::{Action, Kind, Source, Walk};
 pub(super) struct Swarm {
     /// For how many steps faults occur.
     pub(super) steps: u32,
-    /// The sources that are switched on besides the scheduler; each acts once in so many steps.
+    /// The sources that are switched on besides the scheduler; each with the mean steps between its actions.
     rates: Vec<(Source, u32)>,
-    /// One in so many messages that meet a partition heals it.
+    /// On average, one in this number of messages that meet a partition heals it.
     healing: u32,
 }
 
 impl Swarm {
-    /// Draws the faults of a run of at most so many steps.
+    /// Draws the faults of a run of at most this number of steps.
     pub(super) fn draw(most_steps: u32, random: &mut dyn Randomness) -> Self {
         let longest = most_steps / (power_of_two(most_steps, random) / 2);
         let steps = longest - below(longest / 2 + 1, random);

@@ -26,7 +26,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
         Self { setting, partitions: 0, recover: None }
     }
 
-    /// The network splits in two at most so many times, up to [`MAX_BUDGET`](super::MAX_BUDGET). All
+    /// The network splits in two at most this number of times, up to [`MAX_BUDGET`](super::MAX_BUDGET). All
     /// messages between the two sides are lost until it heals. An adversary chooses when it splits and
     /// when it heals; the sides are drawn, and each division is possible.
     pub fn partitions(mut self, at_most: u8) -> Self {
@@ -34,7 +34,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
         self
     }
 
-    /// Machines that have crashed restart at most so many times in all, with the state that `recover`
+    /// Machines that have crashed restart at most this number of times in all, with the state that `recover`
     /// makes of their state at the crash: what they read from their disk.
     ///
     /// The state is written ahead: a machine that crashes within a step keeps the state after the step,
