@@ -35,9 +35,8 @@ mod sending;
 mod separations;
 mod size;
 
-pub use crate::reach::Outcome;
+pub use crate::reach::{Outcome, Uncertainty};
 pub use builder::{EndpointBuilder, StartError};
-pub use certainty::Uncertainty;
 #[doc(hidden)]
 pub use config::Limits;
 pub use config::{Config, ConfigError, MAX_MEMBERS, MAX_MESSAGE, OverlayConfig, Preset};

@@ -8,6 +8,7 @@ use core::hash::Hash;
 use arrayvec::ArrayVec;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
+use crate::reach::Uncertainty;
 use crate::{Bias, MAX_FANOUT, Neighborhood, NotAdded, Peer, Randomness};
 
 /// A gossip protocol: a state that is a value, and a handler for each kind of event.
@@ -70,6 +71,12 @@ pub trait Protocol<P: Peer>:
     /// Whether the process has seeds and does not know its cluster yet. Confirmed sends wait meanwhile.
     fn is_joining(&self, _view: &Neighborhood<P>) -> bool {
         false
+    }
+
+    /// Why the view may lack members of the cluster, `uptime` after the start. Confirmed sends wait
+    /// meanwhile.
+    fn uncertainty(&self, _uptime: Ticks) -> Option<Uncertainty> {
+        None
     }
 
     /// Whether the application's messages would survive if the process stopped now. A shutdown waits

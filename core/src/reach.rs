@@ -14,6 +14,38 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Ticks, as_set};
 
+/// Why a node cannot vouch for its member list.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Uncertainty {
+    /// It has no seeds, is alone, and has just started: it may be a restarted member of a larger
+    /// cluster. This ends after six probe intervals.
+    #[error("the node has just started alone, and members of an earlier run may still find it")]
+    JustStarted,
+    /// Only live members were to count, and they are no majority: this may be the smaller side of a
+    /// partition.
+    #[error("the node sees only {live} of {known} members, which is no majority")]
+    #[non_exhaustive]
+    NoMajority {
+        /// The live members, with this node.
+        live: u32,
+        /// The members that are live or have failed; at least the expected size.
+        known: u32,
+    },
+    /// The list has fewer members than [expected](crate::cluster::Config::expected_size).
+    #[error("the node knows only {known} of {expected} expected members")]
+    #[non_exhaustive]
+    BelowExpectedSize {
+        /// The members that are live or have failed.
+        known: u32,
+        /// The expected size.
+        expected: u32,
+    },
+    /// All other members failed so long ago that they are no longer listed.
+    #[error("the node has lost all other members")]
+    Isolated,
+}
+
 /// What a caller requires.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Wanted {

@@ -303,6 +303,12 @@ macro_rules! stack {
                 $(<$Layer as $crate::Protocol<$P>>::is_joining(&self.$field, view))||+
             }
 
+            fn uncertainty(&self, uptime: $crate::Ticks) -> Option<$crate::reach::Uncertainty> {
+                None$(.or_else(|| {
+                    <$Layer as $crate::Protocol<$P>>::uncertainty(&self.$field, uptime)
+                }))+
+            }
+
             fn is_flushed(&self, view: &$crate::Neighborhood<$P>) -> bool {
                 $(<$Layer as $crate::Protocol<$P>>::is_flushed(&self.$field, view))&&+
             }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use rumormill_core::endpoint::{Driver, DriverError};
 use rumormill_core::wire::Wire;
-use rumormill_core::{Epoch, Node, Protocol, SocketPeer};
+use rumormill_core::{Epoch, Node, Protocol, SocketPeer, Ticks};
 use tokio::runtime;
 use tokio::sync::{Semaphore, mpsc, watch};
 
@@ -17,7 +17,7 @@ use crate::intake::Intake;
 use crate::keys::random;
 use crate::rotation::{self, Dispatcher};
 use crate::sealing::OVERHEAD;
-use crate::sent::Followed;
+use crate::sent::{Followed, ViewStatus};
 use crate::udp::Udp;
 use crate::{Config, Counters, Handle, KeyFileError, KeyRing, MAX_DATAGRAM, MIN_DATAGRAM, Notices};
 
@@ -194,13 +194,14 @@ impl Bound {
         let (questions, asked) = mpsc::channel(queue(config.requests));
         let (notify, notices) = Intake::new(queue(config.notices));
         let subscribed = Arc::clone(&notify.subscribed);
-        let (join, joining) = watch::channel(node.protocol.is_joining(&node.neighborhood));
+        let (report_view, view) = watch::channel(ViewStatus::of(&node, Ticks(0)));
         let (count, counters) = watch::channel(Counters::default());
         let ends = Ends {
             requests: requested,
             questions: asked,
             notices: notify,
-            joining: join,
+            view: report_view,
+            tick: config.tick,
             followed: Arc::new(Followed::new()),
             counters: count,
         };
@@ -224,7 +225,7 @@ impl Bound {
             notices,
             counters,
             subscribed,
-            joining,
+            view,
             followed,
             key_operations: rotation::slots(),
             tick,

@@ -6,7 +6,7 @@ use std::{future, io, mem};
 
 use rumormill_core::endpoint::Driver;
 use rumormill_core::wire::Wire;
-use rumormill_core::{Node, Protocol, SocketPeer};
+use rumormill_core::{Node, Protocol, SocketPeer, Ticks};
 use tokio::sync::{mpsc, watch};
 use tokio::task;
 use tokio::time::{Instant, sleep_until};
@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep_until};
 use crate::handle::Question;
 use crate::intake::Intake;
 use crate::rotation::Dispatcher;
-use crate::sent::Followed;
+use crate::sent::{Followed, ViewStatus};
 use crate::udp::Udp;
 use crate::{Aborted, Counters, Finished, warn_of_missing_key};
 
@@ -59,7 +59,9 @@ pub(crate) struct Ends<X: Protocol<SocketPeer>> {
     pub(crate) notices: Intake<X::Notice>,
     pub(crate) followed: Arc<Followed<X>>,
     pub(crate) counters: watch::Sender<Counters>,
-    pub(crate) joining: watch::Sender<bool>,
+    /// The length of a tick.
+    pub(crate) tick: Duration,
+    pub(crate) view: watch::Sender<ViewStatus>,
 }
 
 impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
@@ -296,9 +298,9 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
         while let Some((peer, mismatch)) = self.driver.poll_mismatch() {
             tracing::warn!("{}", mismatch.describe(peer));
         }
-        let Node { protocol, neighborhood } = self.driver.node();
-        let is_joining = protocol.is_joining(neighborhood);
-        self.ends.joining.send_if_modified(|was| mem::replace(was, is_joining) != is_joining);
+        let uptime = self.start.elapsed().div_duration_f64(self.ends.tick) as u32;
+        let view = ViewStatus::of(self.driver.node(), Ticks(uptime));
+        self.ends.view.send_if_modified(|was| mem::replace(was, view) != view);
         let counters = self.counters();
         let before = self.ends.counters.send_replace(counters);
         let messages = counters.outgoing.too_long - before.outgoing.too_long;

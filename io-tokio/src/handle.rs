@@ -15,7 +15,7 @@ use tokio::task::{JoinError, JoinHandle};
 use crate::driver::FLUSH_TIMEOUT;
 use crate::rotation::Caller;
 use crate::sealing::{KeyRefused, KeyState};
-use crate::sent::Followed;
+use crate::sent::{Followed, ViewStatus};
 use crate::{Counters, Key, KeyId, KeyRing};
 
 /// A running node. The node stops when its handle is dropped.
@@ -29,7 +29,7 @@ pub struct Handle<X: Protocol<SocketPeer>> {
     pub(crate) counters: watch::Receiver<Counters>,
     /// Whether the application has taken `notices`.
     pub(crate) subscribed: Arc<AtomicBool>,
-    pub(crate) joining: watch::Receiver<bool>,
+    pub(crate) view: watch::Receiver<ViewStatus>,
     pub(crate) followed: Weak<Followed<X>>,
     /// Limits the operations of the coordinators.
     pub(crate) key_operations: Arc<Semaphore>,

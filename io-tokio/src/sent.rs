@@ -11,10 +11,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rumormill_core::protocols::reach::{Among, Notice, Refusal, Request};
-use rumormill_core::reach::{Millionths, OutOfRange, Outcome, Reach, Wanted};
+use rumormill_core::reach::{Millionths, OutOfRange, Outcome, Reach, Uncertainty, Wanted};
 use rumormill_core::stacks::delivery::{self, Delivery};
 use rumormill_core::stacks::standard::{self, Standard};
-use rumormill_core::{Protocol, SocketPeer};
+use rumormill_core::{Node, Protocol, SocketPeer, Ticks};
 use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, timeout};
 
@@ -101,16 +101,40 @@ struct Progress {
     outcome: Option<Outcome<SocketPeer>>,
 }
 
+/// Whether the view of a machine is fit to define "all members".
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub(crate) enum ViewStatus {
+    Joining,
+    Uncertain(Uncertainty),
+    Trusted,
+}
+
+impl ViewStatus {
+    pub(crate) fn of<X: Protocol<SocketPeer>>(node: &Node<SocketPeer, X>, uptime: Ticks) -> Self {
+        if node.protocol.is_joining(&node.neighborhood) {
+            return Self::Joining;
+        }
+        node.protocol.uncertainty(uptime).map_or(Self::Trusted, Self::Uncertain)
+    }
+}
+
 impl<X: Proving> Handle<X> {
+    /// Why [`send`](Self::send) waits although the node has joined, if it does.
+    #[must_use]
+    pub fn uncertainty(&self) -> Option<Uncertainty> {
+        if let ViewStatus::Uncertain(why) = *self.view.borrow() { Some(why) } else { None }
+    }
+
     /// Sends a message to the whole group, and follows how far it spreads. Waits until the machine has room for it.
-    /// A node with seeds first waits until it knows the members; that is part of the wanted time.
+    /// It first waits until the node has joined and [can vouch](Self::uncertainty) for its member list; that is part
+    /// of the wanted time. [`Among::These`] needs no list.
     ///
     /// The future does not borrow the handle, so it can run as a task of its own. If it is dropped, the message may be
     /// sent nevertheless.
     ///
     /// # Errors
-    /// When the wish cannot be proven, with the nearest one that can; when the message is too long; when the node
-    /// has not joined within the wanted time ([`Refusal::NoAudience`]); and when it has stopped.
+    /// When the wish cannot be proven, with the nearest one that can; when the message is too long; when that
+    /// wait outlasts the wanted time ([`Refusal::NoAudience`]); and when it has stopped.
     pub fn send(
         &self,
         message: Bytes,
@@ -118,13 +142,13 @@ impl<X: Proving> Handle<X> {
         wanted: Wanted,
     ) -> impl Future<Output = Result<Sent, SendError>> + Send + use<X> {
         let (requests, followed, tick) = (self.requests.clone(), self.followed.clone(), self.tick);
-        let mut joining = self.joining.clone();
+        let mut view = self.view.clone();
         async move {
             let mut goal = wanted.in_ticks(tick)?;
-            if !matches!(among, Among::These(_)) && *joining.borrow() {
+            if !matches!(among, Among::These(_)) && *view.borrow() != ViewStatus::Trusted {
                 let start = Instant::now();
-                let joined = timeout(wanted.within, joining.wait_for(|joining| !joining)).await;
-                joined
+                timeout(wanted.within, view.wait_for(|it| *it == ViewStatus::Trusted))
+                    .await
                     .map_err(|_| SendError::Refused(Refusal::NoAudience))?
                     .map_err(|_| Stopped)?;
                 let within = wanted.within.saturating_sub(start.elapsed()).max(tick);

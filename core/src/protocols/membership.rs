@@ -46,6 +46,7 @@ use core::mem;
 
 use serde::{Deserialize, Serialize};
 
+use crate::reach::Uncertainty;
 use crate::{
     Change, Context, MAX_CHANGES, MAX_FANOUT, Neighborhood, NotAdded, Peer, Protocol, Ticks,
 };
@@ -56,6 +57,7 @@ pub mod exchange;
 pub mod guest;
 mod learning;
 pub mod local_health;
+mod majority;
 pub mod members;
 pub mod message;
 pub mod news;
@@ -549,6 +551,20 @@ impl<P: Peer> Protocol<P> for Membership<P> {
             return !self.contacts.is_empty();
         }
         !self.exchange.is_complete || !self.changes.is_empty()
+    }
+
+    fn uncertainty(&self, uptime: Ticks) -> Option<Uncertainty> {
+        let Settings { period, pause, .. } = self.settings;
+        // Members try a lost seed or a failed member again within this time.
+        let has_just_started = uptime.0 / period.0.max(1) <= pause.into();
+        if has_just_started && self.members().len() <= 1 {
+            return Some(Uncertainty::JustStarted);
+        }
+        let profiles = |is_wanted: fn(State) -> bool| {
+            self.members().iter().filter(move |it| is_wanted(it.state)).map(|it| &it.profile)
+        };
+        let (live, failed) = (profiles(|it| it.is_live()), profiles(|it| it == State::Failed));
+        (self.members.failed() >= self.size()).then(|| majority::check(live, failed))?
     }
 
     fn is_leave(request: &Request<P>) -> bool {

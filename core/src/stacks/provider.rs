@@ -17,9 +17,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::protocols::membership::guest::{self, Guest};
 use crate::protocols::membership::{self, Membership};
+use crate::reach::Uncertainty;
 use crate::stacks::crowd::{self, Crowd};
 use crate::wire::{Malformed, Reader, Wire, Writer};
-use crate::{Change, Context, Neighborhood, Never, Peer, Pending, Protocol, Route, Wiring};
+use crate::{Change, Context, Neighborhood, Never, Peer, Pending, Protocol, Route, Ticks, Wiring};
 
 /// What provides the neighbourhood.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -255,6 +256,14 @@ impl<P: Peer> Protocol<P> for Provider<P> {
             Self::List(it) => it.is_joining(view),
             Self::Overlay(it) => it.is_joining(view),
             Self::Guest(it) => it.is_joining(view),
+        }
+    }
+
+    fn uncertainty(&self, uptime: Ticks) -> Option<Uncertainty> {
+        match self {
+            Self::List(it) => it.uncertainty(uptime),
+            Self::Overlay(_) => None,
+            Self::Guest(it) => it.uncertainty(uptime),
         }
     }
 

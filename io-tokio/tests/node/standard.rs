@@ -7,7 +7,7 @@ use rumormill_core::protocols::membership::{self, Membership, Profile};
 use rumormill_core::protocols::reach::{self, Among, Refusal};
 use rumormill_core::protocols::search::{self, Search};
 use rumormill_core::protocols::streams;
-use rumormill_core::reach::{Outcome, Wanted};
+use rumormill_core::reach::{Outcome, Uncertainty, Wanted};
 use rumormill_core::stacks::delivery::{self, Delivery};
 use rumormill_core::stacks::provider::Provider;
 use rumormill_core::stacks::standard::{Notice, Request, Standard};
@@ -39,8 +39,15 @@ const STREAMS: streams::Settings = streams::Settings {
 };
 
 async fn node(streams: streams::Settings, seed: Option<SocketPeer>) -> Handle<Machine> {
-    let seeds = seed.map(|seed| seed.to_contact());
-    let list = Membership::new(membership::Settings::local_network(), Profile::default(), seeds);
+    member(membership::Settings::local_network(), streams, seed).await
+}
+
+async fn member(
+    settings: membership::Settings,
+    streams: streams::Settings,
+    seed: Option<SocketPeer>,
+) -> Handle<Machine> {
+    let list = Membership::new(settings, Profile::default(), seed.map(|seed| seed.to_contact()));
     let delivery = Delivery::new(streams, reach::Settings::asking_every(PERIOD));
     let search = Search::new(search::Settings::over(8, PERIOD));
     let machine = Standard::new(Provider::List(list), delivery, search);
@@ -238,4 +245,26 @@ async fn an_application_that_never_takes_its_notices_or_drops_them_blocks_nothin
         }
         assert_confirmed_by(&sender, 2).await;
     }
+}
+
+#[tokio::test]
+async fn a_node_that_cannot_vouch_for_its_list_confirms_nothing() {
+    let refusal = Err(SendError::Refused(Refusal::NoAudience));
+    let slow = membership::Settings { period: Ticks(100_000), ..membership::Settings::one_host() };
+    let restarted = member(slow, STREAMS, None).await;
+    assert_eq!(confirmed(&restarted, Duration::from_millis(20)).await, refusal);
+    assert_eq!(restarted.uncertainty(), Some(Uncertainty::JustStarted));
+
+    let first = member(membership::Settings::one_host(), STREAMS, None).await;
+    assert_confirmed_by(&first, 1).await;
+    let second = member(membership::Settings::one_host(), STREAMS, Some(first.peer())).await;
+    assert_confirmed_by(&second, 2).await;
+    second.shutdown().await.expect("it stops");
+    until(async || first.uncertainty().is_some()).await;
+    assert!(matches!(first.uncertainty(), Some(Uncertainty::NoMajority { live: 1, known: 2, .. })));
+    assert_eq!(confirmed(&first, Duration::from_millis(20)).await, refusal);
+
+    let wanted = Wanted { share: 1.0, doubt: 0.0, within: LONG };
+    let sent = soon(first.send("named".into(), Among::These(vec![first.peer()]), wanted)).await;
+    assert!(matches!(sent.expect("it needs no list").outcome().await, Outcome::Met(_)));
 }

@@ -21,7 +21,10 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::protocols::membership::{Kind, Message, Profile, Record, State, is_oneself_elsewhere};
+use crate::protocols::membership::{
+    Kind, Message, Profile, Record, State, is_oneself_elsewhere, majority,
+};
+use crate::reach::Uncertainty;
 use crate::{Context, Neighborhood, Never, Peer, Protocol, Ticks, as_set};
 
 /// A process that copies the list.
@@ -151,5 +154,10 @@ impl<P: Peer> Protocol<P> for Guest<P> {
 
     fn is_joining(&self, _: &Neighborhood<P>) -> bool {
         !self.is_complete()
+    }
+
+    fn uncertainty(&self, _: Ticks) -> Option<Uncertainty> {
+        let [live, failed] = [&self.members, &self.failed].map(|it| it.iter().map(|it| &it.1));
+        self.is_complete.then(|| majority::check(live, failed))?
     }
 }

@@ -192,8 +192,11 @@ pub enum Refusal {
         /// allowed.
         nearest: Goal,
     },
-    /// The list of members is empty.
-    #[error("the audience has no members")]
+    /// There are no recipients, or the node cannot vouch for its member list.
+    #[error(
+        "there are no recipients, or the member list is uncertain: the node has not joined, has just started \
+         alone, or sees no majority; wait, or name the recipients with `Among::These`"
+    )]
     NoAudience,
     /// It is too long.
     #[error(transparent)]
