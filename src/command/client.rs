@@ -35,7 +35,9 @@ pub(super) fn explain(error: JoinError, advice: impl Fn(String) -> String) -> Er
             anyhow!("cannot join through {seeds}: {reason}; check --via, --label and --key-file")
         }
         NotReady::SeedNotJoined => {
-            anyhow!("cannot send through {seeds}: {reason}, or send through another member")
+            anyhow!(
+                "cannot send through {seeds}: {reason}, send through another member, or {TRUST}"
+            )
         }
         NotReady::SeedJustStarted => {
             anyhow!("cannot send through {seeds}: {reason}; wait longer with --within, or {TRUST}")

@@ -3,6 +3,7 @@
 
 mod guest;
 
+use std::convert::identity;
 use std::io;
 use std::num::NonZeroU32;
 use std::path::PathBuf;
@@ -22,7 +23,7 @@ use guest::Guest;
 use rumormill::agent::protocol::confirmation::{Confirmation, Kind, Proof};
 use rumormill::agent::protocol::request::{Payload, check_length};
 use rumormill::agent::protocol::{Answer, Sent};
-use rumormill::cluster::{MAX_MESSAGE, Seed};
+use rumormill::cluster::{ClusterBuilder, MAX_MESSAGE, Seed};
 use serde::Serialize;
 
 /// Broadcast a message, or each line of the standard input, and prove how many members have it
@@ -179,14 +180,12 @@ impl Arguments {
             return Ok(Way::Local(self.target.connect().await?));
         }
         let (label, key_file) = (self.label.as_deref(), self.key_file.as_deref());
-        let guest = Guest::join(
-            &self.via,
-            label,
-            key_file,
-            self.time(),
-            self.trust_list || self.at_least.is_some(),
-        )
-        .await?;
+        let trust = match (self.trust_list, self.at_least) {
+            (true, _) => ClusterBuilder::trust_unjoined_seeds,
+            (false, Some(_)) => ClusterBuilder::trust_seeds,
+            (false, None) => identity,
+        };
+        let guest = Guest::join(&self.via, label, key_file, self.time(), trust).await?;
         Ok(Way::Guest(Box::new(guest)))
     }
 }

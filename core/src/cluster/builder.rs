@@ -5,6 +5,7 @@ use core::net::SocketAddr;
 use core::time::Duration;
 
 use super::config::TICK;
+use super::joining::Trust;
 use super::{Config, ConfigError, Endpoint, MACHINE};
 use crate::endpoint::session::Parameters;
 use crate::endpoint::{Driver, DriverConfig, DriverError, Loss, Recording};
@@ -20,7 +21,7 @@ pub struct EndpointBuilder {
     config: Config,
     seeds: Vec<SocketAddr>,
     rng_seed: Option<u64>,
-    trusts_seeds: bool,
+    trust: Trust,
     driver: DriverConfig,
 }
 
@@ -60,7 +61,12 @@ impl EndpointBuilder {
     /// Lets a [client](Config::client) copy the list of a seed that cannot vouch for it yet. This
     /// suits a search; a confirmation may then overlook members.
     pub fn trust_seeds(self) -> Self {
-        Self { trusts_seeds: true, ..self }
+        Self { trust: Trust::Complete, ..self }
+    }
+
+    /// As [`trust_seeds`](Self::trust_seeds), even if the seed has not joined its cluster.
+    pub fn trust_unjoined_seeds(self) -> Self {
+        Self { trust: Trust::Any, ..self }
     }
 
     /// Encrypts all datagrams. This needs the feature `encryption`.
@@ -102,7 +108,7 @@ impl EndpointBuilder {
         entropy: &[u8; 32],
         now: Duration,
     ) -> Result<Endpoint, StartError> {
-        let Self { config, seeds, rng_seed, trusts_seeds, driver } = self;
+        let Self { config, seeds, rng_seed, trust, driver } = self;
         let contacts = || seeds.iter().copied().map(SocketPeer::contact);
         if id.names_no_process() {
             return Err(StartError::Identity(id));
@@ -130,7 +136,7 @@ impl EndpointBuilder {
         };
         let driver = Driver::new(&driver, node, entropy, now)?;
         let mut endpoint = Endpoint::new(config, driver, &seeds, rng_seed.rotate_left(16), now);
-        endpoint.joining.trusts_seeds = trusts_seeds;
+        endpoint.joining.trust = trust;
         Ok(endpoint)
     }
 }

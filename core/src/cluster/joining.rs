@@ -51,9 +51,19 @@ pub(super) struct Joining {
     /// Whether the node founds a cluster together with its seeds.
     is_cofounder: bool,
     next_attempt: Duration,
-    /// For a client: whether it accepts the list of any seed, and the best status of one.
-    pub(super) trusts_seeds: bool,
+    /// For a client: whose list it accepts, and the best status of a seed.
+    pub(super) trust: Trust,
     seed: Option<Status>,
+}
+
+/// The seeds whose member list a client accepts.
+#[derive(Clone, Copy, PartialEq, Debug, Default)]
+pub(super) enum Trust {
+    #[default]
+    Joined,
+    /// Those that have a whole list, even if they cannot vouch for it.
+    Complete,
+    Any,
 }
 
 struct Asked {
@@ -123,7 +133,11 @@ impl Endpoint {
                 let stage = if message.digest == 0 { Stage::Waiting } else { Stage::Joined };
                 self.on_status(from, Status { stage, digest: message.digest, expected_size: None });
             }
-            Kind::Piece { .. } if self.config.client && !self.accepts_list_of(from) => {
+            // The machine accepts no list without a digest.
+            Kind::Piece { .. } if self.config.client && self.joining.trust == Trust::Any => {
+                message.digest |= 1;
+            }
+            Kind::Piece { .. } if self.config.client && !self.accepts_list(from, message) => {
                 if self.joining.asked.len() < BURST {
                     self.announce(&[from]);
                 }
@@ -252,9 +266,9 @@ impl Endpoint {
         Status { stage, digest, expected_size: self.config.expected_size }
     }
 
-    fn accepts_list_of(&self, seed: SocketPeer) -> bool {
+    fn accepts_list(&self, seed: SocketPeer, piece: &Message<SocketPeer>) -> bool {
         let has_joined = |(id, status): (_, Status)| id == seed && status.stage == Stage::Joined;
-        self.joining.trusts_seeds
+        self.joining.trust == Trust::Complete && piece.digest != 0
             || self.joining.is_done()
             || self.joining.replies().any(has_joined)
     }

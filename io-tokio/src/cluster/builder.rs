@@ -145,6 +145,11 @@ impl ClusterBuilder {
         Self { endpoint: self.endpoint.trust_seeds(), ..self }
     }
 
+    /// As [`trust_seeds`](Self::trust_seeds), even if the seed has not joined its cluster.
+    pub fn trust_unjoined_seeds(self) -> Self {
+        Self { endpoint: self.endpoint.trust_unjoined_seeds(), ..self }
+    }
+
     /// Encrypts with the keys in this file, as `rumormill keygen` creates it. A key rotation updates the file.
     pub fn key_file(self, path: impl Into<PathBuf>) -> Self {
         Self { key_file: Some(path.into()), ..self }

@@ -27,11 +27,10 @@ impl Guest {
         label: Option<&str>,
         key_file: Option<&Path>,
         within: Duration,
-        trusts_seeds: bool,
+        trust: fn(ClusterBuilder) -> ClusterBuilder,
     ) -> Result<Self> {
         let (config, timeout) = (client::config(label), JOIN_TIMEOUT.min(within));
-        let builder = client::builder(&config, via, key_file)?.join_timeout(timeout);
-        let builder = if trusts_seeds { builder.trust_seeds() } else { builder };
+        let builder = trust(client::builder(&config, via, key_file)?.join_timeout(timeout));
         let advice = |via| {
             format!(
                 "no node of the cluster `{}` has sent the list of its members from {via} within {}; check --via, --label \

@@ -114,6 +114,10 @@ fn nodes_that_have_reached_only_each_other_confirm_nothing() -> Result {
     let (nodes, silent) = (Nodes::of("stranded"), UdpSocket::bind("127.0.0.1:0")?);
     let (_a, stranded) = nodes.node(&["--join", &silent.local_addr()?.to_string()]);
     assert_says(&nodes.send(&["--via", &stranded, "--within", "1s"]), 2, "has not joined");
+    let counted = nodes.send(&["--via", &stranded, "--at-least", "1", "--within", "1s"]);
+    assert_says(&counted, 2, "has not joined");
+    assert_says(&counted, 2, "--trust-list");
+    assert_says(&nodes.send(&["--via", &stranded, "--trust-list"]), 0, "1 of 1 members");
     let (_b, follower) = nodes.node(&["--join", &stranded]);
     nodes.wait_for(&follower, "the reason", |status| status["reason"].is_string());
     for at in [&stranded, &follower] {
