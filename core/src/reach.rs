@@ -25,7 +25,6 @@ pub enum Uncertainty {
     /// Only live members were to count, and they are no majority: this may be the smaller side of a
     /// partition.
     #[error("the node sees only {live} of {known} members, which is no majority")]
-    #[non_exhaustive]
     NoMajority {
         /// The live members, with this node.
         live: u32,

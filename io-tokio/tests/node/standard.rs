@@ -261,7 +261,7 @@ async fn a_node_that_cannot_vouch_for_its_list_confirms_nothing() {
     assert_confirmed_by(&second, 2).await;
     second.shutdown().await.expect("it stops");
     until(async || first.uncertainty().is_some()).await;
-    assert!(matches!(first.uncertainty(), Some(Uncertainty::NoMajority { live: 1, known: 2, .. })));
+    assert_eq!(first.uncertainty(), Some(Uncertainty::NoMajority { live: 1, known: 2 }));
     assert_eq!(confirmed(&first, Duration::from_millis(20)).await, refusal);
 
     let wanted = Wanted { share: 1.0, doubt: 0.0, within: LONG };
