@@ -17,6 +17,8 @@ pub(super) fn describe(proof: &Proof) -> impl fmt::Display {
         let &Proof { have, of, doubt, .. } = proof;
         let doubt = Millionths((doubt * 1e6).round() as u32);
         let reach = Reach::<SocketPeer> { have, of, doubt, silent: Vec::new() };
+        let verb = if proof.processed { "have processed it" } else { "have it" };
+        let reach = reach.to_string().replacen("have it", verb, 1);
         write!(f, "{reach} after {}", seconds(proof.seconds))?;
         match proof.outcome {
             Kind::Met => {}
@@ -65,6 +67,9 @@ mod tests {
         assert!(missed.ends_with("count as failed, left or skipped it; silent: 28, 29"));
         let reduced = describe(&Proof { failed: 2, ..proof(Outcome::Met, 30) }).to_string();
         assert!(reduced.ends_with("after 0.41 s; 2 failed members are not counted"));
+        let processed =
+            describe(&Proof { processed: true, ..proof(Outcome::Open, 29) }).to_string();
+        assert!(processed.starts_with("29 of 30 members have processed it after"));
         let open = describe(&proof(Outcome::Open, 20)).to_string();
         assert!(
             open.ends_with("may still spread; silent: 20, 21, 22, 23, 24, 25, 26, 27 and 2 others")

@@ -31,7 +31,10 @@ class Bug(NamedTuple):
 
 
 BUGS = {
-    "a-minority-confirms": Bug("cluster/certainty.rs", "2 * live <= known.max(expected)", "false"),
+    "a-minority-confirms": Bug(
+        "cluster/certainty.rs", "Counts { live, known: live + missing(members).count() as u32, expected }", "Counts { live, known: live, expected: 0 }"
+    ),
+    "a-shrinking-minority-confirms": Bug("cluster/certainty.rs", "*share > 0.5", "false"),
     "all-means-live": Bug("cluster/requirement.rs", "!self.only_live", "false"),
     "a-restarted-seed-confirms": Bug("cluster/certainty.rs", "self.has_just_started()", "false"),
     "a-stranded-node-confirms": Bug(

@@ -6,6 +6,13 @@
 use super::requirement::missing;
 use super::{Endpoint, Member, Requirement, SendError, Uncertainty};
 
+struct Counts {
+    live: u32,
+    /// With the failed members that were not replaced.
+    known: u32,
+    expected: u32,
+}
+
 impl Endpoint {
     /// Checks the member list as [`send`](Self::send) does, without sending.
     ///
@@ -33,9 +40,7 @@ impl Endpoint {
     }
 
     pub(super) fn uncertainty(&self, only_live: bool, members: &[Member]) -> Option<Uncertainty> {
-        let live = members.iter().filter(|member| member.is_live()).count() as u32;
-        let known = live + missing(members).count() as u32;
-        let expected = self.config.expected_size.or(self.joining.expected_size()).unwrap_or(0);
+        let Counts { live, known, expected } = self.count(members);
         if only_live && 2 * live <= known.max(expected) {
             Some(Uncertainty::NoMajority { live, known: known.max(expected) })
         } else if !only_live && known < expected {
@@ -45,6 +50,23 @@ impl Endpoint {
         } else {
             (known == 1 && self.is_isolated(members)).then_some(Uncertainty::Isolated)
         }
+    }
+
+    /// The fewest members that meet a share of more than half of the live ones. The smaller side of a
+    /// partition detects the failures one by one, and could meanwhile have most of those that are left.
+    pub(super) fn majority(&self, requirement: &Requirement, members: &[Member]) -> Option<u32> {
+        let Requirement { recipients, share, trust_member_list, .. } = requirement;
+        let applies = recipients.only_live && !recipients.has_tags() && !trust_member_list;
+        (applies && *share > 0.5).then(|| {
+            let Counts { known, expected, .. } = self.count(members);
+            known.max(expected) / 2 + 1
+        })
+    }
+
+    fn count(&self, members: &[Member]) -> Counts {
+        let live = members.iter().filter(|member| member.is_live()).count() as u32;
+        let expected = self.config.expected_size.or(self.joining.expected_size()).unwrap_or(0);
+        Counts { live, known: live + missing(members).count() as u32, expected }
     }
 
     /// An expected size says what the node would otherwise have to wait for.

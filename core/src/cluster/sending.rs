@@ -34,11 +34,11 @@ pub enum SendError {
     Deadlock,
     /// The node does not have the member list, so it cannot know the recipients.
     #[error(
-        "the node does not reach its cluster, so it does not know the members; check its seeds"
+        "the node does not reach its cluster, so it does not know the members; check its seeds and the network"
     )]
     NotJoined,
     /// The member list may lack members; see [`Requirement::trust_member_list`].
-    #[error("{0}, so the message was not sent; wait, or trust the member list")]
+    #[error("{0}, so the message was not sent; wait, or send with `trust_member_list`")]
     Uncertain(Uncertainty),
     /// Fewer members match the recipients than [must have](Requirement::at_least) the message.
     #[error(
@@ -125,6 +125,8 @@ impl Endpoint {
         let recipients = requirement.recipients.select(&members);
         if let Some(needed) = requirement.at_least {
             goal.share = share_for(needed.max(1), recipients.len() as u32)?;
+        } else if let Some(majority) = self.majority(requirement, &members) {
+            goal.share = goal.share.max(share_for(majority, recipients.len() as u32)?);
         }
         // The ticket of a message is its sequence number.
         let (ticket, excluded) = (self.metrics.sent, requirement.recipients.excluded(&members));

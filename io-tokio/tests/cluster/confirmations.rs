@@ -2,8 +2,8 @@
 
 use rumormill_tokio::Key;
 use rumormill_tokio::cluster::{
-    Cluster, Event, MemberState, MemoryNetwork, NotReady, Outcome, Recipients, RotationError,
-    SendError, Uncertainty,
+    Cluster, Event, MemberState, MemoryNetwork, NotReady, Outcome, Recipients, Requirement,
+    RotationError, SendError, Uncertainty,
 };
 use tokio::time::{Instant, sleep};
 
@@ -133,5 +133,27 @@ async fn a_chain_of_nodes_joins_when_its_first_one_does() -> Result {
     let founder = node(&network).bind("127.0.0.1:7101").join().await?;
     until(|| chain.iter().all(|node| node.readiness().is_ok())).await;
     assert_eq!(founder.send("x").await?.reach().have, 4);
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn most_of_the_live_members_are_never_a_minority_of_all() -> Result {
+    let network = MemoryNetwork::new(1);
+    let nodes: [_; 7] = cluster(&network).await?;
+    let (few, most) = nodes.split_at(3);
+    network.partition(few.iter().map(Cluster::address), most.iter().map(Cluster::address));
+    let mut requirement = Requirement::from(Recipients::live());
+    (requirement.share, requirement.timeout) = (0.51, secs(1) / 4);
+    let mut sizes = Vec::new();
+    for _ in 0..100 {
+        for node in few {
+            if let Ok(outcome) = node.send("x").require(requirement.clone()).await {
+                assert!(!matches!(outcome, Outcome::Met(_)), "{outcome:?}");
+                sizes.push(outcome.reach().of);
+            }
+        }
+    }
+    assert!(sizes.iter().any(|size| *size <= 5), "three were never most of the live members");
+    assert!(matches!(most[0].send("x").require(requirement).await?, Outcome::Met(_)));
     Ok(())
 }

@@ -62,7 +62,8 @@ impl Confirmation {
         let requirement = self.requirement();
         let send = cluster.send(message).require(requirement.clone());
         let sent = send.start().await.map_err(|error| self.explain(error))?;
-        Ok(Proof::wait(cluster, &sent, &requirement.recipients).await)
+        let (proof, outcome) = Proof::wait(cluster, &sent, &requirement.recipients).await;
+        Ok((Proof { processed: self.processed, ..proof }, outcome))
     }
 
     fn requirement(&self) -> Requirement {
@@ -89,7 +90,8 @@ impl Confirmation {
                         "wait longer with --within, start the node with --expected-size"
                     }
                     Uncertainty::NoMajority { .. } => {
-                        "remove dead members with `rumormill members forget`"
+                        "this may be a partition, so wait for the others; if they are gone for good, remove them with \
+                         `rumormill members forget` and lower any --expected-size"
                     }
                     _ => "wait for the other members",
                 };
@@ -119,6 +121,9 @@ pub struct Proof {
     /// The number of members that counted as failed when the message was sent. They do not belong to the audience.
     #[serde(default)]
     pub failed: u32,
+    /// Whether `have` counts the members that have processed it.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub processed: bool,
     /// The probability that `have` is too great.
     pub doubt: f64,
     /// The time until the outcome.
@@ -184,6 +189,7 @@ impl Proof {
             have: *have,
             of: *of,
             failed: 0,
+            processed: false,
             doubt: (*doubt).into(),
             seconds: time.as_secs_f64(),
             silent,

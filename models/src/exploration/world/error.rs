@@ -37,7 +37,7 @@ pub enum WorldError {
     LaterLife(ModelPeer),
     /// Restarts without what they need.
     #[error(
-        "restarts need a budget, crashes, and machines for the later lives: set all or none of them"
+        "restarts need a budget, crashes and, unless they are durable, machines for the later lives: set all or none of them"
     )]
     Restarts,
     /// Too many forged messages, or one that cannot be received.

@@ -150,9 +150,10 @@ impl World<'_> {
         let share = |percent: u32, of: u32| (percent * of).div_ceil(100);
         let (needed, required) = match confirmation.by {
             Quorum::All { percent } => (share(percent, size), (percent == 100).then_some(known)),
-            Quorum::Live { percent } => {
-                (share(percent, size / 2 + 1), (percent == 100).then_some(live))
+            Quorum::Live { percent: percent @ 51.. } => {
+                (size / 2 + 1, (percent == 100).then_some(live))
             }
+            Quorum::Live { percent } => (share(percent, size / 2 + 1), None),
             Quorum::AtLeast(members) => (members, None),
         };
         let lacking = required.and_then(|members| members.difference(holders).next());
