@@ -3,6 +3,8 @@
 
 use core::hash::{Hash, Hasher};
 
+use hashbrown::HashMap;
+
 use crate::Peer;
 use crate::index::Index;
 
@@ -71,5 +73,50 @@ impl PartialEq for Places {
 impl Eq for Places {}
 
 impl Hash for Places {
+    fn hash<H: Hasher>(&self, _: &mut H) {}
+}
+
+/// An index of a list whose items each belong to another peer. It is derived from the list, so it is
+/// not part of a value: all are equal.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+pub struct Positions<P>(HashMap<P, u32>);
+
+impl<P: Peer> Positions<P> {
+    /// Lists of up to this length are searched.
+    const SHORT: usize = 8;
+
+    /// The position of the peer's item. Searches the list unless the index is up to date.
+    pub fn find<T>(&self, list: &[T], peer_of: impl Fn(&T) -> P, peer: P) -> Option<usize> {
+        if list.len() > Self::SHORT && list.len() == self.0.len() {
+            return self.0.get(&peer).map(|position| *position as usize);
+        }
+        list.iter().position(|item| peer_of(item) == peer)
+    }
+
+    /// Indexes the items that were appended. After any other change, begin with an empty index.
+    pub fn update<T>(&mut self, list: &[T], peer_of: impl Fn(&T) -> P) {
+        if list.len() > Self::SHORT {
+            let known = self.0.len();
+            self.0.extend(list[known..].iter().map(peer_of).zip(known as u32..));
+        }
+    }
+}
+
+impl<P> Default for Positions<P> {
+    fn default() -> Self {
+        Self(HashMap::new())
+    }
+}
+
+impl<P> PartialEq for Positions<P> {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl<P> Eq for Positions<P> {}
+
+impl<P> Hash for Positions<P> {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }

@@ -6,7 +6,7 @@ use crate::SocketPeer;
 
 /// The number of latest origins that are remembered even if they are gone: a node that was paused
 /// may offer them again. Our choice: well more than the machine remembers.
-const LATEST: u64 = 2000;
+const LATEST: u64 = 12_000;
 
 #[derive(Default)]
 pub(super) struct Duplicates {

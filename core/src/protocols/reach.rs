@@ -47,6 +47,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::analysis::reach::{Question, most_shown, question};
+use crate::places::Positions;
 use crate::reach::{Goal, Millionths};
 use crate::{Change, Context, Neighborhood, Peer, Protocol, Ticks, as_set};
 
@@ -80,6 +81,8 @@ pub struct Prover<P: Peer> {
     /// What this process has of others, and what they ask.
     #[serde(serialize_with = "as_set")]
     origins: Vec<Origin<P>>,
+    #[serde(skip)]
+    positions: Positions<P>,
     /// Whether [`Tick`] is armed.
     ticking: bool,
 }
@@ -126,6 +129,7 @@ impl<P: Peer> Prover<P> {
             leaving: None,
             polls: Vec::new(),
             origins: Vec::new(),
+            positions: Positions::default(),
             ticking: false,
         }
     }
@@ -294,12 +298,14 @@ impl<P: Peer> Prover<P> {
     /// The place of another process. If there is no room for it, it replaces a random one, which is
     /// restored by its next message or question.
     fn place_of(&mut self, context: &mut Context<'_, P, Self>, peer: P) -> usize {
-        if let Some(place) = self.origins.iter().position(|origin| origin.peer == peer) {
+        self.positions.update(&self.origins, |origin| origin.peer);
+        if let Some(place) = self.positions.find(&self.origins, |origin| origin.peer, peer) {
             return place;
         }
         if self.origins.len() >= usize::from(self.settings.origins).max(1) {
             let place = context.random(self.origins.len() as u32);
             self.origins.swap_remove(place as usize);
+            self.positions = Positions::default();
         }
         self.origins.push(Origin { peer, first: 0, next: 0, question: None, wait: 0 });
         self.origins.len() - 1

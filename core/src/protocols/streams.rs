@@ -67,16 +67,25 @@ use serde::{Deserialize, Serialize};
 
 use crate::protocols::renyi_erdos::Fanout;
 use crate::protocols::streams::limits::{exceeded_by, max_joined, max_part, max_pieces};
+use crate::protocols::streams::poll::Status;
+use crate::protocols::streams::stability::Stability;
+use crate::protocols::streams::stored::Stored;
+use crate::protocols::streams::table::{Table, Usage};
 use crate::rumor::{Id, PayloadTooLong, Rumor};
-use crate::{Context, MAX_FANOUT, Neighborhood, Peer, Protocol};
+use crate::{Change, Context, MAX_FANOUT, Neighborhood, Peer, Protocol};
 
 mod catching_up;
 mod limits;
 pub mod message;
 pub mod part;
 pub mod parts;
+mod poll;
+mod reporting;
 pub mod settings;
+mod stability;
+mod stored;
 pub mod stream;
+mod table;
 
 pub use crate::protocols::streams::message::{ANY, Head, MAX_HEADS, Message, PART_OVERHEAD};
 pub use crate::protocols::streams::part::{Content, LENGTH, Part, append, messages, pieces};
@@ -92,18 +101,19 @@ const OWN: usize = 0;
 
 /// Reliable broadcast by streams.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-#[serde(bound = "")]
+#[serde(bound = "", from = "Stored<P>", into = "Stored<P>")]
 pub struct Streams<P: Peer> {
     settings: Settings,
     fanout: Fanout,
     /// Short messages of this process that are not sent yet.
     draft: Vec<u8>,
     /// All streams, the one of this process first.
-    streams: Vec<Stream<P>>,
+    streams: Table<P>,
     /// Whether the application accepts messages.
     accepts: bool,
     /// How many messages of this process were accepted, if it reports what it has.
     reported: Option<u64>,
+    stability: Option<Stability<P>>,
     /// For how many periods the process has run, up to `settings.young`.
     age: u8,
     /// Whether [`Timer::Tick`] is armed.
@@ -120,9 +130,10 @@ impl<P: Peer> Streams<P> {
             settings,
             fanout: Fanout::reaching(1, 0),
             draft: Vec::new(),
-            streams: Vec::new(),
+            streams: Table::new(Vec::new()),
             accepts: true,
             reported: None,
+            stability: None,
             age: 0,
             ticking: false,
             first_told: 0,
@@ -135,12 +146,21 @@ impl<P: Peer> Streams<P> {
         Self { reported: Some(0), ..self }
     }
 
+    /// The same process, for a view that lists all members. It keeps its messages until each member
+    /// has them, has failed, or has stopped reading. Of the stable parts it stores at most `cache`,
+    /// and at most half as many of its own are unstable.
+    #[must_use]
+    pub fn with_stability(self, cache: u32) -> Self {
+        Self { stability: Some(Stability::new(cache)), ..self }
+    }
+
     /// Whether a message of this length can be broadcast now. This changes only when the process
     /// handles an event.
     #[must_use]
     pub fn has_room(&self, length: usize) -> bool {
         let Some(own) = self.streams.first() else { return false };
-        own.needed() + self.settings.parts(length) < self.free()
+        let parts = self.settings.parts(length);
+        own.needed() + parts < self.free() && self.members_have_room(parts)
     }
 
     /// The number of neighbours to which the first part of a stream is sent.
@@ -155,10 +175,15 @@ impl<P: Peer> Streams<P> {
         &self.streams
     }
 
+    /// The stream of this origin.
+    #[must_use]
+    pub fn stream(&self, origin: P) -> Option<&Stream<P>> {
+        self.streams.find(origin).map(|place| &self.streams[place])
+    }
+
     /// How many more parts can be stored without dropping one that is needed.
     fn free(&self) -> u64 {
-        let needed = self.streams.iter().map(|it| it.needed() + u64::from(it.reserved)).sum();
-        u64::from(self.settings.store).saturating_sub(needed)
+        u64::from(self.settings.store).saturating_sub(self.streams.usage().needed)
     }
 
     /// Lines 1 to 3.
@@ -185,7 +210,8 @@ impl<P: Peer> Streams<P> {
             }
         } else {
             append(&mut self.draft, message);
-            if !self.ticking {
+            // Nagle's algorithm: messages are collected only while earlier ones are in flight.
+            if !self.ticking || self.streams[OWN].copied == self.streams[OWN].next {
                 self.send_draft(context);
             }
         }
@@ -215,7 +241,7 @@ impl<P: Peer> Streams<P> {
             Content::Piece { index: 0, count, .. } => count.min(max_pieces(&self.settings)),
             Content::Piece { .. } => 0,
         };
-        if self.free() < room.into() || !self.make_room() {
+        if self.free() < room.into() || !self.make_room(place) {
             self.streams[place].supply.lacking = room.max(1);
             return false;
         }
@@ -235,16 +261,15 @@ impl<P: Peer> Streams<P> {
         true
     }
 
-    /// Drops a part that is not needed if the store is full: from the stream that has the most, and
-    /// first from those that are no longer told. Returns whether there is room for another part.
-    fn make_room(&mut self) -> bool {
-        let stored: usize = self.streams.iter().map(Stream::stored).sum();
-        if stored < self.settings.store as usize {
-            return true;
-        }
-        let spare = self.streams.iter_mut().filter(|stream| stream.spare() > 0);
-        let chosen = spare.max_by_key(|stream| (!stream.is_told(&self.settings), stream.spare()));
-        chosen.map(Stream::drop_one).is_some()
+    /// Evicts a part if the store or the cache is full. Returns whether there is room for another one.
+    fn make_room(&mut self, place: usize) -> bool {
+        let Usage { stored, cached, .. } = self.streams.usage();
+        // Parts become stable in batches, and then the cache shrinks with each part that comes.
+        let cache = self.stability.as_ref().map_or(u64::MAX, |it| it.cache.into());
+        let excess = cached.saturating_add(1).saturating_sub(cache).min(2).min(cached);
+        let evicted = (0..excess).filter(|_| self.streams.evict(place, &self.settings)).count();
+        let has_room = stored < self.settings.store.into();
+        has_room || evicted > 0 || self.streams.evict(place, &self.settings)
     }
 
     /// Sends stored parts to the subscribers that have credit for them.
@@ -306,6 +331,9 @@ impl<P: Peer> Streams<P> {
             return;
         }
         if part.bytes().len() > max_part(&self.settings) {
+            if let Some(place) = self.streams.find(origin).filter(|_| self.stability.is_some()) {
+                self.streams[place].tracking.is_rejected = true;
+            }
             return context.notify(Notice::TurnedAway(origin));
         }
         let first_message = (number == 0).then_some(0);
@@ -325,16 +353,14 @@ impl<P: Peer> Streams<P> {
         if number == stream.next {
             let before = stream.sequence;
             self.take_all(context, place, part);
-            let Stream { sequence, unbroken: first, .. } = self.streams[place];
-            if let Some(next) = sequence.filter(|_| self.reported.is_some() && sequence != before) {
-                let key = self.streams[place].key.take();
-                context.notify(Notice::Has { origin, first, next, key });
+            if self.streams[place].sequence != before {
+                self.notify_progress(context, place);
             }
         } else if number - stream.next < self.settings.credit.into() {
             if !stream.has_gap() {
                 stream.supply.pace = (stream.supply.pace / 2).max(1);
             }
-            if self.make_room() {
+            if self.make_room(place) {
                 self.streams[place].keep_ahead(number, part);
             }
         }
@@ -349,16 +375,29 @@ impl<P: Peer> Streams<P> {
     fn take_all(&mut self, context: &mut Context<'_, P, Self>, place: usize, part: Part) {
         let mut next = Some(part);
         while next.is_some_and(|part| self.take(context, place, part)) {
+            self.note_progress(context, place);
+            self.streams[place].raise_pace(self.settings.credit);
             next = self.streams[place].take_ahead();
+        }
+    }
+
+    /// Reports [`Notice::Has`], if the process does that.
+    fn notify_progress(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
+        let Stream { origin, sequence, unbroken, key, .. } = &mut self.streams[place];
+        if let Some(next) = sequence.filter(|_| self.reported.is_some()) {
+            context.notify(Notice::Has {
+                origin: *origin,
+                first: *unbroken,
+                next,
+                key: key.take(),
+            });
         }
     }
 
     /// Line 12.
     fn acknowledge(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
-        let Stream { next, supply, .. } = &mut self.streams[place];
+        let Stream { next, supply, .. } = &self.streams[place];
         if 2 * (*next - supply.acknowledged) >= supply.limit - supply.acknowledged {
-            let raised = supply.pace.saturating_add(supply.pace / 4 + 1);
-            supply.pace = raised.min(self.settings.credit);
             self.want(context, place, false);
         } else {
             self.tick_later(context);
@@ -395,12 +434,12 @@ impl<P: Peer> Streams<P> {
         if !self.accepts {
             return 0;
         }
-        let active = self.streams.iter().filter(|stream| stream.quiet == 0).count().max(1);
+        let (free, active) = (self.free(), self.streams.usage().active.max(1));
         let Stream { reserved, supply, .. } = &self.streams[place];
-        if self.free() < supply.lacking.into() {
+        if free < supply.lacking.into() {
             return 0;
         }
-        let share = self.free().div_ceil(active as u64).max(u64::from(*reserved));
+        let share = free.div_ceil(active).max(u64::from(*reserved));
         share.min(supply.pace.into()) as u16
     }
 
@@ -413,7 +452,7 @@ impl<P: Peer> Streams<P> {
         credit: u16,
         lost: u16,
     ) {
-        let Some(place) = self.find(origin) else { return };
+        let Some(place) = self.streams.find(origin) else { return };
         let stream = &mut self.streams[place];
         let has_none = next == stream.next && lost > 0;
         if next > stream.next || next < stream.oldest() || has_none {
@@ -425,6 +464,10 @@ impl<P: Peer> Streams<P> {
             return;
         }
         let most = usize::from(self.settings.subscribers).min(MAX_FANOUT);
+        if place == OWN && next < stream.next && self.stability.is_some() {
+            self.make_slot(context, from, most);
+        }
+        let stream = &mut self.streams[place];
         let Some(subscriber) = stream.subscriber(from, next, most) else { return };
         let credit = credit.min(self.settings.credit);
         let Some(lost) = subscriber.acknowledge(next, credit, lost) else { return };
@@ -445,7 +488,7 @@ impl<P: Peer> Streams<P> {
     }
 
     fn on_stop(&mut self, context: &mut Context<'_, P, Self>, from: P, origin: P) {
-        if let Some(place) = self.find(origin) {
+        if let Some(place) = self.streams.find(origin) {
             self.streams[place].subscribers.retain(|subscriber| subscriber.peer != from);
             self.renew_credit(context, place);
         }
@@ -468,7 +511,11 @@ impl<P: Peer> Streams<P> {
             self.renew_credit(context, place);
             self.catch_up(context, place);
             self.ask_to_wait(context, place);
+            if self.stability.is_some() {
+                self.track_period(context, place);
+            }
         }
+        self.await_members(context);
         let heads = self.next_heads();
         context.send_to_neighbors(Message::Heads { heads, answer: false }, 1);
         context.set_timer(self.settings.period, Timer::Period);
@@ -500,7 +547,10 @@ impl<P: Peer> Streams<P> {
             self.send_draft(context);
             self.tick_later(context);
         }
-        for place in 0..self.streams.len() {
+        self.poll(context);
+        let is_due = |it: &Stream<P>| it.supply.gap > 0 || it.next > it.supply.acknowledged;
+        for index in 0..self.streams.select(is_due) {
+            let place = self.streams.due(index);
             let Stream { next, supply, .. } = &mut self.streams[place];
             if supply.gap > 0 && supply.gap < self.settings.patience {
                 supply.gap += 1;
@@ -520,10 +570,6 @@ impl<P: Peer> Streams<P> {
         }
     }
 
-    fn find(&self, origin: P) -> Option<usize> {
-        self.streams.iter().position(|stream| stream.origin == origin)
-    }
-
     /// The place of a stream. If it is new, it begins with this part and message.
     fn place_of(
         &mut self,
@@ -535,7 +581,7 @@ impl<P: Peer> Streams<P> {
         if origin.names_no_process() {
             return None;
         }
-        let known = self.find(origin);
+        let known = self.streams.find(origin);
         if known.is_some() {
             return known;
         }
@@ -615,11 +661,19 @@ impl<P: Peer> Protocol<P> for Streams<P> {
     fn on_start(&mut self, context: &mut Context<'_, P, Self>) {
         let known = context.neighborhood().peers().len() as u32 + 1;
         self.fanout = Fanout::reaching(known, self.settings.margin);
-        self.streams.insert(OWN, Stream::new(context.me(), 0, Some(0), 0));
+        let mut own = Stream::new(context.me(), 0, Some(0), 0);
+        own.tracking.pinned = self.stability.is_some().then_some(0);
+        self.streams = Table::new([&[own], &*self.streams].concat());
         context.set_timer(self.settings.period, Timer::Period);
     }
 
     fn on_message(&mut self, context: &mut Context<'_, P, Self>, from: P, message: Message<P>) {
+        if let Some(status) = Status::of(&message).filter(|_| self.stability.is_some()) {
+            return match status.origin == context.me() {
+                true => self.on_report(context, from, status.next, true),
+                false => self.on_poll(context, from, status),
+            };
+        }
         match message {
             Message::Part { origin, number, silence, part } => {
                 self.on_part(context, from, (origin, number), silence, part);
@@ -656,9 +710,20 @@ impl<P: Peer> Protocol<P> for Streams<P> {
             Request::Ask { message, key } => self.broadcast(context, &message, Some(key)),
             Request::Size(size) => self.fanout = Fanout::reaching(size, self.settings.margin),
             Request::Accept(accepts) => {
+                if let Some(stability) = &mut self.stability {
+                    stability.reading = if accepts || self.accepts { 0 } else { 2 };
+                }
                 self.accepts = accepts;
                 (0..self.streams.len()).for_each(|place| self.renew_credit(context, place));
             }
+        }
+    }
+
+    /// A partial view changes without a departure, so only a list of all members is followed.
+    fn on_neighbor(&mut self, context: &mut Context<'_, P, Self>, change: Change<P>) {
+        if let (Some(stability), Change::Down(member)) = (&mut self.stability, change) {
+            stability.forget(&member);
+            self.on_departure(context, member);
         }
     }
 

@@ -30,6 +30,10 @@ pub(crate) const BATCHING_DELAY: Duration = Duration::from_millis(10);
 /// The most bytes that the stacks add to the messages of their layers.
 const STACK_OVERHEAD: usize = 4;
 
+/// With unstable messages, the store of a member grows to this multiple of its usual size. Our choice:
+/// it then holds the longest messages of two dozen senders.
+const STORE_FACTOR: u32 = 3;
+
 /// The size up to which the estimate of an overlay has its full confidence.
 const LARGEST_OVERLAY: u32 = 1_000_000;
 
@@ -61,7 +65,10 @@ impl Config {
             None if self.client => Provider::Guest(Guest::new(self.probe_ticks(), seeds)),
             None => Provider::List(Membership::new(self.membership(), self.profile()?, seeds)),
         };
-        let delivery = Delivery::new(self.streams(), self.reach());
+        let mut delivery = Delivery::new(self.streams(), self.reach());
+        if self.overlay.is_none() {
+            delivery.streams = delivery.streams.with_stability(self.streams().store / STORE_FACTOR);
+        }
         let machine = Standard::new(provider, delivery, Search::new(self.search()));
         Ok(Node::new(Neighborhood::new(me, self.view()), machine))
     }
@@ -103,7 +110,8 @@ impl Config {
             forget_after: Some(self.limits.forget_after),
             young: 0,
         };
-        settings.store = (self.limits.store / settings.part()) as u32;
+        let factor = if self.overlay.is_some() { 1 } else { STORE_FACTOR };
+        settings.store = factor * (self.limits.store / settings.part()) as u32;
         // A client has only the slot of its own stream, unless it is in the views of an overlay.
         if !self.client || self.overlay.is_some() {
             settings.streams = u32::from(self.limits.origins).min(settings.store / 2) as u16;

@@ -7,7 +7,7 @@ use super::MAX_MESSAGE;
 pub struct Limits {
     /// The longest message, in bytes.
     pub message: usize,
-    /// The bytes that a node stores for retransmission.
+    /// The bytes that a node stores for retransmission; with unstable messages up to three times as many.
     pub store: usize,
     /// The most origins that a node remembers. The last fifth of the slots is reserved for members.
     pub origins: u16,
@@ -28,7 +28,7 @@ impl Default for Limits {
         Self {
             message: MAX_MESSAGE,
             store: 8 * MAX_MESSAGE,
-            origins: 1250,
+            origins: 7500,
             forget_after: 3600,
             credit: 256,
             confirmations: 1000,

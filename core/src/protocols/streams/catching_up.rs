@@ -8,10 +8,22 @@ use crate::protocols::streams::stream::{Offer, Stream};
 use crate::protocols::streams::{LAST, Streams};
 use crate::{Context, Peer};
 
+/// For how many periods after its latest part a stream is in every answer. So a process that lacks the
+/// part finds out within a period, however many streams there are, at a cost of this number of heads.
+///
+/// Our choice: it would take as many lost exchanges in a row to miss it.
+const RECENT: u8 = 4;
+
+/// The most messages that answer one of a neighbour. Any other process gets one.
+const MAX_ANSWERS: usize = 64;
+
 impl<P: Peer> Streams<P> {
     /// Lines 22 to 24.
     pub(super) fn catch_up(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
-        if self.streams[place].supply.offer.is_none() || self.credit(place) == 0 {
+        let Stream { supply, quiet, .. } = &self.streams[place];
+        // With stability nothing is lost by waiting, so a slow source is kept.
+        let is_flowing = self.stability.is_some() && *quiet < self.settings.patience.min(2);
+        if supply.offer.is_none() || is_flowing || self.credit(place) == 0 {
             return;
         }
         let most = self.most_failures();
@@ -42,11 +54,9 @@ impl<P: Peer> Streams<P> {
     /// What this process has of some streams: of each in turn.
     pub(super) fn next_heads(&mut self) -> Vec<Head<P>> {
         let told = self.streams.iter().filter(|stream| stream.is_told(&self.settings));
-        let told: Vec<_> = told.collect();
-        let (count, most) = (told.len(), self.settings.heads());
+        let (count, most) = (told.clone().count(), self.settings.heads());
         let first = if count > most { self.first_told as usize % count } else { 0 };
-        let heads = told.iter().cycle().skip(first).take(count.min(most));
-        let heads = heads.map(|stream| stream.head()).collect();
+        let heads = told.cycle().skip(first).take(count.min(most)).map(Stream::head).collect();
         self.first_told = if count > most { (first + most) as u32 } else { 0 };
         heads
     }
@@ -64,21 +74,28 @@ impl<P: Peer> Streams<P> {
             return;
         }
         let names_all = heads.len() < self.settings.heads();
+        let is_recent = |stream: &Stream<P>| stream.quiet < RECENT.min(self.settings.patience);
         let has_more = |stream: &&Stream<P>| {
             let listed = heads.iter().find(|head| head.origin == stream.origin);
-            stream.is_told(&self.settings)
-                && listed.map_or(names_all, |head| head.next < stream.next)
+            listed.map_or(names_all || is_recent(stream), |head| head.next < stream.next)
         };
-        let more = self.streams.iter().filter(has_more).take(self.settings.heads());
-        let heads: Vec<_> = more.map(Stream::head).collect();
-        if !heads.is_empty() {
+        let told = self.streams.iter().filter(|stream| stream.is_told(&self.settings));
+        let mut more: Vec<_> = told.filter(has_more).collect();
+        let answers = if context.neighborhood().contains(&from) { MAX_ANSWERS } else { 1 };
+        if more.len() > answers * self.settings.heads() {
+            more.sort_by_key(|stream| stream.quiet);
+        }
+        for streams in more.chunks(self.settings.heads()).take(answers) {
+            let heads = streams.iter().copied().map(Stream::head).collect();
             context.send(Message::Heads { heads, answer: true }, &[from]);
         }
     }
 
     fn on_head(&mut self, context: &mut Context<'_, P, Self>, from: P, head: &Head<P>) {
         let Head { origin, age, oldest, next } = *head;
-        if origin == context.me() || next >= LAST || oldest > next {
+        if origin == context.me() {
+            return self.on_report(context, from, next, false);
+        } else if next >= LAST || oldest > next {
             return;
         }
         let is_older = age > self.age.saturating_add(self.settings.patience);
@@ -107,10 +124,11 @@ impl<P: Peer> Streams<P> {
     /// Lines 26 to 28, for one stream: its source has only later parts.
     fn pass_over(&mut self, context: &mut Context<'_, P, Self>, place: usize, later: Offer<P>) {
         let (wants_any, most) = (self.wants_any(place), self.most_failures());
-        let Stream { origin, sequence, supply, .. } = &mut self.streams[place];
+        let Stream { origin, next, sequence, supply, tracking, .. } = &mut self.streams[place];
+        let is_released = tracking.held > Some(*next);
         if wants_any {
             self.streams[place].skip_to(later.oldest);
-        } else if later.from == *origin && *sequence == Some(0) {
+        } else if later.from == *origin && (*sequence == Some(0) || is_released) {
             let best = supply.offer.filter(|known| known.oldest <= later.oldest);
             (supply.offer, supply.failures) = (best.or(Some(later)), most);
             self.catch_up(context, place);

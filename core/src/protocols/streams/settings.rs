@@ -112,7 +112,9 @@ pub enum Request {
     Size(u32),
     /// Whether the application accepts messages, as it does at first. While it does not, only those
     /// that are under way arrive. The others wait for this process as for any that makes no
-    /// progress. Afterwards it requests what is still stored.
+    /// progress. Afterwards it requests what is still stored. With
+    /// [stability](super::Streams::with_stability), each repetition of `false` says that the
+    /// application is still reading, and the origins wait anew.
     Accept(bool),
 }
 

@@ -3,6 +3,7 @@
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::mem;
 use core::ops::Range;
 
 use bytes::Bytes;
@@ -11,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::protocols::streams::message::Head;
 use crate::protocols::streams::part::Part;
 use crate::protocols::streams::parts::Parts;
+use crate::protocols::streams::reporting::Tracking;
 use crate::protocols::streams::settings::Settings;
 use crate::{Peer, Peers, as_set};
 
@@ -51,6 +53,9 @@ pub struct Stream<P: Peer> {
     pub subscribers: Vec<Subscriber<P>>,
     /// How this process receives the stream.
     pub supply: Supply<P>,
+    /// [`Streams`](super::Streams) serialises it.
+    #[serde(skip)]
+    pub(super) tracking: Tracking<P>,
 }
 
 /// A process that receives a stream from this one.
@@ -156,6 +161,7 @@ impl<P: Peer> Stream<P> {
             silence: 0,
             subscribers: Vec::new(),
             supply,
+            tracking: Tracking::default(),
         }
     }
 
@@ -226,13 +232,32 @@ impl<P: Peer> Stream<P> {
         (self.supply.offer, self.supply.failures) = (None, self.supply.failures.saturating_sub(1));
     }
 
+    /// Raises the pace by a quarter each time that half of it has come, up to `most`.
+    pub(super) fn raise_pace(&mut self, most: u16) {
+        let pace = &mut self.supply.pace;
+        if *pace < most && self.next.is_multiple_of(u64::from(*pace / 2).max(1)) {
+            *pace = pace.saturating_add(*pace / 4 + 1).min(most);
+        }
+    }
+
     /// Drops a part that is not needed: the oldest, or else the last that came ahead.
     pub fn drop_one(&mut self) {
-        if self.parts.len() as u64 > self.needed() {
+        self.drop_one_of(true);
+    }
+
+    /// The same, of the stable parts or of any.
+    pub(super) fn drop_one_of(&mut self, any: bool) {
+        let kept = self.needed().max(if any { 0 } else { self.unstable() });
+        if self.parts.len() as u64 > kept {
             self.parts.drop_oldest();
         } else {
             self.ahead.pop_last();
         }
+    }
+
+    /// Drops the parts that came ahead. Returns the number of a message in the last of them.
+    pub(super) fn drop_ahead(&mut self) -> Option<u64> {
+        mem::take(&mut self.ahead).pop_last().map(|(_, part)| part.sequence)
     }
 
     /// Frees the memory that only further parts would need. Otherwise each origin that has ever sent
@@ -305,12 +330,19 @@ impl<P: Peer> Stream<P> {
     }
 
     /// How many parts must stay: those that a subscriber lacks, those that no other process has,
-    /// the pieces of an incomplete message, and the last part.
+    /// own ones that are not stable, the pieces of an incomplete message, and the last part.
     #[must_use]
     pub fn needed(&self) -> u64 {
         let acknowledged = self.subscribers.iter().map(|subscriber| subscriber.acknowledged);
-        let lacked = self.next - acknowledged.fold(self.copied, u64::min);
+        let first = self.copied.min(self.tracking.pinned.unwrap_or(u64::MAX));
+        let lacked = self.next - acknowledged.fold(first, u64::min);
         lacked.max(self.pieces.into()).max(1).min(self.parts.len() as u64)
+    }
+
+    /// How many of the stored parts some member may lack, according to the origin's latest poll.
+    pub(super) fn unstable(&self) -> u64 {
+        let unstable = self.tracking.held.map_or(0, |stable| self.next.saturating_sub(stable));
+        unstable.min(self.parts.len() as u64)
     }
 
     /// How many parts can be dropped.

@@ -677,8 +677,8 @@ pub const BUGS: &[Bug] = &[
         name: "stores_one_too_many",
         thought: "there is room up to the limit",
         file: STREAMS,
-        right: "if stored < self.settings.store as usize {",
-        wrong: "if stored <= self.settings.store as usize {",
+        right: "stored < self.settings.store.into()",
+        wrong: "stored <= self.settings.store.into()",
     },
     Bug {
         name: "waits_for_the_dead",

@@ -1,0 +1,150 @@
+//! Message [stability](super::stability), at the members: they report to the origin, and stand in for it.
+//!
+//! ```text
+//! function Poll(origin, next, stable)
+//!   hold the parts from stable on               ▷ Others may need them if the origin crashes
+//!   send(REPORT, own next) to origin if the application is reading; again when all before next have come
+//! function Down(q)                              ▷ q has failed or left
+//!   subscribe at the origin to each stream whose source was q
+//! every period, for each incomplete stream whose origin is no member
+//!   if nothing has come for three times `patience` periods then report the rest as missed
+//! ```
+
+use serde::{Deserialize, Serialize};
+
+use crate::protocols::streams::poll::Status;
+use crate::protocols::streams::stream::Stream;
+use crate::protocols::streams::{OWN, Streams, report_missed};
+use crate::{Context, Peer};
+
+/// After how many times `patience` periods without a poll the unstable parts are no longer held.
+const HOLD: u8 = 4;
+
+/// After how many times `patience` periods an incomplete message of a former member is given up. The
+/// others hold its parts for longer.
+const GIVE_UP: u8 = 3;
+
+/// What stability adds to a stream.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub(super) struct Tracking<P: Peer> {
+    /// At the origin: the parts from this number on must stay.
+    pub(super) pinned: Option<u64>,
+    /// At a member: those from this number on stay unless the store overflows.
+    pub(super) held: Option<u64>,
+    /// The periods since the latest poll, while parts are held.
+    since_poll: u8,
+    /// The origin has sent the parts before this number.
+    announced: u64,
+    /// Where to report when these have come.
+    report_to: Option<P>,
+    /// For how many periods parts have been missing, and none has come although there was room.
+    waited: u8,
+    /// Whether the next part is too long for this process.
+    pub(super) is_rejected: bool,
+}
+
+impl<P: Peer> Default for Tracking<P> {
+    fn default() -> Self {
+        Self {
+            pinned: None,
+            held: None,
+            since_poll: 0,
+            announced: 0,
+            report_to: None,
+            waited: 0,
+            is_rejected: false,
+        }
+    }
+}
+
+impl<P: Peer> Streams<P> {
+    /// An origin behind NAT is seen at another address.
+    pub(super) fn on_poll(&mut self, context: &mut Context<'_, P, Self>, from: P, poll: Status<P>) {
+        let is_of_origin = from == poll.origin || poll.origin.can_appear_as(&from);
+        let place = self.streams.find(poll.origin).filter(|_| is_of_origin);
+        let Some(place) = place else { return };
+        let Stream { next, tracking, .. } = &mut self.streams[place];
+        tracking.announced = tracking.announced.max(poll.next);
+        (tracking.held, tracking.since_poll) = (tracking.held.max(Some(poll.stable)), 0);
+        tracking.report_to = (*next < tracking.announced).then_some(from);
+        if poll.stable < poll.next && self.keeps_up(place) {
+            self.report(context, place, from);
+        }
+    }
+
+    /// Whether the origin should wait for this process: the application reads, and the process is
+    /// receiving parts, or has no reason to expect any.
+    fn keeps_up(&self, place: usize) -> bool {
+        let patience = self.settings.patience;
+        let tracking = &self.streams[place].tracking;
+        let is_reading = self.accepts || self.stability.as_ref().is_some_and(|it| it.reading > 0);
+        let is_receiving = || self.streams.iter().skip(OWN + 1).any(|it| it.quiet < patience);
+        is_reading && !tracking.is_rejected && (tracking.waited < patience.max(2) || is_receiving())
+    }
+
+    fn report(&self, context: &mut Context<'_, P, Self>, place: usize, to: P) {
+        let Stream { origin, next, .. } = self.streams[place];
+        context.send(Status { origin, next, stable: next }.message(), &[to]);
+    }
+
+    /// A part of the stream was taken.
+    pub(super) fn note_progress(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
+        let Stream { next, tracking, .. } = &mut self.streams[place];
+        (tracking.waited, tracking.is_rejected) = (0, false);
+        if let Some(to) = tracking.report_to.take_if(|_| *next >= tracking.announced) {
+            self.report(context, place, to);
+        }
+    }
+
+    /// Counts a period for the stream of another origin.
+    pub(super) fn track_period(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
+        let patience = self.settings.patience;
+        let stream = &self.streams[place];
+        let is_incomplete =
+            stream.pieces > 0 || stream.has_gap() || stream.next < stream.tracking.announced;
+        let is_waiting = is_incomplete && self.credit(place) > 0;
+        let Stream { origin, tracking, .. } = &mut self.streams[place];
+        if tracking.held.is_some() {
+            tracking.since_poll += 1;
+            if tracking.since_poll >= patience.saturating_mul(HOLD) {
+                (tracking.held, tracking.since_poll) = (None, 0);
+            }
+        }
+        let most = patience.saturating_mul(GIVE_UP);
+        tracking.waited = if is_waiting { most.min(tracking.waited.saturating_add(1)) } else { 0 };
+        if is_waiting && tracking.waited == most && !context.neighborhood().contains(origin) {
+            self.give_up(context, place);
+        }
+    }
+
+    /// Reports the messages that are known to exist, and that no survivor has offered.
+    fn give_up(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
+        let stream = &mut self.streams[place];
+        let last = stream.drop_ahead().max(stream.sequence);
+        stream.end_message();
+        (stream.tracking.announced, stream.tracking.report_to) = (0, None);
+        if let Some(last) = last {
+            report_missed(context, stream, last + 1);
+            self.notify_progress(context, place);
+        }
+    }
+
+    /// A member has failed or left. Only the origin is sure not to be a descendant of this process.
+    pub(super) fn on_departure(&mut self, context: &mut Context<'_, P, Self>, member: P) {
+        for place in 0..self.streams.len() {
+            let stream = &self.streams[place];
+            let (origin, is_orphan) = (stream.origin, stream.supply.source == Some(member));
+            if stream.subscribers.iter().any(|it| it.peer == member) {
+                self.on_stop(context, member, origin);
+            }
+            if origin == member {
+                // The survivors compare the stream once more.
+                self.streams[place].quiet = 0;
+            } else if is_orphan && context.neighborhood().contains(&origin) {
+                self.streams[place].supply.source = Some(origin);
+                self.want(context, place, false);
+            }
+        }
+    }
+}

@@ -1,0 +1,235 @@
+//! Message stability, at the origin: a part is released when every member has it.
+//!
+//! ```text
+//! every tick and period
+//!   stable ← the least `next` of the members that are not left behind
+//!   if enough parts are new, or were released, then send(POLL, next, stable) to all members
+//!   else send(POLL, next, stable) to those that lack polled parts, less and less often
+//! every period, for each member that lacks polled parts
+//!   send(HEADS) to it if it has made no progress for two periods  ▷ It may then subscribe here
+//!   leave it behind if it has not reported for `patience` periods
+//! function Report(q, next)                   ▷ Also the head of release f6fc386, if it shows progress
+//!   next[q] ← next; q is not left behind
+//! ```
+//!
+//! The origin keeps its unstable parts, so a member can always turn to it. They count against its
+//! room, so the slowest member sets the pace. A slow sender polls once for several messages, and one
+//! that sends only a few never does. [`reporting`](super::reporting) is the members' side.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use crate::protocols::streams::message::Message;
+use crate::protocols::streams::part::Content;
+use crate::protocols::streams::poll::Status;
+use crate::protocols::streams::{OWN, Streams};
+use crate::{Context, Neighborhood, Peer, Peers};
+
+/// The most polls in a tick. Our choice: their reports fit into a socket's buffer.
+const BURST: usize = 256;
+
+/// After this number of ticks, polls are repeated only once in a period.
+const LAST_TICK: u8 = 32;
+
+/// The fewest parts between two polls while there is room.
+const MIN_INTERVAL: u64 = 4;
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub(super) struct Stability<P: Peer> {
+    /// The most parts that are stored although they are stable.
+    pub(super) cache: u32,
+    /// All members have the own parts before this number.
+    stable: u64,
+    /// The values of `next` and `stable` when all members were last polled.
+    polled: u64,
+    announced: u64,
+    /// The ticks and the periods since then, while a member lacks polled parts.
+    ticks: u8,
+    periods: u8,
+    members: BTreeMap<P, Progress>,
+    /// For how many more periods the application counts as reading, although it accepts no messages.
+    pub(super) reading: u8,
+}
+
+/// What the origin knows of a member.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+struct Progress {
+    /// It has the parts before this number.
+    next: u64,
+    /// The periods without progress, up to 2.
+    stalled: u8,
+    /// The periods without a report.
+    silent: u16,
+    /// Whether a poll is to be sent.
+    is_due: bool,
+}
+
+impl<P: Peer> Stability<P> {
+    pub(super) fn new(cache: u32) -> Self {
+        let members = BTreeMap::new();
+        Self {
+            cache,
+            stable: 0,
+            polled: 0,
+            announced: 0,
+            ticks: 0,
+            periods: 0,
+            members,
+            reading: 0,
+        }
+    }
+
+    pub(super) fn forget(&mut self, member: &P) {
+        self.members.remove(member);
+    }
+
+    fn is_waiting(&self) -> bool {
+        self.stable < self.polled
+    }
+
+    /// The members that lack polled parts, and are not left behind.
+    fn lagging(&mut self, patience: u8) -> impl Iterator<Item = &mut Progress> {
+        let polled = self.polled;
+        self.members.values_mut().filter(move |it| it.next < polled && it.silent <= patience.into())
+    }
+
+    /// The members for which this is true, in the order of the view. At most [`BURST`].
+    fn select(&mut self, view: &[P], mut is_chosen: impl FnMut(&mut Progress) -> bool) -> Vec<P> {
+        let chosen = view.iter().filter(|it| self.members.get_mut(it).is_some_and(&mut is_chosen));
+        chosen.copied().take(BURST).collect()
+    }
+}
+
+impl<P: Peer> Streams<P> {
+    /// After how many new parts the members are polled. Together, all origins leave at most an eighth
+    /// of the store unpolled.
+    fn poll_interval(&self, stability: &Stability<P>) -> u64 {
+        let share = u64::from(self.settings.store) / (8 * self.streams.len() as u64);
+        share.min(u64::from(stability.cache) / 16).max(MIN_INTERVAL)
+    }
+
+    /// Whether the members have room for this number of further parts. An origin takes at most as
+    /// much of their stores as is left, so all busy origins get equal shares. Any origin can send one
+    /// message.
+    pub(super) fn members_have_room(&self, parts: u64) -> bool {
+        self.stability.as_ref().is_none_or(|stability| {
+            let unstable = self.streams[OWN].next - stability.stable;
+            let left = u64::from(self.settings.store).saturating_sub(self.streams.usage().held);
+            let most = left.min(u64::from(stability.cache).saturating_sub(unstable));
+            unstable + parts < most || unstable < self.poll_interval(stability)
+        })
+    }
+
+    /// Releases the stable parts, and sends the polls that are due.
+    pub(super) fn poll(&mut self, context: &mut Context<'_, P, Self>) {
+        self.release(context.neighborhood());
+        let Some(interval) = self.stability.as_ref().map(|it| self.poll_interval(it)) else {
+            return;
+        };
+        let is_full = !self.has_room(self.settings.max_payload as usize);
+        let (next, patience) = (self.streams[OWN].next, self.settings.patience);
+        let Some(it) = &mut self.stability else { return };
+
+        let unpolled = next - it.polled.max(it.stable);
+        let is_urgent = is_full && unpolled > 0 && !it.is_waiting();
+        let is_outdated = it.stable - it.announced > 2 * interval || it.periods >= patience.max(2);
+        if unpolled >= interval || is_urgent || is_outdated {
+            (it.polled, it.announced, it.ticks, it.periods) = (next, it.stable, 0, 0);
+            for member in context.neighborhood().peers() {
+                it.members.entry(*member).or_default().is_due = true;
+            }
+        } else if it.is_waiting() && it.ticks < LAST_TICK {
+            it.ticks += 1;
+            if it.ticks.is_power_of_two() {
+                it.lagging(patience).for_each(|member| member.is_due = true);
+            }
+        }
+
+        let mut has_work = it.is_waiting() && it.ticks < LAST_TICK;
+        if it.members.values().any(|member| member.is_due) {
+            let to =
+                it.select(context.neighborhood().peers(), |it| core::mem::take(&mut it.is_due));
+            context.send(Status { origin: context.me(), next, stable: it.stable }.message(), &to);
+            has_work |= to.len() == BURST;
+        }
+        if has_work {
+            self.tick_later(context);
+        }
+    }
+
+    /// A member may drop the pieces of an incomplete message, so only whole messages are stable.
+    fn release(&mut self, view: &Neighborhood<P>) {
+        let (Some(it), own) = (&mut self.stability, &self.streams[OWN]) else { return };
+        if it.is_waiting() || view.peers().is_empty() {
+            let members = view.peers().iter().map(|member| it.members.get(member).copied());
+            let counted = members.map(Option::unwrap_or_default);
+            let counted = counted.filter(|member| member.silent <= self.settings.patience.into());
+            let least = counted.map(|member| member.next).fold(own.next, u64::min).max(it.stable);
+            it.stable = match own.part(least).map(|part| &part.content) {
+                Some(Content::Piece { index, .. }) => least - u64::from(*index),
+                _ => least,
+            };
+            self.streams[OWN].tracking.pinned = Some(it.stable);
+        }
+        if !it.is_waiting() {
+            (it.ticks, it.periods) = (0, 0);
+        }
+    }
+
+    /// Counts a period for the members that lack polled parts.
+    pub(super) fn await_members(&mut self, context: &mut Context<'_, P, Self>) {
+        let Some(it) = &mut self.stability else { return };
+        it.reading = it.reading.saturating_sub(1);
+        if it.is_waiting() {
+            it.periods += 1;
+            for member in context.neighborhood().peers() {
+                it.members.entry(*member).or_default();
+            }
+            for member in it.lagging(self.settings.patience) {
+                (member.stalled, member.silent) = (2.min(member.stalled + 1), member.silent + 1);
+                member.is_due = true;
+            }
+            let to = it.select(context.neighborhood().peers(), |it| it.is_due && it.stalled == 2);
+            let heads = Vec::from([self.streams[OWN].head()]);
+            context.send(Message::Heads { heads, answer: true }, &to);
+        }
+        self.poll(context);
+    }
+
+    /// A member has the own parts before `next`. If it is reading, it is waited for without progress, too.
+    pub(super) fn on_report(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        from: P,
+        next: u64,
+        is_reading: bool,
+    ) {
+        let Some(it) = &mut self.stability else { return };
+        let is_waiting = it.is_waiting();
+        let Some(member) = it.members.get_mut(&from) else { return };
+        if is_reading {
+            member.silent = 0;
+        }
+        if next > member.next && next <= self.streams[OWN].next {
+            (member.next, member.stalled, member.silent) = (next, 0, 0);
+            if is_waiting {
+                self.tick_later(context);
+            }
+        }
+    }
+
+    /// The origin is the last resort of a member that lacks parts. If it has no free slot for this one,
+    /// it takes that of a subscriber that lacks none.
+    pub(super) fn make_slot(&mut self, context: &mut Context<'_, P, Self>, peer: P, most: usize) {
+        let own = &mut self.streams[OWN];
+        if own.subscribers.len() >= most && own.subscribers.iter().all(|it| it.peer != peer) {
+            let complete = own.subscribers.iter().filter(|it| it.acknowledged == own.next);
+            let complete: Peers<P> = complete.map(|it| it.peer).collect();
+            let displaced = context.choose(&complete, 1);
+            own.subscribers.retain(|it| !displaced.contains(&it.peer));
+        }
+    }
+}

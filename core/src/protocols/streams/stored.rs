@@ -1,0 +1,85 @@
+//! The serialised form of [`Streams`]. Without stability it is that of release f6fc386, whose traces contain it.
+
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use crate::Peer;
+use crate::protocols::renyi_erdos::Fanout;
+use crate::protocols::streams::Streams;
+use crate::protocols::streams::reporting::Tracking;
+use crate::protocols::streams::settings::Settings;
+use crate::protocols::streams::stability::Stability;
+use crate::protocols::streams::stream::Stream;
+use crate::protocols::streams::table::Table;
+
+#[derive(Serialize, Deserialize)]
+#[serde(bound = "")]
+pub(super) struct Stored<P: Peer> {
+    settings: Settings,
+    fanout: Fanout,
+    draft: Vec<u8>,
+    streams: Vec<Stream<P>>,
+    accepts: bool,
+    mode: Mode<P>,
+    age: u8,
+    ticking: bool,
+    first_told: u32,
+}
+
+/// The first two variants are written as the `Option` that they replace.
+#[derive(Serialize, Deserialize)]
+#[serde(bound = "")]
+enum Mode<P: Peer> {
+    Plain,
+    Reporting(u64),
+    Stable(Option<u64>, Stability<P>, Vec<Tracking<P>>),
+}
+
+impl<P: Peer> From<Streams<P>> for Stored<P> {
+    fn from(it: Streams<P>) -> Self {
+        let Streams { settings, fanout, draft, accepts, age, ticking, first_told, .. } = it;
+        let tracking = it.streams.iter().map(|stream| stream.tracking);
+        let mode = match it.stability {
+            Some(stability) => Mode::Stable(it.reported, stability, tracking.collect()),
+            None => it.reported.map_or(Mode::Plain, Mode::Reporting),
+        };
+        let streams = it.streams.to_vec();
+        Self { settings, fanout, draft, streams, accepts, mode, age, ticking, first_told }
+    }
+}
+
+impl<P: Peer> From<Stored<P>> for Streams<P> {
+    fn from(it: Stored<P>) -> Self {
+        let Stored {
+            settings,
+            fanout,
+            draft,
+            mut streams,
+            accepts,
+            age,
+            ticking,
+            first_told,
+            mode,
+        } = it;
+        let (reported, stability, tracking) = match mode {
+            Mode::Plain => (None, None, Vec::new()),
+            Mode::Reporting(count) => (Some(count), None, Vec::new()),
+            Mode::Stable(reported, stability, tracking) => (reported, Some(stability), tracking),
+        };
+        streams.iter_mut().zip(tracking).for_each(|(stream, tracking)| stream.tracking = tracking);
+        let streams = Table::new(streams);
+        Self {
+            settings,
+            fanout,
+            draft,
+            streams,
+            accepts,
+            reported,
+            stability,
+            age,
+            ticking,
+            first_told,
+        }
+    }
+}

@@ -1,0 +1,191 @@
+//! The streams of a process, with the totals of their parts. No operation on a part depends on the
+//! number of streams.
+//!
+//! One stream at a time is *open*: the one that was last borrowed mutably. The totals are kept
+//! without it, so they cannot be out of date.
+
+use alloc::vec::Vec;
+use core::hash::{Hash, Hasher};
+use core::ops::{Deref, Index, IndexMut};
+use core::{fmt, mem};
+
+use crate::Peer;
+use crate::places::Positions;
+use crate::protocols::streams::settings::Settings;
+use crate::protocols::streams::stream::Stream;
+
+/// With up to this number of streams, each eviction compares all of them.
+const FEW: usize = 16;
+
+/// Only the streams are part of its value.
+#[derive(Clone)]
+pub(super) struct Table<P: Peer> {
+    streams: Vec<Stream<P>>,
+    positions: Positions<P>,
+    open: Option<usize>,
+    /// The usage of all streams but the open one.
+    closed: Usage,
+    /// The streams that may have work at the next tick, and for each stream whether it is one.
+    touched: Vec<usize>,
+    is_touched: Vec<bool>,
+}
+
+/// What one stream takes of the store, or several together, in parts.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Usage {
+    pub(super) stored: u64,
+    /// The parts that must stay, and those that are reserved.
+    pub(super) needed: u64,
+    /// The same, with those that are not stable yet.
+    pub(super) held: u64,
+    /// The stored parts that are not held.
+    pub(super) cached: u64,
+    /// The sum of the squares of `cached`.
+    squares: u64,
+    /// The number of streams with a new part in this period.
+    pub(super) active: u64,
+}
+
+impl Usage {
+    fn of<P: Peer>(stream: &Stream<P>) -> Self {
+        let (stored, needed) = (stream.stored() as u64, stream.needed());
+        let (held, reserved) = (needed.max(stream.unstable()), u64::from(stream.reserved));
+        let cached = stored - held;
+        let (needed, held, active) = (needed + reserved, held + reserved, stream.quiet == 0);
+        Self { stored, needed, held, cached, squares: cached * cached, active: active.into() }
+    }
+
+    fn combine(self, other: Self, operator: impl Fn(u64, u64) -> u64) -> Self {
+        Self {
+            stored: operator(self.stored, other.stored),
+            needed: operator(self.needed, other.needed),
+            held: operator(self.held, other.held),
+            cached: operator(self.cached, other.cached),
+            squares: operator(self.squares, other.squares),
+            active: operator(self.active, other.active),
+        }
+    }
+}
+
+impl<P: Peer> Table<P> {
+    pub(super) fn new(streams: Vec<Stream<P>>) -> Self {
+        let mut table = Self {
+            streams: Vec::with_capacity(streams.len()),
+            positions: Positions::default(),
+            open: None,
+            closed: Usage::default(),
+            touched: Vec::new(),
+            is_touched: Vec::new(),
+        };
+        streams.into_iter().for_each(|stream| table.push(stream));
+        table
+    }
+
+    pub(super) fn find(&self, origin: P) -> Option<usize> {
+        self.positions.find(&self.streams, |stream| stream.origin, origin)
+    }
+
+    pub(super) fn push(&mut self, stream: Stream<P>) {
+        self.closed = self.closed.combine(Usage::of(&stream), |a, b| a + b);
+        self.touched.push(self.streams.len());
+        self.is_touched.push(true);
+        self.streams.push(stream);
+        self.positions.update(&self.streams, |stream| stream.origin);
+    }
+
+    pub(super) fn remove(&mut self, place: usize) {
+        self.streams.remove(place);
+        *self = Self::new(mem::take(&mut self.streams));
+    }
+
+    /// The usage of all streams together.
+    pub(super) fn usage(&self) -> Usage {
+        let Some(open) = self.open else { return self.closed };
+        self.closed.combine(Usage::of(&self.streams[open]), |a, b| a + b)
+    }
+
+    /// Selects the streams that have work at a tick, and returns their number; see [`Self::due`].
+    pub(super) fn select(&mut self, is_due: impl Fn(&Stream<P>) -> bool) -> usize {
+        let Self { streams, touched, is_touched, open, .. } = self;
+        touched.retain(|&place| {
+            is_touched[place] = *open == Some(place) || is_due(&streams[place]);
+            is_touched[place]
+        });
+        touched.sort_unstable();
+        touched.len()
+    }
+
+    /// The place of a selected stream. It may have no work after all.
+    pub(super) fn due(&self, index: usize) -> usize {
+        self.touched[index]
+    }
+
+    /// Drops a part that is not needed, to store one of the stream at `place`. Returns whether there
+    /// was one. It is taken from the stream that caches the most, and first from those that are no
+    /// longer told. Parts that are not stable come last.
+    pub(super) fn evict(&mut self, place: usize, settings: &Settings) -> bool {
+        let Usage { cached, squares, .. } = self.usage();
+        let spare = |stream: &Stream<P>| match cached {
+            0 => stream.spare(),
+            _ => Usage::of(stream).cached,
+        };
+        // The mean is weighted by size, so idle streams do not lower it.
+        let is_among_largest = cached > 0 && 2 * spare(&self[place]) * cached >= squares;
+        let chosen = if self.len() > FEW && is_among_largest {
+            Some(place)
+        } else {
+            let places = (0..self.len()).filter(|&place| spare(&self[place]) > 0);
+            places.max_by_key(|&place| (!self[place].is_told(settings), spare(&self[place])))
+        };
+        chosen.map(|place| self[place].drop_one_of(cached == 0)).is_some()
+    }
+}
+
+impl<P: Peer> Deref for Table<P> {
+    type Target = [Stream<P>];
+
+    fn deref(&self) -> &[Stream<P>] {
+        &self.streams
+    }
+}
+
+impl<P: Peer> Index<usize> for Table<P> {
+    type Output = Stream<P>;
+
+    fn index(&self, place: usize) -> &Stream<P> {
+        &self.streams[place]
+    }
+}
+
+impl<P: Peer> IndexMut<usize> for Table<P> {
+    fn index_mut(&mut self, place: usize) -> &mut Stream<P> {
+        if self.open != Some(place) {
+            self.closed = self.usage().combine(Usage::of(&self.streams[place]), |a, b| a - b);
+            self.open = Some(place);
+            if !mem::replace(&mut self.is_touched[place], true) {
+                self.touched.push(place);
+            }
+        }
+        &mut self.streams[place]
+    }
+}
+
+impl<P: Peer> PartialEq for Table<P> {
+    fn eq(&self, other: &Self) -> bool {
+        self.streams == other.streams
+    }
+}
+
+impl<P: Peer> Eq for Table<P> {}
+
+impl<P: Peer> Hash for Table<P> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.streams.hash(state);
+    }
+}
+
+impl<P: Peer> fmt::Debug for Table<P> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.streams.fmt(f)
+    }
+}
