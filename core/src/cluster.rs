@@ -24,6 +24,8 @@ mod leaving;
 mod member;
 mod metrics;
 mod notices;
+mod path;
+mod paths;
 mod processing;
 mod queue;
 mod readiness;

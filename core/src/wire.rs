@@ -222,7 +222,7 @@ pub(crate) fn decode_header<'a>(
     label: &Label,
     datagram: &'a Bytes,
 ) -> Result<(Header, Reader<'a>), Malformed> {
-    let mut frame = Reader { datagram, at: 0 };
+    let mut frame = Reader::new(datagram);
     let magic = frame.take(MAGIC.len()).map_err(|_| Malformed::Foreign)?;
     if magic != MAGIC {
         return Err(Malformed::Foreign);
@@ -283,6 +283,10 @@ pub struct Reader<'a> {
 }
 
 impl<'a> Reader<'a> {
+    pub(crate) fn new(datagram: &'a Bytes) -> Self {
+        Self { datagram, at: 0 }
+    }
+
     /// How many bytes are left.
     #[must_use]
     pub fn remaining(&self) -> usize {

@@ -26,6 +26,9 @@ pub(super) struct Backpressure {
     backlog: usize,
     /// When the senders stop waiting for this node.
     stalled_at: Option<Duration>,
+    /// Whether an event was read since the machine last heard of that, and when it may hear of it again.
+    has_read: bool,
+    next_renewal: Duration,
     /// When a blocked sender of this node counts as deadlocked, unless an event is read before.
     deadlocked_at: Option<Duration>,
 }
@@ -37,6 +40,7 @@ impl Endpoint {
     pub fn set_backlog(&mut self, bytes: usize) {
         if bytes < self.backpressure.backlog {
             self.on_event_read();
+            self.backpressure.has_read = true;
         }
         self.backpressure.backlog = bytes;
     }
@@ -44,6 +48,8 @@ impl Endpoint {
     /// A deadlock is reported until the node resumes. Otherwise each event would take a stall timeout.
     pub(super) fn on_event_read(&mut self) {
         self.backpressure.deadlocked_at.take_if(|at| *at > self.now);
+        // An event that is polled may only move to the application's queue.
+        self.backpressure.has_read |= self.backpressure.backlog == 0;
     }
 
     /// Whether a message of this node can be sent, given whether it fits.
@@ -76,11 +82,23 @@ impl Endpoint {
             self.backpressure.stalled_at =
                 paused.then(|| self.now.saturating_add(self.config.stall_timeout));
             self.backpressure.deadlocked_at = None;
+            self.backpressure.has_read = false;
             self.request(Request::accept(!paused));
+        } else if self.is_reading_slowly() {
+            self.backpressure.has_read = false;
+            self.backpressure.next_renewal = self.now + self.config.gossip_interval / 2;
+            self.backpressure.stalled_at = Some(self.now.saturating_add(self.config.stall_timeout));
+            self.request(Request::accept(false));
         }
         if self.backpressure.stalled_at.take_if(|at| *at <= self.now).is_some() {
             self.warn(Warning::SlowConsumer);
         }
+    }
+
+    /// The senders wait for an application that is behind, as long as it reads. An overlay cannot tell them.
+    fn is_reading_slowly(&self) -> bool {
+        let Backpressure { has_read, next_renewal, .. } = self.backpressure;
+        self.metrics.paused && has_read && next_renewal <= self.now && self.config.overlay.is_none()
     }
 
     pub(super) fn must_discard(&self) -> bool {

@@ -15,6 +15,7 @@ use super::inbound::Inbound;
 use super::joining::Joining;
 use super::keys::KeyJobs;
 use super::leaving::Departure;
+use super::paths::{self, Paths};
 use super::processing::Processing;
 use super::readiness::Connectivity;
 use super::recent::Recent;
@@ -80,6 +81,7 @@ pub struct Endpoint {
     pub(super) system_time: Duration,
     next_review: Duration,
 
+    pub(super) paths: Paths,
     pub(super) inbound: Inbound,
     pub(super) events: EventQueue,
     pub(super) backpressure: Backpressure,
@@ -122,6 +124,7 @@ impl Endpoint {
             now,
             system_time: Duration::from_millis(id.epoch().0),
             next_review: now,
+            paths: Paths::new(&config),
             inbound: Inbound::default(),
             events: EventQueue::default(),
             backpressure: Backpressure::default(),
@@ -139,6 +142,7 @@ impl Endpoint {
             metrics: Metrics::default(),
             config,
         };
+        endpoint.driver.divert(paths::is_diverted);
         endpoint.set_key_storage(Storage::Application);
         endpoint.handle_timeout(now);
         endpoint
@@ -173,6 +177,7 @@ impl Endpoint {
         self.driver.handle_timeout(self.now);
         self.drain();
         self.handle_processing_timeout();
+        self.handle_path_timeouts();
         // Timers of the machine wake the node at least this often.
         if self.next_query <= self.now {
             self.next_query = self.now + self.config.gossip_interval * 3 / 4;
@@ -195,6 +200,7 @@ impl Endpoint {
             self.departure.deadline(),
             self.joining.deadline().filter(|_| !self.is_leaving()),
             self.processing.deadline,
+            self.paths.deadline(),
             Some(self.next_review),
         ];
         deadlines.into_iter().flatten().min().filter(|_| !self.is_closed())
@@ -202,6 +208,9 @@ impl Endpoint {
 
     /// The next datagram to send. Pass 1, unless the socket has segmentation offload.
     pub fn poll_transmit(&mut self, max_datagrams: usize) -> Option<Transmit<'_>> {
+        if !self.is_closed() {
+            self.flush_paths();
+        }
         self.driver.poll_transmit(max_datagrams)
     }
 
@@ -388,10 +397,10 @@ impl Endpoint {
         self.connectivity.is_isolated = self.is_isolated(&members);
         self.review_recent(&members);
         self.roster.replace(members);
+        self.paths.review(self.now, |id| self.driver.node().neighborhood.contains(id));
         self.departure.newcomers.retain(|id| self.roster.get(*id).is_some());
-        let streams = self.driver.node().protocol.delivery.streams.streams();
-        let has_stream = |id| streams.iter().any(|stream| stream.origin == id);
-        self.duplicates.forget(|id| self.roster.get(id).is_some() || has_stream(id));
+        let streams = &self.driver.node().protocol.delivery.streams;
+        self.duplicates.forget(|id| self.roster.get(id).is_some() || streams.stream(id).is_some());
     }
 }
 

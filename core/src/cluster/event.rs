@@ -146,6 +146,19 @@ pub enum Warning {
     /// A member answers only indirect probes.
     #[error("other nodes reach {0}, and this one does not; check firewalls and routes")]
     NoDirectPath(Member),
+    /// The path to a member loses large datagrams, and carries small ones. Broadcasts go on in
+    /// fragments. At most once in ten minutes for each size.
+    #[error(
+        "the path to {to} drops datagrams of about {bytes} bytes, so messages are sent in fragments; \
+         check its MTU, or lower max_datagram on all nodes"
+    )]
+    #[non_exhaustive]
+    LargeDatagramsLost {
+        /// The member.
+        to: Member,
+        /// The size of what was lost, without headers.
+        bytes: usize,
+    },
     /// The datagrams of this node arrive from this address, which it does not advertise.
     #[error("another node sees this one at {0}; check the advertised address, and NAT")]
     SeenAt(SocketAddr),

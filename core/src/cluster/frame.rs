@@ -5,19 +5,21 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::path::Packet;
 use crate::SocketPeer;
 use crate::protocols::reach;
 use crate::stacks::standard::Message;
 use crate::wire::{Malformed, Reader, Wire, Writer};
 
-/// The tag after those of the machine's layers.
+/// The tags after those of the machine's layers.
 const EXTENSION: u8 = 3;
+const PATH: u8 = 4;
 
 #[derive(Clone, PartialEq, Debug)]
-#[expect(clippy::large_enum_variant, reason = "nearly all frames are of the machine")]
 pub(super) enum Frame {
     Machine(Message<SocketPeer>),
     Extension(Extension),
+    Path(Packet),
 }
 
 /// New variants go to the end.
@@ -71,13 +73,20 @@ impl Wire for Frame {
                 frame.byte(EXTENSION);
                 frame.value(extension);
             }
+            Self::Path(packet) => {
+                frame.byte(PATH);
+                packet.encode(frame);
+            }
         }
     }
 
     fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
-        match frame.take_if(EXTENSION) {
-            true => frame.value().map(Self::Extension),
-            false => Message::decode(frame).map(Self::Machine),
+        if frame.take_if(PATH) {
+            Packet::decode(frame).map(Self::Path)
+        } else if frame.take_if(EXTENSION) {
+            frame.value().map(Self::Extension)
+        } else {
+            Message::decode(frame).map(Self::Machine)
         }
     }
 }

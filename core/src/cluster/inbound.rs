@@ -31,13 +31,22 @@ impl Inbound {
     pub(super) fn is_empty(&self) -> bool {
         self.waiting.is_empty()
     }
+
+    /// Whether paths should take no more chunks. Those that they have taken still find room.
+    pub(super) fn is_full(&self) -> bool {
+        self.waiting.len() >= CAPACITY / 2
+    }
 }
 
 impl Endpoint {
     pub(super) fn receive(&mut self, from: SocketPeer, frame: Frame) {
         match frame {
             Frame::Machine(message) => self.receive_message(from, message),
-            Frame::Extension(Extension::Status(status)) => self.on_status(from, status),
+            Frame::Path(packet) => self.on_packet(from, packet),
+            Frame::Extension(Extension::Status(status)) => {
+                self.paths.open(self.now, from);
+                self.on_status(from, status);
+            }
             Frame::Extension(Extension::Processing(message)) => {
                 self.process(Event::Message { from, message });
             }
@@ -49,6 +58,9 @@ impl Endpoint {
     }
 
     pub(super) fn receive_message(&mut self, from: SocketPeer, mut message: Message<SocketPeer>) {
+        if !self.observe(from, &message) {
+            return;
+        }
         if let Message::Neighbors(List(message)) = &mut message
             && !self.on_list_message(from, message)
         {

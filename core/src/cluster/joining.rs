@@ -127,6 +127,7 @@ impl Endpoint {
         match message.kind {
             Kind::Ping { number: ANNOUNCEMENT, prober: None } if self.list().is_some() => {
                 message.kind = Kind::News;
+                self.paths.open(self.now, from);
                 self.send_extension(&[from], Extension::Status(self.status()));
             }
             Kind::Ack { number: ANNOUNCEMENT, prober: None } => {

@@ -161,6 +161,7 @@ impl Endpoint {
                 self.ask_lagging();
             }
             if latest <= self.now || earliest <= self.now && (self.is_idle() || self.is_alone()) {
+                self.flush_paths();
                 self.request(Request::leave());
                 self.departure.phase = Phase::Announcing { latest: self.now + LINGER };
             }

@@ -32,6 +32,9 @@ const MAX_TIMERS: usize = 64;
 /// The most notices that wait to be polled. Our choice: far more than one step reports.
 const MAX_NOTICES: usize = 1 << 20;
 
+/// The number of diverted messages from which they should be sent. Our choice: they fill the transmit queue.
+const MAX_DIVERTED: usize = 256;
+
 /// The time between two calls of [`Sessions::tick`].
 const HANDSHAKE_TICK: Duration = Duration::from_millis(100);
 
@@ -55,6 +58,9 @@ pub struct Driver<X: Protocol<SocketPeer>> {
     /// The memory that the payloads of received frames share.
     frames: BytesMut,
     outbound: Outbound,
+    /// Selects the messages that the caller sends itself.
+    is_diverted: fn(&X::Message) -> bool,
+    diverted: VecDeque<(SocketPeer, X::Message)>,
     notices: VecDeque<X::Notice>,
     mismatches: Mismatches,
     dropped: Option<Dropped>,
@@ -93,6 +99,8 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
             gate,
             frames: BytesMut::new(),
             outbound: Outbound::new(config, epoch),
+            is_diverted: |_| false,
+            diverted: VecDeque::new(),
             notices: VecDeque::new(),
             mismatches: Mismatches::default(),
             dropped: None,
@@ -131,6 +139,15 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         self.arm_handshake_timer(now);
     }
 
+    /// From now on, these messages of the machine go to [`poll_diverted`](Self::poll_diverted).
+    pub(crate) fn divert(&mut self, is_diverted: fn(&X::Message) -> bool) {
+        self.is_diverted = is_diverted;
+    }
+
+    pub(crate) fn poll_diverted(&mut self) -> Option<(SocketPeer, X::Message)> {
+        self.diverted.pop_front()
+    }
+
     /// Fires the timers that are due. An early call does nothing.
     pub fn handle_timeout(&mut self, now: Duration) {
         if self.handshake_deadline.take_if(|deadline| *deadline <= now).is_some() {
@@ -161,7 +178,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
     /// Whether so much is queued that a caller that batches events should transmit before the next one.
     #[must_use]
     pub fn should_transmit(&self) -> bool {
-        self.outbound.queue.is_above_high_water()
+        self.outbound.queue.is_above_high_water() || self.diverted.len() >= MAX_DIVERTED
     }
 
     /// Corrects the counters after the last [`Transmit`] has failed. To the machine, its datagrams are lost.
@@ -266,6 +283,9 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         work.undone_changes += u64::from(effects.undone_changes());
         for effect in effects.drain() {
             match effect {
+                Effect::Send { to, message } if (self.is_diverted)(&message) => {
+                    self.diverted.extend(to.iter().map(|to| (*to, X::Message::clone(&message))));
+                }
                 Effect::Send { to, message } => {
                     outbound.send(sessions, MAGIC, &to, &message, outgoing)
                 }

@@ -1,0 +1,99 @@
+//! The congestion window, and pacing (RFC 9002, 7).
+//!
+//! The window shrinks to 0.7 and grows by 0.53 datagrams in a round trip. This takes the same share of a
+//! link as Reno does (RFC 9438, 4.3), and keeps a link with a short queue busier. While a queue is
+//! building up, it grows at half of this rate: a cluster sends many flows through the same link.
+
+use core::time::Duration;
+
+use super::{GRANULARITY, Rtt};
+
+/// The window of a new path, and the longest burst, in datagrams.
+const INITIAL: usize = 10;
+
+/// The smallest window, in datagrams.
+const MINIMUM: usize = 2;
+
+/// Larger datagrams count as several of this size.
+const DATAGRAM: usize = 1500;
+
+pub(super) struct Congestion {
+    datagram: usize,
+    /// In bytes.
+    window: usize,
+    slow_start_threshold: usize,
+    /// The bytes that were acknowledged since the window last grew.
+    acknowledged: usize,
+    /// Losses of earlier transmissions than this one are accounted for.
+    recovery: u64,
+    /// When the pacer has sent all that it was given.
+    idle_at: Duration,
+}
+
+impl Congestion {
+    pub(super) fn new(max_datagram: usize) -> Self {
+        let datagram = max_datagram.min(DATAGRAM);
+        Self {
+            datagram,
+            window: INITIAL * datagram,
+            slow_start_threshold: usize::MAX,
+            acknowledged: 0,
+            recovery: 0,
+            idle_at: Duration::ZERO,
+        }
+    }
+
+    /// When a datagram may be sent, unless the window is full.
+    pub(super) fn release(&self, in_flight: usize, rtt: Duration) -> Option<Duration> {
+        let burst = self.time_for(INITIAL * self.datagram, rtt).max(2 * GRANULARITY);
+        (in_flight < self.window).then(|| self.idle_at.saturating_sub(burst))
+    }
+
+    pub(super) fn on_sent(&mut self, now: Duration, bytes: usize, rtt: Duration) {
+        self.idle_at = self.idle_at.max(now) + self.time_for(bytes, rtt);
+    }
+
+    /// The window grows only while it is used: `in_flight` is the amount before the acknowledgement.
+    pub(super) fn on_acknowledged(
+        &mut self,
+        serial: u64,
+        bytes: usize,
+        in_flight: usize,
+        rtt: &Rtt,
+    ) {
+        if serial < self.recovery || 2 * in_flight < self.window {
+            return;
+        }
+        if self.window < self.slow_start_threshold {
+            self.window += bytes;
+            return;
+        }
+        self.acknowledged += bytes;
+        if self.acknowledged >= self.window {
+            self.acknowledged -= self.window;
+            self.window += self.datagram * 53 / if rtt.shows_queue() { 200 } else { 100 };
+        }
+    }
+
+    /// The transmission `serial` was lost, and `next` is the first that has not been made.
+    pub(super) fn on_lost(&mut self, serial: u64, next: u64) {
+        if serial >= self.recovery {
+            self.window = (self.window * 7 / 10).max(MINIMUM * self.datagram);
+            (self.slow_start_threshold, self.acknowledged) = (self.window, 0);
+            self.recovery = next;
+        }
+    }
+
+    /// Nothing has arrived for several probe timeouts.
+    pub(super) fn on_persistent_congestion(&mut self) {
+        self.slow_start_threshold = self.slow_start_threshold.min(self.window).max(self.window / 2);
+        self.window = MINIMUM * self.datagram;
+    }
+
+    /// The rate is a window in a round trip, and a margin for it to grow.
+    fn time_for(&self, bytes: usize, rtt: Duration) -> Duration {
+        let quarters = if self.window < self.slow_start_threshold { 8 } else { 5 };
+        let nanos = (rtt.as_nanos() as u64).saturating_mul(4 * bytes as u64);
+        Duration::from_nanos(nanos / (quarters * self.window as u64))
+    }
+}

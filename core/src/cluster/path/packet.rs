@@ -1,0 +1,134 @@
+//! The wire format of a path. All numbers are varints.
+//!
+//! ```text
+//! flags
+//! if flags & 1:  next, echo, delay in µs, list of (gap, length)   an acknowledgement
+//! if flags & 2:  serial                                           asks for an acknowledgement
+//! if flags & 4:  number, number − floor, fragment flags, bytes    a chunk
+//! ```
+
+use core::ops::Range;
+use core::time::Duration;
+
+use arrayvec::ArrayVec;
+use bytes::Bytes;
+
+use super::WINDOW;
+use crate::rumor::MAX_PAYLOAD;
+use crate::wire::{Malformed, Reader, Wire, Writer};
+
+/// The most ranges in an acknowledgement.
+pub(super) const RANGES: usize = 16;
+
+/// The most bytes besides those of a chunk and an acknowledgement, with the tag of the frame.
+pub(super) const OVERHEAD: usize = 1 + 1 + 9 + 9 + 2 + 1 + 3;
+
+/// No path sends that many.
+const LAST: u64 = 1 << 62;
+
+#[derive(Clone, PartialEq, Debug, Default)]
+pub(in crate::cluster) struct Packet {
+    pub(in crate::cluster) ack: Option<Ack>,
+    /// Counts the transmissions, so that an acknowledgement shows which of them has arrived.
+    pub(in crate::cluster) serial: Option<u64>,
+    pub(in crate::cluster) data: Option<Data>,
+}
+
+#[derive(Clone, PartialEq, Debug)]
+pub(in crate::cluster) struct Ack {
+    /// The chunks before this number have arrived, or were skipped.
+    pub(super) next: u64,
+    /// The serial of the latest packet, and the time since its arrival.
+    pub(super) echo: u64,
+    pub(super) delay: Duration,
+    /// Later chunks that have arrived, in order.
+    pub(super) ranges: ArrayVec<Range<u64>, RANGES>,
+}
+
+#[derive(Clone, PartialEq, Debug)]
+pub(in crate::cluster) struct Data {
+    pub(super) number: u64,
+    /// No chunk before this number will be sent again.
+    pub(super) floor: u64,
+    pub(super) chunk: Chunk,
+}
+
+/// Encoded messages, or a fragment of one.
+#[derive(Clone, PartialEq, Debug)]
+pub(in crate::cluster) struct Chunk {
+    pub(super) is_first: bool,
+    pub(super) is_last: bool,
+    pub(super) bytes: Bytes,
+}
+
+impl Ack {
+    /// The most bytes of its encoding.
+    pub(super) fn size(&self) -> usize {
+        let varint = |number: u64| (number.max(1).ilog2() / 7 + 1) as usize;
+        varint(self.next) + varint(self.echo) + 5 + 1 + 4 * self.ranges.len()
+    }
+
+    fn encode(&self, frame: &mut Writer<'_>) {
+        let delay = u32::try_from(self.delay.as_micros()).unwrap_or(u32::MAX);
+        frame.value(&(self.next, self.echo, delay));
+        let mut end = self.next;
+        frame.list(&self.ranges, |frame, range| {
+            frame.value(&((range.start - end) as u16, (range.end - range.start) as u16));
+            end = range.end;
+        });
+    }
+
+    fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let (next, echo, delay) = (number(frame)?, number(frame)?, frame.value::<u32>()?);
+        let mut end = next;
+        let ranges = frame.short_list(|frame| {
+            let (gap, length): (u16, u16) = frame.value()?;
+            let start = end + u64::from(gap);
+            end = start + u64::from(length);
+            Ok(start..end)
+        })?;
+        Ok(Self { next, echo, delay: Duration::from_micros(delay.into()), ranges })
+    }
+}
+
+impl Data {
+    fn encode(&self, frame: &mut Writer<'_>) {
+        frame.value(&(self.number, self.number - self.floor));
+        frame.byte(u8::from(self.chunk.is_first) | u8::from(self.chunk.is_last) << 1);
+        frame.payload(&self.chunk.bytes);
+    }
+
+    fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let (number, lead, flags) = (number(frame)?, frame.number()?, frame.byte()?);
+        if lead > number || lead >= WINDOW || flags > 3 {
+            return Err(Malformed::Garbled);
+        }
+        let bytes = frame.payload(MAX_PAYLOAD)?;
+        let chunk = Chunk { is_first: flags & 1 != 0, is_last: flags & 2 != 0, bytes };
+        Ok(Self { number, floor: number - lead, chunk })
+    }
+}
+
+fn number(frame: &mut Reader<'_>) -> Result<u64, Malformed> {
+    Some(frame.number()?).filter(|number| *number < LAST).ok_or(Malformed::Garbled)
+}
+
+impl Wire for Packet {
+    fn encode(&self, frame: &mut Writer<'_>) {
+        let [ack, serial, data] =
+            [self.ack.is_some(), self.serial.is_some(), self.data.is_some()].map(u8::from);
+        frame.byte(ack | serial << 1 | data << 2);
+        self.ack.iter().for_each(|ack| ack.encode(frame));
+        self.serial.iter().for_each(|serial| frame.number(*serial));
+        self.data.iter().for_each(|data| data.encode(frame));
+    }
+
+    fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let flags = Some(frame.byte()?).filter(|flags| *flags < 8).ok_or(Malformed::Garbled)?;
+        Ok(Self {
+            ack: (flags & 1 != 0).then(|| Ack::decode(frame)).transpose()?,
+            serial: (flags & 2 != 0).then(|| number(frame)).transpose()?,
+            data: (flags & 4 != 0).then(|| Data::decode(frame)).transpose()?,
+        })
+    }
+}

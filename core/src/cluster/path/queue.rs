@@ -1,0 +1,47 @@
+//! The messages that wait for the congestion window: acknowledgements first, then the origins in turns.
+
+use alloc::collections::{BTreeMap, VecDeque};
+
+use super::Message;
+use crate::SocketPeer;
+
+#[derive(Default)]
+pub(super) struct Queue {
+    control: VecDeque<Message>,
+    /// By origin and number, so a segment that is requested again waits only once.
+    segments: BTreeMap<(SocketPeer, u64), Message>,
+    /// The origin that had the latest turn.
+    served: Option<SocketPeer>,
+}
+
+impl Queue {
+    pub(super) fn len(&self) -> usize {
+        self.control.len() + self.segments.len()
+    }
+
+    pub(super) fn push(&mut self, message: Message) {
+        match message {
+            Message::Part { origin, number, .. } => {
+                drop(self.segments.insert((origin, number), message))
+            }
+            _ => self.control.push_back(message),
+        }
+    }
+
+    /// Removes the next message if `take` accepts it.
+    pub(super) fn pop_if(&mut self, take: impl FnOnce(&Message) -> bool) -> bool {
+        if let Some(message) = self.control.front() {
+            return take(message) && self.control.pop_front().is_some();
+        }
+        let later = self.served.and_then(|origin| self.segments.range((origin, u64::MAX)..).next());
+        let next = later.or_else(|| self.segments.first_key_value());
+        let Some((&key, _)) = next.filter(|(_, message)| take(message)) else { return false };
+        self.served = Some(key.0);
+        self.segments.remove(&key).is_some()
+    }
+
+    /// The peer needs no segment of this origin before `next`.
+    pub(super) fn cancel(&mut self, origin: SocketPeer, next: u64) {
+        self.segments.extract_if((origin, 0)..(origin, next), |_, _| true).for_each(drop);
+    }
+}

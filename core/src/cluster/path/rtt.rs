@@ -1,0 +1,70 @@
+//! The estimate of a round-trip time (RFC 9002, 5).
+
+use core::time::Duration;
+
+use super::{ACK_DELAY, GRANULARITY};
+
+#[derive(Clone, Copy, Debug)]
+pub(in crate::cluster) struct Rtt {
+    smoothed: Duration,
+    variation: Duration,
+    latest: Duration,
+    least: Duration,
+    is_measured: bool,
+}
+
+/// Our choice: a third of RFC 9002's, since an early probe costs one datagram.
+impl Default for Rtt {
+    fn default() -> Self {
+        let smoothed = Duration::from_millis(100);
+        Self {
+            smoothed,
+            variation: smoothed / 2,
+            latest: smoothed,
+            least: smoothed,
+            is_measured: false,
+        }
+    }
+}
+
+impl Rtt {
+    /// The same values as a guess for another path, which its first sample replaces.
+    pub(in crate::cluster) fn as_guess(self) -> Self {
+        Self { is_measured: false, ..self }
+    }
+
+    pub(in crate::cluster) fn update(&mut self, sample: Duration) {
+        self.latest = sample;
+        if core::mem::replace(&mut self.is_measured, true) {
+            self.variation = (3 * self.variation + self.smoothed.abs_diff(sample)) / 4;
+            self.smoothed = (7 * self.smoothed + sample) / 8;
+            self.least = self.least.min(sample);
+        } else {
+            (self.smoothed, self.variation, self.least) = (sample, sample / 2, sample);
+        }
+    }
+
+    pub(in crate::cluster) fn measured(&self) -> Option<Duration> {
+        self.is_measured.then_some(self.smoothed)
+    }
+
+    pub(super) fn smoothed(&self) -> Duration {
+        self.smoothed
+    }
+
+    /// Whether datagrams wait in a queue on their way. The margin is that of HyStart++ (RFC 9406, 4.3).
+    pub(super) fn shows_queue(&self) -> bool {
+        self.smoothed > self.least + (self.least / 8).clamp(4 * GRANULARITY, 16 * GRANULARITY)
+    }
+
+    /// After this time a chunk counts as lost, if a later one has arrived. The allowance for reordering
+    /// is that of RFC 8985, or the jitter of the path.
+    pub(super) fn loss_delay(&self) -> Duration {
+        let reordering = (self.smoothed / 4).max(2 * self.variation).max(GRANULARITY);
+        self.smoothed.max(self.latest) + reordering
+    }
+
+    pub(super) fn probe_timeout(&self) -> Duration {
+        self.smoothed + (4 * self.variation).max(GRANULARITY) + ACK_DELAY + 2 * GRANULARITY
+    }
+}

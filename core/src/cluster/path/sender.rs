@@ -1,0 +1,382 @@
+//! The sending end of a path: it cuts chunks, and retransmits those that are lost (RFC 9002, 6).
+
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+
+use super::congestion::Congestion;
+use super::packet::{Ack, Data, OVERHEAD};
+use super::queue::Queue;
+use super::{ACK_DELAY, Chunk, Message, Packet, Rtt, WINDOW};
+use crate::SocketPeer;
+use crate::wire::encode_message;
+
+/// The headers of IP, UDP and a frame, about. The window counts them.
+const HEADERS: usize = 80;
+
+/// Probes are at most this far apart, unless a round trip takes longer.
+const LONGEST_BACKOFF: Duration = Duration::from_secs(1);
+
+/// After this number of probe timeouts the window collapses (RFC 9002, 7.6.1).
+const PERSISTENT: u8 = 3;
+
+/// After this number of probe timeouts the path is given up. That takes 2 to 8 seconds.
+const GIVE_UP: u8 = 8;
+
+/// A path drops large datagrams if they are lost this often in a row, while small ones arrive. At a
+/// loss of 30 %, chance does that once in two million times.
+const BLACK_HOLE: u8 = 12;
+
+/// Any path carries chunks of this length.
+const SMALL: usize = 400;
+
+/// After this time, chunks of full length are tried again (RFC 8899, 5.1.1).
+const RAISE_INTERVAL: Duration = Duration::from_secs(600);
+
+pub(in crate::cluster) struct Sender {
+    pub(in crate::cluster) rtt: Rtt,
+    congestion: Congestion,
+    queue: Queue,
+    /// What is left of a message that is sent in fragments.
+    rest: Bytes,
+
+    /// The chunks from the first unacknowledged one on, and its number.
+    flight: VecDeque<Sent>,
+    floor: u64,
+    /// The bytes of those that are in flight, and the number of those that are lost.
+    in_flight: usize,
+    lost: usize,
+
+    /// The serial of the next transmission.
+    serial: u64,
+    sent_at: Duration,
+    /// A chunk is overtaken if it was sent before this serial, and has a number before this one.
+    overtaken: (u64, u64),
+    loss_deadline: Option<Duration>,
+    /// The probe timeouts since the latest acknowledgement.
+    timeouts: u8,
+    probe: Option<Probe>,
+
+    /// How often large chunks were lost since one arrived.
+    large_losses: u8,
+    /// The longest chunk on a path that drops larger ones, and until when.
+    reduced: Option<(usize, Duration)>,
+}
+
+struct Sent {
+    chunk: Chunk,
+    state: State,
+    /// Of the latest transmission.
+    serial: u64,
+    at: Duration,
+    is_repeated: bool,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum State {
+    InFlight,
+    Lost,
+    Acknowledged,
+}
+
+/// What a probe timeout sends: the first chunk again, and after that a datagram small enough for any path.
+#[derive(Clone, Copy, PartialEq)]
+enum Probe {
+    Chunk,
+    Ping,
+}
+
+/// The buffers that all paths share.
+#[derive(Default)]
+pub(in crate::cluster) struct Scratch {
+    encoded: Vec<u8>,
+    /// Chunks are slices of this. It is used again when they are acknowledged.
+    memory: BytesMut,
+}
+
+impl Scratch {
+    fn freeze(&mut self) -> Bytes {
+        if !self.memory.try_reclaim(self.encoded.len()) {
+            self.memory = BytesMut::with_capacity(self.encoded.len().max(16 << 10));
+        }
+        self.memory.extend_from_slice(&self.encoded);
+        self.memory.split().freeze()
+    }
+}
+
+impl Sent {
+    fn size(&self) -> usize {
+        self.chunk.bytes.len() + HEADERS
+    }
+}
+
+impl Sender {
+    /// `first` must exceed the numbers of all earlier paths to the same peer.
+    pub(in crate::cluster) fn new(first: u64, rtt: Rtt, max_datagram: usize) -> Self {
+        Self {
+            rtt,
+            congestion: Congestion::new(max_datagram),
+            queue: Queue::default(),
+            rest: Bytes::new(),
+            flight: VecDeque::new(),
+            floor: first,
+            in_flight: 0,
+            lost: 0,
+            serial: 0,
+            sent_at: Duration::ZERO,
+            overtaken: (0, 0),
+            loss_deadline: None,
+            timeouts: 0,
+            probe: None,
+            large_losses: 0,
+            reduced: None,
+        }
+    }
+
+    pub(in crate::cluster) fn push(&mut self, message: Message) {
+        self.queue.push(message);
+    }
+
+    /// The peer needs no segment of this origin before `next`.
+    pub(in crate::cluster) fn cancel(&mut self, origin: SocketPeer, next: u64) {
+        self.queue.cancel(origin, next);
+    }
+
+    /// The number of messages that wait for the window.
+    pub(in crate::cluster) fn queued(&self) -> usize {
+        self.queue.len()
+    }
+
+    /// The number of the next new chunk.
+    pub(in crate::cluster) fn next_number(&self) -> u64 {
+        self.floor + self.flight.len() as u64
+    }
+
+    /// Drops all that is not acknowledged, and frees the memory.
+    pub(in crate::cluster) fn clear(&mut self) {
+        self.queue = Queue::default();
+        self.abandon();
+    }
+
+    fn abandon(&mut self) {
+        (self.floor, self.flight, self.rest) = (self.next_number(), VecDeque::new(), Bytes::new());
+        (self.in_flight, self.lost, self.timeouts, self.large_losses) = (0, 0, 0, 0);
+        (self.loss_deadline, self.probe) = (None, None);
+    }
+
+    /// When there is something to do; `None` if all is acknowledged.
+    pub(in crate::cluster) fn deadline(&self) -> Option<Duration> {
+        self.timer().into_iter().chain(self.release()).min()
+    }
+
+    fn timer(&self) -> Option<Duration> {
+        let timeout = self.rtt.probe_timeout();
+        let backoff = (timeout * (1 << self.timeouts)).min(LONGEST_BACKOFF.max(timeout));
+        self.loss_deadline.or((self.in_flight > 0).then_some(self.sent_at + backoff))
+    }
+
+    /// When the next chunk may be sent, if there is one and the window has room.
+    fn release(&self) -> Option<Duration> {
+        let has_new = self.queue.len() > 0 || !self.rest.is_empty();
+        let has_chunk = self.lost > 0 || has_new && (self.flight.len() as u64) < WINDOW;
+        has_chunk.then(|| self.congestion.release(self.in_flight, self.rtt.smoothed()))?
+    }
+
+    /// Returns false if the peer has stopped answering. The path is then cleared.
+    pub(in crate::cluster) fn handle_timeout(&mut self, now: Duration) -> bool {
+        if self.timer().is_none_or(|deadline| deadline > now) {
+            return true;
+        } else if self.loss_deadline.is_some() {
+            self.detect_losses(now);
+            return true;
+        }
+        (self.timeouts, self.probe) = (self.timeouts + 1, Some(Probe::Chunk));
+        if self.timeouts == PERSISTENT && self.rtt.measured().is_some() {
+            self.congestion.on_persistent_congestion();
+        }
+        let is_given_up = self.timeouts > GIVE_UP;
+        if is_given_up {
+            self.clear();
+        }
+        !is_given_up
+    }
+
+    /// The next packet that may be sent now. `limit` is the most bytes of a packet.
+    pub(in crate::cluster) fn poll(
+        &mut self,
+        now: Duration,
+        limit: usize,
+        scratch: &mut Scratch,
+    ) -> Option<Packet> {
+        let index = match self.probe.take() {
+            Some(Probe::Ping) => return Some(self.packet(now, None)),
+            Some(Probe::Chunk) => {
+                let first = self.flight.front()?;
+                let is_suspect = first.is_repeated && first.chunk.bytes.len() > SMALL;
+                self.probe = is_suspect.then_some(Probe::Ping);
+                0
+            }
+            None if self.release()? > now => return None,
+            None if self.lost > 0 => self.flight.iter().position(|it| it.state == State::Lost)?,
+            None => {
+                let chunk = self.cut(self.chunk_limit(now, limit), scratch);
+                let state = State::Lost;
+                self.flight.push_back(Sent {
+                    chunk,
+                    state,
+                    serial: u64::MAX,
+                    at: now,
+                    is_repeated: false,
+                });
+                self.lost += 1;
+                self.flight.len() - 1
+            }
+        };
+        let sent = &mut self.flight[index];
+        if sent.state == State::Lost {
+            (self.in_flight, self.lost) = (self.in_flight + sent.size(), self.lost - 1);
+        }
+        sent.is_repeated = sent.serial < self.serial;
+        (sent.state, sent.serial, sent.at) = (State::InFlight, self.serial, now);
+        self.congestion.on_sent(now, sent.size(), self.rtt.smoothed());
+        let (number, chunk) = (self.floor + index as u64, sent.chunk.clone());
+        Some(self.packet(now, Some(Data { number, floor: self.floor, chunk })))
+    }
+
+    fn packet(&mut self, now: Duration, data: Option<Data>) -> Packet {
+        (self.serial, self.sent_at) = (self.serial + 1, now);
+        Packet { ack: None, serial: Some(self.serial - 1), data }
+    }
+
+    fn chunk_limit(&self, now: Duration, limit: usize) -> usize {
+        let reduced = self.reduced.filter(|(_, until)| now < *until);
+        reduced.map_or(limit - OVERHEAD, |(length, _)| length)
+    }
+
+    /// Whether the acknowledgement fits into the packet.
+    pub(in crate::cluster) fn fits(
+        &self,
+        now: Duration,
+        limit: usize,
+        packet: &Packet,
+        ack: &Ack,
+    ) -> bool {
+        let length = packet.data.as_ref().map_or(0, |data| data.chunk.bytes.len());
+        length + ack.size() <= self.chunk_limit(now, limit)
+    }
+
+    /// As many whole messages as fit, or the next fragment of one that does not.
+    fn cut(&mut self, limit: usize, scratch: &mut Scratch) -> Chunk {
+        let is_first = self.rest.is_empty();
+        if is_first {
+            let encoded = &mut scratch.encoded;
+            encoded.clear();
+            while self.queue.pop_if(|message| append(message, encoded, limit)) {}
+            self.rest = scratch.freeze();
+        }
+        let length = self.rest.len().min(limit);
+        let bytes = if length < self.rest.len() {
+            self.rest.split_to(length)
+        } else {
+            core::mem::take(&mut self.rest)
+        };
+        Chunk { is_first, is_last: self.rest.is_empty(), bytes }
+    }
+
+    /// Returns the sample of the round-trip time, if there is one.
+    pub(in crate::cluster) fn on_ack(&mut self, now: Duration, ack: &Ack) -> Option<Duration> {
+        if ack.next > self.next_number() {
+            // The peer has had later chunks under this node's name, and would ignore these.
+            self.abandon();
+            self.floor = ack.next;
+        }
+        if ack.echo >= self.serial {
+            return None;
+        }
+        let (in_flight, mut sample) = (self.in_flight, None);
+        let (floor, end) = (self.floor, self.next_number());
+        for range in [0..ack.next].iter().chain(&ack.ranges) {
+            for number in range.start.max(floor)..range.end.min(end) {
+                let sent = &mut self.flight[(number - floor) as usize];
+                match core::mem::replace(&mut sent.state, State::Acknowledged) {
+                    State::Acknowledged => continue,
+                    State::Lost => self.lost -= 1,
+                    State::InFlight => self.in_flight -= sent.size(),
+                }
+                self.congestion.on_acknowledged(sent.serial, sent.size(), in_flight, &self.rtt);
+                if sent.chunk.bytes.len() > SMALL {
+                    self.large_losses = 0;
+                }
+                if sent.serial == ack.echo {
+                    sample = Some((now - sent.at).saturating_sub(ack.delay.min(2 * ACK_DELAY)));
+                }
+            }
+        }
+        while self.flight.pop_front_if(|sent| sent.state == State::Acknowledged).is_some() {
+            self.floor += 1;
+        }
+        sample.inspect(|sample| self.rtt.update(*sample));
+        if ack.echo >= self.overtaken.0 {
+            let reported = ack.ranges.last().filter(|_| ack.ranges.is_full());
+            self.overtaken = (ack.echo, reported.map_or(u64::MAX, |range| range.end));
+        }
+        (self.timeouts, self.probe) = (0, None);
+        self.detect_losses(now);
+        sample
+    }
+
+    /// A chunk is lost if a later transmission has arrived, and reordering would have ended by now.
+    fn detect_losses(&mut self, now: Duration) {
+        let ((serial, end), delay) = (self.overtaken, self.rtt.loss_delay());
+        let mut is_large = false;
+        self.loss_deadline = None;
+        for (sent, _) in self.flight.iter_mut().zip(self.floor..end) {
+            if sent.serial >= serial && !sent.is_repeated {
+                break;
+            } else if sent.serial >= serial || sent.state != State::InFlight {
+                continue;
+            }
+            let deadline = sent.at + delay;
+            if deadline > now {
+                self.loss_deadline = Some(self.loss_deadline.unwrap_or(deadline).min(deadline));
+                continue;
+            }
+            sent.state = State::Lost;
+            (self.in_flight, self.lost) = (self.in_flight - sent.size(), self.lost + 1);
+            self.congestion.on_lost(sent.serial, self.serial);
+            is_large |= sent.chunk.bytes.len() > SMALL && sent.is_repeated;
+        }
+        self.large_losses = self.large_losses.saturating_add(is_large.into());
+    }
+
+    /// If the path has turned out to drop large datagrams, goes on with smaller ones. Returns the length
+    /// of the chunk that does not arrive.
+    pub(in crate::cluster) fn reduce(&mut self, now: Duration) -> Option<usize> {
+        if self.large_losses < BLACK_HOLE {
+            return None;
+        }
+        let missing = self.flight.iter().filter(|sent| sent.state != State::Acknowledged);
+        let length = missing.map(|sent| sent.chunk.bytes.len()).max()?;
+        self.reduced = Some(((length * 9 / 16).max(SMALL), now + RAISE_INTERVAL));
+        self.abandon();
+        Some(length)
+    }
+}
+
+/// Appends a message if it fits, or is the first.
+fn append(message: &Message, encoded: &mut Vec<u8>, limit: usize) -> bool {
+    let before = encoded.len();
+    if let Message::Part { part, .. } = message
+        && before > 0
+        && before + part.bytes().len() > limit
+    {
+        return false;
+    }
+    encode_message(message, encoded);
+    if before > 0 && encoded.len() > limit {
+        encoded.truncate(before);
+    }
+    encoded.len() > before
+}
