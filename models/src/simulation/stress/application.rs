@@ -7,7 +7,7 @@ use rumormill_core::cluster::{Event, Recipients, Requirement, SendError, Uncerta
 
 use super::coverage::Counter;
 use super::ledger::{Claim, Message};
-use super::process::{Pid, State};
+use super::process::{Pid, Process, State};
 use super::scenario::{Burst, Confirmation, Quorum};
 use super::violation::{Verdict, ensure};
 use super::world::World;
@@ -69,8 +69,11 @@ impl World<'_> {
         let ledger = &mut self.ledgers[pid];
         ledger.open += usize::from(claim.is_some());
         ledger.audience = if self.audiences.is_split { Default::default() } else { known };
-        ledger.latest = self.now;
+        for member in &ledger.audience {
+            ledger.first_owed.entry(*member).or_insert(ledger.messages.len() as u64);
+        }
         ledger.messages.push(Message {
+            sent: self.now,
             payload,
             claim,
             holders: Default::default(),
@@ -79,7 +82,8 @@ impl World<'_> {
         Ok(())
     }
 
-    /// While the network is calm, and a member reads, each other member may stall a sender once.
+    /// While the network is calm, and a member reads, each other member may stall a sender once. One that
+    /// reads slowly may do so for as long as it reads.
     fn judge_wait(&self, pid: Pid, waited: Duration, burst: Burst) -> Verdict {
         let config = &self.scenario.config;
         let limit = self.settling + config.stall_timeout * 2 * self.scenario.nodes as u32;
@@ -95,8 +99,12 @@ impl World<'_> {
                     && self.processes[*it].reads_at < since
             };
             let has_reader = self.audiences.of(pid).iter().any(is_reader);
+            let sets_the_pace = |it: Pid| {
+                let Process { time_per_message, reads_at, .. } = self.processes[it];
+                !time_per_message.is_zero() && reads_at >= since
+            };
             ensure!(
-                !has_reader,
+                !has_reader || self.members().any(sets_the_pace),
                 Progress,
                 "{} has been blocked for {waited:.1?}, although a member reads",
                 self.processes[pid].name
@@ -116,6 +124,7 @@ impl World<'_> {
                 }
                 Event::Missed { from, first, last, .. } => {
                     self.judge_order(pid, self.pid(from.id())?, *first, *last)?;
+                    self.judge_miss(pid, self.pid(from.id())?, *last)?;
                     self.coverage.add(Counter::Missed, last - first + 1);
                 }
                 Event::Acknowledged { sequence, by, .. } => {

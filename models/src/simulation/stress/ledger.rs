@@ -24,13 +24,14 @@ pub(super) struct Ledger {
     pub(super) open: usize,
     /// The members that a flush has to wait for.
     pub(super) audience: Pids,
-    /// When the latest message was sent.
-    pub(super) latest: Duration,
+    /// For each member, the first message that was sent when it had to be counted.
+    pub(super) first_owed: BTreeMap<Pid, u64>,
     /// When the process stopped.
     pub(super) ended: Option<Duration>,
 }
 
 pub(super) struct Message {
+    pub(super) sent: Duration,
     pub(super) payload: Bytes,
     pub(super) claim: Option<Claim>,
     /// The receivers that have it; for a claim of processing, those that have processed it.
@@ -102,6 +103,24 @@ impl World<'_> {
             Delivery,
             "{name} reports message {last} of {from}, which was never sent"
         );
+        Ok(())
+    }
+
+    /// The receiver reports messages up to `last` as missed. Only a fault since that one was sent, or a
+    /// full table of origins, excuses this.
+    pub(super) fn judge_miss(&self, receiver: Pid, sender: Pid, last: u64) -> Verdict {
+        let (member, origin) = (&self.processes[receiver], &self.processes[sender]);
+        let ledger = &self.ledgers[sender];
+        let is_over = |end: Duration, rest| {
+            end.is_zero() || end + rest <= ledger.messages[last as usize].sent
+        };
+        let is_owed = origin.is_running_member()
+            && ledger.first_owed.get(&receiver).is_some_and(|first| *first <= last)
+            && is_over(self.unreachable_until, self.settling)
+            && is_over(member.unread_until, self.scenario.config.stall_timeout)
+            && !self.may_lock_out
+            && member.endpoint.metrics().rejected_segments == 0;
+        ensure!(!is_owed, Stability, "{} misses message {last} of {}", member.name, origin.name);
         Ok(())
     }
 
@@ -177,14 +196,13 @@ impl World<'_> {
 
     pub(super) fn judge_departure(&mut self, sender: Pid) -> Verdict {
         let (process, ledger) = (&self.processes[sender], &self.ledgers[sender]);
-        if ledger.messages.is_empty() {
-            return Ok(());
-        } else if process.endpoint.flushed().is_err() {
+        let Some(latest) = ledger.messages.last() else { return Ok(()) };
+        if process.endpoint.flushed().is_err() {
             self.coverage.count(Counter::Unflushed);
             return Ok(());
         }
         self.coverage.count(Counter::Flushed);
-        let is_offered = self.now - ledger.latest
+        let is_offered = self.now - latest.sent
             < self.scenario.config.gossip_interval
                 * (self.scenario.config.limits.forget_after / 4).into();
         let members =

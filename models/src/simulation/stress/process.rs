@@ -35,6 +35,8 @@ pub(super) struct Process {
     pub(super) inbox: VecDeque<(Event, usize)>,
     pub(super) backlog: usize,
     pub(super) reads_at: Duration,
+    /// When the application last went on after it had stopped reading.
+    pub(super) unread_until: Duration,
     pub(super) time_per_message: Duration,
 }
 
@@ -75,6 +77,7 @@ impl Process {
             inbox: VecDeque::new(),
             backlog: 0,
             reads_at: Duration::ZERO,
+            unread_until: Duration::ZERO,
             time_per_message: Duration::ZERO,
         }
     }

@@ -108,6 +108,19 @@ pub(super) enum Quorum {
     AtLeast(u32),
 }
 
+impl Fault {
+    /// Whether all members stay reachable.
+    pub(super) fn is_mild(&self) -> bool {
+        match self {
+            Self::Loss { percent } => *percent <= 5,
+            Self::Delay(most) => *most <= Duration::from_millis(50),
+            Self::Bandwidth { kilobytes } => *kilobytes >= 1000,
+            Self::Duplication { .. } => true,
+            Self::Partition { .. } | Self::Block { .. } => false,
+        }
+    }
+}
+
 impl fmt::Display for Scenario {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (config, usual) = (&self.config, Config::default());

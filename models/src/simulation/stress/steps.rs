@@ -41,6 +41,9 @@ impl World<'_> {
                 self.network.begin(node, fault.clone(), now + *length);
                 self.audiences.disturb(now + *length);
                 self.excused += *length;
+                if !fault.is_mild() {
+                    self.unreachable_until = self.unreachable_until.max(now + *length);
+                }
             }
             (_, None) => {}
             (Action::Send(burst), Some(_)) => self.enqueue(node, *burst),
@@ -60,11 +63,13 @@ impl World<'_> {
                 process.paused_until = process.paused_until.max(now + *length);
                 self.audiences.disturb(now + *length);
                 self.excused += *length;
+                self.unreachable_until = self.unreachable_until.max(now + *length);
                 self.coverage.count(Counter::Paused);
             }
             (Action::StopReading(length), Some(pid)) => {
                 let process = &mut self.processes[pid];
                 process.reads_at = process.reads_at.max(now + *length);
+                process.unread_until = process.reads_at;
                 self.excused += *length;
             }
             (Action::ReadSlowly(time), Some(pid)) => self.processes[pid].time_per_message = *time,

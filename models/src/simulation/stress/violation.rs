@@ -23,6 +23,8 @@ pub enum Invariant {
     Recovery,
     /// The node does not panic.
     NoPanic,
+    /// While an origin runs, a member that stays reachable and keeps reading misses none of its messages.
+    Stability,
 }
 
 /// An invariant that does not hold.
@@ -61,6 +63,7 @@ impl fmt::Display for Invariant {
             Self::Limits => "memory stays within its limits",
             Self::Progress => "no member blocks a sender for long",
             Self::Recovery => "the cluster recovers after the faults",
+            Self::Stability => "a member that is reachable and reads misses nothing",
             Self::NoPanic => "the node does not panic",
         })
     }

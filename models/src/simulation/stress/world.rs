@@ -57,6 +57,8 @@ pub(super) struct World<'a> {
     pub(super) settling: Duration,
     /// When a member last started or stopped.
     pub(super) last_churn: Duration,
+    /// When the latest fault ends that may keep a member from being heard.
+    pub(super) unreachable_until: Duration,
     /// The total length of the faults so far.
     pub(super) excused: Duration,
     pub(super) coverage: Coverage,
@@ -105,6 +107,7 @@ impl<'a> World<'a> {
             audiences: Audiences::new(settling),
             settling,
             last_churn: Duration::ZERO,
+            unreachable_until: Duration::ZERO,
             excused: Duration::ZERO,
             coverage: Coverage::default(),
         }
