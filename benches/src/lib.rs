@@ -8,6 +8,8 @@ mod arrivals;
 mod identity;
 mod machines;
 mod station;
+pub mod testbed;
+pub mod workloads;
 
 pub use arrivals::Arrivals;
 pub use identity::Identity;

@@ -1,0 +1,351 @@
+//! Clusters of the node that ships, on a simulated network with delay, loss and a bottleneck.
+//!
+//! Time is simulated, and nodes take none of it. Deliveries are counted by the testbed, and not by the nodes.
+
+use std::cmp::Reverse;
+use std::collections::{BinaryHeap, VecDeque};
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use rand::rngs::Xoshiro256PlusPlus;
+use rand::{RngExt, SeedableRng};
+use rumormill_core::SocketPeer;
+use rumormill_core::bytes::Bytes;
+use rumormill_core::cluster::{Config, Endpoint, Event, Warning};
+
+use crate::Identity;
+
+/// The headers of IPv4 and UDP.
+const HEADERS: usize = 28;
+
+/// The network between the nodes.
+#[derive(Clone, Debug, Default)]
+pub struct Network {
+    /// The time from any node to any other.
+    pub delay: Duration,
+    /// A random further delay of up to this time, which reorders datagrams.
+    pub jitter: Duration,
+    /// The probability that a datagram is lost.
+    pub loss: f64,
+    /// A link on the way to node 0.
+    pub bottleneck: Option<Bottleneck>,
+    /// The longest packet that reaches node 0.
+    pub mtu: Option<usize>,
+}
+
+/// A link that drops what does not fit into its queue.
+#[derive(Clone, Copy, Debug)]
+pub struct Bottleneck {
+    /// In bits per second.
+    pub rate: f64,
+    /// The longest wait in its queue.
+    pub queue: Duration,
+}
+
+/// What has happened since the last [`Testbed::reset`].
+#[derive(Clone, Debug, Default)]
+pub struct Record {
+    /// The deliveries, and the messages that were reported as missed.
+    pub delivered: u64,
+    #[expect(missing_docs, reason = "see above")]
+    pub missed: u64,
+    /// The time from `broadcast` to each delivery.
+    pub latencies: Vec<Duration>,
+    /// The datagrams that were sent, and those that the network has lost or found too long.
+    pub datagrams: u64,
+    #[expect(missing_docs, reason = "see above")]
+    pub lost: u64,
+    /// The datagrams that came to the bottleneck, and those that it has dropped.
+    pub offered: u64,
+    #[expect(missing_docs, reason = "see above")]
+    pub dropped: u64,
+    /// The warnings of all nodes.
+    pub warnings: Vec<Warning>,
+}
+
+impl Record {
+    /// The latency that this share of the deliveries does not exceed.
+    pub fn latency(&mut self, share: f64) -> Duration {
+        let rank = ((self.latencies.len() - 1) as f64 * share).ceil() as usize;
+        *self.latencies.select_nth_unstable(rank).1
+    }
+}
+
+/// A cluster, and its network.
+#[derive(Debug)]
+pub struct Testbed {
+    /// It may change at any time.
+    pub network: Network,
+    /// What has happened.
+    pub record: Record,
+    now: Duration,
+    nodes: Vec<Node>,
+    events: BinaryHeap<Reverse<(Duration, u64, usize, Due)>>,
+    scheduled: u64,
+    link_idle_at: Duration,
+    random: Xoshiro256PlusPlus,
+}
+
+#[derive(Debug)]
+struct Node {
+    endpoint: Endpoint,
+    is_running: bool,
+    wakes_at: Duration,
+    /// The messages that the endpoint has not taken yet.
+    outbox: VecDeque<Bytes>,
+    /// When it took each of the others.
+    sent: Vec<Duration>,
+    /// For each origin: the next message, and the number of those delivered.
+    received: Vec<(u32, u32)>,
+    /// The time that the application takes for an event, and when it is done with the latest.
+    reading_time: Duration,
+    reads_at: Duration,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord, Debug)]
+enum Due {
+    Wake,
+    Datagram(SocketAddr, Vec<u8>),
+}
+
+fn id(node: usize) -> SocketPeer {
+    SocketPeer::numbered(node as u32 + 1)
+}
+
+fn node_at(address: SocketAddr) -> usize {
+    let IpAddr::V4(ip) = address.ip() else { unreachable!("all nodes have IPv4") };
+    (ip.to_bits() & 0xff_ffff) as usize - 1
+}
+
+impl Testbed {
+    /// A cluster whose members have all joined, with this delay and no other fault.
+    ///
+    /// # Panics
+    /// If they do not join within two minutes.
+    #[must_use]
+    pub fn new(size: usize, config: &Config, delay: Duration, seed: u64) -> Self {
+        let mut testbed = Self {
+            network: Network { delay, ..Network::default() },
+            record: Record::default(),
+            now: Duration::ZERO,
+            nodes: Vec::new(),
+            events: BinaryHeap::new(),
+            scheduled: 0,
+            link_idle_at: Duration::ZERO,
+            random: Xoshiro256PlusPlus::seed_from_u64(seed),
+        };
+        for _ in 0..size {
+            testbed.start(config);
+            testbed.run_for(Duration::from_millis(2));
+        }
+        let is_ready = |node: &Node| node.endpoint.readiness().is_ok();
+        let has_joined =
+            testbed.run_until(Duration::from_secs(120), |it| it.nodes.iter().all(is_ready));
+        assert!(has_joined, "the cluster has not formed");
+        testbed.run_for(Duration::from_secs(2));
+        testbed.reset();
+        testbed
+    }
+
+    /// Starts another node, which joins through the first.
+    ///
+    /// # Panics
+    /// If the settings are invalid.
+    pub fn start(&mut self, config: &Config) {
+        let (node, entropy) = (self.nodes.len(), self.random.random());
+        let builder = Endpoint::builder().config(config.clone()).seeds([id(0).address()]);
+        self.nodes.push(Node {
+            endpoint: builder.start(id(node), &entropy, self.now).expect("the settings are valid"),
+            is_running: true,
+            wakes_at: Duration::MAX,
+            outbox: VecDeque::new(),
+            sent: Vec::new(),
+            received: Vec::new(),
+            reading_time: Duration::ZERO,
+            reads_at: Duration::ZERO,
+        });
+        self.turn(node);
+    }
+
+    /// Begins a new [`Record`].
+    pub fn reset(&mut self) {
+        self.record = Record::default();
+    }
+
+    /// The simulated time.
+    #[must_use]
+    pub fn now(&self) -> Duration {
+        self.now
+    }
+
+    /// A node.
+    #[must_use]
+    pub fn endpoint(&self, node: usize) -> &Endpoint {
+        &self.nodes[node].endpoint
+    }
+
+    /// Broadcasts a message as soon as the node takes it. One that has stopped takes none.
+    pub fn send(&mut self, node: usize, payload: Bytes) {
+        self.nodes[node].outbox.push_back(payload);
+        self.turn(node);
+    }
+
+    /// Stops a node without a word.
+    pub fn crash(&mut self, node: usize) {
+        self.nodes[node].is_running = false;
+    }
+
+    /// Lets a node flush its messages and leave.
+    pub fn leave(&mut self, node: usize) {
+        self.nodes[node].endpoint.leave(self.now, Duration::from_secs(5));
+        self.turn(node);
+    }
+
+    /// From now on, the application of a node takes this time for each event.
+    pub fn read_slowly(&mut self, node: usize, time: Duration) {
+        (self.nodes[node].reading_time, self.nodes[node].reads_at) = (time, self.now + time);
+        self.turn(node);
+    }
+
+    /// How many messages a node has taken from its application.
+    #[must_use]
+    pub fn sent(&self, node: usize) -> usize {
+        self.nodes[node].sent.len()
+    }
+
+    /// How many messages of `origin` a node has delivered, and how many it has reported as missed.
+    #[must_use]
+    pub fn received(&self, node: usize, origin: usize) -> (usize, usize) {
+        let (next, delivered) = self.nodes[node].received.get(origin).copied().unwrap_or_default();
+        (delivered as usize, (next - delivered) as usize)
+    }
+
+    /// Whether the running nodes have sent all their messages, and have delivered or reported each other's.
+    #[must_use]
+    pub fn is_complete(&self) -> bool {
+        let running = || (0..self.nodes.len()).filter(|node| self.nodes[*node].is_running);
+        running().all(|origin| {
+            let has_all = |node| {
+                let (delivered, missed) = self.received(node, origin);
+                node == origin || delivered + missed == self.sent(origin)
+            };
+            self.nodes[origin].outbox.is_empty() && running().all(has_all)
+        })
+    }
+
+    /// Runs until the condition holds, which is checked every 50 ms. Returns false after the timeout.
+    pub fn run_until(&mut self, timeout: Duration, condition: impl Fn(&Self) -> bool) -> bool {
+        let end = self.now + timeout;
+        while !condition(self) && self.now < end {
+            self.run_for(Duration::from_millis(50));
+        }
+        condition(self)
+    }
+
+    /// Lets time pass.
+    pub fn run_for(&mut self, time: Duration) {
+        let end = self.now + time;
+        while self.events.peek().is_some_and(|Reverse((at, ..))| *at <= end)
+            && let Some(Reverse((at, _, node, due))) = self.events.pop()
+        {
+            self.now = at;
+            let Node { endpoint, is_running, wakes_at, .. } = &mut self.nodes[node];
+            match due {
+                Due::Wake if *wakes_at == at => *wakes_at = Duration::MAX,
+                Due::Datagram(from, mut bytes) if *is_running => {
+                    endpoint.handle_datagram(at, from, &mut bytes)
+                }
+                _ => continue,
+            }
+            self.turn(node);
+        }
+        self.now = end;
+    }
+
+    fn schedule(&mut self, at: Duration, node: usize, due: Due) {
+        self.scheduled += 1;
+        self.events.push(Reverse((at, self.scheduled, node, due)));
+    }
+
+    fn turn(&mut self, node: usize) {
+        let (now, it) = (self.now, &mut self.nodes[node]);
+        if !it.is_running {
+            return;
+        }
+        it.endpoint.handle_timeout(now);
+        while it
+            .outbox
+            .pop_front_if(|next| it.endpoint.broadcast(now, next.clone()).is_ok())
+            .is_some()
+        {
+            it.sent.push(now);
+        }
+        self.read(node);
+        while let Some(transmit) = self.nodes[node].endpoint.poll_transmit(1) {
+            let (to, bytes) = (node_at(transmit.destination), transmit.contents.to_vec());
+            if let Some(at) = self.arrival(to, bytes.len() + HEADERS) {
+                self.schedule(at, to, Due::Datagram(id(node).address(), bytes));
+            }
+        }
+        let it = &mut self.nodes[node];
+        let Some(deadline) = it.endpoint.poll_timeout() else { return self.crash(node) };
+        let at = deadline.min(if it.reads_at > now { it.reads_at } else { Duration::MAX }).max(now);
+        if at < it.wakes_at {
+            it.wakes_at = at;
+            self.schedule(at, node, Due::Wake);
+        }
+    }
+
+    fn read(&mut self, node: usize) {
+        while self.nodes[node].reads_at <= self.now
+            && let Some(event) = self.nodes[node].endpoint.poll_event()
+        {
+            self.nodes[node].reads_at = self.now + self.nodes[node].reading_time;
+            match event {
+                Event::Message { from, sequence, .. } => {
+                    let origin = node_at(from.address());
+                    self.advance(node, origin, sequence, sequence).1 += 1;
+                    self.record.delivered += 1;
+                    self.record
+                        .latencies
+                        .push(self.now - self.nodes[origin].sent[sequence as usize]);
+                }
+                Event::Missed { from, first, last, .. } => {
+                    self.advance(node, node_at(from.address()), first, last);
+                    self.record.missed += last - first + 1;
+                }
+                Event::Warning(warning) => self.record.warnings.push(warning),
+                _ => {}
+            }
+        }
+    }
+
+    fn advance(&mut self, node: usize, origin: usize, first: u64, last: u64) -> &mut (u32, u32) {
+        let received = &mut self.nodes[node].received;
+        received.resize(received.len().max(origin + 1), (0, 0));
+        assert_eq!(u64::from(received[origin].0), first, "node {node} is out of order");
+        received[origin].0 = last as u32 + 1;
+        &mut received[origin]
+    }
+
+    fn arrival(&mut self, to: usize, size: usize) -> Option<Duration> {
+        let Network { delay, jitter, loss, bottleneck, mtu } = self.network;
+        self.record.datagrams += 1;
+        if self.random.random_bool(loss) || to == 0 && mtu.is_some_and(|mtu| size > mtu) {
+            self.record.lost += 1;
+            return None;
+        }
+        let mut leaves = self.now;
+        if let Some(Bottleneck { rate, queue }) = bottleneck.filter(|_| to == 0) {
+            self.record.offered += 1;
+            if self.link_idle_at > self.now + queue {
+                self.record.dropped += 1;
+                return None;
+            }
+            leaves =
+                self.link_idle_at.max(self.now) + Duration::from_secs_f64(8.0 * size as f64 / rate);
+            self.link_idle_at = leaves;
+        }
+        Some(leaves + delay + jitter.mul_f64(self.random.random()))
+    }
+}
