@@ -7,10 +7,12 @@ use rumormill_core::bytes::Bytes;
 use rumormill_core::rand::SeedableRng;
 use rumormill_core::rand::rngs::Xoshiro256PlusPlus;
 use rumormill_core::rumor::{Id, Rumor};
+use rumormill_core::wire::{Wire, encode_message};
 use rumormill_core::{
     Bias, Effect, Effects, Epoch, Event, FromRng, Neighborhood, Node, Peer, Positions, Protocol,
     Randomness, SocketPeer, Ticks,
 };
+use serde::{Deserialize, Serialize};
 
 pub(crate) use scheduler::{run_recorded, run_without_requests};
 pub(crate) use settings::*;
@@ -187,4 +189,18 @@ pub(crate) fn longest_peer(port: u16) -> SocketPeer {
 /// A life at a place of its own; epoch 0: the place as a contact.
 pub(crate) fn life(place: u8, epoch: u64) -> SocketPeer {
     SocketPeer::new(([10, 0, 0, place], 7000).into(), Epoch(epoch))
+}
+
+/// A peer of 30 bytes: the longest for which the size limits of messages hold.
+#[derive(
+    Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize, Deserialize,
+)]
+pub(crate) struct WidePeer([u8; 30]);
+
+impl Peer for WidePeer {}
+
+pub(crate) fn encoded_length(message: &impl Wire) -> usize {
+    let mut encoded = Vec::new();
+    encode_message(message, &mut encoded);
+    encoded.len()
 }

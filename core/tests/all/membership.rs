@@ -1,10 +1,18 @@
 //! The membership: single steps, groups with failures, and the wire format.
 
+mod exchange;
 mod forgeries;
+mod gossip;
 mod group;
 mod groups;
 mod guest;
+mod leaving;
+mod list;
+mod node;
+mod probes;
 mod rivals;
+mod seeds;
+mod settings;
 mod steps;
 mod wire;
 

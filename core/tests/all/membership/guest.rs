@@ -2,7 +2,7 @@
 
 use rumormill_core::protocols::membership::guest::{Guest, Period};
 use rumormill_core::protocols::membership::{Kind, Message, Record, State};
-use rumormill_core::{Effect, Event, Ticks};
+use rumormill_core::{Effect, Event, Protocol, Ticks};
 
 use crate::common::{Machine, sent, source};
 
@@ -60,4 +60,31 @@ fn a_guest_begins_again_if_its_source_is_silent() {
     let mut random = source(1);
     let mut pass = || asked(&guest.act(Event::Timer(Period), &mut random));
     assert_eq!([pass(), pass()], [[(vec![1], 3)], [(vec![1, 2], 0)]]);
+}
+
+#[test]
+fn a_guest_takes_only_the_piece_that_it_has_asked_for() {
+    let mut guest: Tested = Machine::roomy(9, [], 10, Guest::new(Ticks(5), [1, 2]));
+    let is_joining = |guest: &Tested| guest.node.protocol.is_joining(&guest.node.neighborhood);
+    guest.start();
+    guest.receive(1, Message { digest: 0, ..piece(0, 3, &[(3, State::Alive)]) });
+    assert_eq!(asked(&guest.act(Event::Timer(Period), &mut source(1))), [(vec![1], 3)]);
+    guest.receive(2, piece(3, 0, &[(4, State::Alive)]));
+    guest.receive(1, piece(5, 0, &[(5, State::Alive)]));
+    assert!(is_joining(&guest));
+    guest.receive(1, piece(3, 0, &[(6, State::Alive)]));
+    assert!(!is_joining(&guest));
+    guest.receive(1, piece(0, 0, &[(7, State::Alive)]));
+    let members = guest.node.protocol.members().iter().map(|(peer, _)| *peer);
+    assert_eq!(members.collect::<Vec<_>>(), [3, 6]);
+}
+
+#[test]
+fn a_guest_keeps_a_limited_number_of_failed_members_and_none_that_left() {
+    let mut guest: Tested = Machine::roomy(9, [], 2, Guest::new(Ticks(5), [1]));
+    guest.start();
+    let gone = [(2, State::Left), (3, State::Failed), (4, State::Failed), (5, State::Failed)];
+    guest.receive(1, piece(0, 0, &gone));
+    let failed = guest.node.protocol.failed().iter().map(|(peer, _)| *peer);
+    assert_eq!(failed.collect::<Vec<_>>(), [3, 4]);
 }

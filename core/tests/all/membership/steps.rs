@@ -2,49 +2,13 @@
 
 use proptest::prelude::*;
 use rumormill_core::protocols::membership::{
-    Cause, Kind, Membership, Message, Notice, Profile, Record, Request, Settings, State, Timer,
-    Versioned,
+    Cause, Kind, Membership, Message, Notice, Profile, Record, Request, State, Timer, Versioned,
 };
-use rumormill_core::{Effect, Event, Peer, SocketPeer};
+use rumormill_core::{Effect, Event, SocketPeer};
 
+use super::node::{SUSPECTED, member, news, pass_periods, started, state};
 use super::small;
-use crate::common::{Machine, life, notices, sent, sorted, source};
-
-const SUSPECTED: State = State::Suspected { confirmations: 0 };
-
-type Tested<P> = Machine<P, Membership<P>>;
-
-/// Process 0, which knows these from the beginning.
-fn member(neighbors: impl IntoIterator<Item = u32>) -> Tested<u32> {
-    started(0, neighbors, small())
-}
-
-fn started<P: Peer>(
-    me: P,
-    neighbors: impl IntoIterator<Item = P>,
-    settings: Settings,
-) -> Tested<P> {
-    let protocol = Membership::new(settings, Profile::default(), []);
-    let mut machine = Machine::roomy(me, neighbors, 4, protocol);
-    machine.start();
-    machine
-}
-
-fn news<P: Peer>(records: impl IntoIterator<Item = Record<P>>) -> Message<P> {
-    Message { kind: Kind::News, digest: 0, records: records.into_iter().collect() }
-}
-
-fn state(machine: &Tested<u32>, peer: u32) -> Option<State> {
-    machine.node.protocol.member(&peer).map(|member| member.state)
-}
-
-fn pass_periods(
-    machine: &mut Tested<u32>,
-    periods: u32,
-) -> Vec<Effect<'static, u32, Membership<u32>>> {
-    let mut random = source(1);
-    (0..periods).flat_map(|_| machine.act(Event::Timer(Timer::Period), &mut random)).collect()
-}
+use crate::common::{life, notices, sent, sorted, source};
 
 #[test]
 fn a_suspicion_of_oneself_is_refuted_at_once() {

@@ -12,7 +12,7 @@ use rumormill_core::wire::{
 };
 use rumormill_core::{Epoch, SocketPeer};
 
-use crate::common::longest_peer;
+use crate::common::{WidePeer, encoded_length, longest_peer};
 use crate::counting::allocations;
 
 fn framed(message: &Message<SocketPeer>) -> Vec<u8> {
@@ -142,4 +142,44 @@ fn the_longest_message_fits_into_a_datagram() {
         assert!(encoded.len() <= settings.max_message as usize, "{} bytes", encoded.len());
         assert!(encoded.len() + MAX_OVERHEAD <= DEFAULT_MAX_DATAGRAM);
     }
+}
+
+#[test]
+fn a_profile_has_its_name_and_its_tags() {
+    let profile = Profile::new("web", [("zone", "b"), ("role", "a")]).expect("a profile");
+    assert_eq!(["role", "zone", "web"].map(|key| profile.tag(key)), [Some("a"), Some("b"), None]);
+    assert_eq!((profile.name(), profile.length()), ("web", 3 + 2 * (4 + 1 + 2)));
+    assert!(format!("{profile:?}").contains("role=a"));
+    let bytes = postcard::to_allocvec(&profile).expect("it is encoded");
+    assert_eq!(postcard::from_bytes::<Profile>(&bytes).expect("it is decoded"), profile);
+}
+
+#[test]
+fn only_a_suspicion_has_confirmations() {
+    let frame = |state| {
+        let records = vec![Record::new(longest_peer(1), 1, state)];
+        framed(&Message { kind: Kind::News, digest: 0, records })
+    };
+    let [none, one] = [0, 1].map(|confirmations| frame(State::Suspected { confirmations }));
+    for state in [State::Alive, State::Failed, State::Left] {
+        let confirmed = frame(state).into_iter().zip(none.iter().zip(&one));
+        let confirmed = confirmed.map(|(byte, (none, one))| byte | (none ^ one)).collect();
+        assert_eq!(decoded(confirmed), Err(Malformed::Garbled));
+    }
+}
+
+/// Otherwise a message would be too long, or waste its capacity.
+#[test]
+fn the_size_limits_are_tight_for_the_longest_peers() {
+    let peer = WidePeer::default();
+    let profile = Profile::new(&"x".repeat(MAX_PROFILE), []).expect("a profile");
+    for profile in [None, Some(Versioned { version: u32::MAX, profile })] {
+        let record = Record { profile, ..Record::new(peer, u32::MAX, State::Alive) };
+        assert_eq!(encoded_length(&record), record.length());
+    }
+    let kind = Kind::Ping { number: u16::MAX, prober: Some(peer) };
+    let empty = encoded_length(&Message { kind, digest: u32::MAX, records: Vec::new() });
+    let settings = Settings::default();
+    let spare = settings.max_message as usize - settings.room() - empty;
+    assert!(spare <= 1, "{spare} bytes");
 }
