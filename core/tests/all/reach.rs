@@ -1,6 +1,7 @@
 //! Proof of delivery: single steps, the wire format, and groups with losses and restarts.
 
 mod group;
+mod indirect;
 mod steps;
 
 use rumormill_core::Ticks;

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use rumormill_core::bytes::Bytes;
 use rumormill_core::protocols::reach::{
-    Among, Message, Notice, Prover, Refusal, Request, Settings, Tick,
+    Among, Message, Notice, Progress, Prover, Refusal, Request, Settings, Tick,
 };
 use rumormill_core::reach::{Goal, Millionths, Outcome, Reach};
 use rumormill_core::rumor::PayloadTooLong;
@@ -341,6 +341,142 @@ fn a_key_is_drawn_at_the_start() {
         question.expect("a question")
     });
     assert!(keys[0] != keys[1] && keys.iter().all(|key| key >> 32 != 0), "{keys:?}");
+}
+
+#[test]
+fn a_member_is_asked_at_most_once_in_a_period_even_if_it_answers() {
+    let mut process = process(1, settings());
+    send(&mut process, 0, Among::Members, all_within(1000));
+    send(&mut process, 1, Among::Members, all_within(1000));
+    assert_eq!(asked(&mut process), Some((vec![1], 1)));
+    process.receive(1, have(0, 1));
+    assert_eq!((1..50).find(|_| asked(&mut process).is_some()), Some(20));
+}
+
+#[test]
+fn a_sample_stands_for_at_least_the_view() {
+    let notices = send(&mut process(2, settings()), 0, Among::Sample(1), all_within(10));
+    assert_eq!(notices, [Notice::Sent { ticket: 100, number: 0, reach: reach(1, 3, &[1, 2]) }]);
+}
+
+#[test]
+fn the_nearest_feasible_share_is_the_greatest() {
+    let refusal = |share| {
+        let mut process = process(99, Settings { asked: 20, ..settings() });
+        let goal = Goal { share, doubt: Millionths(1000), ..all_within(10) };
+        let request = Event::Request(to_send(1, Among::Members, goal));
+        match notices(&process.act(request, &mut source(1)))[..] {
+            [Notice::Refused { why: Refusal::Infeasible { nearest }, .. }] => Some(nearest.share),
+            _ => None,
+        }
+    };
+    let nearest = refusal(Millionths::ONE).expect("infeasible");
+    assert_eq!((refusal(nearest), refusal(Millionths(nearest.0 + 1))), (None, Some(nearest)));
+}
+
+#[test]
+fn each_member_is_in_a_sample_equally_often() {
+    let goal = Goal { share: Millionths(500_000), doubt: Millionths(100_000), ..all_within(10) };
+    let mut counts = [0_usize; 10];
+    for number in 0..500 {
+        let sent = send(&mut process(10, settings()), number, Among::Members, goal);
+        let [Notice::Sent { reach, .. }] = &sent[..] else { panic!("{sent:?}") };
+        reach.silent.iter().for_each(|member| counts[*member as usize - 1] += 1);
+    }
+    let mean = counts.iter().sum::<usize>() / 10;
+    assert!(mean < 400 && counts.iter().all(|count| count.abs_diff(mean) < 40), "{counts:?}");
+}
+
+#[test]
+fn a_count_that_reaches_the_share_has_no_error_probability() {
+    let mut process = process(9, settings());
+    let goal = Goal { share: Millionths(200_000), doubt: Millionths(100_000), ..all_within(10) };
+    let sent = send(&mut process, 0, Among::Members, goal);
+    let [Notice::Sent { reach, .. }] = &sent[..] else { panic!("{sent:?}") };
+    let answers = notices(&process.receive(reach.silent[0], have(0, 1)));
+    let Some(Notice::Ended { outcome, .. }) = answers.last() else { panic!("{answers:?}") };
+    assert_eq!((outcome.reach().have, outcome.reach().doubt), (2, Millionths::ZERO));
+}
+
+#[test]
+fn each_message_has_its_own_recipients() {
+    let mut process = process(2, settings());
+    let recipients = [Among::Members, Among::These(vec![0, 1, 7]), Among::Members];
+    for (number, (among, silent)) in (0..).zip(recipients.into_iter().zip([2, 7, 2])) {
+        let (ticket, reach) = (100 + number, reach(1, 3, &[1, silent]));
+        let sent = send(&mut process, number, among, all_within(1000));
+        assert_eq!(sent, [Notice::Sent { ticket, number, reach }]);
+    }
+}
+
+#[test]
+fn a_restart_changes_the_recipients_of_later_messages_and_earlier_ones_are_missed() {
+    let (me, first, second) = (life(0, 1), life(1, 5), life(1, 6));
+    for among in [Among::Members, Among::These(vec![me, first])] {
+        let mut process: Process<SocketPeer> = Machine::new(me, [first], Prover::new(settings()));
+        process.start();
+        process.ask(to_send(1, among, all_within(10)));
+        process.ask(has(me, 0, 1));
+        process.receive(second, Message::Ask { key: 7, number: 0 });
+        process.ask(to_send(2, Among::Members, all_within(1000)));
+        let sent = notices(&process.ask(has(me, 0, 2)));
+        assert!(matches!(&sent[..], [Notice::Sent { reach, .. }] if reach.silent == [second]));
+        let ended = notices(&process.act(Event::Timer(Tick), &mut source(1)));
+        assert!(matches!(ended[..], [Notice::Ended { ticket: 1, outcome: Outcome::Missed(_) }]));
+    }
+}
+
+#[test]
+fn a_message_that_all_have_skipped_still_gets_its_outcome() {
+    let mut process = process(1, settings());
+    send(&mut process, 0, Among::Members, all_within(10));
+    assert_eq!(process.receive(1, have(1, 2)), []);
+    assert_eq!(pass(&mut process, 1), [ended(100, Outcome::Missed(reach(1, 2, &[1])))]);
+    assert_eq!(process.act(Event::Timer(Tick), &mut common::NoDraw), [], "no timer is left");
+}
+
+#[test]
+fn late_answers_are_awaited_while_at_most_half_of_the_capacity_is_used() {
+    for (messages, followed) in [(2, 2), (3, 0)] {
+        let mut process = process(1, Settings { messages: 4, ..settings() });
+        for number in 0..messages {
+            send(&mut process, number, Among::Members, all_within(10));
+        }
+        pass(&mut process, 1);
+        assert_eq!(process.node.protocol.followed(), followed);
+    }
+}
+
+#[test]
+fn a_node_is_flushed_and_takes_another_message_once_the_broadcast_layer_has_the_last() {
+    let mut process = process(2, settings());
+    let request = to_send(1, Among::Members, all_within(1000));
+    let is_idle = |process: &Process| {
+        let node = &process.node;
+        [node.protocol.is_flushed(&node.neighborhood), node.has_room(&request)]
+    };
+    process.ask(request.clone());
+    assert_eq!(is_idle(&process), [false, false]);
+    process.ask(has(0, 0, 1));
+    assert_eq!(is_idle(&process), [true, true]);
+}
+
+#[test]
+fn the_progress_of_a_message_follows_its_notices() {
+    let mut process = process(2, settings());
+    let sent = send(&mut process, 3, Among::Members, all_within(10));
+    let (ticket, mut progress) = Progress::begin(&sent[0]).expect("it was sent");
+    assert_eq!((ticket, progress.number), (103, 3));
+    progress.note(&notices(&process.receive(1, have(0, 4)))[0]);
+    assert_eq!((&progress.reach, &progress.outcome), (&reach(2, 3, &[2]), &None));
+    progress.note(&pass(&mut process, 1)[0]);
+    assert_eq!(progress.outcome, Some(Outcome::Open(reach(2, 3, &[2]))));
+}
+
+#[test]
+fn a_period_has_twenty_ticks_if_it_is_long_enough() {
+    let ticks = [1000, 5].map(|period| Settings::asking_every(Ticks(period)).tick);
+    assert_eq!(ticks, [Ticks(50), Ticks(1)]);
 }
 
 proptest! {
