@@ -4,6 +4,7 @@ mod ageing;
 mod group;
 mod groups;
 mod parts;
+mod rules;
 mod steps;
 mod unread;
 mod wire;
