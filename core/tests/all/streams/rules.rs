@@ -474,6 +474,17 @@ fn digests_name_all_streams_in_turn() {
     assert_eq!(origins, [5, 6, 7, 8, 9, 5, 6, 7, 8, 9]);
 }
 
+/// No counter grows for ever.
+#[test]
+fn an_idle_node_returns_to_the_same_state() {
+    let mut node = with_streams(5..10);
+    let [earlier, later] = [(); 2].map(|()| {
+        (0..60).for_each(|_| drop(fire(&mut node, Timer::Period)));
+        node.node.protocol.clone()
+    });
+    assert_eq!(earlier, later);
+}
+
 #[test]
 fn a_digest_is_answered_with_the_streams_of_which_the_sender_is_known_to_have_less() {
     let cases: [(&[(u32, u64)], &[u32]); 4] =
