@@ -409,7 +409,7 @@ fn a_subscriber_that_has_everything_stays_for_any_time() {
 /// The parent is node 1, and segment 1 is the next.
 #[test]
 fn a_node_that_lags_turns_to_the_node_with_the_next_segment_or_to_the_origin() {
-    let cases: [(&[(u32, u64, u64)], _); 7] = [
+    let cases: [(&[_], _); 7] = [
         (&[(2, 0, 5)], Some(2)),
         (&[(2, 0, 5), (3, 3, 5)], Some(2)),
         (&[(3, 3, 5), (2, 0, 5)], Some(2)),
@@ -487,7 +487,7 @@ fn an_idle_node_returns_to_the_same_state() {
 
 #[test]
 fn a_digest_is_answered_with_the_streams_of_which_the_sender_is_known_to_have_less() {
-    let cases: [(&[(u32, u64)], &[u32]); 4] =
+    let cases: [(&[_], &[u32]); 4] =
         [(&[(5, 2)], &[6, 7]), (&[(5, 1), (6, 2)], &[5]), (&[(5, 2), (6, 3)], &[]), (&[], &[5, 6])];
     for (listed, expected) in cases {
         let heads = listed.iter().map(|&(origin, next)| head(origin, 0, next)).collect();
