@@ -86,7 +86,7 @@ impl Report {
             "# Known figures and ours\n\n\
              Figures that are published, or that independent programs have computed, beside those of many \
              random runs of the\nmachines. This command writes the page:\n\n\
-             ```sh\ncargo run --release -- simulate --validate{quick} --seed {} --out docs\n```\n\n\
+             ```sh\ncargo run --release -- simulate --validate{quick} --seed {} --out docs/appendix\n```\n\n\
              *no.* is the number of the figure in the project's list of known figures. The column *of* names the \
              source:\n\n\
              - *exact*: computed from the definitions;\n\
@@ -96,7 +96,7 @@ impl Report {
              - *few runs*: each of our runs must be within the tolerance, and the interval is the range of our \
              runs.\n\n\
              Except for *few runs*, a row holds unless an estimate as far off as ours has a probability below \
-             6.4e-5 if the known\nfigure is right ([simulating.md](simulating.md#known-figures)).\n\n\
+             6.4e-5 if the known\nfigure is right ([method](experiments.md#known-figures)).\n\n\
              {}.\n\n\
              | | no. | setting | figure | known | of | ours, with its 99.9 % interval | runs |\n\
              |---|---|---|---|---|---|---|---|\n",
