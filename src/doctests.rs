@@ -1,4 +1,4 @@
-//! The code of the pages under docs/, compiled and run as tests.
+//! The code of the manual, compiled and run as tests.
 
 macro_rules! pages {
     ($($Page:ident: $path:literal,)+) => {$(
@@ -8,13 +8,12 @@ macro_rules! pages {
 }
 
 pages! {
-    Contract: "docs/contract.md",
-    Writing: "docs/writing.md",
+    Readme: "README.md",
     Embedding: "docs/embedding.md",
+    Streams: "docs/streams.md",
+    Writing: "docs/writing.md",
     Checking: "docs/checking.md",
-    Exact: "docs/exact.md",
     Simulating: "docs/simulating.md",
-    Keys: "docs/keys.md",
-    Running: "docs/running.md",
-    Membership: "docs/membership.md",
+    Checker: "docs/appendix/checker.md",
+    Drivers: "docs/appendix/drivers.md",
 }

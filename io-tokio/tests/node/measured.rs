@@ -1,4 +1,4 @@
-//! Measures on sockets what a proof costs, beside its plan. The tables are in `docs/reach.md`.
+//! Measures on sockets what a proof costs, beside its plan. The tables are in `docs/appendix/experiments.md`.
 
 use std::time::{Duration, Instant};
 
