@@ -6,6 +6,8 @@
 )]
 
 mod command;
+#[cfg(all(test, unix, feature = "command"))]
+mod reference;
 mod usage;
 
 use std::fmt::Display;
