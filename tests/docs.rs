@@ -1,0 +1,143 @@
+//! The Markdown pages: their links lead somewhere, and their Rust blocks are doctests.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use pulldown_cmark::{CodeBlockKind, Event, Options, Parser, Tag, TagEnd};
+
+fn root() -> &'static Path {
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+}
+
+/// The files below a directory, without build output, hidden directories and symbolic links.
+fn files(directory: &Path) -> Vec<PathBuf> {
+    let mut found = Vec::new();
+    for entry in fs::read_dir(directory).expect("a directory") {
+        let entry = entry.expect("an entry");
+        let (kind, name) = (entry.file_type().expect("a file type"), entry.file_name());
+        let is_hidden = name.as_encoded_bytes().starts_with(b".") && name != ".cargo";
+        if kind.is_file() {
+            found.push(entry.path());
+        } else if kind.is_dir() && !is_hidden && name != "target" && name != "corpus" {
+            found.extend(files(&entry.path()));
+        }
+    }
+    found
+}
+
+fn is_page(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == "md")
+}
+
+fn pages() -> impl Iterator<Item = (PathBuf, Page)> {
+    files(root()).into_iter().filter(|path| is_page(path)).map(|path| {
+        let page = Page::read(&path);
+        (path, page)
+    })
+}
+
+#[derive(Default)]
+struct Page {
+    anchors: BTreeSet<String>,
+    links: Vec<String>,
+    /// The info strings of its code blocks, such as `rust,no_run`.
+    blocks: Vec<String>,
+}
+
+impl Page {
+    fn read(path: &Path) -> Self {
+        let text = fs::read_to_string(path).expect("a page");
+        let (mut page, mut heading) = (Self::default(), String::new());
+        for event in Parser::new_ext(&text, Options::ENABLE_TABLES) {
+            match event {
+                Event::Start(Tag::Heading { .. }) => heading.clear(),
+                Event::Text(text) | Event::Code(text) => heading += &text,
+                Event::End(TagEnd::Heading(_)) => page.add_anchor(&heading),
+                Event::Start(Tag::Link { dest_url, .. } | Tag::Image { dest_url, .. }) => {
+                    page.links.push(dest_url.to_string());
+                }
+                Event::Start(Tag::CodeBlock(CodeBlockKind::Fenced(info))) => {
+                    page.blocks.push(info.to_string());
+                }
+                _ => {}
+            }
+        }
+        page
+    }
+
+    /// Adds the anchor that GitHub gives this heading.
+    fn add_anchor(&mut self, heading: &str) {
+        let mut slug = heading.to_lowercase().replace(' ', "-");
+        slug.retain(|c| c.is_alphanumeric() || "-_".contains(c));
+        let (mut anchor, mut repeats) = (slug.clone(), 0);
+        while !self.anchors.insert(anchor) {
+            repeats += 1;
+            anchor = format!("{slug}-{repeats}");
+        }
+    }
+}
+
+/// Whether a relative link in the file `from` leads to a file, and to a heading if it names one.
+fn resolves(from: &Path, link: &str) -> bool {
+    let (path, anchor) = link.split_once('#').unwrap_or((link, ""));
+    let target = if path.is_empty() { from.into() } else { from.with_file_name("").join(path) };
+    target.exists()
+        && (anchor.is_empty() || is_page(&target) && Page::read(&target).anchors.contains(anchor))
+}
+
+#[test]
+fn relative_links_and_anchors_resolve() {
+    let (mut checked, mut broken) = (0, Vec::new());
+    for (path, page) in pages() {
+        for link in page.links.iter().filter(|link| !link.contains("://")) {
+            checked += 1;
+            if !resolves(&path, link) {
+                broken.push(format!("{}: {link}", path.display()));
+            }
+        }
+    }
+    assert!(checked > 0 && broken.is_empty(), "{broken:#?}");
+}
+
+#[test]
+fn missing_files_and_headings_are_detected() {
+    let readme = root().join("README.md");
+    assert!(resolves(&readme, "#limits") && resolves(&readme, "docs/cli.md#rumormill-run"));
+    for link in ["#nowhere", "nowhere.md", "SECURITY.md#nowhere", "Cargo.toml#package"] {
+        assert!(!resolves(&readme, link), "{link}");
+    }
+}
+
+#[test]
+fn pages_named_in_code_and_scripts_exist() {
+    let (readme, mut checked, mut broken) = (root().join("README.md"), 0, Vec::new());
+    for path in files(root()).into_iter().filter(|path| !is_page(path)) {
+        let Ok(text) = fs::read_to_string(&path) else { continue };
+        let words = text.split(|c: char| !c.is_alphanumeric() && !"/.-_#".contains(c));
+        let words = words.map(|word| word.trim_matches(['.', '/']));
+        for link in words.filter(|word| word.starts_with("docs/") && word.contains(".md")) {
+            checked += 1;
+            if !resolves(&readme, link) {
+                broken.push(format!("{}: {link}", path.display()));
+            }
+        }
+    }
+    assert!(checked > 0 && broken.is_empty(), "{broken:#?}");
+}
+
+#[test]
+fn every_rust_block_is_a_doctest() {
+    let doctests = include_str!("../src/doctests.rs");
+    for (path, page) in pages() {
+        let name = path.strip_prefix(root()).expect("a path below the root");
+        let name = name.to_string_lossy().replace('\\', "/");
+        for info in &page.blocks {
+            assert!(!info.is_empty(), "{name} has a code block without a language");
+            if info.starts_with("rust") {
+                assert!(["rust", "rust,no_run"].contains(&&**info), "{name} has a block `{info}`");
+                assert!(doctests.contains(&format!("\"{name}\"")), "add {name} to src/doctests.rs");
+            }
+        }
+    }
+}
