@@ -7,6 +7,7 @@
 mod arrivals;
 mod identity;
 mod machines;
+mod relay;
 mod station;
 pub mod testbed;
 pub mod workloads;
@@ -14,6 +15,7 @@ pub mod workloads;
 pub use arrivals::Arrivals;
 pub use identity::Identity;
 pub use machines::{bare, crowded, roomy, stack};
+pub use relay::{Input, Relay};
 pub use station::{Station, Tally};
 
 /// How many neighbours a machine has.

@@ -135,6 +135,12 @@ impl Cluster {
         self.shared.update(|state, now| state.endpoint.forget(now, member))
     }
 
+    /// The smoothed round-trip time to a member, from acknowledgements and probes. `None` before the first of them.
+    #[must_use]
+    pub fn rtt(&self, id: SocketPeer) -> Option<Duration> {
+        self.shared.lock().endpoint.rtt(id)
+    }
+
     /// The neighbours, and their places in the broadcast trees.
     #[must_use]
     pub fn links(&self) -> BTreeMap<SocketPeer, Links> {

@@ -11,7 +11,7 @@ use super::prediction::Prediction;
 use super::protocol::Sent;
 use super::protocol::status::{Member, Message, Obstacle, Status, Totals, now};
 use super::protocol::text::beginning;
-use crate::cluster::{Cluster, NotReady, RecentMessage};
+use crate::cluster::{self, Cluster, NotReady, RecentMessage};
 
 /// How many clients of a server may wait with a message. Its other slots remain for queries.
 const SENDERS: usize = 48;
@@ -65,7 +65,11 @@ impl Service {
 
     pub(super) fn members(&self) -> Vec<Member> {
         let (members, links) = (self.cluster.members(), self.cluster.links());
-        members.iter().map(|member| Member::new(member, links.get(&member.id()))).collect()
+        let describe = |member: &cluster::Member| Member {
+            rtt_ms: self.cluster.rtt(member.id()).map(|rtt| rtt.as_micros() as f64 / 1000.0),
+            ..Member::new(member, links.get(&member.id()))
+        };
+        members.iter().map(describe).collect()
     }
 
     pub(super) fn status(&self) -> Status {

@@ -113,6 +113,9 @@ fn line(member: &Member, width: usize, own: &str) -> String {
     for (key, value) in tags {
         line += &format!("  {}={}", printable(key), printable(value));
     }
+    if let Some(rtt) = member.rtt_ms {
+        line += &format!("  rtt {rtt:.2} ms");
+    }
     if address(member) == own {
         line += "  (this node)";
     }
@@ -150,12 +153,14 @@ mod tests {
             incarnation: None,
             changed: u64::MAX,
             links: Default::default(),
+            rtt_ms: Some(0.25),
         };
         let line = line(&member, 16, "127.0.0.1:7102");
         assert!(
             line.starts_with("127.0.0.1:7101    failed     for 0 s  a\u{fffd}[2J  role="),
             "{line}"
         );
+        assert!(line.ends_with("  rtt 0.25 ms"), "{line}");
         assert!(!line.chars().any(char::is_control));
     }
 

@@ -52,6 +52,9 @@ BUGS = {
     "unread-nodes-block-their-source": Bug(
         "protocols/streams.rs", "self.accepts && *quiet < self.settings.patience", "true"
     ),
+    "a-message-is-released-early": Bug(
+        "protocols/streams/stability.rs", "self.silent <= u16::from(patience)", "false"
+    ),
     "streams-never-age": Bug(
         "protocols/streams.rs", "stream.silence = silence", "stream.silence = 0"
     ),

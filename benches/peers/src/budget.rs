@@ -18,9 +18,18 @@ const BARE_DUPLICATE: f64 = 20.0;
 /// measured, neither for our machines nor for the reference. A stack whose repair buffer overflows
 /// with each new message is overloaded: it must not allocate, and duplicates must stay cheap, but
 /// its time for new messages has no limit.
-pub fn judge(steady: &Row, overloaded: &Row, bare: &Row, reference: &Row) -> ExitCode {
+pub fn judge(
+    nodes: &[Row],
+    steady: &Row,
+    overloaded: &Row,
+    bare: &Row,
+    reference: &Row,
+) -> ExitCode {
     println!("\nbudget");
     let mut kept = is_times_as_fast("first seen", |row| &row.first_seen, steady, reference);
+    for node in nodes {
+        kept &= is_times_as_fast("first seen", |row| &row.first_seen, node, reference);
+    }
     for stack in [steady, overloaded] {
         kept &= is_times_as_fast("duplicate", |row| &row.duplicate, stack, reference);
         kept &= allocates_nothing(stack);

@@ -1,10 +1,12 @@
 //! The implementations that are compared, and the terms for all of them.
 
 mod iroh_gossip;
+mod node;
 mod plumtree;
 mod rumormill;
 
 pub use iroh_gossip::{IrohGossip, proto, topic};
+pub use node::Node;
 pub use plumtree::Plumtree;
 pub use rumormill::Rumormill;
 

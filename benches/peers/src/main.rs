@@ -17,7 +17,7 @@ use rumormill_benches::{BATCH, bare, crowded, roomy, stack};
 
 use contestants::proto::Proto;
 use contestants::topic::Topic;
-use contestants::{Contestant, IrohGossip, PAYLOAD, Plumtree, Rumormill};
+use contestants::{Contestant, IrohGossip, Node, PAYLOAD, Plumtree, Rumormill};
 use report::Row;
 
 #[global_allocator]
@@ -32,6 +32,10 @@ const WARM_UP: usize = 3;
 fn main() -> ExitCode {
     let socket = |number| SocketAddr::from((Ipv4Addr::LOCALHOST, number));
     let mut contestants: [Box<dyn Contestant>; _] = [
+        Box::new(Node::new(1)),
+        Box::new(Node::new(30)),
+        Box::new(Node::new(100)),
+        Box::new(Node::new(1000)),
         Box::new(Rumormill::crowded("rumormill, stack, crowded", stack(PAYLOAD, crowded()))),
         Box::new(Rumormill::roomy("rumormill, stack, roomy", stack(PAYLOAD, roomy()))),
         Box::new(Rumormill::roomy("rumormill, bare, u32", bare::<u32>(PAYLOAD))),
@@ -45,9 +49,11 @@ fn main() -> ExitCode {
     let rows = measure(&mut contestants);
     println!("medians of {ROUNDS} rounds of {BATCH} operations; {PAYLOAD} B payload\n");
     report::print_costs(&rows);
-    let [crowded, roomy, bare, theirs @ ..] = &rows;
-    report::print_ratios(theirs, &[crowded, roomy, bare]);
-    budget::judge(roomy, crowded, bare, &theirs[0])
+    let (nodes, [crowded, roomy, bare, theirs @ ..]) = rows.split_at(4) else {
+        unreachable!("see above")
+    };
+    report::print_ratios(theirs, &[&nodes[0], &nodes[3], crowded, roomy, bare]);
+    budget::judge(nodes, roomy, crowded, bare, &theirs[0])
 }
 
 fn measure<const N: usize>(contestants: &mut [Box<dyn Contestant>; N]) -> [Row; N] {

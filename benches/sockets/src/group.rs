@@ -1,122 +1,135 @@
-//! A run: a group starts, and one of its nodes broadcasts lines to the others.
+//! A run: a cluster starts, and one of its nodes or all broadcast to the others.
 
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use bytes::Bytes;
-use rustix::time::{ClockId, clock_gettime};
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::meter::{Meter, line};
+use crate::meter::Meter;
 
-/// The number of nodes. One of them sends, the others receive.
-pub const NODES: usize = 5;
+/// The messages before the measurement, in which the nodes build their trees, and their rate.
+const WARM_UP: usize = 100;
+const WARM_UP_RATE: f64 = 200.0;
 
-/// The lines before the measurement, in which the nodes find their ways.
-const WARM_UP: usize = 200;
+/// When nothing has arrived for this time, the missing messages are lost.
+const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The rate of the lines before the measurement, in lines per second.
-const WARM_UP_RATE: f64 = 500.0;
-
-/// When nothing has arrived for so long, the missing lines are lost.
-const PATIENCE: Duration = Duration::from_secs(3);
-
-/// A group of [`NODES`] nodes on this host.
-pub trait Group: Sized {
+/// Nodes on this host.
+pub trait Group: Sized + Send + Sync + 'static {
     const NAME: &str;
 
-    /// Starts the nodes, and waits until all of them are connected. All nodes but the first give the lines that they
-    /// receive to the meter.
-    async fn start(meter: &Arc<Meter>) -> Result<Self>;
+    /// Starts the nodes, and waits until they are connected. They give the messages that they receive to the meter.
+    async fn start(nodes: usize, meter: &Arc<Meter>) -> Result<Self>;
 
-    /// Broadcasts a line from the first node, as soon as that node accepts it.
-    async fn send(&self, line: Bytes) -> Result<()>;
+    /// Broadcasts a message from a node, as soon as that node accepts it.
+    fn send(&self, node: usize, message: Bytes) -> impl Future<Output = Result<()>> + Send;
 
-    async fn stop(self) -> Result<()>;
+    /// Stops what the end of the runtime does not stop cleanly.
+    async fn stop(&self) -> Result<()> {
+        Ok(())
+    }
+}
+
+/// A workload.
+#[derive(Clone, Copy)]
+pub struct Cell {
+    pub nodes: usize,
+    pub senders: usize,
+    pub bytes: usize,
+}
+
+impl Cell {
+    pub fn all() -> impl Iterator<Item = Self> {
+        let clusters = [(5, 1), (5, 5), (20, 1), (20, 20)].into_iter();
+        clusters.flat_map(|(nodes, senders)| {
+            [64, 1000, 100_000].map(|bytes| Self { nodes, senders, bytes })
+        })
+    }
+
+    /// The messages of a run at full speed: 100,000 deliveries, or 200 MB of them.
+    pub fn messages(self) -> usize {
+        (200_000_000 / self.bytes).min(100_000) / (self.nodes - 1)
+    }
+}
+
+impl fmt::Display for Cell {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} of {} send {} B", self.senders, self.nodes, self.bytes)
+    }
 }
 
 /// The result of a run.
 #[derive(Clone, Copy)]
 pub struct Run {
-    pub name: &'static str,
-    /// How many lines a second were sent and received, from the first request to the last arrival.
+    /// The messages of all senders in a second, from the first request to the last arrival.
     pub rate: f64,
-    /// The processor time of all nodes together for each line, in microseconds.
-    pub work: f64,
-    /// The share of the lines that did not arrive, over all receivers.
+    /// Of the time from a request to an arrival.
+    pub p99: Duration,
+    /// The deliveries that did not happen.
     pub lost: usize,
-    /// How many lines had to arrive.
-    pub expected: usize,
 }
 
 impl fmt::Display for Run {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { name, rate, work, lost, expected } = self;
-        write!(
-            f,
-            "{name}: {rate:.0} lines/s, {work:.0} µs of processor time a line, {lost} of {expected} lost"
-        )
+        write!(f, "{:.0} messages/s, p99 {:.1?}, {} lost", self.rate, self.p99, self.lost)
     }
 }
 
-/// Lets a new group broadcast so many lines: at full speed, or at most so many a second.
-pub async fn broadcast<G: Group>(lines: usize, rate: Option<f64>) -> Result<Run> {
-    let meter = Arc::new(Meter::new(WARM_UP + lines));
-    let group = G::start(&meter).await?;
-    send(&group, 0..WARM_UP, Some(WARM_UP_RATE)).await?;
-    let warm = wait(&meter, WARM_UP * (NODES - 1)).await;
-    ensure!(warm > 0, "{}: no line has arrived", G::NAME);
+/// Lets a new cluster broadcast `count` messages: at full speed, or at most `rate` in a second.
+pub async fn broadcast<G: Group>(cell: Cell, count: usize, rate: Option<f64>) -> Result<Run> {
+    let meter = Arc::new(Meter::new(WARM_UP, count));
+    let group = Arc::new(G::start(cell.nodes, &meter).await?);
+    send(&group, &meter, Cell { bytes: 64, ..cell }, 0..WARM_UP, Some(WARM_UP_RATE)).await?;
+    sleep(Duration::from_millis(100)).await;
 
-    let (start, work) = (Instant::now(), processor_time());
-    send(&group, WARM_UP..WARM_UP + lines, rate).await?;
-    let expected = lines * (NODES - 1);
-    let arrived = wait(&meter, warm + expected).await - warm;
+    let start = Instant::now();
+    send(&group, &meter, cell, WARM_UP..WARM_UP + count, rate).await?;
+    let expected = count * (cell.nodes - 1);
+    let arrived = wait(&meter, expected).await;
+    ensure!(arrived > 0, "{}: no message has arrived", G::NAME);
     let time = meter.last_arrival().duration_since(start.into_std()).as_secs_f64();
-    let work = processor_time() - work;
     group.stop().await?;
-    Ok(Run {
-        name: G::NAME,
-        rate: lines as f64 / time,
-        work: work.as_secs_f64() * 1e6 / lines as f64,
-        lost: expected - arrived,
-        expected,
-    })
+    Ok(Run { rate: count as f64 / time, p99: meter.p99(), lost: expected - arrived })
 }
 
+/// The senders take the numbers in turns.
 async fn send<G: Group>(
-    group: &G,
-    numbers: std::ops::Range<usize>,
+    group: &Arc<G>,
+    meter: &Arc<Meter>,
+    cell: Cell,
+    numbers: Range<usize>,
     rate: Option<f64>,
 ) -> Result<()> {
-    let start = Instant::now();
-    for (sent, number) in numbers.enumerate() {
-        if let Some(rate) = rate {
-            let due = start + Duration::from_secs_f64(sent as f64 / rate);
-            if due > Instant::now() {
-                sleep_until(due).await;
+    let (start, mut senders) = (Instant::now(), JoinSet::new());
+    for node in 0..cell.senders {
+        let (group, meter, numbers) = (Arc::clone(group), Arc::clone(meter), numbers.clone());
+        senders.spawn(async move {
+            for (turn, number) in numbers.enumerate().skip(node).step_by(cell.senders) {
+                let due = rate.map(|rate| start + Duration::from_secs_f64(turn as f64 / rate));
+                if let Some(due) = due.filter(|due| *due > Instant::now()) {
+                    sleep_until(due).await;
+                }
+                group.send(node, meter.message(number, cell.bytes)).await?;
             }
-        }
-        group.send(line(number)).await?;
+            Ok(())
+        });
     }
-    Ok(())
+    senders.join_all().await.into_iter().collect()
 }
 
-/// Waits until so many lines have arrived, or no more do. Returns how many have.
+/// Waits until the expected messages have arrived, or no more do. Returns how many have.
 async fn wait(meter: &Meter, expected: usize) -> usize {
     let mut last = (meter.arrived(), Instant::now());
-    while last.0 < expected && last.1.elapsed() < PATIENCE {
+    while last.0 < expected && last.1.elapsed() < TIMEOUT {
         sleep(Duration::from_millis(20)).await;
         if meter.arrived() > last.0 {
             last = (meter.arrived(), Instant::now());
         }
     }
     last.0
-}
-
-/// The time that all threads of this process have worked.
-fn processor_time() -> Duration {
-    let time = clock_gettime(ClockId::ProcessCPUTime);
-    Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }

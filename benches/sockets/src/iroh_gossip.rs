@@ -15,14 +15,17 @@ use iroh_gossip::ALPN;
 use iroh_gossip::api::{Event, GossipReceiver, GossipSender, JoinOptions};
 use iroh_gossip::net::Gossip;
 use iroh_gossip::proto::TopicId;
-use n0_future::StreamExt;
-use tokio::time::timeout;
+use n0_future::{StreamExt, try_join_all};
+use tokio::time::{sleep, timeout};
 
-use crate::group::{Group, NODES};
+use crate::group::Group;
 use crate::meter::{Meter, Received};
 
-/// How many events may wait for the application: as many as with rumormill.
+/// How many events may wait for the application.
 const EVENTS: usize = 1 << 16;
+
+/// The time in which the active views fill.
+const SETTLING: Duration = Duration::from_millis(500);
 
 pub struct IrohGossip {
     routers: Vec<Router>,
@@ -33,12 +36,12 @@ pub struct IrohGossip {
 impl Group for IrohGossip {
     const NAME: &str = "iroh-gossip";
 
-    async fn start(meter: &Arc<Meter>) -> Result<Self> {
+    async fn start(count: usize, meter: &Arc<Meter>) -> Result<Self> {
         let addresses = MemoryLookup::new();
         let mut nodes = Vec::new();
-        for _ in 0..NODES {
+        for _ in 0..count {
             let endpoint = endpoint(&addresses).await?;
-            let gossip = Gossip::builder().spawn(endpoint.clone());
+            let gossip = Gossip::builder().max_message_size(1 << 17).spawn(endpoint.clone());
             nodes.push((Router::builder(endpoint).accept(ALPN, gossip.clone()).spawn(), gossip));
         }
         let ids: Vec<_> = nodes.iter().map(|(router, _)| router.endpoint().id()).collect();
@@ -47,7 +50,7 @@ impl Group for IrohGossip {
         for (router, gossip) in nodes {
             let me = router.endpoint().id();
             let mut options =
-                JoinOptions::with_bootstrap(ids.iter().copied().filter(|&id| id != me));
+                JoinOptions::with_bootstrap(ids.iter().copied().take_while(|&id| id != me).take(4));
             options.subscription_capacity = EVENTS;
             let topic = gossip.subscribe_with_opts(TopicId::from_bytes([7; 32]), options).await?;
             let (sender, receiver) = topic.split();
@@ -55,23 +58,21 @@ impl Group for IrohGossip {
             group.senders.push(sender);
             group.routers.push(router);
         }
-        for (place, mut receiver) in receivers.into_iter().enumerate() {
-            let connected = timeout(Duration::from_secs(30), connect(&mut receiver));
+        for mut receiver in receivers {
+            let connected = timeout(Duration::from_secs(30), receiver.joined());
             connected.await.context("iroh-gossip: the nodes do not find each other")??;
-            let received = (place > 0).then(|| Received::new(meter));
-            tokio::spawn(receive(receiver, received));
+            tokio::spawn(receive(receiver, Received::new(meter)));
         }
+        sleep(SETTLING).await;
         Ok(group)
     }
 
-    async fn send(&self, line: Bytes) -> Result<()> {
-        Ok(self.senders[0].broadcast(line).await?)
+    async fn send(&self, node: usize, message: Bytes) -> Result<()> {
+        Ok(self.senders[node].broadcast(message).await?)
     }
 
-    async fn stop(self) -> Result<()> {
-        for router in self.routers {
-            router.shutdown().await?;
-        }
+    async fn stop(&self) -> Result<()> {
+        try_join_all(self.routers.iter().map(Router::shutdown)).await?;
         Ok(())
     }
 }
@@ -94,18 +95,9 @@ async fn endpoint(addresses: &MemoryLookup) -> Result<Endpoint> {
     Ok(endpoint)
 }
 
-/// Waits until all other nodes are neighbours.
-async fn connect(receiver: &mut GossipReceiver) -> Result<()> {
-    while receiver.neighbors().count() < NODES - 1 {
-        receiver.next().await.context("the topic is closed")??;
-    }
-    Ok(())
-}
-
-/// Takes the events of a node. The sender's are dropped.
-async fn receive(mut receiver: GossipReceiver, mut received: Option<Received>) {
+async fn receive(mut receiver: GossipReceiver, mut received: Received) {
     while let Some(Ok(event)) = receiver.next().await {
-        if let (Event::Received(message), Some(received)) = (event, &mut received) {
+        if let Event::Received(message) = event {
             received.take(&message.content);
         }
     }

@@ -1,8 +1,9 @@
-//! How fast one of five nodes broadcasts short lines to the others, all on one host: rumormill beside iroh-gossip,
-//! each on its own sockets.
+//! Throughput and latency of broadcast on encrypted loopback sockets: rumormill beside iroh-gossip and
+//! libp2p-gossipsub.
 //!
 //! The contestants do not do the same work: see `README.md`.
 
+mod gossipsub;
 mod group;
 mod iroh_gossip;
 mod meter;
@@ -11,55 +12,66 @@ mod rumormill;
 
 use std::env;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use tokio::runtime::Runtime;
 
-use group::{Group, Run, broadcast};
+use gossipsub::Gossipsub;
+use group::{Cell, Group, Run, broadcast};
 use iroh_gossip::IrohGossip;
-use report::Row;
+use report::Round;
 use rumormill::Rumormill;
 
-/// The lines of a run, unless the first argument says otherwise.
-const LINES: usize = 20_000;
+/// How often a contestant that loses messages tries again, each time at half of the rate.
+const ATTEMPTS: usize = 5;
 
-/// The number of rounds, unless the second argument says otherwise.
-const ROUNDS: usize = 9;
-
-/// The next rate after a loss, as a share of the last one.
-const STEP: f64 = 0.5;
+/// The length of a run that measures latency, in seconds.
+const LATENCY_RUN: f64 = 2.0;
 
 fn main() -> Result<()> {
     let mut arguments = env::args().skip(1);
-    let mut number = |default| match arguments.next() {
-        None => Ok(default),
-        Some(text) => text.parse().with_context(|| format!("`{text}` is not a whole number")),
-    };
-    let (lines, rounds) = (number(LINES)?, number(ROUNDS)?);
-    ensure!(lines > 0 && rounds > 0, "usage: sockets [LINES] [ROUNDS], both at least 1");
-    let (mut ours, mut theirs) = (Row::new("rumormill"), Row::new("iroh-gossip"));
-    for round in 1..=rounds {
-        eprintln!("round {round} of {rounds}");
-        ours.push(measure::<Rumormill>(lines)?);
-        theirs.push(measure::<IrohGossip>(lines)?);
+    let rounds = arguments
+        .next()
+        .map_or(Ok(3), |text| text.parse::<std::num::NonZeroUsize>().map(usize::from));
+    let rounds = rounds.context("usage: sockets [ROUNDS] [CELL], with at least one round")?;
+    let filter = arguments.next().unwrap_or_default();
+    report::print_header();
+    for cell in Cell::all().filter(|cell| cell.to_string().contains(&filter)) {
+        let rounds: Result<Vec<_>> = (0..rounds).map(|_| round(cell)).collect();
+        report::print_row(cell, &rounds?);
     }
-    println!("{lines} lines of {} bytes; medians of {rounds} rounds\n", meter::LENGTH);
-    report::print(&ours, &theirs);
     Ok(())
 }
 
-/// Sends at full speed, and then more slowly until no line is lost. Returns the first and the last run.
-fn measure<G: Group>(lines: usize) -> Result<[Run; 2]> {
-    let first = alone(broadcast::<G>(lines, None))?;
-    let mut last = first;
-    while last.lost > 0 {
-        last = alone(broadcast::<G>(lines, Some(last.rate * STEP)))?;
-    }
-    Ok([first, last])
+fn round(cell: Cell) -> Result<Round> {
+    let rates =
+        [lossless::<Rumormill>(cell)?, lossless::<IrohGossip>(cell)?, lossless::<Gossipsub>(cell)?];
+    // If both peers lose messages at every rate, ours sets it.
+    let rate = Some(rates[1].max(rates[2])).filter(|best| *best > 0.0).unwrap_or(rates[0]) / 10.0;
+    let count = ((rate * LATENCY_RUN) as usize).max(cell.senders);
+    let p99 = [
+        run::<Rumormill>(cell, count, Some(rate))?.p99,
+        run::<IrohGossip>(cell, count, Some(rate))?.p99,
+        run::<Gossipsub>(cell, count, Some(rate))?.p99,
+    ];
+    Ok(Round { rates, p99 })
 }
 
-/// Runs it on threads of its own, so that no task of an earlier run takes its time.
-fn alone(run: impl Future<Output = Result<Run>>) -> Result<Run> {
-    let run = Runtime::new()?.block_on(run)?;
-    eprintln!("  {run}");
+/// Sends at full speed, and then more slowly until no message is lost. Returns that rate, or 0.
+fn lossless<G: Group>(cell: Cell) -> Result<f64> {
+    let (mut count, mut limit) = (cell.messages(), None);
+    for _ in 0..ATTEMPTS {
+        let Run { rate, lost, .. } = run::<G>(cell, count, limit)?;
+        if lost == 0 {
+            return Ok(rate);
+        }
+        (count, limit) = ((count / 2).max(cell.senders), Some(rate / 2.0));
+    }
+    Ok(0.0)
+}
+
+/// Runs on threads of its own, so that no task of an earlier run takes its time.
+fn run<G: Group>(cell: Cell, count: usize, rate: Option<f64>) -> Result<Run> {
+    let run = Runtime::new()?.block_on(broadcast::<G>(cell, count, rate))?;
+    eprintln!("{cell}, {}: {run}", G::NAME);
     Ok(run)
 }

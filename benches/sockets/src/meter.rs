@@ -1,36 +1,39 @@
-//! Counts the lines that the receivers get.
+//! Counts the messages that the receivers get, and their latencies.
 
 use std::mem::replace;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 
-/// The length of a line in bytes.
-pub const LENGTH: usize = 20;
-
-/// The line with this number. Each differs from all others: iroh-gossip takes equal ones for copies.
-pub fn line(number: usize) -> Bytes {
-    format!("{number:0LENGTH$}").into()
-}
-
-/// Counts the lines of all receivers.
 pub struct Meter {
-    lines: usize,
+    /// The first message that counts, and the number of those.
+    first: usize,
+    count: usize,
     arrived: AtomicUsize,
     start: Instant,
-    /// The time from the start to the last arrival, in nanoseconds.
+    /// The time from the start to the last arrival, and the latency of each, in nanoseconds.
     last: AtomicU64,
+    latencies: Mutex<Vec<u64>>,
 }
 
 impl Meter {
-    /// For a run of so many lines.
-    pub fn new(lines: usize) -> Self {
-        Self { lines, arrived: 0.into(), start: Instant::now(), last: 0.into() }
+    pub fn new(first: usize, count: usize) -> Self {
+        let (start, latencies) = (Instant::now(), Mutex::default());
+        Self { first, count, arrived: 0.into(), start, last: 0.into(), latencies }
     }
 
-    /// How many lines all receivers have together.
+    /// A message that begins with its number and the time. So it differs from all others: iroh-gossip takes equal
+    /// ones for copies.
+    pub fn message(&self, number: usize, length: usize) -> Bytes {
+        let mut message = vec![0; length];
+        message[..8].copy_from_slice(&(number as u64).to_le_bytes());
+        message[8..16].copy_from_slice(&self.now().to_le_bytes());
+        message.into()
+    }
+
+    /// How many messages all receivers have together.
     pub fn arrived(&self) -> usize {
         self.arrived.load(Relaxed)
     }
@@ -38,9 +41,19 @@ impl Meter {
     pub fn last_arrival(&self) -> Instant {
         self.start + Duration::from_nanos(self.last.load(Relaxed))
     }
+
+    pub fn p99(&self) -> Duration {
+        let mut latencies = self.latencies.lock().expect("no receiver has panicked");
+        let rank = latencies.len() * 99 / 100;
+        Duration::from_nanos(*latencies.select_nth_unstable(rank).1)
+    }
+
+    fn now(&self) -> u64 {
+        self.start.elapsed().as_nanos() as u64
+    }
 }
 
-/// The lines of one receiver.
+/// The messages of one receiver.
 pub struct Received {
     meter: Arc<Meter>,
     has: Vec<bool>,
@@ -48,17 +61,19 @@ pub struct Received {
 
 impl Received {
     pub fn new(meter: &Arc<Meter>) -> Self {
-        Self { meter: Arc::clone(meter), has: vec![false; meter.lines] }
+        Self { meter: Arc::clone(meter), has: vec![false; meter.count] }
     }
 
-    /// Counts a line, once.
-    pub fn take(&mut self, line: &[u8]) {
-        let number: usize = str::from_utf8(line)
-            .ok()
-            .and_then(|line| line.parse().ok())
-            .expect("a line of this run");
-        if !replace(&mut self.has[number], true) {
-            self.meter.last.fetch_max(self.meter.start.elapsed().as_nanos() as u64, Relaxed);
+    /// Counts a message, once.
+    pub fn take(&mut self, message: &[u8]) {
+        let field = |at: usize| {
+            u64::from_le_bytes(*message[at..].first_chunk().expect("it is of this run"))
+        };
+        let Some(index) = (field(0) as usize).checked_sub(self.meter.first) else { return };
+        if !replace(&mut self.has[index], true) {
+            let now = self.meter.now();
+            self.meter.latencies.lock().expect("no receiver has panicked").push(now - field(8));
+            self.meter.last.fetch_max(now, Relaxed);
             self.meter.arrived.fetch_add(1, Relaxed);
         }
     }

@@ -17,7 +17,8 @@ mod sender;
 
 use core::time::Duration;
 
-pub(super) use packet::{Chunk, Packet};
+use packet::Chunk;
+pub(super) use packet::Packet;
 pub(super) use receiver::Receiver;
 pub(super) use rtt::Rtt;
 pub(super) use sender::{Scratch, Sender};

@@ -229,19 +229,11 @@ impl Endpoint {
         let received = self.paths.with(now, from, |Path { sender, receiver, is_open, .. }| {
             *is_open = true;
             let sample = ack.and_then(|ack| sender.on_ack(now, &ack));
-            serial.inspect(|serial| receiver.on_packet(now, *serial, data.as_ref()));
-            let chunk = serial.and(data).and_then(|data| receiver.insert(data, may_wait));
-            let limit = 2 * self.config.max_datagram;
-            let first = chunk.and_then(|chunk| receiver.join(chunk, limit));
-            let mut later = Vec::new();
-            while let Some(chunk) = receiver.pop() {
-                later.extend(receiver.join(chunk, limit));
-            }
-            (sample, first.into_iter().chain(later))
+            (sample, serial.map(|serial| receiver.on_packet(now, serial, data, may_wait)))
         });
         let Some((sample, chunks)) = received else { return };
         sample.inspect(|sample| self.paths.typical.update(*sample));
-        chunks.for_each(|messages| self.receive_encoded(from, &messages));
+        chunks.into_iter().flatten().for_each(|messages| self.receive_encoded(from, &messages));
     }
 
     fn receive_encoded(&mut self, from: SocketPeer, messages: &Bytes) {

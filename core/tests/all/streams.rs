@@ -5,6 +5,7 @@ mod group;
 mod groups;
 mod parts;
 mod rules;
+mod stability;
 mod steps;
 mod unread;
 mod wire;

@@ -37,6 +37,7 @@ mod renyi_erdos;
 mod report;
 mod sampling;
 mod search;
+mod stability;
 mod stacked;
 mod standard;
 mod streams;
@@ -93,6 +94,7 @@ pub fn catalogue() -> Vec<Suite> {
         mongering::suites(),
         stacked::suites(),
         streams::suites(),
+        stability::suites(),
         reach::suites(),
         neighbors::suites(),
         random_walk::suites(),

@@ -94,6 +94,9 @@ pub struct Member {
     pub changed: u64,
     /// How it is connected with this node.
     pub links: Links,
+    /// The smoothed round-trip time, once it is measured.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rtt_ms: Option<f64>,
 }
 
 impl Member {
@@ -109,6 +112,7 @@ impl Member {
             tags: member.tags().map(|(key, value)| (key.into(), value.into())).collect(),
             changed: member.changed().as_millis() as u64,
             links: links.unwrap_or_default(),
+            rtt_ms: None,
         }
     }
 }

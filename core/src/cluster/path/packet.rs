@@ -55,10 +55,17 @@ pub(in crate::cluster) struct Data {
 
 /// Encoded messages, or a fragment of one.
 #[derive(Clone, PartialEq, Debug)]
-pub(in crate::cluster) struct Chunk {
+pub(super) struct Chunk {
     pub(super) is_first: bool,
     pub(super) is_last: bool,
     pub(super) bytes: Bytes,
+}
+
+impl Chunk {
+    /// What it costs on the way and in memory: with the headers of IP, UDP and a frame, about.
+    pub(super) fn size(&self) -> usize {
+        self.bytes.len() + 80
+    }
 }
 
 impl Ack {

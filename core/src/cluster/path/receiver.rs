@@ -11,6 +11,8 @@ use bytes::Bytes;
 
 use super::packet::{Ack, Data};
 use super::{ACK_DELAY, Chunk};
+use crate::endpoint::MAX_DATAGRAM;
+use crate::wire::DEFAULT_MAX_DATAGRAM;
 
 #[derive(Default)]
 pub(in crate::cluster) struct Receiver {
@@ -28,23 +30,35 @@ pub(in crate::cluster) struct Receiver {
 }
 
 impl Receiver {
-    /// Takes note of a packet that asks for an acknowledgement. Only a single chunk in order can wait
-    /// for it (RFC 9000, 13.2).
+    /// Takes a packet that asks for an acknowledgement, and returns the encoded messages that it
+    /// completes. Unless `may_wait`, a chunk out of order and a long incomplete message are dropped.
     pub(in crate::cluster) fn on_packet(
         &mut self,
         now: Duration,
         serial: u64,
-        data: Option<&Data>,
-    ) {
-        let is_in_order = data.is_some_and(|it| it.number == self.next.max(it.floor));
-        let can_wait = is_in_order && self.chunks.is_empty() && self.ack_deadline.is_none();
-        self.ack_deadline = Some(if can_wait { now + ACK_DELAY } else { now });
+        data: Option<Data>,
+        may_wait: bool,
+    ) -> impl Iterator<Item = Bytes> + use<> {
+        // Only a single chunk in order can wait for its acknowledgement (RFC 9000, 13.2).
+        let is_in_order = data.as_ref().is_some_and(|it| it.number == self.next.max(it.floor));
+        let is_alone = is_in_order && self.chunks.is_empty() && self.ack_deadline.is_none();
+        self.ack_deadline = Some(if is_alone { now + ACK_DELAY } else { now });
         self.latest = (serial, now);
+
+        let first = data.and_then(|data| self.insert(data, may_wait)).and_then(|it| self.join(it));
+        let mut later = Vec::new();
+        while let Some(chunk) = self.pop() {
+            later.extend(self.join(chunk));
+        }
+        if !may_wait && self.fragments.len() > DEFAULT_MAX_DATAGRAM {
+            self.fragments = Vec::new();
+        }
+        first.into_iter().chain(later)
     }
 
     /// Keeps a chunk, unless it is a duplicate, or has to wait and `may_wait` is false. Returns it if
     /// it is next, and the only one.
-    pub(in crate::cluster) fn insert(&mut self, data: Data, may_wait: bool) -> Option<Chunk> {
+    fn insert(&mut self, data: Data, may_wait: bool) -> Option<Chunk> {
         let Data { number, floor, chunk } = data;
         self.floor = self.floor.max(floor);
         if number == self.next && self.chunks.is_empty() {
@@ -52,45 +66,47 @@ impl Receiver {
             return Some(chunk);
         }
         if number >= self.next && (may_wait || number <= self.next.max(floor)) {
-            self.buffered += chunk.bytes.len();
-            self.buffered -= self.chunks.insert(number, chunk).map_or(0, |old| old.bytes.len());
+            self.buffered += chunk.size();
+            self.buffered -= self.chunks.insert(number, chunk).map_or(0, |old| old.size());
         }
         None
     }
 
     /// The next chunk in order.
-    pub(in crate::cluster) fn pop(&mut self) -> Option<Chunk> {
+    fn pop(&mut self) -> Option<Chunk> {
         let first = self.chunks.first_key_value().map_or(u64::MAX, |(number, _)| *number);
         if self.next < first.min(self.floor) {
             self.next = first.min(self.floor);
-            self.fragments.clear();
+            self.fragments = Vec::new();
         }
         let chunk = self.chunks.remove(&self.next)?;
         self.next += 1;
-        self.buffered -= chunk.bytes.len();
+        self.buffered -= chunk.size();
         Some(chunk)
     }
 
-    /// The encoded messages that this chunk completes. One of more than `limit` bytes is dropped.
-    pub(in crate::cluster) fn join(&mut self, chunk: Chunk, limit: usize) -> Option<Bytes> {
+    /// The encoded messages that this chunk completes.
+    fn join(&mut self, chunk: Chunk) -> Option<Bytes> {
         let Chunk { is_first, is_last, bytes } = chunk;
         if is_first {
-            self.fragments.clear();
+            self.fragments = Vec::new();
         }
         if is_first && is_last {
             return Some(bytes);
         }
-        if is_first == self.fragments.is_empty() && self.fragments.len() + bytes.len() <= limit {
+        if is_first == self.fragments.is_empty()
+            && self.fragments.len() + bytes.len() <= MAX_DATAGRAM
+        {
             self.fragments.extend_from_slice(&bytes);
             return is_last.then(|| mem::take(&mut self.fragments).into());
         }
-        self.fragments.clear();
+        self.fragments = Vec::new();
         None
     }
 
-    /// The bytes of the chunks that wait for an earlier one.
+    /// The bytes that wait for other chunks.
     pub(in crate::cluster) fn buffered(&self) -> usize {
-        self.buffered
+        self.buffered + self.fragments.len()
     }
 
     pub(in crate::cluster) fn ack_deadline(&self) -> Option<Duration> {

@@ -13,9 +13,6 @@ use super::{ACK_DELAY, Chunk, Message, Packet, Rtt, WINDOW};
 use crate::SocketPeer;
 use crate::wire::encode_message;
 
-/// The headers of IP, UDP and a frame, about. The window counts them.
-const HEADERS: usize = 80;
-
 /// Probes are at most this far apart, unless a round trip takes longer.
 const LONGEST_BACKOFF: Duration = Duration::from_secs(1);
 
@@ -103,12 +100,6 @@ impl Scratch {
         }
         self.memory.extend_from_slice(&self.encoded);
         self.memory.split().freeze()
-    }
-}
-
-impl Sent {
-    fn size(&self) -> usize {
-        self.chunk.bytes.len() + HEADERS
     }
 }
 
@@ -236,11 +227,11 @@ impl Sender {
         };
         let sent = &mut self.flight[index];
         if sent.state == State::Lost {
-            (self.in_flight, self.lost) = (self.in_flight + sent.size(), self.lost - 1);
+            (self.in_flight, self.lost) = (self.in_flight + sent.chunk.size(), self.lost - 1);
         }
         sent.is_repeated = sent.serial < self.serial;
         (sent.state, sent.serial, sent.at) = (State::InFlight, self.serial, now);
-        self.congestion.on_sent(now, sent.size(), self.rtt.smoothed());
+        self.congestion.on_sent(now, sent.chunk.size(), self.rtt.smoothed());
         let (number, chunk) = (self.floor + index as u64, sent.chunk.clone());
         Some(self.packet(now, Some(Data { number, floor: self.floor, chunk })))
     }
@@ -303,9 +294,14 @@ impl Sender {
                 match core::mem::replace(&mut sent.state, State::Acknowledged) {
                     State::Acknowledged => continue,
                     State::Lost => self.lost -= 1,
-                    State::InFlight => self.in_flight -= sent.size(),
+                    State::InFlight => self.in_flight -= sent.chunk.size(),
                 }
-                self.congestion.on_acknowledged(sent.serial, sent.size(), in_flight, &self.rtt);
+                self.congestion.on_acknowledged(
+                    sent.serial,
+                    sent.chunk.size(),
+                    in_flight,
+                    &self.rtt,
+                );
                 if sent.chunk.bytes.len() > SMALL {
                     self.large_losses = 0;
                 }
@@ -344,7 +340,7 @@ impl Sender {
                 continue;
             }
             sent.state = State::Lost;
-            (self.in_flight, self.lost) = (self.in_flight - sent.size(), self.lost + 1);
+            (self.in_flight, self.lost) = (self.in_flight - sent.chunk.size(), self.lost + 1);
             self.congestion.on_lost(sent.serial, self.serial);
             is_large |= sent.chunk.bytes.len() > SMALL && sent.is_repeated;
         }

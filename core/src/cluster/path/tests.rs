@@ -1,1 +1,178 @@
+use alloc::collections::BTreeMap;
+use alloc::vec;
+use alloc::vec::Vec;
 
+use bytes::Bytes;
+use proptest::prelude::*;
+
+use super::*;
+use crate::protocols::streams::{Content, Part};
+use crate::wire::{Reader, Wire, encode_message};
+
+const LIMIT: usize = 500;
+
+fn segment(origin: u16, number: u64, length: usize) -> Message {
+    let origin = SocketPeer::contact(([192, 0, 2, 1], origin).into());
+    let part =
+        Part { sequence: number, key: None, content: Content::Messages(vec![7; length].into()) };
+    Message::Part { origin, number, silence: 0, part }
+}
+
+fn encoded(packet: &Packet) -> Bytes {
+    let mut bytes = Vec::new();
+    encode_message(packet, &mut bytes);
+    bytes.into()
+}
+
+/// The two ends of a path, and the packets between them by their time of arrival.
+struct Link {
+    now: Duration,
+    sender: Sender,
+    receiver: Receiver,
+    scratch: Scratch,
+    packets: BTreeMap<(Duration, usize), Bytes>,
+    /// The numbers of packets, and of those with a chunk.
+    sent: usize,
+    chunks: usize,
+    /// For each packet in turn, its delay in milliseconds, or its loss. Later ones take a millisecond.
+    fates: Vec<Option<u64>>,
+    received: Vec<Message>,
+}
+
+impl Link {
+    fn new(fates: Vec<Option<u64>>) -> Self {
+        Self {
+            now: Duration::ZERO,
+            sender: Sender::new(0, Rtt::default(), LIMIT),
+            receiver: Receiver::default(),
+            scratch: Scratch::default(),
+            packets: BTreeMap::new(),
+            sent: 0,
+            chunks: 0,
+            fates,
+            received: Vec::new(),
+        }
+    }
+
+    fn send(&mut self, packet: &Packet) {
+        let bytes = encoded(packet);
+        assert!(bytes.len() < LIMIT);
+        if let Some(delay) = self.fates.get(self.sent).copied().unwrap_or(Some(1)) {
+            self.packets.insert((self.now + Duration::from_millis(delay), self.sent), bytes);
+        }
+        self.sent += 1;
+        self.chunks += usize::from(packet.data.is_some());
+    }
+
+    fn arrive(&mut self, Packet { ack, serial, data }: Packet) {
+        ack.and_then(|ack| self.sender.on_ack(self.now, &ack));
+        let Some(serial) = serial else { return };
+        for messages in self.receiver.on_packet(self.now, serial, data, true) {
+            let reader = &mut Reader::new(&messages);
+            while reader.remaining() > 0 {
+                self.received.push(Message::decode(reader).expect("it is whole"));
+            }
+        }
+    }
+
+    /// Runs until nothing is left to do. Returns false if the sender has given up.
+    fn run(&mut self) -> bool {
+        let mut is_open = true;
+        loop {
+            is_open &= self.sender.handle_timeout(self.now);
+            while let Some(packet) = self.sender.poll(self.now, LIMIT, &mut self.scratch) {
+                self.send(&packet);
+            }
+            if self.receiver.ack_deadline().is_some_and(|at| at <= self.now) {
+                let ack = self.receiver.take_ack(self.now);
+                self.send(&Packet { ack, ..Packet::default() });
+            }
+            let arrival = self.packets.keys().next().map(|(at, _)| *at);
+            let next = [arrival, self.sender.deadline(), self.receiver.ack_deadline()];
+            let Some(next) = next.into_iter().flatten().min() else { return is_open };
+            self.now = self.now.max(next);
+            if arrival == Some(next) {
+                let (_, bytes) = self.packets.pop_first().expect("it is there");
+                self.arrive(Packet::decode(&mut Reader::new(&bytes)).expect("it is valid"));
+            }
+        }
+    }
+}
+
+proptest! {
+    #[test]
+    fn messages_arrive_once_and_in_order_unless_the_path_is_given_up(
+        lengths in prop::collection::vec(0..900_usize, 1..80),
+        fates in prop::collection::vec(prop::option::weighted(0.8, 1..30_u64), 0..300),
+    ) {
+        let messages: Vec<_> = (0..).zip(lengths).map(|(number, length)| segment(1, number, length)).collect();
+        let mut link = Link::new(fates);
+        messages.iter().for_each(|message| link.sender.push(message.clone()));
+        let is_open = link.run();
+        prop_assert!(messages.starts_with(&link.received));
+        prop_assert!(!is_open || link.received.len() == messages.len());
+    }
+
+    #[test]
+    fn any_packet_is_refused_or_reads_back_and_harms_no_path(
+        packets in prop::collection::vec((0..9_u8, prop::collection::vec(0..4_u8, 0..14)), 1..20),
+    ) {
+        let mut link = Link::new(Vec::new());
+        (0..4).for_each(|number| link.sender.push(segment(1, number, 400)));
+        while link.sender.poll(link.now, LIMIT, &mut link.scratch).is_some() {}
+        for (flags, fields) in packets {
+            let bytes = Bytes::from([vec![flags], fields].concat());
+            let Ok(packet) = Packet::decode(&mut Reader::new(&bytes)) else { continue };
+            prop_assert!(bytes.starts_with(&encoded(&packet)));
+            packet.ack.and_then(|ack| link.sender.on_ack(link.now, &ack));
+            link.receiver.on_packet(link.now, 0, packet.data, true).for_each(drop);
+        }
+        link.receiver = Receiver::default();
+        link.sender.push(segment(1, 9, 1));
+        link.run();
+        prop_assert_eq!(link.received.last(), Some(&segment(1, 9, 1)));
+    }
+}
+
+#[test]
+fn acknowledgements_of_the_machine_come_first_and_origins_take_turns() {
+    let mut link = Link::new(Vec::new());
+    let stop = Message::Stop { origin: SocketPeer::contact(([192, 0, 2, 1], 9).into()) };
+    for (origin, number) in [(1, 0), (1, 1), (1, 2), (1, 1), (2, 0), (2, 1), (3, 0)] {
+        link.sender.push(segment(origin, number, 10));
+    }
+    link.sender.push(stop.clone());
+    link.sender.cancel(SocketPeer::contact(([192, 0, 2, 1], 3).into()), 1);
+    link.run();
+    let turns = [(1, 0), (2, 0), (1, 1), (2, 1), (1, 2)]
+        .map(|(origin, number)| segment(origin, number, 10));
+    assert_eq!(link.received, [&[stop], &turns[..]].concat());
+    assert_eq!(link.sent, 2, "they share a chunk");
+}
+
+#[test]
+fn a_path_goes_on_after_either_end_has_forgotten_it() {
+    let mut link = Link::new([vec![Some(1); 2], vec![None; 9]].concat());
+    let send = |link: &mut Link, number| {
+        link.sender.push(segment(1, number, 10));
+        (link.run(), link.received.pop())
+    };
+    assert_eq!(send(&mut link, 0), (true, Some(segment(1, 0, 10))));
+    assert_eq!(send(&mut link, 1), (false, None));
+    assert_eq!(send(&mut link, 2), (true, Some(segment(1, 2, 10))));
+    link.receiver = Receiver::default();
+    assert_eq!(send(&mut link, 3), (true, Some(segment(1, 3, 10))));
+    // The first chunk of a sender that begins too low is lost, and tells it where to go on.
+    link.sender = Sender::new(0, Rtt::default(), LIMIT);
+    assert_eq!(send(&mut link, 4), (true, None));
+    assert_eq!(send(&mut link, 5), (true, Some(segment(1, 5, 10))));
+}
+
+#[test]
+fn reordering_causes_no_retransmission() {
+    let mut link = Link::new((0..2000).map(|number| Some(20 + number * 7 % 3)).collect());
+    (0..500).for_each(|number| link.sender.push(segment(1, number, 400)));
+    link.run();
+    assert_eq!(link.received.len(), 500);
+    assert_eq!(link.chunks, 500);
+}

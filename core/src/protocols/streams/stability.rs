@@ -67,6 +67,13 @@ struct Progress {
     is_due: bool,
 }
 
+impl Progress {
+    /// Whether the member is not left behind.
+    fn is_counted(&self, patience: u8) -> bool {
+        self.silent <= u16::from(patience)
+    }
+}
+
 impl<P: Peer> Stability<P> {
     pub(super) fn new(cache: u32) -> Self {
         let members = BTreeMap::new();
@@ -93,7 +100,7 @@ impl<P: Peer> Stability<P> {
     /// The members that lack polled parts, and are not left behind.
     fn lagging(&mut self, patience: u8) -> impl Iterator<Item = &mut Progress> {
         let polled = self.polled;
-        self.members.values_mut().filter(move |it| it.next < polled && it.silent <= patience.into())
+        self.members.values_mut().filter(move |it| it.next < polled && it.is_counted(patience))
     }
 
     /// The members for which this is true, in the order of the view. At most [`BURST`].
@@ -166,7 +173,7 @@ impl<P: Peer> Streams<P> {
         if it.is_waiting() || view.peers().is_empty() {
             let members = view.peers().iter().map(|member| it.members.get(member).copied());
             let counted = members.map(Option::unwrap_or_default);
-            let counted = counted.filter(|member| member.silent <= self.settings.patience.into());
+            let counted = counted.filter(|member| member.is_counted(self.settings.patience));
             let least = counted.map(|member| member.next).fold(own.next, u64::min).max(it.stable);
             it.stable = match own.part(least).map(|part| &part.content) {
                 Some(Content::Piece { index, .. }) => least - u64::from(*index),

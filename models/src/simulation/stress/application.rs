@@ -69,7 +69,7 @@ impl World<'_> {
         let ledger = &mut self.ledgers[pid];
         ledger.open += usize::from(claim.is_some());
         ledger.audience = if self.audiences.is_split { Default::default() } else { known };
-        for member in &ledger.audience {
+        for member in ledger.audience.iter().filter(|_| self.processes[pid].was_ready) {
             ledger.first_owed.entry(*member).or_insert(ledger.messages.len() as u64);
         }
         ledger.messages.push(Message {

@@ -24,7 +24,7 @@ pub(super) struct Ledger {
     pub(super) open: usize,
     /// The members that a flush has to wait for.
     pub(super) audience: Pids,
-    /// For each member, the first message that was sent when it had to be counted.
+    /// For each member, the first message that was sent when this process was ready, and had to count it.
     pub(super) first_owed: BTreeMap<Pid, u64>,
     /// When the process stopped.
     pub(super) ended: Option<Duration>,

@@ -119,7 +119,11 @@ impl Scenario {
             Action::Network(
                 Fault::Loss { .. } | Fault::Duplication { .. } | Fault::Delay(_),
                 _,
-            ) => true,
+            ) => {
+                // They affect all nodes.
+                *node = 0;
+                true
+            }
             _ => keep(node),
         });
     }

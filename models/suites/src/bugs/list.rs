@@ -33,6 +33,8 @@ const AVERAGING: &str = "protocols/averaging.rs";
 const SAMPLE_AND_COLLIDE: &str = "protocols/sample_and_collide.rs";
 const MEMBER: &str = "stacks/member.rs";
 const STREAMS: &str = "protocols/streams.rs";
+const STABILITY: &str = "protocols/streams/stability.rs";
+const REPORTING: &str = "protocols/streams/reporting.rs";
 const CATCHING_UP: &str = "protocols/streams/catching_up.rs";
 const STANDARD: &str = "stacks/standard.rs";
 const DELIVERY: &str = "stacks/delivery.rs";
@@ -693,6 +695,27 @@ pub const BUGS: &[Bug] = &[
         file: STREAMS,
         right: "let expects_room = self.accepts && *quiet < self.settings.patience;",
         wrong: "let expects_room = *quiet <= self.settings.patience;",
+    },
+    Bug {
+        name: "follows_the_fastest",
+        thought: "a report shows that the parts are stable",
+        file: STABILITY,
+        right: ".fold(own.next, u64::min)",
+        wrong: ".fold(0, u64::max)",
+    },
+    Bug {
+        name: "keeps_its_reading_to_itself",
+        thought: "an application that accepts no messages has stopped reading",
+        file: STREAMS,
+        right: "if accepts || self.accepts { 0 } else { 2 }",
+        wrong: "0",
+    },
+    Bug {
+        name: "reports_although_unread",
+        thought: "a poll only asks for the number of the next part",
+        file: REPORTING,
+        right: "poll.stable < poll.next && self.keeps_up(place)",
+        wrong: "poll.stable < poll.next",
     },
     Bug {
         name: "takes_the_question_for_the_message",

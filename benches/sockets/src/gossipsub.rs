@@ -1,0 +1,105 @@
+//! libp2p-gossipsub over TCP, Noise and Yamux. Messages are not signed, since the others do not sign either.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use bytes::Bytes;
+use libp2p::futures::StreamExt;
+use libp2p::gossipsub::{
+    self, Behaviour, IdentTopic, MessageAuthenticity, PublishError, ValidationMode,
+};
+use libp2p::swarm::SwarmEvent;
+use libp2p::{Multiaddr, Swarm, SwarmBuilder, noise, tcp, yamux};
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{sleep, timeout};
+
+use crate::group::Group;
+use crate::meter::{Meter, Received};
+
+/// Its mesh is formed in a heartbeat, which comes after 5 s by default, and then every second.
+const FIRST_HEARTBEAT: Duration = Duration::from_millis(300);
+
+pub struct Gossipsub {
+    nodes: Vec<mpsc::Sender<Bytes>>,
+}
+
+impl Group for Gossipsub {
+    const NAME: &str = "gossipsub";
+
+    async fn start(count: usize, meter: &Arc<Meter>) -> Result<Self> {
+        let (mut nodes, mut addresses, mut all_connected) = (Vec::new(), Vec::new(), Vec::new());
+        for _ in 0..count {
+            let (mut swarm, address) = listen().await?;
+            addresses.iter().cloned().try_for_each(|earlier: Multiaddr| swarm.dial(earlier))?;
+            addresses.push(address);
+            let ((node, messages), (report, connected)) = (mpsc::channel(64), oneshot::channel());
+            tokio::spawn(run(swarm, (count - 1, report), messages, Received::new(meter)));
+            nodes.push(node);
+            all_connected.push(connected);
+        }
+        for connected in all_connected {
+            let connected = timeout(Duration::from_secs(30), connected).await;
+            connected.context("gossipsub: the nodes do not find each other")??;
+        }
+        sleep(FIRST_HEARTBEAT).await;
+        Ok(Self { nodes })
+    }
+
+    async fn send(&self, node: usize, message: Bytes) -> Result<()> {
+        Ok(self.nodes[node].send(message).await?)
+    }
+}
+
+fn topic() -> IdentTopic {
+    IdentTopic::new("bench")
+}
+
+async fn listen() -> Result<(Swarm<Behaviour>, Multiaddr)> {
+    let config = gossipsub::ConfigBuilder::default()
+        .validation_mode(ValidationMode::Permissive)
+        .heartbeat_initial_delay(FIRST_HEARTBEAT)
+        .max_transmit_size(1 << 17)
+        .build()?;
+    let mut swarm = SwarmBuilder::with_new_identity()
+        .with_tokio()
+        .with_tcp(tcp::Config::default(), noise::Config::new, yamux::Config::default)?
+        .with_behaviour(|key| {
+            Ok(Behaviour::new(MessageAuthenticity::Author(key.public().into()), config)?)
+        })?
+        .build();
+    swarm.behaviour_mut().subscribe(&topic())?;
+    swarm.listen_on("/ip4/127.0.0.1/tcp/0".parse()?)?;
+    loop {
+        if let SwarmEvent::NewListenAddr { address, .. } = swarm.select_next_some().await {
+            return Ok((swarm, address));
+        }
+    }
+}
+
+/// Reports when `others` have subscribed. A message for which no queue has room is published again.
+async fn run(
+    mut swarm: Swarm<Behaviour>,
+    (mut others, report): (usize, oneshot::Sender<()>),
+    mut messages: mpsc::Receiver<Bytes>,
+    mut received: Received,
+) {
+    let (mut report, mut refused, topic) = (Some(report), None::<Bytes>, topic().hash());
+    loop {
+        let message = tokio::select! {
+            Some(message) = messages.recv(), if refused.is_none() => message,
+            () = sleep(Duration::from_millis(1)), if refused.is_some() => refused.take().expect("it is there"),
+            event = swarm.select_next_some() => {
+                match event {
+                    SwarmEvent::Behaviour(gossipsub::Event::Message { message, .. }) => received.take(&message.data),
+                    SwarmEvent::Behaviour(gossipsub::Event::Subscribed { .. }) => others -= 1,
+                    _ => {}
+                }
+                report.take_if(|_| others == 0).map(|report| report.send(()));
+                continue;
+            }
+        };
+        let published = swarm.behaviour_mut().publish(topic.clone(), message.clone());
+        refused = matches!(published, Err(PublishError::AllQueuesFull(_))).then_some(message);
+    }
+}

@@ -1,0 +1,135 @@
+//! The machine of the node that ships, with its default `Config`, in the middle of the trees of several origins.
+
+use rand::rngs::Xoshiro256PlusPlus;
+use rand::{RngExt, SeedableRng};
+use rumormill_core::bytes::Bytes;
+use rumormill_core::cluster::Config;
+use rumormill_core::protocols::streams::{self, Content, Part, append};
+use rumormill_core::stacks::delivery;
+use rumormill_core::stacks::standard::{Message, Standard, Timer};
+use rumormill_core::{Effect, Effects, Event, FromRng, Node, SocketPeer};
+
+use crate::{FANOUT, Identity};
+
+type Machine = Standard<SocketPeer>;
+
+/// What a [`Relay`] takes.
+pub type Input = Event<SocketPeer, Machine>;
+
+/// The first numbers of origins and of children.
+const ORIGINS: u32 = 100;
+const CHILDREN: u32 = 10;
+
+/// A node that has [`FANOUT`] children in each tree, and a full store.
+#[derive(Debug)]
+pub struct Relay {
+    node: Node<SocketPeer, Machine>,
+    random: FromRng<Xoshiro256PlusPlus>,
+    effects: Effects<SocketPeer, Machine>,
+    content: Vec<u8>,
+    /// For each origin, the number of its next segment.
+    next: Vec<u64>,
+    /// The origins of the segments since the last rest.
+    latest: Vec<usize>,
+    /// The datagrams in which those came; the socket has a handle to them, too.
+    datagrams: Vec<Bytes>,
+}
+
+fn from(peer: SocketPeer, message: streams::Message<SocketPeer>) -> Input {
+    Event::Message { from: peer, message: Message::Delivery(delivery::Message::Streams(message)) }
+}
+
+fn origin(number: usize) -> SocketPeer {
+    SocketPeer::numbered(ORIGINS + number as u32)
+}
+
+impl Relay {
+    /// Each segment holds one message of `payload` bytes.
+    ///
+    /// # Panics
+    /// If the defaults are invalid.
+    #[must_use]
+    pub fn new(origins: usize, payload: usize) -> Self {
+        let config = Config::default();
+        let mut relay = Self {
+            node: config.node(SocketPeer::numbered(1), None).expect("the defaults are valid"),
+            random: FromRng(Xoshiro256PlusPlus::seed_from_u64(1)),
+            effects: Effects::new(),
+            content: Vec::new(),
+            next: vec![0; origins],
+            latest: Vec::new(),
+            datagrams: Vec::new(),
+        };
+        append(&mut relay.content, &vec![7; payload].into());
+        let first: Vec<_> = (0..origins).map(|origin| relay.segment(origin)).collect();
+        relay.take([Event::Start].into_iter().chain(first));
+        for _ in 0..config.streams().store / 16 {
+            relay.rest();
+            let segments = relay.segments(16);
+            relay.take(segments);
+        }
+        relay.rest();
+        relay
+    }
+
+    /// The next segments, each of a random origin.
+    pub fn segments(&mut self, count: usize) -> Vec<Input> {
+        let mut segment = |_| {
+            let origin = self.random.0.random_range(0..self.next.len());
+            self.segment(origin)
+        };
+        (0..count).map(&mut segment).collect()
+    }
+
+    fn segment(&mut self, index: usize) -> Input {
+        let (number, bytes) = (self.next[index], Bytes::copy_from_slice(&self.content));
+        self.next[index] += 1;
+        self.latest.push(index);
+        self.datagrams.push(bytes.clone());
+        let part = Part { sequence: number, key: None, content: Content::Messages(bytes) };
+        from(
+            origin(index),
+            streams::Message::Part { origin: origin(index), number, silence: 0, part },
+        )
+    }
+
+    /// A copy of a segment, from a node that is not the parent.
+    #[must_use]
+    pub fn duplicate(segment: &Input) -> Input {
+        let Event::Message { message, .. } = segment else { unreachable!("it is a segment") };
+        Event::Message { from: SocketPeer::numbered(2), message: message.clone() }
+    }
+
+    /// Returns the number of delivered messages, and that of the destinations of segments.
+    pub fn take(&mut self, inputs: impl IntoIterator<Item = Input>) -> (usize, usize) {
+        let (mut delivered, mut forwarded) = (0, 0);
+        for input in inputs {
+            self.node.handle(input, &mut self.random, &mut self.effects);
+            for effect in self.effects.drain() {
+                match effect {
+                    Effect::Notify(_) => delivered += 1,
+                    Effect::Send { to, .. } if to.len() > 1 => forwarded += to.len(),
+                    _ => {}
+                }
+            }
+        }
+        (delivered, forwarded)
+    }
+
+    /// The children acknowledge the latest segments, and so does this node.
+    pub fn rest(&mut self) {
+        self.datagrams.clear();
+        while let Some(index) = self.latest.pop() {
+            let (origin, next) = (origin(index), self.next[index]);
+            let want = streams::Message::Want { origin, next, credit: u16::MAX, lost: 0 };
+            let children = (CHILDREN..).take(FANOUT).map(SocketPeer::numbered);
+            self.take(children.map(|child| from(child, want.clone())));
+        }
+        self.fire(streams::Timer::Tick);
+    }
+
+    /// Fires a timer of broadcast.
+    pub fn fire(&mut self, timer: streams::Timer) {
+        self.take([Event::Timer(Timer::Delivery(delivery::Timer::Streams(timer)))]);
+    }
+}

@@ -1,0 +1,57 @@
+//! Every member of a large cluster can send. Only the broadcast layer of the default node runs here: whole
+//! endpoints would need several times the memory.
+
+use std::collections::VecDeque;
+
+use rand::SeedableRng;
+use rand::rngs::Xoshiro256PlusPlus;
+use rumormill_core::cluster::Config;
+use rumormill_core::protocols::streams::{Notice, Request, Streams, Timer};
+use rumormill_core::{Effect, Effects, Event, FromRng, Neighborhood, Node};
+
+/// Each member sends one message. Returns the number of deliveries.
+fn deliveries(size: u32) -> u32 {
+    let streams =
+        Config::default().node(0_u32, None).expect("it is valid").protocol.delivery.streams;
+    let views = Neighborhood::complete(0..size);
+    let mut nodes: Vec<Node<u32, Streams<u32>>> =
+        views.map(|view| Node::new(view, streams.clone())).collect();
+    let (mut random, mut effects) = (FromRng(Xoshiro256PlusPlus::seed_from_u64(1)), Effects::new());
+    let mut delivered = 0;
+    let mut run = |node, event| {
+        let mut events = VecDeque::from([(node, event)]);
+        while let Some((from, event)) = events.pop_front() {
+            nodes[from as usize].handle(event, &mut random, &mut effects);
+            for effect in effects.drain() {
+                match effect {
+                    Effect::Send { to, message } => {
+                        events
+                            .extend(to.iter().map(|to| {
+                                (*to, Event::Message { from, message: message.clone() })
+                            }));
+                    }
+                    Effect::Notify(Notice::Delivered(_)) => delivered += 1,
+                    Effect::Notify(other) => panic!("node {from} reports {other:?}"),
+                    Effect::Arm { .. } | Effect::Disarm { .. } => {}
+                }
+            }
+        }
+    };
+    (0..size).for_each(|node| run(node, Event::Start));
+    (0..size).for_each(|node| run(node, Event::Request(Request::Broadcast("hello".into()))));
+    for timer in [[Timer::Tick, Timer::Period]; 6].concat() {
+        (0..size).for_each(|node| run(node, Event::Timer(timer)));
+    }
+    delivered
+}
+
+#[test]
+fn two_hundred_members_send_a_message_each() {
+    assert_eq!(deliveries(200), 200 * 199);
+}
+
+#[test]
+#[ignore = "it takes minutes and 3 GB; .ci/full runs it"]
+fn two_thousand_members_send_a_message_each() {
+    assert_eq!(deliveries(2000), 2000 * 1999);
+}
