@@ -288,7 +288,7 @@ impl Sender {
         }
         let (in_flight, mut sample) = (self.in_flight, None);
         let (floor, end) = (self.floor, self.next_number());
-        for range in [0..ack.next].iter().chain(&ack.ranges) {
+        for range in core::iter::once(&(0..ack.next)).chain(&ack.ranges) {
             for number in range.start.max(floor)..range.end.min(end) {
                 let sent = &mut self.flight[(number - floor) as usize];
                 match core::mem::replace(&mut sent.state, State::Acknowledged) {

@@ -356,7 +356,7 @@ fn a_member_behind_the_stable_segments_goes_on_at_once() {
     for (stable, skips) in [(3, false), (4, true)] {
         let mut node = member([1, ORIGIN], settings());
         (0..3).for_each(|number| drop(node.receive(ORIGIN, message(ORIGIN, number))));
-        [(); 2].map(|()| period(&mut node));
+        (0..2).for_each(|_| drop(period(&mut node)));
         node.receive(ORIGIN, status(ORIGIN, 9, stable));
         let answer = sent(&node.receive(ORIGIN, heads(ORIGIN, 4, 9)));
         assert_eq!(matches!(answer[..], [(_, Message::Want { next: u64::MAX, .. })]), skips);
