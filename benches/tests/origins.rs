@@ -31,8 +31,10 @@ fn deliveries(size: u32) -> u32 {
                             }));
                     }
                     Effect::Notify(Notice::Delivered(_)) => delivered += 1,
+                    Effect::Notify(Notice::Has { .. })
+                    | Effect::Arm { .. }
+                    | Effect::Disarm { .. } => {}
                     Effect::Notify(other) => panic!("node {from} reports {other:?}"),
-                    Effect::Arm { .. } | Effect::Disarm { .. } => {}
                 }
             }
         }

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes lines at once to a node of a group, and waits until all other nodes have printed them.
+"""Writes lines at once to nodes of a cluster, and waits until all other nodes have printed them.
 
     cargo build --release
     tools/groups/broadcast.py --nodes 30 --lines 100000 --loss 5
@@ -14,6 +14,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 from dataclasses import dataclass
 from pathlib import Path
@@ -41,6 +42,16 @@ class Node:
             time.sleep(STEP)
         return found[1]
 
+    def write(self, text: bytes) -> None:
+        """Passes text to the node, as fast as it reads."""
+        assert self.process.stdin
+        self.process.stdin.write(text)
+        self.process.stdin.flush()
+
+    def printed(self) -> list[bytes]:
+        """The lines of its output, by their senders and otherwise in order."""
+        return sorted(self.out.read_bytes().splitlines(), key=lambda line: line.split(b" ")[0])
+
     def peak_memory(self) -> float:
         """The greatest resident memory so far, in MB."""
         status = Path(f"/proc/{self.process.pid}/status").read_text()
@@ -63,7 +74,8 @@ def main() -> int:
     """Measures one group."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--nodes", type=int, default=5)
-    parser.add_argument("--lines", type=int, default=10_000)
+    parser.add_argument("--senders", type=int, default=1)
+    parser.add_argument("--lines", type=int, default=10_000, help="of each sender")
     parser.add_argument("--length", type=int, help="bytes of each line; otherwise they are short")
     parser.add_argument("--loss", type=int, default=0, help="percentage of the datagrams to drop")
     parser.add_argument("--with-key", action="store_true", help="encrypt all datagrams")
@@ -81,26 +93,27 @@ def main() -> int:
         nodes = [start(folder, 0, options)]
         options += ["--join", nodes[0].address()]
         nodes += [start(folder, number, options) for number in range(1, chosen.nodes)]
-        sender, receivers = nodes[-1], nodes[:-1]
-        source = sender.address()
+        senders = nodes[-chosen.senders :]
+        receivers = nodes if len(senders) > 1 else nodes[:-1]
+        prefixes = {id(node): f"{node.address()}: ".encode() for node in senders}
         while not all("joined" in node.err.read_text() for node in nodes[1:]):
             time.sleep(STEP)
 
-        lines = [f"line {number}" for number in range(chosen.lines)]
-        if chosen.length:
-            lines = [line.ljust(chosen.length, ".") for line in lines]
-        expected = "".join(f"{source}: {line}\n" for line in lines).encode()
+        lines = [f"line {number}".encode() for number in range(chosen.lines)]
+        lines = [line.ljust(chosen.length or 0, b".") for line in lines]
+        text = b"".join(line + b"\n" for line in lines)
+        sources = [sorted(it for key, it in prefixes.items() if key != id(to)) for to in receivers]
+        sizes = [sum(len(text) + len(it) * len(lines) for it in each) for each in sources]
         if chosen.pause:
             receivers[-1].process.send_signal(signal.SIGSTOP)
         begin = time.monotonic()
-        assert sender.process.stdin
-        sender.process.stdin.write("".join(f"{line}\n" for line in lines).encode())
-        sender.process.stdin.flush()
+        for sender in senders:
+            threading.Thread(target=sender.write, args=[text], daemon=True).start()
         if chosen.pause:
             time.sleep(max(0.0, chosen.pause + begin - time.monotonic()))
             receivers[-1].process.send_signal(signal.SIGCONT)
             begin = time.monotonic()
-        while any(node.out.stat().st_size < len(expected) for node in receivers):
+        while any(it.out.stat().st_size < size for it, size in zip(receivers, sizes, strict=True)):
             if time.monotonic() > begin + chosen.limit:
                 break
             time.sleep(STEP)
@@ -111,11 +124,15 @@ def main() -> int:
             node.process.terminate()
         for node in nodes:
             node.process.wait()
-        complete = sum(node.out.read_bytes() == expected for node in receivers)
+        complete = sum(
+            node.printed() == [prefix + line for prefix in each for line in lines]
+            for node, each in zip(receivers, sources, strict=True)
+        )
         reports = sum(node.err.read_text().count("missed:") for node in nodes)
+    total = chosen.lines * chosen.senders
     print(
-        f"{complete} of {len(receivers)} receivers have all {chosen.lines} lines "
-        f"after {seconds:.2f} s ({chosen.lines / seconds:.0f} a second); "
+        f"{complete} of {len(receivers)} receivers have all {total} lines "
+        f"after {seconds:.2f} s ({total / seconds:.0f} a second); "
         f"at most {memory:.0f} MB in a node; {reports} reports of lost lines"
     )
     return int(complete < len(receivers) or bool(reports))

@@ -32,7 +32,9 @@ class Bug(NamedTuple):
 
 BUGS = {
     "a-minority-confirms": Bug(
-        "cluster/certainty.rs", "Counts { live, known: live + missing(members).count() as u32, expected }", "Counts { live, known: live, expected: 0 }"
+        "cluster/certainty.rs",
+        "Counts { live, known: live + missing(members).count() as u32, expected }",
+        "Counts { live, known: live, expected: 0 }",
     ),
     "a-shrinking-minority-confirms": Bug("cluster/certainty.rs", "*share > 0.5", "false"),
     "all-means-live": Bug("cluster/requirement.rs", "!self.only_live", "false"),

@@ -210,12 +210,18 @@ impl<P: Peer> Streams<P> {
             }
         } else {
             append(&mut self.draft, message);
-            // Nagle's algorithm: messages are collected only while earlier ones are in flight.
-            if !self.ticking || self.streams[OWN].copied == self.streams[OWN].next {
+            if !self.ticking || self.has_few_in_flight() {
                 self.send_draft(context);
             }
         }
         self.tick_later(context);
+    }
+
+    /// As in Nagle's algorithm, messages are then not collected. Their parts are nearly empty, so this
+    /// needs the larger window of stability.
+    fn has_few_in_flight(&self) -> bool {
+        let Stream { next, copied, .. } = self.streams[OWN];
+        self.stability.is_some() && next - copied < u64::from(self.settings.credit / 4)
     }
 
     /// Makes a part of the collected messages, if there are any and the store has room.
@@ -376,7 +382,6 @@ impl<P: Peer> Streams<P> {
         let mut next = Some(part);
         while next.is_some_and(|part| self.take(context, place, part)) {
             self.note_progress(context, place);
-            self.streams[place].raise_pace(self.settings.credit);
             next = self.streams[place].take_ahead();
         }
     }
@@ -396,8 +401,10 @@ impl<P: Peer> Streams<P> {
 
     /// Line 12.
     fn acknowledge(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
-        let Stream { next, supply, .. } = &self.streams[place];
+        let Stream { next, supply, .. } = &mut self.streams[place];
         if 2 * (*next - supply.acknowledged) >= supply.limit - supply.acknowledged {
+            let raised = supply.pace.saturating_add(supply.pace / 4 + 1);
+            supply.pace = raised.min(self.settings.credit);
             self.want(context, place, false);
         } else {
             self.tick_later(context);
@@ -559,6 +566,11 @@ impl<P: Peer> Streams<P> {
                 }
                 self.tick_later(context);
             } else if *next > supply.acknowledged {
+                // On a slow link, half of the credit never comes within a tick. The pace rises as fast.
+                if supply.gap == 0 && *next > self.settings.first_credit().into() {
+                    let raise = (*next / 2 - supply.acknowledged / 2).min(u16::MAX.into()) as u16;
+                    supply.pace = supply.pace.saturating_add(raise).min(self.settings.credit);
+                }
                 self.want(context, place, false);
             }
         }

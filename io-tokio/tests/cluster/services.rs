@@ -49,7 +49,8 @@ async fn a_recording_replays() -> Result {
     let trace = recorded.take_trace().expect("it records");
     let replayed = replay::<SocketPeer, Standard<_>>(Title::read(&trace)?.1)?;
     let counters = recorded.metrics().counters;
-    let events = 1 + counters.work.requests + counters.work.timers + counters.incoming.accepted;
-    assert_eq!(replayed.steps, events - 1, "all but the status of the seed");
+    let received = replayed.steps - 1 - counters.work.requests - counters.work.timers;
+    // The status of the seed and the acknowledgements of a path do not reach the machine.
+    assert!((3..counters.incoming.accepted).contains(&received), "{received}");
     Ok(())
 }

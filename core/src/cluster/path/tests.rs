@@ -128,6 +128,7 @@ proptest! {
             link.receiver.on_packet(link.now, 0, packet.data, true).for_each(drop);
         }
         link.receiver = Receiver::default();
+        link.run();
         link.sender.push(segment(1, 9, 1));
         link.run();
         prop_assert_eq!(link.received.last(), Some(&segment(1, 9, 1)));

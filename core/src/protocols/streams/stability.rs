@@ -123,7 +123,7 @@ impl<P: Peer> Streams<P> {
     /// message.
     pub(super) fn members_have_room(&self, parts: u64) -> bool {
         self.stability.as_ref().is_none_or(|stability| {
-            let unstable = self.streams[OWN].next - stability.stable;
+            let unstable = self.streams[OWN].needed();
             let left = u64::from(self.settings.store).saturating_sub(self.streams.usage().held);
             let most = left.min(u64::from(stability.cache).saturating_sub(unstable));
             unstable + parts < most || unstable < self.poll_interval(stability)

@@ -232,14 +232,6 @@ impl<P: Peer> Stream<P> {
         (self.supply.offer, self.supply.failures) = (None, self.supply.failures.saturating_sub(1));
     }
 
-    /// Raises the pace by a quarter each time that half of it has come, up to `most`.
-    pub(super) fn raise_pace(&mut self, most: u16) {
-        let pace = &mut self.supply.pace;
-        if *pace < most && self.next.is_multiple_of(u64::from(*pace / 2).max(1)) {
-            *pace = pace.saturating_add(*pace / 4 + 1).min(most);
-        }
-    }
-
     /// Drops a part that is not needed: the oldest, or else the last that came ahead.
     pub fn drop_one(&mut self) {
         self.drop_one_of(true);

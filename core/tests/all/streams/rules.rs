@@ -486,9 +486,13 @@ fn an_idle_node_returns_to_the_same_state() {
 }
 
 #[test]
-fn a_digest_is_answered_with_the_streams_of_which_the_sender_is_known_to_have_less() {
-    let cases: [(&[_], &[u32]); 4] =
-        [(&[(5, 2)], &[6, 7]), (&[(5, 1), (6, 2)], &[5]), (&[(5, 2), (6, 3)], &[]), (&[], &[5, 6])];
+fn a_digest_is_answered_with_recent_streams_and_those_of_which_the_sender_has_less() {
+    let cases: [(&[_], &[u32]); 4] = [
+        (&[(5, 2)], &[6, 7]),
+        (&[(5, 1), (6, 2)], &[5, 7]),
+        (&[(5, 2), (6, 3)], &[7]),
+        (&[], &[5, 6]),
+    ];
     for (listed, expected) in cases {
         let heads = listed.iter().map(|&(origin, next)| head(origin, 0, next)).collect();
         let effects = with_streams(5..8).receive(2, Message::Heads { heads, answer: false });
