@@ -1,9 +1,8 @@
 //! Worlds of streams with message stability. The origin stores only one stable part, so a part that is
-//! released too early is soon gone. In rounds with any order of the steps, these worlds have more than 16
-//! million states; so they run in lockstep.
+//! released too early is soon gone. Answers come within a period, and each node has any number of periods.
 
 use bytes::Bytes;
-use rumormill_core::protocols::streams::{Notice, Request, Settings, Streams, Timer};
+use rumormill_core::protocols::streams::{Notice, Request, Streams, Timer};
 use rumormill_core::{Effect, Protocol};
 use rumormill_models::ModelPeer;
 use rumormill_models::explore::{Notion, Property};
@@ -37,8 +36,8 @@ pub(super) fn suites() -> Vec<Suite> {
 }
 
 fn slow_suite() -> Suite {
-    let about = "stability: one of three nodes sends more than the stores keep, in lockstep; one member \
-                 reads too slowly to stay subscribed; a message is lost";
+    let about = "stability: one of three nodes sends more than the stores keep; one member \
+                 reads too slowly to stay subscribed";
     Suite::new("streams-slow-3", about, slow::<Machine>).with_bugs(
         slow::<Seeded>,
         &[("follows_the_fastest", NO_MISS), ("keeps_its_reading_to_itself", ALL_RECEIVE)],
@@ -46,14 +45,14 @@ fn slow_suite() -> Suite {
 }
 
 fn stopped_suite() -> Suite {
-    let about = "stability: one of three nodes sends more than the stores keep, in lockstep; one member \
-                 has stopped reading; a message is lost";
+    let about = "stability: one of three nodes sends more than the stores keep; one member \
+                 has stopped reading";
     Suite::new("streams-stopped-3", about, stopped::<Machine>)
         .with_bugs(stopped::<Seeded>, &[("reports_although_unread", GOES_ON)])
 }
 
 fn crash_suite() -> Suite {
-    let about = "stability: one of three nodes sends a message of two parts, in lockstep; a message is lost, and a node crashes";
+    let about = "stability: one of three nodes sends a message of two parts; a node crashes";
     Suite::new("streams-survivors-3", about, crash::<Machine>)
         .with_bugs(crash::<Seeded>, &[("relies_on_its_source", AGREE)])
 }
@@ -113,16 +112,14 @@ impl Workload {
 
 /// Only the origin's view matters to stability. Small views of the others keep the world small.
 fn setting<X: Protocol<ModelPeer>>(views: &[&[u8]], workload: Workload) -> Setting<X, Workload> {
-    let settings = Settings { patience: 2, ..tiny() };
-    let nodes = knowing(views, 2, &Machine::new(settings).with_stability(1));
-    let mut setting = Setting::new(nodes, workload, Scheduler::Lockstep);
-    setting.faults.loss = Fault::AtMost(1);
-    setting
+    let nodes = knowing(views, 2, &Machine::new(tiny()).with_stability(1));
+    Setting::new(nodes, workload, Scheduler::Prompt { in_flight: 1 })
 }
 
 fn slow<X: Protocol<ModelPeer>>() -> Case<X, Workload> {
     let mut setting =
-        setting(&[&[1, 2], &[], &[]], Workload { messages: 3, slow_periods: Some(9) });
+        setting(&[&[1, 2], &[], &[]], Workload { messages: 3, slow_periods: Some(1) });
+    setting.first_requests = vec![(SLOW, recast(&Request::Accept(false)))];
     let have_all =
         |at: &Snapshot<'_, X, Workload>| at.locals().all(|it| it.application.delivered == 3);
     let has_missed =

@@ -24,14 +24,12 @@ use serde::{Deserialize, Serialize};
 use crate::protocols::streams::message::Message;
 use crate::protocols::streams::part::Content;
 use crate::protocols::streams::poll::Status;
+use crate::protocols::streams::settings::Settings;
 use crate::protocols::streams::{OWN, Streams};
 use crate::{Context, Neighborhood, Peer, Peers};
 
 /// The most polls in a tick. Our choice: their reports fit into a socket's buffer.
 const BURST: usize = 256;
-
-/// After this number of ticks, polls are repeated only once in a period.
-const LAST_TICK: u8 = 32;
 
 /// The fewest parts between two polls while there is room.
 const MIN_INTERVAL: u64 = 4;
@@ -137,7 +135,10 @@ impl<P: Peer> Streams<P> {
             return;
         };
         let is_full = !self.has_room(self.settings.max_payload as usize);
-        let (next, patience) = (self.streams[OWN].next, self.settings.patience);
+        let (next, Settings { patience, period, tick, .. }) =
+            (self.streams[OWN].next, &self.settings);
+        // Polls are repeated after 1, 2, 4, … ticks, up to half of a period.
+        let (patience, last_tick) = (*patience, (period.0 / 2 / tick.0.max(1)).min(128) as u8);
         let Some(it) = &mut self.stability else { return };
 
         let unpolled = next - it.polled.max(it.stable);
@@ -148,14 +149,14 @@ impl<P: Peer> Streams<P> {
             for member in context.neighborhood().peers() {
                 it.members.entry(*member).or_default().is_due = true;
             }
-        } else if it.is_waiting() && it.ticks < LAST_TICK {
+        } else if it.is_waiting() && it.ticks < last_tick {
             it.ticks += 1;
             if it.ticks.is_power_of_two() {
                 it.lagging(patience).for_each(|member| member.is_due = true);
             }
         }
 
-        let mut has_work = it.is_waiting() && it.ticks < LAST_TICK;
+        let mut has_work = it.is_waiting() && it.ticks < last_tick;
         if it.members.values().any(|member| member.is_due) {
             let to =
                 it.select(context.neighborhood().peers(), |it| core::mem::take(&mut it.is_due));

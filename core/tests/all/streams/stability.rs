@@ -189,10 +189,10 @@ fn only_whole_messages_are_released() {
 fn members_that_lag_are_polled_less_and_less_often() {
     let mut node = origin(8);
     report(&mut node, 1, 8);
-    let ticks: Vec<_> = (1..=32).map(|_| tick(&mut node)).collect();
+    let ticks: Vec<_> = (1..=10).map(|_| tick(&mut node)).collect();
     let polled = (1..).zip(&ticks).filter(|(_, effects)| statuses(effects) == [(vec![2], 8, 0)]);
-    assert_eq!(polled.map(|(tick, _)| tick).collect::<Vec<_>>(), [1, 2, 4, 8, 16, 32]);
-    assert_eq!((armed(&ticks[30]).len(), armed(&ticks[31]).len()), (1, 0));
+    assert_eq!(polled.map(|(tick, _)| tick).collect::<Vec<_>>(), [1, 2, 4, 8]);
+    assert_eq!((armed(&ticks[8]).len(), armed(&ticks[9]).len()), (1, 0));
     assert_eq!(statuses(&tick(&mut node)), []);
     assert_eq!(armed(&report(&mut node, 2, 8)).len(), 1);
     assert_eq!((armed(&tick(&mut node)).len(), unstable(&node)), (0, 1));
