@@ -52,7 +52,7 @@ fn stopped_suite() -> Suite {
 }
 
 fn crash_suite() -> Suite {
-    let about = "stability: one of three nodes sends a message of two parts; a node crashes";
+    let about = "stability: one of three nodes sends a message of two parts; a message is lost, and a node crashes";
     Suite::new("streams-survivors-3", about, crash::<Machine>)
         .with_bugs(crash::<Seeded>, &[("relies_on_its_source", AGREE)])
 }
@@ -110,7 +110,7 @@ impl Workload {
     }
 }
 
-/// Only the origin's view matters to stability. Small views of the others keep the world small.
+/// Small views of the members keep the world small.
 fn setting<X: Protocol<ModelPeer>>(views: &[&[u8]], workload: Workload) -> Setting<X, Workload> {
     let nodes = knowing(views, 2, &Machine::new(tiny()).with_stability(1));
     Setting::new(nodes, workload, Scheduler::Prompt { in_flight: 1 })
@@ -118,7 +118,7 @@ fn setting<X: Protocol<ModelPeer>>(views: &[&[u8]], workload: Workload) -> Setti
 
 fn slow<X: Protocol<ModelPeer>>() -> Case<X, Workload> {
     let mut setting =
-        setting(&[&[1, 2], &[], &[]], Workload { messages: 3, slow_periods: Some(1) });
+        setting(&[&[1, 2], &[0], &[0]], Workload { messages: 3, slow_periods: Some(1) });
     setting.first_requests = vec![(SLOW, recast(&Request::Accept(false)))];
     let have_all =
         |at: &Snapshot<'_, X, Workload>| at.locals().all(|it| it.application.delivered == 3);
@@ -146,7 +146,7 @@ fn crash<X: Protocol<ModelPeer>>() -> Case<X, Workload> {
     let mut setting = setting(&[&[1, 2], &[2], &[1]], Workload { messages: 0, slow_periods: None });
     setting.first_requests =
         vec![(ORIGIN, recast(&Request::Broadcast(Bytes::from_static(b"long"))))];
-    setting.faults.crash = Fault::AtMost(1);
+    (setting.faults.crash, setting.faults.loss) = (Fault::AtMost(1), Fault::AtMost(1));
     setting.stop = Some(Box::new(|at| {
         !at.is_alive(FAST)
             || !at.is_alive(SLOW)

@@ -7,7 +7,7 @@
 //! function Down(q)                              ▷ q has failed or left
 //!   subscribe at the origin to each stream whose source was q
 //! every period, for each incomplete stream whose origin is no member
-//!   if nothing has come for three times `patience` periods then report the rest as missed
+//!   if no part and no poll has come for three times `patience` periods then report the rest as missed
 //! ```
 
 use serde::{Deserialize, Serialize};
@@ -113,7 +113,10 @@ impl<P: Peer> Streams<P> {
         }
         let most = patience.saturating_mul(GIVE_UP);
         tracking.waited = if is_waiting { most.min(tracking.waited.saturating_add(1)) } else { 0 };
-        if is_waiting && tracking.waited == most && !context.neighborhood().contains(origin) {
+        // A client is no member, but polls while it runs.
+        let is_silent = tracking.held.is_none() || tracking.since_poll >= most;
+        let is_gone = is_silent && !context.neighborhood().contains(origin);
+        if is_waiting && tracking.waited == most && is_gone {
             self.give_up(context, place);
         }
     }

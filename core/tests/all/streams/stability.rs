@@ -394,6 +394,11 @@ fn what_a_former_member_has_left_incomplete_is_reported() {
             assert_eq!(reports[3 * usize::from(PATIENCE) - 1] == expected, is_reported);
         }
     }
+    let mut of_client = receiver(&[1]);
+    for _ in 0..8 * PATIENCE {
+        of_client.receive(ORIGIN, status(ORIGIN, 4, 0));
+        assert_eq!(notices(&period(&mut of_client)), []);
+    }
     let mut complete = receiver(&[1]);
     complete.receive(ORIGIN, status(ORIGIN, 3, 0));
     assert!((0..8 * PATIENCE).all(|_| notices(&period(&mut complete)).is_empty()));
