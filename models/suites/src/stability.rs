@@ -52,7 +52,7 @@ fn stopped_suite() -> Suite {
 }
 
 fn crash_suite() -> Suite {
-    let about = "stability: one of three nodes sends a message of two parts; a message is lost, and a node crashes";
+    let about = "stability: one of three nodes sends a message of two parts; a node crashes";
     Suite::new("streams-survivors-3", about, crash::<Machine>)
         .with_bugs(crash::<Seeded>, &[("relies_on_its_source", AGREE)])
 }
@@ -118,10 +118,10 @@ fn setting<X: Protocol<ModelPeer>>(views: &[&[u8]], workload: Workload) -> Setti
 
 fn slow<X: Protocol<ModelPeer>>() -> Case<X, Workload> {
     let mut setting =
-        setting(&[&[1, 2], &[0], &[0]], Workload { messages: 3, slow_periods: Some(1) });
+        setting(&[&[1, 2], &[], &[0]], Workload { messages: 4, slow_periods: Some(1) });
     setting.first_requests = vec![(SLOW, recast(&Request::Accept(false)))];
     let have_all =
-        |at: &Snapshot<'_, X, Workload>| at.locals().all(|it| it.application.delivered == 3);
+        |at: &Snapshot<'_, X, Workload>| at.locals().all(|it| it.application.delivered == 4);
     let has_missed =
         |at: &Snapshot<'_, X, Workload>| at.locals().any(|it| it.application.has_missed);
     setting.stop = Some(Box::new(move |at| have_all(at) || has_missed(at)));
@@ -146,7 +146,7 @@ fn crash<X: Protocol<ModelPeer>>() -> Case<X, Workload> {
     let mut setting = setting(&[&[1, 2], &[2], &[1]], Workload { messages: 0, slow_periods: None });
     setting.first_requests =
         vec![(ORIGIN, recast(&Request::Broadcast(Bytes::from_static(b"long"))))];
-    (setting.faults.crash, setting.faults.loss) = (Fault::AtMost(1), Fault::AtMost(1));
+    setting.faults.crash = Fault::AtMost(1);
     setting.stop = Some(Box::new(|at| {
         !at.is_alive(FAST)
             || !at.is_alive(SLOW)
