@@ -30,9 +30,13 @@ fn thirty_senders_miss_nothing_under_loss() {
 
 #[test]
 fn more_long_messages_at_once_than_a_store_holds_all_arrive() {
-    let mut testbed = local(30, 2);
-    send(&mut testbed, 0..30, 1, MEBIBYTE, AT_ONCE);
-    assert_delivers(&mut testbed, 30 * 29);
+    let mut testbed = local(20, 1);
+    // The messages end together, so the nodes discard segments until their applications catch up.
+    (0..20).for_each(|node| testbed.read_slowly(node, ms(20)));
+    send(&mut testbed, 0..20, 3, 1_000_000, AT_ONCE);
+    assert!(testbed.run_until(ms(10_000), Testbed::is_complete));
+    assert_delivers(&mut testbed, 20 * 19 * 3);
+    assert!((0..20).any(|node| testbed.endpoint(node).metrics().discarded_segments > 0));
 }
 
 #[test]

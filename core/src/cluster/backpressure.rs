@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! backlog ≥ limit       grant no more credit; segments in flight still arrive
-//! backlog ≥ 16 · limit  discard segments before the machine sees them, as a network may
+//! backlog ≥ 8 · limit   discard segments before the machine sees them, as a network may
 //! backlog < limit / 2   grant credit again, and fetch what is still stored
 //! ```
 //!
@@ -18,7 +18,7 @@ use core::time::Duration;
 use super::{Endpoint, Request, SendError, Warning};
 
 /// Our choice: the segments in flight need less, unless many nodes send.
-const DISCARD_FACTOR: usize = 16;
+const DISCARD_FACTOR: usize = 8;
 
 #[derive(Default)]
 pub(super) struct Backpressure {

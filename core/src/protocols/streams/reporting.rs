@@ -6,9 +6,13 @@
 //!   send(REPORT, own next) to origin if the application is reading; again when all before next have come
 //! function Down(q)                              ▷ q has failed or left
 //!   subscribe at the origin to each stream whose source was q
-//! every period, for each incomplete stream whose origin is no member
-//!   if no part and no poll has come for three times `patience` periods then report the rest as missed
+//! every period, for each incomplete stream
+//!   if less than two parts have come then request the rest again
+//!   if its origin is no member, and no part and no poll has come for 3 · `patience` periods then
+//!     report the rest as missed
 //! ```
+
+use core::mem;
 
 use serde::{Deserialize, Serialize};
 
@@ -40,6 +44,8 @@ pub(super) struct Tracking<P: Peer> {
     report_to: Option<P>,
     /// For how many periods parts have been missing, and none has come although there was room.
     waited: u8,
+    /// How many more parts must come in this period, or the missing ones are requested again.
+    expected: u8,
     /// Whether the next part is too long for this process.
     pub(super) is_rejected: bool,
 }
@@ -53,6 +59,7 @@ impl<P: Peer> Default for Tracking<P> {
             announced: 0,
             report_to: None,
             waited: 0,
+            expected: 0,
             is_rejected: false,
         }
     }
@@ -92,6 +99,7 @@ impl<P: Peer> Streams<P> {
     pub(super) fn note_progress(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
         let Stream { next, tracking, .. } = &mut self.streams[place];
         (tracking.waited, tracking.is_rejected) = (0, false);
+        tracking.expected = tracking.expected.saturating_sub(1);
         if let Some(to) = tracking.report_to.take_if(|_| *next >= tracking.announced) {
             self.report(context, place, to);
         }
@@ -116,8 +124,12 @@ impl<P: Peer> Streams<P> {
         // A client is no member, but polls while it runs.
         let is_silent = tracking.held.is_none() || tracking.since_poll >= most;
         let is_gone = is_silent && !context.neighborhood().contains(origin);
+        // If a whole window was lost, no gap shows it, and the source repeats one part in a period.
+        let is_trickling = mem::replace(&mut tracking.expected, if is_waiting { 2 } else { 0 }) > 0;
         if is_waiting && tracking.waited == most && is_gone {
             self.give_up(context, place);
+        } else if is_waiting && is_trickling {
+            self.want(context, place, true);
         }
     }
 

@@ -364,6 +364,20 @@ fn a_member_behind_the_stable_segments_goes_on_at_once() {
 }
 
 #[test]
+fn a_trickle_is_taken_for_a_lost_window() {
+    for (segments, asks) in [(0, true), (1, true), (2, false)] {
+        let mut node = receiver(&[1, ORIGIN]);
+        let asks_again = |node: &mut Member| {
+            sent(&period(node)).iter().any(|it| matches!(it.1, Message::Want { lost: 1.., .. }))
+        };
+        node.receive(ORIGIN, status(ORIGIN, 9, 0));
+        assert!(!asks_again(&mut node));
+        receive(&mut node, ORIGIN, 3..3 + segments);
+        assert_eq!(asks_again(&mut node), asks, "{segments}");
+    }
+}
+
+#[test]
 fn a_slow_source_is_kept_and_a_silent_one_is_not() {
     let mut node = receiver(&[1]);
     let leaves = |node: &mut Member| {

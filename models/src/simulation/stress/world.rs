@@ -292,7 +292,7 @@ impl<'a> World<'a> {
             );
             // The segment that closes a gap releases a whole window, which may hold empty messages.
             let window = usize::from(limits.credit) * 64 * self.scenario.config.max_datagram;
-            let most = 16 * limits.backlog + limits.message + window;
+            let most = 8 * limits.backlog + limits.message + window;
             ensure!(
                 backlog <= most,
                 Limits,
