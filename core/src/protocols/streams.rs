@@ -66,15 +66,16 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::protocols::renyi_erdos::Fanout;
-use crate::protocols::streams::limits::{exceeded_by, max_joined, max_part, max_pieces};
+use crate::protocols::streams::limits::{exceeded_by, max_part, max_pieces};
 use crate::protocols::streams::poll::Status;
 use crate::protocols::streams::stability::Stability;
 use crate::protocols::streams::stored::Stored;
 use crate::protocols::streams::table::{Table, Usage};
-use crate::rumor::{Id, PayloadTooLong, Rumor};
+use crate::rumor::PayloadTooLong;
 use crate::{Change, Context, MAX_FANOUT, Neighborhood, Peer, Protocol};
 
 mod catching_up;
+mod delivering;
 mod limits;
 pub mod message;
 pub mod part;
@@ -82,6 +83,7 @@ pub mod parts;
 mod poll;
 mod reporting;
 pub mod settings;
+mod slots;
 mod stability;
 mod stored;
 pub mod stream;
@@ -286,44 +288,6 @@ impl<P: Peer> Streams<P> {
         }
     }
 
-    /// Delivers the messages that the latest part completes.
-    fn deliver(&mut self, context: &mut Context<'_, P, Self>, place: usize, part: &Part) {
-        let stream = &mut self.streams[place];
-        let is_next = |stream: &Stream<P>| stream.sequence == Some(part.sequence);
-        match &part.content {
-            Content::Messages(block) => {
-                stream.end_message();
-                report_missed(context, stream, part.sequence);
-                for (sequence, message) in (part.sequence..).zip(messages(block)) {
-                    deliver_next(context, stream, sequence, message);
-                }
-            }
-            Content::Piece { index, count, .. } => {
-                if *index == 0 {
-                    stream.end_message();
-                    report_missed(context, stream, part.sequence);
-                }
-                if !is_next(stream)
-                    || *index != stream.pieces
-                    || *count > max_pieces(&self.settings)
-                {
-                    stream.end_message();
-                    return report_missed(context, stream, part.sequence + 1);
-                }
-                stream.pieces += 1;
-                stream.reserved = count.saturating_sub(stream.pieces);
-                if stream.reserved == 0 {
-                    let message = stream.joined();
-                    stream.end_message();
-                    if message.len() > max_joined(&self.settings) {
-                        return report_missed(context, stream, part.sequence + 1);
-                    }
-                    deliver_next(context, stream, part.sequence, message);
-                }
-            }
-        }
-    }
-
     /// Lines 9 to 14.
     fn on_part(
         &mut self,
@@ -383,19 +347,6 @@ impl<P: Peer> Streams<P> {
         while next.is_some_and(|part| self.take(context, place, part)) {
             self.note_progress(context, place);
             next = self.streams[place].take_ahead();
-        }
-    }
-
-    /// Reports [`Notice::Has`], if the process does that.
-    fn notify_progress(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
-        let Stream { origin, sequence, unbroken, key, .. } = &mut self.streams[place];
-        if let Some(next) = sequence.filter(|_| self.reported.is_some()) {
-            context.notify(Notice::Has {
-                origin: *origin,
-                first: *unbroken,
-                next,
-                key: key.take(),
-            });
         }
     }
 
@@ -581,49 +532,6 @@ impl<P: Peer> Streams<P> {
             context.set_timer(self.settings.tick, Timer::Tick);
         }
     }
-
-    /// The place of a stream. If it is new, it begins with this part and message.
-    fn place_of(
-        &mut self,
-        context: &mut Context<'_, P, Self>,
-        origin: P,
-        next: u64,
-        sequence: Option<u64>,
-    ) -> Option<usize> {
-        if origin.names_no_process() {
-            return None;
-        }
-        let known = self.streams.find(origin);
-        if known.is_some() {
-            return known;
-        }
-        if !self.make_place(origin, context.neighborhood()) {
-            context.notify(Notice::TurnedAway(origin));
-            return None;
-        }
-        self.streams.push(Stream::new(origin, next, sequence, self.settings.first_credit()));
-        Some(self.streams.len() - 1)
-    }
-
-    /// Forgets old streams until any origin has a place. Returns whether this one has.
-    fn make_place(&mut self, origin: P, neighborhood: &Neighborhood<P>) -> bool {
-        let Settings { streams, for_neighbors, .. } = self.settings;
-        while self.streams.len() >= streams.saturating_sub(for_neighbors).into() {
-            if !self.forget_one(neighborhood) {
-                return self.streams.len() < streams.into() && neighborhood.contains(&origin);
-            }
-        }
-        true
-    }
-
-    /// Forgets the stream that was silent for the longest time, if one may be forgotten. Those of
-    /// neighbours come last, since they may go on.
-    fn forget_one(&mut self, neighborhood: &Neighborhood<P>) -> bool {
-        let others = self.streams.iter().enumerate().skip(OWN + 1);
-        let old = others.filter(|(_, stream)| stream.may_be_forgotten(&self.settings));
-        let oldest = old.max_by_key(|(_, it)| (!neighborhood.contains(&it.origin), it.silence));
-        oldest.map(|(place, _)| place).map(|place| self.streams.remove(place)).is_some()
-    }
 }
 
 /// Sends a part if it is stored.
@@ -636,31 +544,6 @@ fn send_part<P: Peer>(
     if let Some(part) = stream.part(number).cloned() {
         let Stream { origin, silence, .. } = *stream;
         context.send(Message::Part { origin, number, silence, part }, to);
-    }
-}
-
-/// Delivers a message if it is the next one.
-fn deliver_next<P: Peer>(
-    context: &mut Context<'_, P, Streams<P>>,
-    stream: &mut Stream<P>,
-    sequence: u64,
-    payload: Bytes,
-) {
-    if stream.sequence == Some(sequence) {
-        stream.sequence = Some(sequence + 1);
-        let id = Id { origin: stream.origin, sequence };
-        context.notify(Notice::Delivered(Rumor { id, payload }));
-    }
-}
-
-/// Goes on with message number `next`, and reports those before it that were not delivered.
-fn report_missed<P: Peer>(
-    context: &mut Context<'_, P, Streams<P>>,
-    stream: &mut Stream<P>,
-    next: u64,
-) {
-    if let Some((first, last)) = stream.go_on_with(next) {
-        context.notify(Notice::Missed { origin: stream.origin, first, last });
     }
 }
 

@@ -16,9 +16,10 @@ use core::mem;
 
 use serde::{Deserialize, Serialize};
 
+use crate::protocols::streams::delivering::report_missed;
 use crate::protocols::streams::poll::Status;
 use crate::protocols::streams::stream::Stream;
-use crate::protocols::streams::{OWN, Streams, report_missed};
+use crate::protocols::streams::{OWN, Streams};
 use crate::{Context, Peer};
 
 /// After how many times `patience` periods without a poll the unstable parts are no longer held.

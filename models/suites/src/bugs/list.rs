@@ -35,6 +35,7 @@ const MEMBER: &str = "stacks/member.rs";
 const STREAMS: &str = "protocols/streams.rs";
 const STABILITY: &str = "protocols/streams/stability.rs";
 const REPORTING: &str = "protocols/streams/reporting.rs";
+const DELIVERING: &str = "protocols/streams/delivering.rs";
 const CATCHING_UP: &str = "protocols/streams/catching_up.rs";
 const STANDARD: &str = "stacks/standard.rs";
 const DELIVERY: &str = "stacks/delivery.rs";
@@ -671,7 +672,7 @@ pub const BUGS: &[Bug] = &[
     Bug {
         name: "trusts_the_numbers_of_messages",
         thought: "new parts contain new messages",
-        file: STREAMS,
+        file: DELIVERING,
         right: "if stream.sequence == Some(sequence) {",
         wrong: "if stream.sequence.is_some() {",
     },

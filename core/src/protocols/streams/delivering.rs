@@ -1,0 +1,94 @@
+//! From parts to messages: line 8 of [`streams`](super).
+
+use bytes::Bytes;
+
+use crate::protocols::streams::Streams;
+use crate::protocols::streams::limits::{max_joined, max_pieces};
+use crate::protocols::streams::part::{Content, Part, messages};
+use crate::protocols::streams::settings::Notice;
+use crate::protocols::streams::stream::Stream;
+use crate::rumor::{Id, Rumor};
+use crate::{Context, Peer};
+
+impl<P: Peer> Streams<P> {
+    /// Delivers the messages that the latest part completes.
+    pub(super) fn deliver(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        place: usize,
+        part: &Part,
+    ) {
+        let stream = &mut self.streams[place];
+        let is_next = |stream: &Stream<P>| stream.sequence == Some(part.sequence);
+        match &part.content {
+            Content::Messages(block) => {
+                stream.end_message();
+                report_missed(context, stream, part.sequence);
+                for (sequence, message) in (part.sequence..).zip(messages(block)) {
+                    deliver_next(context, stream, sequence, message);
+                }
+            }
+            Content::Piece { index, count, .. } => {
+                if *index == 0 {
+                    stream.end_message();
+                    report_missed(context, stream, part.sequence);
+                }
+                if !is_next(stream)
+                    || *index != stream.pieces
+                    || *count > max_pieces(&self.settings)
+                {
+                    stream.end_message();
+                    return report_missed(context, stream, part.sequence + 1);
+                }
+                stream.pieces += 1;
+                stream.reserved = count.saturating_sub(stream.pieces);
+                if stream.reserved == 0 {
+                    let message = stream.joined();
+                    stream.end_message();
+                    if message.len() > max_joined(&self.settings) {
+                        return report_missed(context, stream, part.sequence + 1);
+                    }
+                    deliver_next(context, stream, part.sequence, message);
+                }
+            }
+        }
+    }
+
+    /// Reports [`Notice::Has`], if the process does that.
+    pub(super) fn notify_progress(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
+        let Stream { origin, sequence, unbroken, key, .. } = &mut self.streams[place];
+        if let Some(next) = sequence.filter(|_| self.reported.is_some()) {
+            context.notify(Notice::Has {
+                origin: *origin,
+                first: *unbroken,
+                next,
+                key: key.take(),
+            });
+        }
+    }
+}
+
+/// Delivers a message if it is the next one.
+fn deliver_next<P: Peer>(
+    context: &mut Context<'_, P, Streams<P>>,
+    stream: &mut Stream<P>,
+    sequence: u64,
+    payload: Bytes,
+) {
+    if stream.sequence == Some(sequence) {
+        stream.sequence = Some(sequence + 1);
+        let id = Id { origin: stream.origin, sequence };
+        context.notify(Notice::Delivered(Rumor { id, payload }));
+    }
+}
+
+/// Goes on with message number `next`, and reports those before it that were not delivered.
+pub(super) fn report_missed<P: Peer>(
+    context: &mut Context<'_, P, Streams<P>>,
+    stream: &mut Stream<P>,
+    next: u64,
+) {
+    if let Some((first, last)) = stream.go_on_with(next) {
+        context.notify(Notice::Missed { origin: stream.origin, first, last });
+    }
+}

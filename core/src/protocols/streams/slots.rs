@@ -1,0 +1,51 @@
+//! Which origins have a slot in the table of streams.
+
+use crate::protocols::streams::settings::{Notice, Settings};
+use crate::protocols::streams::stream::Stream;
+use crate::protocols::streams::{OWN, Streams};
+use crate::{Context, Neighborhood, Peer};
+
+impl<P: Peer> Streams<P> {
+    /// The place of a stream. If it is new, it begins with this part and message.
+    pub(super) fn place_of(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        origin: P,
+        next: u64,
+        sequence: Option<u64>,
+    ) -> Option<usize> {
+        if origin.names_no_process() {
+            return None;
+        }
+        let known = self.streams.find(origin);
+        if known.is_some() {
+            return known;
+        }
+        if !self.make_place(origin, context.neighborhood()) {
+            context.notify(Notice::TurnedAway(origin));
+            return None;
+        }
+        self.streams.push(Stream::new(origin, next, sequence, self.settings.first_credit()));
+        Some(self.streams.len() - 1)
+    }
+
+    /// Forgets old streams until any origin has a place. Returns whether this one has.
+    fn make_place(&mut self, origin: P, neighborhood: &Neighborhood<P>) -> bool {
+        let Settings { streams, for_neighbors, .. } = self.settings;
+        while self.streams.len() >= streams.saturating_sub(for_neighbors).into() {
+            if !self.forget_one(neighborhood) {
+                return self.streams.len() < streams.into() && neighborhood.contains(&origin);
+            }
+        }
+        true
+    }
+
+    /// Forgets the stream that was silent for the longest time, if one may be forgotten. Those of
+    /// neighbours come last, since they may go on.
+    fn forget_one(&mut self, neighborhood: &Neighborhood<P>) -> bool {
+        let others = self.streams.iter().enumerate().skip(OWN + 1);
+        let old = others.filter(|(_, stream)| stream.may_be_forgotten(&self.settings));
+        let oldest = old.max_by_key(|(_, it)| (!neighborhood.contains(&it.origin), it.silence));
+        oldest.map(|(place, _)| place).map(|place| self.streams.remove(place)).is_some()
+    }
+}
