@@ -28,7 +28,8 @@ pub(crate) struct Arguments {
 
 /// The steps in which the node differs from a released one.
 const CHANGES: &str = "a trace of release f6fc386 differs where the node has changed since: it announces unchanged tags at \
-    once, and accepts the messages of a node with a slightly different --max-datagram";
+    once, accepts the messages of a node with a slightly different --max-datagram, raises its credit on slow links, \
+    and names recent streams in every digest";
 
 #[derive(Serialize)]
 struct Report {

@@ -178,6 +178,10 @@ impl Endpoint {
         self.drain();
         self.handle_processing_timeout();
         self.handle_path_timeouts();
+        // What the machine has sent is bounded only in the queues.
+        if self.should_transmit() {
+            self.flush_paths();
+        }
         // Timers of the machine wake the node at least this often.
         if self.next_query <= self.now {
             self.next_query = self.now + self.config.gossip_interval * 3 / 4;

@@ -29,7 +29,7 @@
 //! 22: function CatchUp(stream)
 //! 23:   send(STOP) to source; source ← that process, or the origin in turns
 //! 24:   send(WANT, next, credit, lost) to source ▷ ANY if none had part next for `patience` periods
-//! 25: function Heads(q, heads)                ▷ Answered by HEADS where this process has more
+//! 25: function Heads(q, heads)                ▷ Answered by HEADS where this process has more, or new parts
 //! 26:   for each stream of which q is the source, and has only later parts do
 //! 27:     if this process wants ANY then skip to the oldest part of q
 //! 28:     else if q is the origin, and nothing was delivered then CatchUp(stream), with ANY
@@ -47,6 +47,9 @@
 //!   ([`Streams::has_room`]). It keeps what no other process has yet. A process with a slow
 //!   application grants no credit ([`Request::Accept`]). One with a full store asks its source to
 //!   wait half as long again, so that it outlasts the subscriber that blocks it.
+//! - **Stability** ([`Streams::with_stability`]) makes this end to end, if the view lists all members:
+//!   the origin keeps each part until every member has it, has failed or has stopped reading. A
+//!   subscriber that was removed then turns to the origin, and misses nothing.
 //! - **A late start.** A process that has no message of a stream does not search for dropped parts:
 //!   it goes on without them as soon as the origin says that it lacks them, too. `ANY` subscribes to
 //!   what is stored when it arrives. So nothing is dropped between the answer and the subscription.
@@ -57,7 +60,7 @@
 //!   the origin packs it, other processes pass it on as it is. Each is counted as one, so a limit
 //!   on parts is a limit on bytes.
 //! - **Forged messages** can fill places and slow a stream down, but exceed no limit. If forged
-//!   parts come first, the real ones are ignored: there is no authentication.
+//!   parts come first, the real ones are ignored. Authentication is the driver's task.
 
 use alloc::vec::Vec;
 use core::mem;
@@ -72,7 +75,7 @@ use crate::protocols::streams::stability::Stability;
 use crate::protocols::streams::stored::Stored;
 use crate::protocols::streams::table::{Table, Usage};
 use crate::rumor::PayloadTooLong;
-use crate::{Change, Context, MAX_FANOUT, Neighborhood, Peer, Protocol};
+use crate::{Change, Context, MAX_FANOUT, Neighborhood, Peer, Peers, Protocol};
 
 mod catching_up;
 mod delivering;
@@ -249,7 +252,9 @@ impl<P: Peer> Streams<P> {
             Content::Piece { index: 0, count, .. } => count.min(max_pieces(&self.settings)),
             Content::Piece { .. } => 0,
         };
-        if self.free() < room.into() || !self.make_room(place) {
+        let usage = self.streams.usage();
+        let free = u64::from(self.settings.store).saturating_sub(usage.needed);
+        if free < room.into() || !self.make_room(place, usage) {
             self.streams[place].supply.lacking = room.max(1);
             return false;
         }
@@ -270,20 +275,24 @@ impl<P: Peer> Streams<P> {
     }
 
     /// Evicts a part if the store or the cache is full. Returns whether there is room for another one.
-    fn make_room(&mut self, place: usize) -> bool {
-        let Usage { stored, cached, .. } = self.streams.usage();
-        // Parts become stable in batches, and then the cache shrinks with each part that comes.
+    fn make_room(&mut self, place: usize, usage: Usage) -> bool {
         let cache = self.stability.as_ref().map_or(u64::MAX, |it| it.cache.into());
-        let excess = cached.saturating_add(1).saturating_sub(cache).min(2).min(cached);
-        let evicted = (0..excess).filter(|_| self.streams.evict(place, &self.settings)).count();
-        let has_room = stored < self.settings.store.into();
-        has_room || evicted > 0 || self.streams.evict(place, &self.settings)
+        let has_room = usage.stored < self.settings.store.into();
+        if has_room && usage.cached < cache {
+            return true;
+        }
+        let has_evicted = self.streams.evict(place, usage, &self.settings);
+        // Parts become stable in batches, and then the cache shrinks with each part that comes.
+        if usage.cached > cache.max(1) {
+            self.streams.evict(place, self.streams.usage(), &self.settings);
+        }
+        has_room || has_evicted
     }
 
     /// Sends stored parts to the subscribers that have credit for them.
     fn send_parts(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
-        let stream = &mut self.streams[place];
-        while let Some((number, to)) = stream.next_to_send() {
+        let (stream, mut to) = (&mut self.streams[place], Peers::new());
+        while let Some(number) = stream.select_subscribers(&mut to) {
             send_part(context, stream, number, &to);
         }
     }
@@ -330,7 +339,7 @@ impl<P: Peer> Streams<P> {
             if !stream.has_gap() {
                 stream.supply.pace = (stream.supply.pace / 2).max(1);
             }
-            if self.make_room(place) {
+            if self.make_room(place, self.streams.usage()) {
                 self.streams[place].keep_ahead(number, part);
             }
         }
@@ -392,12 +401,13 @@ impl<P: Peer> Streams<P> {
         if !self.accepts {
             return 0;
         }
-        let (free, active) = (self.free(), self.streams.usage().active.max(1));
+        let Usage { needed, active, .. } = self.streams.usage();
+        let free = u64::from(self.settings.store).saturating_sub(needed);
         let Stream { reserved, supply, .. } = &self.streams[place];
         if free < supply.lacking.into() {
             return 0;
         }
-        let share = free.div_ceil(active).max(u64::from(*reserved));
+        let share = free.div_ceil(active.max(1)).max(u64::from(*reserved));
         share.min(supply.pace.into()) as u16
     }
 

@@ -14,7 +14,7 @@
 //!
 //! The origin keeps its unstable parts, so a member can always turn to it. They count against its
 //! room, so the slowest member sets the pace. A slow sender polls once for several messages, and one
-//! that sends only a few never does. [`reporting`](super::reporting) is the members' side.
+//! that sends only a few never does. [`super::reporting`] is the members' side.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;

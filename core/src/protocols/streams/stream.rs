@@ -345,15 +345,22 @@ impl<P: Peer> Stream<P> {
 
     /// Takes note of the next subscribers to send to: those that wait for the lowest number.
     pub fn next_to_send(&mut self) -> Option<(u64, Peers<P>)> {
-        let next = self.next;
-        let waits = |it: &&mut Subscriber<P>| it.sent < it.limit.min(next);
-        let number = self.subscribers.iter_mut().filter(waits).map(|it| it.sent).min()?;
-        let lowest = self.subscribers.iter_mut().filter(waits).filter(|it| it.sent == number);
-        let to = lowest.map(|subscriber| {
-            subscriber.sent += 1;
-            subscriber.peer
-        });
-        Some((number, to.collect()))
+        let mut to = Peers::new();
+        self.select_subscribers(&mut to).map(|number| (number, to))
+    }
+
+    /// The same, into a list of the caller: it is too large to be returned for each part.
+    pub(super) fn select_subscribers(&mut self, to: &mut Peers<P>) -> Option<u64> {
+        let waiting = self.subscribers.iter().filter(|it| it.sent < it.limit);
+        let number = waiting.map(|it| it.sent).min().filter(|number| *number < self.next)?;
+        to.clear();
+        for subscriber in &mut self.subscribers {
+            if subscriber.sent == number && number < subscriber.limit {
+                subscriber.sent += 1;
+                to.push(subscriber.peer);
+            }
+        }
+        Some(number)
     }
 
     /// Drops the pieces of an incomplete message. They are the next parts again.

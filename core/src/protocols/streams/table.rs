@@ -123,15 +123,15 @@ impl<P: Peer> Table<P> {
     /// Drops a part that is not needed, to store one of the stream at `place`. Returns whether there
     /// was one. It is taken from the stream that caches the most, and first from those that are no
     /// longer told. Parts that are not stable come last.
-    pub(super) fn evict(&mut self, place: usize, settings: &Settings) -> bool {
-        let Usage { cached, squares, .. } = self.usage();
+    pub(super) fn evict(&mut self, place: usize, usage: Usage, settings: &Settings) -> bool {
+        let Usage { cached, squares, .. } = usage;
         let spare = |stream: &Stream<P>| match cached {
             0 => stream.spare(),
             _ => Usage::of(stream).cached,
         };
         // The mean is weighted by size, so idle streams do not lower it.
-        let is_among_largest = cached > 0 && 2 * spare(&self[place]) * cached >= squares;
-        let chosen = if self.len() > FEW && is_among_largest {
+        let is_among_largest = || cached > 0 && 2 * spare(&self[place]) * cached >= squares;
+        let chosen = if self.len() > FEW && is_among_largest() {
             Some(place)
         } else {
             let places = (0..self.len()).filter(|&place| spare(&self[place]) > 0);
