@@ -78,7 +78,7 @@ fn rumor_mongering() {
 fn streams() {
     let settings = streams::Settings { streams: 20, store: 60, ..crate::streams::small() };
     let hash = hash_of_a_run(&Streams::new(settings), streams::Request::Broadcast);
-    assert_eq!(hash, 0xcd35_1072_433d_7df1, "{hash:#018x}");
+    assert_eq!(hash, 0xf8e6_bd54_3313_9db7, "{hash:#018x}");
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn proof_of_delivery() {
         delivery::Request::send(7, payload, Among::Members, crate::reach::all_within(500))
     };
     let hash = hash_of_a_run(&Delivery::new(streams, crate::reach::settings()), ask);
-    assert_eq!(hash, 0xc5ba_50f8_34f1_caf7, "{hash:#018x}");
+    assert_eq!(hash, 0x7566_a6a8_90a7_9f9f, "{hash:#018x}");
 }
 
 #[test]
