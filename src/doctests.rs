@@ -10,7 +10,6 @@ macro_rules! pages {
 pages! {
     Readme: "README.md",
     Embedding: "docs/embedding.md",
-    Streams: "docs/streams.md",
     Writing: "docs/writing.md",
     Checking: "docs/checking.md",
     Simulating: "docs/simulating.md",

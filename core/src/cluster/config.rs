@@ -69,8 +69,8 @@ pub struct Config {
     /// How often the node compares message digests with a neighbour. Default: 500 ms.
     #[serde(with = "duration")]
     pub gossip_interval: Duration,
-    /// How long a sender waits for a member that makes no progress, and how long a node looks for a
-    /// missing message. Rounded up to gossip intervals, of which at most 255 count. Default: 5 s.
+    /// How long a sender waits for a member that does not answer or read, and how long a node looks for
+    /// a missing message. Rounded up to gossip intervals, of which at most 255 count. Default: 5 s.
     #[serde(with = "duration")]
     pub stall_timeout: Duration,
     /// The c in the fanout ln N + c with which a node's first message is flooded. Default: 4.
