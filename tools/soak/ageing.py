@@ -2,9 +2,9 @@
 """Ages a group: thousands of origins come and go, while nodes restart in turn.
 
     cargo build --release
-    tools/soak/ageing.py --origins 3000
+    tools/soak/ageing.py --origins 9000
 
-Each origin is a guest that sends one message. A node has places for 1000 origins, and the periods
+Each origin is a client that sends one message. A node has slots for 6000 of them, and the periods
 are 50 times shorter than usual, so the nodes forget origins within the run. Each message must
 arrive once, and no origin may be turned away. The nodes send, too, so their stores are full. They
 run in a network of their own.
@@ -90,7 +90,7 @@ def age(group: Visited, origins: int) -> None:
 def main() -> int:
     """Runs the group in a network of its own."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
-    parser.add_argument("--origins", type=int, default=3000)
+    parser.add_argument("--origins", type=int, default=9000)
     parser.add_argument("--command", type=Path, default=COMMAND)
     chosen = parser.parse_args()
     enter_own_network()
