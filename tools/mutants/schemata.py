@@ -80,11 +80,16 @@ def switched(text: str, body: Body, mutants: list[Mutant]) -> str:
     if not body.is_iterator:
         return "".join(f"\nif {test} {{ return {it}; }}" for test, it in cases) + f"\n{original}"
     # Each copy has a type of its own, so they are chained, and all but one are empty.
-    cases.append((f"!({' || '.join(test for test, _ in cases)})", original))
-    return "core::iter::empty()" + "".join(
-        f"\n.chain((if {test} {{ Some({it}) }} else {{ None }}).into_iter().flatten())"
-        for test, it in cases
+    # They are branches of one `if`, since each may borrow `self` mutably.
+    cases.append(("true", original))
+    names = [f"copy{index}" for index in range(len(cases))]
+    branches = "".join(
+        f"\nif {test} {{ {name} = Some({it}); }} else"
+        for name, (test, it) in zip(names, cases, strict=True)
     )
+    declarations = "".join(f"let mut {name} = None; " for name in names)
+    chain = "".join(f".chain({name}.into_iter().flatten())" for name in names)
+    return f"{declarations}{branches} {{}}\ncore::iter::empty(){chain}"
 
 
 def rewrite(text: str, mutants: Iterable[Mutant]) -> str:
