@@ -9,7 +9,7 @@ use rumormill_core::cluster::Config;
 use rumormill_core::protocols::streams::{Notice, Request, Streams, Timer};
 use rumormill_core::{Effect, Effects, Event, FromRng, Neighborhood, Node};
 
-/// Each member sends one message. Returns the number of deliveries.
+/// Each member sends one message. Returns the number of deliveries to other members.
 fn deliveries(size: u32) -> u32 {
     let streams =
         Config::default().node(0_u32, None).expect("it is valid").protocol.delivery.streams;
@@ -30,7 +30,9 @@ fn deliveries(size: u32) -> u32 {
                                 (*to, Event::Message { from, message: message.clone() })
                             }));
                     }
-                    Effect::Notify(Notice::Delivered(_)) => delivered += 1,
+                    Effect::Notify(Notice::Delivered(it)) => {
+                        delivered += u32::from(it.id.origin != from)
+                    }
                     Effect::Notify(Notice::Has { .. })
                     | Effect::Arm { .. }
                     | Effect::Disarm { .. } => {}
