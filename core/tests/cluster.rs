@@ -93,7 +93,8 @@ fn a_burst_of_short_messages_is_delivered_in_short_turns() {
     assert_eq!(turns.iter().sum::<u64>(), 50_000);
 }
 
-/// A segment is stored, so it has a buffer. The messages within it need none.
+/// A segment is stored, so it has a buffer. The messages within it need none. The first 64 of a burst
+/// leave at once, each in a segment of its own.
 #[test]
 fn a_message_allocates_nothing() {
     let mut nodes = Nodes::new(2, &Config::default());
@@ -106,7 +107,7 @@ fn a_message_allocates_nothing() {
     };
     burst();
     let (calls, _, read) = allocations(burst);
-    assert!(read == 1000 && calls < 100, "{calls} allocations for {read} messages in 11 segments");
+    assert!(read == 1000 && calls < 100 + 2 * 64, "{calls} allocations for {read} messages");
 }
 
 #[test]

@@ -50,7 +50,7 @@ async fn a_recording_replays() -> Result {
     let replayed = replay::<SocketPeer, Standard<_>>(Title::read(&trace)?.1)?;
     let counters = recorded.metrics().counters;
     let received = replayed.steps - 1 - counters.work.requests - counters.work.timers;
-    // The status of the seed and the acknowledgements of a path do not reach the machine.
-    assert!((3..counters.incoming.accepted).contains(&received), "{received}");
+    // A datagram carries any number of messages for the machine, so they cannot be compared.
+    assert!(received >= 3 && counters.work.unrecorded == 0, "{received}, {counters:?}");
     Ok(())
 }
