@@ -130,8 +130,8 @@ impl Endpoint {
         let node = self.driver.node();
         for message in &mut self.recent.0 {
             let Id { origin, sequence } = message.id;
-            let streams = node.protocol.delivery.streams.streams().iter();
-            let children = streams.filter(|stream| stream.origin == origin).flat_map(|stream| {
+            let stream = node.protocol.delivery.streams.stream(origin);
+            let children = stream.into_iter().flat_map(|stream| {
                 let children = stream.subscribers.iter().filter(|child| child.peer != origin);
                 children.map(|it| (it.peer, complete_before(stream, it.acknowledged) > sequence))
             });

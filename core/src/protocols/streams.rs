@@ -186,9 +186,8 @@ impl<P: Peer> Streams<P> {
         self.streams.find(origin).map(|place| &self.streams[place])
     }
 
-    /// How many more parts can be stored without dropping one that is needed.
     fn free(&self) -> u64 {
-        u64::from(self.settings.store).saturating_sub(self.streams.usage().needed)
+        self.streams.usage().free(&self.settings)
     }
 
     /// Lines 1 to 3.
@@ -253,8 +252,7 @@ impl<P: Peer> Streams<P> {
             Content::Piece { .. } => 0,
         };
         let usage = self.streams.usage();
-        let free = u64::from(self.settings.store).saturating_sub(usage.needed);
-        if free < room.into() || !self.make_room(place, usage) {
+        if usage.free(&self.settings) < room.into() || !self.make_room(place, usage) {
             self.streams[place].supply.lacking = room.max(1);
             return false;
         }
@@ -401,13 +399,13 @@ impl<P: Peer> Streams<P> {
         if !self.accepts {
             return 0;
         }
-        let Usage { needed, active, .. } = self.streams.usage();
-        let free = u64::from(self.settings.store).saturating_sub(needed);
+        let usage = self.streams.usage();
+        let free = usage.free(&self.settings);
         let Stream { reserved, supply, .. } = &self.streams[place];
         if free < supply.lacking.into() {
             return 0;
         }
-        let share = free.div_ceil(active.max(1)).max(u64::from(*reserved));
+        let share = free.div_ceil(usage.active.max(1)).max(u64::from(*reserved));
         share.min(supply.pace.into()) as u16
     }
 

@@ -234,12 +234,15 @@ impl<P: Peer> Stream<P> {
 
     /// Drops a part that is not needed: the oldest, or else the last that came ahead.
     pub fn drop_one(&mut self) {
-        self.drop_one_of(true);
+        self.drop_beyond(self.needed());
     }
 
-    /// The same, of the stable parts or of any.
-    pub(super) fn drop_one_of(&mut self, any: bool) {
-        let kept = self.needed().max(if any { 0 } else { self.unstable() });
+    /// The same, but unstable parts stay, too.
+    pub(super) fn drop_stable(&mut self) {
+        self.drop_beyond(self.needed().max(self.unstable()));
+    }
+
+    fn drop_beyond(&mut self, kept: u64) {
         if self.parts.len() as u64 > kept {
             self.parts.drop_oldest();
         } else {

@@ -35,7 +35,7 @@ pub(super) struct Table<P: Peer> {
 pub(super) struct Usage {
     pub(super) stored: u64,
     /// The parts that must stay, and those that are reserved.
-    pub(super) needed: u64,
+    needed: u64,
     /// The same, with those that are not stable yet.
     pub(super) held: u64,
     /// The stored parts that are not held.
@@ -53,6 +53,11 @@ impl Usage {
         let cached = stored - held;
         let (needed, held, active) = (needed + reserved, held + reserved, stream.quiet == 0);
         Self { stored, needed, held, cached, squares: cached * cached, active: active.into() }
+    }
+
+    /// How many more parts can be stored without dropping one that is needed.
+    pub(super) fn free(self, settings: &Settings) -> u64 {
+        u64::from(settings.store).saturating_sub(self.needed)
     }
 
     fn combine(self, other: Self, operator: impl Fn(u64, u64) -> u64) -> Self {
@@ -137,7 +142,8 @@ impl<P: Peer> Table<P> {
             let places = (0..self.len()).filter(|&place| spare(&self[place]) > 0);
             places.max_by_key(|&place| (!self[place].is_told(settings), spare(&self[place])))
         };
-        chosen.map(|place| self[place].drop_one_of(cached == 0)).is_some()
+        let drop_one = if cached == 0 { Stream::drop_one } else { Stream::drop_stable };
+        chosen.map(|place| drop_one(&mut self[place])).is_some()
     }
 }
 
