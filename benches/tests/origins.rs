@@ -55,7 +55,7 @@ fn two_hundred_members_send_a_message_each() {
 }
 
 #[test]
-#[ignore = "it takes minutes and 3 GB; .ci/full runs it"]
+#[ignore = "it takes minutes and 3 GB; `.ci/full origins` runs it"]
 fn two_thousand_members_send_a_message_each() {
     assert_eq!(deliveries(2000), 2000 * 1999);
 }

@@ -68,7 +68,7 @@ pub enum SendError {
         nearest.share, nearest.doubt
     )]
     Infeasible {
-        /// The nearest wish that can be proven.
+        /// The nearest requirement that can be confirmed.
         nearest: Wanted,
     },
     /// The machine has not taken it.
@@ -133,7 +133,7 @@ impl<X: Proving> Handle<X> {
     /// sent nevertheless.
     ///
     /// # Errors
-    /// When the wish cannot be proven, with the nearest one that can; when the message is too long; when that
+    /// When the requirement cannot be confirmed, with the nearest one that can; when the message is too long; when that
     /// wait outlasts the wanted time ([`Refusal::NoAudience`]); and when it has stopped.
     pub fn send(
         &self,

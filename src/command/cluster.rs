@@ -38,7 +38,7 @@ pub(crate) struct Arguments {
     /// The number of nodes, from 2 to 250
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u32).range(2..=250))]
     nodes: u32,
-    /// Use the overlay of `run --overlay`, in which each node keeps so many neighbours, from 1 to 32;
+    /// Use the overlay of `run --overlay`, in which each node keeps this number of neighbours, from 1 to 32;
     /// otherwise each node knows all members
     #[arg(long, value_name = "NODES", value_parser = clap::value_parser!(u32).range(1..=32))]
     view: Option<u32>,

@@ -74,8 +74,8 @@ struct Path {
 
 /// Asks whether the receiver has paths. To one that has not, it ends a subscription that does not exist.
 fn hello() -> path::Message {
-    let nobody = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0));
-    streams::Message::Stop { origin: SocketPeer::contact(nobody) }
+    let unspecified = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0));
+    streams::Message::Stop { origin: SocketPeer::contact(unspecified) }
 }
 
 fn wrap(message: path::Message) -> Message {

@@ -219,7 +219,7 @@ async fn no_proof_is_false_while_nodes_are_killed_and_restarted() {
 
 /// `cargo test --release -p rumormill-tokio --test node ten_thousand -- --ignored --nocapture`
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "it takes some minutes"]
+#[ignore = "it takes some minutes; cargo test --release -p rumormill-tokio --test node ten_thousand -- --ignored"]
 async fn none_of_ten_thousand_proofs_is_false() {
     let within = Duration::from_secs(2);
     Storm { nodes: 30, messages: 10_000, restart_after: 100, within }.run().await;

@@ -135,7 +135,7 @@ async fn a_group_survives_a_short_flood() {
 /// For ten minutes, or as many seconds as the environment variable `SECONDS` says:
 /// `cargo test --release -p rumormill-tokio --test node long_flood -- --ignored --nocapture`
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "it takes ten minutes"]
+#[ignore = "it takes ten minutes; cargo test --release -p rumormill-tokio --test node long_flood -- --ignored"]
 async fn a_group_survives_a_long_flood() {
     let seconds = env::var("SECONDS").ok().and_then(|text| text.parse().ok()).unwrap_or(600);
     survives(Duration::from_secs(seconds)).await;

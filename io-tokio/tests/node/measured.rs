@@ -131,7 +131,7 @@ async fn listen(mut notices: Notices<Machine>, deliver: mpsc::UnboundedSender<In
 
 /// `cargo test --release -p rumormill-tokio --test node measured -- --ignored --nocapture`
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "it takes some minutes, and 1,000 sockets"]
+#[ignore = "it takes some minutes, and 1,000 sockets; cargo test --release -p rumormill-tokio --test node measured -- --ignored"]
 async fn proofs_on_sockets_beside_their_plans() {
     println!("| nodes | loss | crashed | periods: plan, measured | messages | late |");
     let within = Duration::from_secs(120);

@@ -30,7 +30,7 @@ fn node(settings: Settings) -> Node {
     node
 }
 
-/// It has the first so many segments, from node 1.
+/// It has this number of segments, from node 1.
 fn receiver(segments: u64, settings: Settings) -> Node {
     let mut node = node(settings);
     (0..segments).for_each(|number| drop(node.receive(1, segment(number))));
