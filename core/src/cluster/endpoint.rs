@@ -202,7 +202,7 @@ impl Endpoint {
             (self.must_adjust_flow() || !self.inbound.is_empty()).then_some(self.now),
             self.driver.poll_timeout(),
             self.departure.deadline(),
-            self.joining.deadline().filter(|_| !self.is_leaving()),
+            self.joining.deadline().filter(|_| !self.has_stopped_joining()),
             self.processing.deadline,
             self.paths.deadline(),
             Some(self.next_review),

@@ -168,7 +168,7 @@ impl Endpoint {
     }
 
     pub(super) fn continue_joining(&mut self) {
-        if self.joining.is_done() || self.is_leaving() {
+        if self.joining.is_done() || self.has_stopped_joining() {
             return;
         }
         if self.joining.step == Step::Seeking && self.has_found_cluster() {

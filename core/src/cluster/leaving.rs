@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! accept no further messages of the application
+//! finish joining, if the node has sent messages before it had joined
 //! wait until delayed acknowledgements have left, and all confirmations have an outcome
 //! ask the live members until each has all messages of this node; or until the timeout
 //! announce the departure
@@ -93,6 +94,11 @@ impl Endpoint {
         }
         let (earliest, latest) = (now + 2 * BATCHING_DELAY, now.saturating_add(timeout));
         self.departure.phase = Phase::Flushing { retry: earliest, earliest, latest };
+        self.await_members();
+    }
+
+    /// Makes the flush wait for the members that are on the list now.
+    pub(super) fn await_members(&mut self) {
         let is_offered = self.own_stream().is_told(&self.config.streams())
             || self.first_uncopied() < self.metrics.sent;
         if is_offered && self.config.overlay.is_none() {
@@ -115,8 +121,12 @@ impl Endpoint {
     /// In an overlay, only the node's children in its broadcast tree count.
     ///
     /// # Errors
-    /// The messages for which that is not known, or which no other node has.
+    /// The messages for which that is not known, or which no other node has. All messages, if the
+    /// node never joined: the nodes that it has found may not be its cluster.
     pub fn flushed(&self) -> Result<(), Unconfirmed> {
+        if self.has_sent_unjoined() {
+            return Err(Unconfirmed { first: 0, last: self.metrics.sent - 1, silent: Vec::new() });
+        }
         let (own, view) = (self.own_stream(), &self.node().neighborhood);
         let children = own.subscribers.iter().filter(|child| view.contains(&child.peer));
         let children = children.map(|it| (it.peer, complete_before(own, it.acknowledged)));
@@ -138,6 +148,19 @@ impl Endpoint {
 
     pub(super) fn is_leaving(&self) -> bool {
         self.departure.phase != Phase::Running
+    }
+
+    /// A node that leaves stops joining, unless its messages have to reach the cluster.
+    pub(super) fn has_stopped_joining(&self) -> bool {
+        match self.departure.phase {
+            Phase::Running => false,
+            Phase::Flushing { .. } => self.metrics.sent == 0,
+            Phase::Announcing { .. } | Phase::Closed => true,
+        }
+    }
+
+    fn has_sent_unjoined(&self) -> bool {
+        self.metrics.sent > 0 && !self.joining.is_done() && !self.has_joined()
     }
 
     pub(super) fn is_closed(&self) -> bool {
@@ -188,6 +211,7 @@ impl Endpoint {
 
     fn is_idle(&self) -> bool {
         self.confirming.is_empty()
+            && !self.has_sent_unjoined()
             && self.departure.lagging.is_empty()
             && self.node().protocol.is_flushed(&self.node().neighborhood)
     }

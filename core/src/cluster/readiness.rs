@@ -200,6 +200,9 @@ impl Endpoint {
 
     pub(super) fn on_joined(&mut self) {
         self.connectivity.seeds.values_mut().for_each(|mismatch| *mismatch = None);
+        if self.is_leaving() {
+            self.await_members();
+        }
         self.review();
     }
 

@@ -92,3 +92,29 @@ async fn a_flush_does_not_wait_for_a_member_that_joined_after_the_last_message()
     network.partition([late.address()], [a.address()]);
     Ok(a.leave_within(secs(1)).await?)
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_copy_at_a_node_that_has_not_joined_is_no_flush() -> Result {
+    let network = MemoryNetwork::new(1);
+    let stranded = node(&network).seed("127.0.0.1:7101").start().await?;
+    let sender = node(&network).seed(stranded.address()).start().await?;
+    sender.broadcast("x").await?;
+    until(|| stranded.metrics().delivered == 1).await;
+    let error = sender.leave().await.expect_err("no member of the cluster has it");
+    assert_eq!((error.first, error.last), (0, 0));
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_flush_finishes_the_join() -> Result {
+    let network = MemoryNetwork::new(1);
+    let stranded = node(&network).seed("127.0.0.1:7101").start().await?;
+    let sender = node(&network).seed(stranded.address()).start().await?;
+    sender.broadcast("x").await?;
+    until(|| stranded.metrics().delivered == 1).await;
+    let (left, founder) =
+        tokio::join!(sender.leave(), node(&network).bind("127.0.0.1:7101").join());
+    left?;
+    assert_eq!(founder?.metrics().delivered, 1);
+    Ok(())
+}
