@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use bytes::Bytes;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::meter::Meter;
 
@@ -88,13 +88,17 @@ pub async fn broadcast<G: Group>(cell: Cell, count: usize, rate: Option<f64>) ->
     sleep(Duration::from_millis(100)).await;
 
     let start = Instant::now();
-    send(&group, &meter, cell, WARM_UP..WARM_UP + count, rate).await?;
     let expected = count * (cell.nodes - 1);
-    let arrived = wait(&meter, expected).await;
+    // A cluster may deadlock under overload. Its senders then never finish, and it does not stop.
+    let arrived = tokio::select! {
+        Err(error) = send(&group, &meter, cell, WARM_UP..WARM_UP + count, rate) => return Err(error),
+        arrived = wait(&meter, expected) => arrived,
+    };
     ensure!(arrived > 0, "{}: no message has arrived", G::NAME);
     let time = meter.last_arrival().duration_since(start.into_std()).as_secs_f64();
-    group.stop().await?;
-    Ok(Run { rate: count as f64 / time, p99: meter.p99(), lost: expected - arrived })
+    timeout(TIMEOUT, group.stop()).await.unwrap_or(Ok(()))?;
+    let rate = arrived as f64 / (cell.nodes - 1) as f64 / time;
+    Ok(Run { rate, p99: meter.p99(), lost: expected - arrived })
 }
 
 /// The senders take the numbers in turns.
