@@ -1,5 +1,19 @@
-//! The protocols: one file for each algorithm. Each begins with its pseudo-code. Messages and
-//! settings are in a folder of the same name where they are long.
+//! The built-in protocols, one module for each algorithm.
+//!
+//! | purpose | modules |
+//! |---|---|
+//! | member list (SWIM with Lifeguard) | [`membership`] |
+//! | reliable broadcast | [`streams`] |
+//! | delivery confirmation | [`reach`] |
+//! | search | [`search`] |
+//! | partial view | [`cyclon`], [`neighbor_management`], [`random_walk`], [`adoption`], [`rendezvous`] |
+//! | size estimation | [`averaging`], [`system_size`], [`sample_and_collide`], [`fixed_size`] |
+//! | key rotation | [`key_rotation`] |
+//! | classic gossip, which the node does not run | [`renyi_erdos`], [`periodic_gossip`] |
+//!
+//! Each module begins with its pseudo-code, and says where it departs from its source. "Algorithm
+//! N" refers to the listings of *the paper*: "The Art of Programming Gossip-based Systems" (Eugster,
+//! Felber and Le Fessant, 2007).
 
 pub mod adoption;
 pub mod averaging;

@@ -1,8 +1,7 @@
-//! Adoption: how a newcomer becomes a neighbour, while all others stay as well known as before.
-//! This is the join of CYCLON (Voulgaris, Gavidia, van Steen 2005).
+//! Joining a partial-view overlay: the join of CYCLON (Voulgaris, Gavidia, van Steen 2005).
 //!
-//! A newcomer takes random walks from its contact. The process at the end of a walk replaces one of
-//! its neighbours by the newcomer, and gives this neighbour to the newcomer:
+//! A joining node starts random walks from its seed. The node at the end of each walk *adopts* it:
+//! it replaces one of its neighbours with the joining node, and hands that neighbour over:
 //!
 //! ```text
 //! ask(e):            send(ADOPT) to e
@@ -11,15 +10,15 @@
 //! Adopted(e, x):     addNeighbor(x)
 //! ```
 //!
-//! So the newcomer is in as many views as processes adopt it, and every other process is in as many
-//! as before.
+//! The in-degree of the joining node equals its number of adoptions, and the in-degree of every
+//! other node is unchanged.
 //!
-//! Where this differs from the published join:
-//! - The newcomer starts the walks itself, and asks the processes that they find. The contact has
-//!   no extra work.
-//! - If a process has room, or knows the newcomer already, it keeps the neighbour and sends a copy.
-//!   So views fill up while the group is small.
-//! - An answer may be lost, and a pointer with it. The newcomer then asks other processes.
+//! Differences from the published join:
+//! - The joining node starts the walks itself, and asks the nodes that they find. The seed has no
+//!   extra work.
+//! - A node that has a free slot, or already knows the joining node, keeps the neighbour and sends
+//!   a copy. This fills the views while the cluster is small.
+//! - A reply may be lost, and a link with it. The joining node then asks other nodes.
 
 use alloc::vec::Vec;
 
@@ -27,27 +26,28 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Context, Peer, Protocol, Ticks, as_set, wire_by_serde};
 
-/// Asks other processes for adoption, and adopts newcomers.
+/// CYCLON's join protocol: requests adoption, and adopts joining nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
+#[doc(alias = "join")]
 pub struct Adoption<P: Peer> {
     settings: Settings,
     #[serde(serialize_with = "as_set")]
     asked: Vec<Asked<P>>,
 }
 
-/// The limits of the requests for adoption.
+/// The timeout and limits of adoption requests.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Settings {
     /// The length of a period.
     pub period: Ticks,
-    /// For how many periods the newcomer waits for an answer; at least 1.
+    /// The reply timeout, in periods; at least 1.
     pub patience: u8,
-    /// The most processes that are asked at the same time.
+    /// The maximum number of outstanding requests.
     pub asked: u8,
 }
 
-/// A process that was asked, and how many periods ago.
+/// An outstanding request, with its age in periods.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 struct Asked<P: Peer> {
@@ -55,11 +55,11 @@ struct Asked<P: Peer> {
     periods: u8,
 }
 
-/// The messages between processes.
+/// The messages between nodes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Message<P: Peer> {
-    /// Asks the receiver to take the sender as a neighbour.
+    /// Asks the receiver to add the sender to its view.
     Adopt,
     /// The sender has adopted the receiver.
     Adopted {
@@ -70,21 +70,21 @@ pub enum Message<P: Peer> {
 
 wire_by_serde!(<P> Message<P>);
 
-/// Asks this process, which a walk has found, for adoption.
+/// Requests adoption from the given node, which a walk has found.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Request<P: Peer>(pub P);
 
-/// What the layer reports.
+/// The notices of this layer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Notice<P: Peer> {
-    /// A process has answered, and has sent this neighbour.
+    /// A node has replied with this neighbour.
     Found(P),
-    /// No neighbour was received: the process that was found is this one, has no neighbour to give,
-    /// or did not answer.
+    /// No neighbour was received: the walk found the local node, or one that has no neighbour to
+    /// hand over or did not reply.
     NotFound,
-    /// A message was refused.
+    /// A message was rejected.
     Refused {
         /// The sender.
         from: P,
@@ -93,27 +93,27 @@ pub enum Notice<P: Peer> {
     },
 }
 
-/// Why a message is refused.
+/// Why a message is rejected.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
     /// The sender was not asked for adoption.
     #[error("this process did not ask it for adoption")]
     Unasked,
-    /// The sender claims to be this process, or an earlier life of it.
+    /// The sender claims to be the local node, in this or an earlier epoch.
     #[error("it speaks in the name of this process")]
     Oneself,
-    /// The view has the capacity 0.
+    /// The view has a capacity of 0.
     #[error("the view has no room")]
     NoRoom,
-    /// A later life of the sender is known.
+    /// A later epoch of the sender is known: it has restarted since.
     #[error("a later life of the sender is known")]
     EarlierLife,
-    /// The message gives a contact, or an address at which no process can listen.
+    /// The offered neighbour has no epoch, or an unusable address.
     #[error("the neighbour that it gives is no process")]
     NamesNobody,
 }
 
-/// The end of a period. Armed while an answer is expected.
+/// The periodic timer. Armed while a reply is outstanding.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Period;
 
@@ -163,13 +163,13 @@ impl<P: Peer> Protocol<P> for Adoption<P> {
 }
 
 impl<P: Peer> Adoption<P> {
-    /// A process that has not asked for adoption.
+    /// Creates the protocol with no outstanding requests.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
         Self { settings, asked: Vec::new() }
     }
 
-    /// How many processes were asked and have not answered yet.
+    /// The number of outstanding requests.
     #[must_use]
     pub fn asked(&self) -> usize {
         self.asked.len()
@@ -192,7 +192,7 @@ impl<P: Peer> Adoption<P> {
     }
 }
 
-/// Replaces a neighbour by the newcomer, and sends that neighbour to it.
+/// Replaces a neighbour with the joining node, and sends that neighbour to it.
 fn adopt<P: Peer>(context: &mut Context<'_, P, Adoption<P>>, newcomer: P) -> Result<(), Refusal> {
     let view = context.neighborhood();
     if view.is_oneself(&newcomer) {

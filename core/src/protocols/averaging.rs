@@ -1,6 +1,7 @@
-//! Averaging by push-pull gossip (Jelasity, Montresor, Babaoglu 2005). Each process supplies a
-//! value. All processes learn the mean, the least and the greatest value, and the number of
-//! processes.
+//! Aggregation by push-pull averaging (Jelasity, Montresor, Babaoglu 2005).
+//!
+//! Each node supplies a value. All nodes learn the mean, the minimum, the maximum and the number of
+//! nodes.
 //!
 //! ```text
 //! do forever, each period:               do forever:
@@ -11,23 +12,25 @@
 //!                                        update(s_p, s_q) = (s_p + s_q) / 2
 //! ```
 //!
-//! An exchange does not change the sum, so all values approach the mean. Where this differs, and
-//! why:
-//! - **Exchanges of a process do not overlap.** A process that waits for an answer declines other
-//!   exchanges. As published, it may average a value that its partner no longer holds. This changes
-//!   the sum, and slows the convergence (a factor of 1/2 per period instead of 0.303).
-//! - **Lost messages are repeated**, with the number of the exchange. A process answers a copy as
-//!   before, and declines exchanges that it cannot remember; so no copy counts twice. After some
-//!   tries a process gives the exchange up. If its partner has averaged already, the sum changes by
-//!   at most half of the difference of the two.
-//! - **Halves are whole numbers**: if a sum is odd, one process gets the greater half.
-//! - **Every process starts a count**, with a ticket that it draws. The counts with the smallest
-//!   tickets are kept. So there are enough leaders, and the size need not be known.
-//! - **Epochs**: a process that learns of a later epoch joins it if the epoch has just begun.
-//!   Otherwise it waits for the next one; so do newcomers. Clocks need not agree. The result is
-//!   reported some periods before the epoch ends, so that slower processes also get it.
-//! - **Two processes that ask each other at the same time** decline, and would do so in every
-//!   period. With probability 1/2 a process then moves its next period by half its length.
+//! An exchange conserves the sum, so all values converge to the mean. Differences from the paper:
+//! - **A node's exchanges do not overlap.** A node that awaits a reply declines other exchanges. As
+//!   published, it may average with a value that its partner no longer holds. This changes the sum,
+//!   and slows convergence (a factor of 1/2 per period instead of 0.303).
+//! - **Lost messages are retransmitted** with the exchange's sequence number. A node answers a
+//!   duplicate with its cached reply, and declines exchanges that it has no capacity to remember,
+//!   so no duplicate counts twice. After a number of attempts the exchange is abandoned. If the
+//!   partner has already averaged, the sum changes by at most half the difference of the two
+//!   values.
+//! - **Values are integers**: if a sum is odd, one node gets the greater half.
+//! - **Every node leads an instance of counting** (a [`Count`]) with a random ticket, and the
+//!   instances with the smallest tickets are kept. This yields enough leaders without knowing the
+//!   cluster size.
+//! - **Epochs**: a node that learns of a later epoch joins it if it has just begun. Otherwise it
+//!   waits for the next one, as new nodes do. Clocks need not be synchronised. The result is
+//!   reported a few periods before the epoch ends, so that slower nodes get it too.
+//! - **Two nodes that push to each other simultaneously** both decline, and would do so in every
+//!   period. To break the symmetry, each shifts its next period by half a period with probability
+//!   1/2.
 
 use alloc::vec::Vec;
 
@@ -43,17 +46,18 @@ pub use crate::protocols::averaging::message::{
 };
 pub use crate::protocols::averaging::terms::{Averaged, Notice, Refusal, Request, Settings};
 
-/// Averages a value that each process supplies, and counts the processes.
+/// Push-pull averaging: computes the mean of the nodes' values, and counts the nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
+#[doc(alias = "aggregation")]
 pub struct Averaging<P: Peer> {
     settings: Settings,
-    /// The value that this process supplies to the next epoch.
+    /// The value that this node supplies to the next epoch.
     value: i64,
     stage: Stage<P>,
 }
 
-/// Whether this process takes part in an epoch.
+/// Whether this node takes part in an epoch.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 enum Stage<P: Peer> {
@@ -61,46 +65,46 @@ enum Stage<P: Peer> {
     Waits { next: Option<u32>, periods: u16 },
     /// It takes part in an epoch.
     TakesPart(Part<P>),
-    /// This process is not counted, and supplies nothing.
+    /// It is not counted, and supplies no value.
     Aside,
 }
 
-/// The state of a process in an epoch.
+/// The state of a node in an epoch.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 struct Part<P: Peer> {
     time: Time,
     held: Held<P>,
-    /// How many exchanges this process has started.
+    /// How many exchanges this node has started.
     begun: u32,
     exchange: Option<Exchange<P>>,
-    /// The exchanges of other processes: the process, and its number of the exchange.
+    /// The exchanges that other nodes have initiated: the initiator and its sequence number.
     #[serde(serialize_with = "as_set")]
     met: Vec<(P, u32)>,
-    /// The answers to the latest of them.
+    /// The cached replies to the latest of them.
     #[serde(serialize_with = "as_set")]
     kept: Vec<Kept<P>>,
     given_up: u16,
 }
 
-/// An exchange of this process that waits for its answer.
+/// An exchange that this node has initiated, and that awaits its reply.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 struct Exchange<P: Peer> {
     number: u32,
     with: P,
-    /// How often it was sent.
+    /// The number of transmissions so far.
     tries: u8,
 }
 
-/// The answer to an exchange of another process.
+/// The cached reply to another node's exchange.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 struct Kept<P: Peer> {
     met: (P, u32),
-    /// How many periods ago.
+    /// Its age in periods.
     periods: u8,
-    /// What this process held before; `None` if it declined.
+    /// This node's state before the exchange; `None` if it declined.
     answer: Option<Held<P>>,
 }
 
@@ -116,7 +120,7 @@ enum Half {
 pub enum Timer {
     /// The next period begins.
     Period,
-    /// The time for an answer is over.
+    /// The retransmission timeout has expired.
     Answer,
 }
 
@@ -162,60 +166,60 @@ impl<P: Peer> Protocol<P> for Averaging<P> {
 }
 
 impl<P: Peer> Averaging<P> {
-    /// A process with this value, which waits for an epoch to join.
+    /// Creates a node with this value, which waits for an epoch to join.
     #[must_use]
     pub fn new(settings: Settings, value: i64) -> Self {
         let stage = Stage::Waits { next: None, periods: settings.listens };
         Self { settings, value, stage }
     }
 
-    /// A process that begins an epoch with its first period, for groups in which all start
+    /// Creates a node that begins an epoch in its first period, for clusters whose nodes all start
     /// together.
     #[must_use]
     pub fn at_once(settings: Settings, value: i64) -> Self {
         Self { settings, value, stage: Stage::Waits { next: Some(0), periods: 1 } }
     }
 
-    /// A process that takes part in no epoch and is not counted, such as one that only runs a
-    /// search.
+    /// Creates a passive node, such as a client that only searches. It takes part in no epoch and
+    /// is not counted.
     #[must_use]
     pub fn aside(settings: Settings) -> Self {
         Self { settings, value: 0, stage: Stage::Aside }
     }
 
-    /// The epoch and the round of this process, if it takes part.
+    /// The epoch and the round of this node, if it takes part.
     #[must_use]
     pub fn time(&self) -> Option<Time> {
         self.part().map(|part| part.time)
     }
 
-    /// What this process holds, if it takes part in an epoch.
+    /// This node's aggregation state, if it takes part in an epoch.
     #[must_use]
     pub fn held(&self) -> Option<&Held<P>> {
         self.part().map(|part| &part.held)
     }
 
-    /// The partner and the number of the exchange that waits for its answer.
+    /// The partner and the sequence number of the outstanding exchange.
     #[must_use]
     pub fn exchange(&self) -> Option<(P, u32)> {
         let exchange = self.part()?.exchange.as_ref()?;
         Some((exchange.with, exchange.number))
     }
 
-    /// The answer to this exchange of another process, while it is remembered.
+    /// The cached reply to this exchange of another node, until it expires.
     #[must_use]
     pub fn answered(&self, with: P, number: u32) -> Option<&Held<P>> {
         let mut kept = self.part()?.kept.iter();
         kept.find(|kept| kept.met == (with, number))?.answer.as_ref()
     }
 
-    /// How many exchanges this process has given up in this epoch.
+    /// The number of exchanges that this node has abandoned in this epoch.
     #[must_use]
     pub fn given_up(&self) -> u16 {
         self.part().map_or(0, |part| part.given_up)
     }
 
-    /// How many exchanges of other processes are remembered.
+    /// The number of other nodes' exchanges that are remembered for duplicate detection.
     #[must_use]
     pub fn met(&self) -> usize {
         self.part().map_or(0, |part| part.met.len())
@@ -267,7 +271,7 @@ impl<P: Peer> Averaging<P> {
         Some(Count { ticket, leader: context.me(), part: unit })
     }
 
-    /// Leaves the current epoch. Reports it as broken if it has no result yet.
+    /// Leaves the current epoch. Reports [`Notice::Broken`] if it has no result yet.
     fn leave(&mut self, context: &mut Context<'_, P, Self>) {
         let Some(part) = self.part() else { return };
         if part.exchange.is_some() {
@@ -278,7 +282,7 @@ impl<P: Peer> Averaging<P> {
         }
     }
 
-    /// Another process is in this epoch and round.
+    /// Handles the epoch and round that another node reports.
     fn note_time(&mut self, context: &mut Context<'_, P, Self>, time: Time) {
         let is_later = match &self.stage {
             Stage::Waits { next, .. } => next
@@ -416,12 +420,12 @@ impl<P: Peer> Averaging<P> {
     }
 }
 
-/// What the process held before an exchange, or `None` if it declines; and whether the message was
-/// in order.
+/// The node's state before an exchange, or `None` if it declines; and whether the message was
+/// accepted.
 type Said<P> = (Option<Held<P>>, Result<(), Refusal>);
 
 impl<P: Peer> Part<P> {
-    /// Answers an exchange of another process. A copy gets the same answer, and does not count
+    /// Replies to another node's exchange. A duplicate gets the same reply, and does not count
     /// again.
     fn answer(
         &mut self,
@@ -447,7 +451,7 @@ impl<P: Peer> Part<P> {
         Ok((answer, Ok(())))
     }
 
-    /// Forgets old answers. No process asks for them any more.
+    /// Drops cached replies whose requests can no longer be retransmitted.
     fn forget(&mut self, patience: u8) {
         self.kept.retain_mut(|kept| {
             kept.periods = kept.periods.saturating_add(1);
@@ -464,13 +468,13 @@ impl<P: Peer> Part<P> {
     }
 }
 
-/// Checks that the epoch and the round are possible.
+/// Checks that the epoch and the round are in range.
 fn check_time(time: Time, settings: &Settings) -> Result<(), Refusal> {
     let check_time = time.epoch < settings.epochs.get() && time.round <= settings.length();
     if check_time { Ok(()) } else { Err(Refusal::Time) }
 }
 
-/// Checks that a process can hold these values.
+/// Checks that a received state is valid.
 fn check_held<P: Peer>(held: &Held<P>, settings: &Settings) -> Result<(), Refusal> {
     let Held { value, least, greatest, cut, ref counts } = *held;
     let is_between = (least..=greatest).contains(&value);
@@ -487,7 +491,7 @@ fn check_held<P: Peer>(held: &Held<P>, settings: &Settings) -> Result<(), Refusa
     if counts.iter().any(is_unusable) { Err(Refusal::NamesNobody) } else { Ok(()) }
 }
 
-/// `update(s_p, s_q)`: what one of the two processes holds after the exchange.
+/// `update(s_p, s_q)`: the state of one of the two nodes after the exchange.
 fn update<P: Peer>(one: &Held<P>, other: &Held<P>, half: Half, most: usize) -> Held<P> {
     let mut counts = merge_counts(&one.counts, &other.counts, half);
     let mut cut = one.cut.min(other.cut);
@@ -504,8 +508,8 @@ fn update<P: Peer>(one: &Held<P>, other: &Held<P>, half: Half, most: usize) -> H
     }
 }
 
-/// Averages the parts of each count, and sorts the counts by their tickets. A process that does not
-/// know a count holds 0 of it.
+/// Averages the shares of each count, and sorts the counts by ticket. A node that does not know a
+/// count holds a share of 0.
 fn merge_counts<P: Peer>(one: &[Count<P>], other: &[Count<P>], half: Half) -> Vec<Count<P>> {
     let part = |counts: &[Count<P>], of: &Count<P>| {
         counts.iter().find(|count| count.is_of(of)).map(|count| count.part)

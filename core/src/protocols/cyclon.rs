@@ -1,6 +1,7 @@
-//! Algorithm 8: CYCLON (Voulgaris, Gavidia, van Steen 2005). Processes exchange parts of their
-//! views. So views stay random samples of the group, and pointers to failed processes disappear.
-//! This is the peer sampling service: other layers draw from the view.
+//! CYCLON peer sampling (Voulgaris, Gavidia, van Steen 2005; the paper's Algorithm 8).
+//!
+//! Nodes periodically shuffle entries of their partial views. This keeps each view a random sample
+//! of the cluster, and removes links to failed nodes. Other layers draw their peers from the view.
 //!
 //! ```text
 //!  1: addTimer(ShuffleStart(), 60s)
@@ -23,30 +24,30 @@
 //!
 //! The listing differs from the published CYCLON: it sends back the entries that it has received,
 //! and its views grow. This file implements what Voulgaris et al. describe:
-//! - Each entry has an age in periods. In [`Mode::Enhanced`] the partner is the oldest neighbour;
-//!   among several it is drawn. In [`Mode::Simple`] it is any neighbour, as in line 6, and all ages
-//!   are 0.
-//! - The partner draws its answer before it adds the entries that it has received.
-//! - Received entries fill the empty places of the view, and then replace entries that were sent.
-//!   The entry of the partner is replaced first: its pointer is reversed. The process itself and
-//!   known peers are skipped. So a view never shrinks in an exchange, and never exceeds its
-//!   capacity.
-//! - A partner that stays in the view gets the age 0 with its answer; otherwise it would remain the
-//!   oldest.
-//! - A partner that has not answered by the next period is removed. This removes failed neighbours,
-//!   and also some live ones if messages are lost. The view then refuses pointers to it until it
-//!   sends a message ([`Neighborhood`]).
+//! - Each entry has an age in periods. In [`Mode::Enhanced`] the partner is the oldest neighbour,
+//!   with ties broken at random. In [`Mode::Simple`] it is a random neighbour, as in line 6, and
+//!   all ages are 0.
+//! - The partner selects its reply before it adds the entries that it has received.
+//! - Received entries fill the free slots of the view, and then replace entries that were sent. The
+//!   partner's entry is replaced first, which reverses the link. The node itself and known peers
+//!   are skipped. So a view never shrinks in an exchange, and never exceeds its capacity.
+//! - The age of a partner that stays in the view is reset to 0 by its reply; otherwise it would
+//!   remain the oldest.
+//! - A partner that has not replied by the next period is removed. This removes failed neighbours,
+//!   and also some live ones if messages are lost. The view then rejects links to it until it sends
+//!   a message ([`Neighborhood`]).
 //!
 //! Rules that the paper leaves open:
 //! - Exchanges may overlap. Entries that are offered to one partner are not offered to another, and
-//!   stay in the view until the answer arrives.
-//! - An answer contains the number of its exchange, so a late answer is recognised and refused.
-//! - Which entries are replaced, and which are dropped for lack of room, is drawn. It never depends
-//!   on an order.
-//! - An answer does not contain the process that asked. Contacts are not passed on, since no
-//!   process may be there.
-//! - An entry never replaces another life of the same peer, since what others say may be old or
-//!   forged.
+//!   stay in the view until the reply arrives.
+//! - A reply carries the sequence number of its exchange, so a late reply is recognised and
+//!   rejected.
+//! - Which entries are replaced, and which are dropped for lack of capacity, is random. It never
+//!   depends on their order.
+//! - A reply does not contain the initiator. Seed addresses without an epoch are not passed on,
+//!   since no node may be running there.
+//! - An entry never replaces another epoch of the same address, since second-hand information may
+//!   be stale or forged.
 
 use alloc::vec::Vec;
 use core::num::NonZeroU16;
@@ -61,7 +62,7 @@ pub use crate::protocols::cyclon::message::{
     Entries, Entry, MAX_LENGTH, Message, Names, entries_within,
 };
 
-/// CYCLON.
+/// The CYCLON peer sampling protocol.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Cyclon<P: Peer> {
@@ -69,34 +70,34 @@ pub struct Cyclon<P: Peer> {
     /// The neighbours, with their ages.
     #[serde(serialize_with = "as_set")]
     entries: Vec<Entry<P>>,
-    /// The number of the next exchange.
+    /// The sequence number of the next exchange.
     next: u16,
-    /// The exchange that waits for its answer.
+    /// The outstanding exchange.
     exchange: Option<Exchange<P>>,
 }
 
-/// How views are shuffled.
+/// The settings of CYCLON.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Settings {
     /// How the partner is chosen.
     pub mode: Mode,
-    /// The most entries in one message, from 1 to [`MAX_LENGTH`].
+    /// The shuffle length: the maximum number of entries in a message, from 1 to [`MAX_LENGTH`].
     pub length: u8,
-    /// The length of a period. It must be longer than an answer takes.
+    /// The shuffle period. It must be longer than a round trip.
     pub period: Ticks,
-    /// The greatest age. An entry does not become older.
+    /// The age at which entries stop ageing.
     pub max_age: u8,
-    /// How many numbers exchanges have; they are reused. An answer that is late by this many
-    /// exchanges with the same partner is taken for the answer to a newer one.
+    /// The modulus of sequence numbers. A reply that is late by this many exchanges with the same
+    /// partner is mistaken for the reply to a newer one.
     pub numbers: NonZeroU16,
 }
 
-/// How a process chooses its partner.
+/// How a node chooses its partner.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Mode {
-    /// Any neighbour.
+    /// Basic shuffling: a random neighbour.
     Simple,
-    /// The oldest neighbour.
+    /// Enhanced shuffling: the oldest neighbour.
     Enhanced,
 }
 
@@ -110,13 +111,13 @@ struct Exchange<P: Peer> {
     offered: Names<P>,
 }
 
-/// What the layer reports.
+/// The notices of this layer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Notice<P: Peer> {
-    /// A neighbour has not answered, and was removed.
+    /// A neighbour did not reply, and was removed.
     Failed(P),
-    /// A message was refused, or an entry in it.
+    /// A message was rejected, or an entry in it.
     Refused {
         /// The sender.
         from: P,
@@ -125,27 +126,27 @@ pub enum Notice<P: Peer> {
     },
 }
 
-/// Why a message, or an entry, is refused.
+/// Why a message, or an entry, is rejected.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
-    /// The answer belongs to no exchange that waits for one.
+    /// The reply matches no outstanding exchange.
     #[error("no exchange awaits this answer")]
     Unasked,
     /// An entry names the receiver. A correct sender leaves it out.
     #[error("an entry names the receiver")]
     NamesReceiver,
-    /// The message contains another entry for the same peer, or for another life of it.
+    /// The message contains another entry for the same address, in any epoch.
     #[error("an entry repeats another")]
     Repeated,
-    /// An entry names a contact, or an address at which no process can listen.
+    /// An entry has no epoch, or an unusable address.
     #[error("an entry names no process")]
     NamesNobody,
-    /// A later life of the sender is known.
+    /// A later epoch of the sender is known: it has restarted since.
     #[error("a later life of the sender is known")]
     EarlierLife,
 }
 
-/// The next period begins.
+/// The shuffle timer.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Period;
 
@@ -194,7 +195,7 @@ impl<P: Peer> Protocol<P> for Cyclon<P> {
 }
 
 impl<P: Peer> Cyclon<P> {
-    /// A process that has not exchanged anything yet.
+    /// Creates the protocol in its initial state.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
         Self { settings, entries: Vec::new(), next: 0, exchange: None }
@@ -206,14 +207,13 @@ impl<P: Peer> Cyclon<P> {
         &self.entries
     }
 
-    /// The partner of the exchange that waits for its answer, and the neighbours that were offered
-    /// to it.
+    /// The partner of the outstanding exchange, and the neighbours that were offered to it.
     #[must_use]
     pub fn exchange(&self) -> Option<(P, &[P])> {
         self.exchange.as_ref().map(|exchange| (exchange.with, &exchange.offered[..]))
     }
 
-    /// Removes a partner that has not answered.
+    /// Removes a partner that has not replied.
     fn remove_silent_partner(&mut self, context: &mut Context<'_, P, Self>) {
         if let Some(Exchange { with, .. }) = self.exchange.take()
             && context.remove_failed(with)
@@ -252,7 +252,7 @@ impl<P: Peer> Cyclon<P> {
         context.send(Message::Shuffle { number, entries }, &[with]);
     }
 
-    /// Sends an answer, and returns the peers in it.
+    /// Sends a reply, and returns the peers in it.
     fn answer(&mut self, context: &mut Context<'_, P, Self>, from: P, number: u16) -> Peers<P> {
         let length = self.length();
         let Self { entries, exchange, .. } = self;
@@ -266,8 +266,7 @@ impl<P: Peer> Cyclon<P> {
         given.into_iter().map(|entry| entry.peer).collect()
     }
 
-    /// Ends the exchange that `from` answers, and returns it; `None` if this is not the expected
-    /// answer.
+    /// Ends the exchange that `from` replies to, and returns it; `None` if the reply is unexpected.
     fn end_exchange(&mut self, from: P, answered: u16) -> Option<Exchange<P>> {
         self.exchange
             .take_if(|exchange| from.answers_for(&exchange.with) && exchange.number == answered)
@@ -329,7 +328,7 @@ impl<P: Peer> Cyclon<P> {
         }
     }
 
-    /// The greatest age of an entry.
+    /// The maximum age of an entry.
     fn max_age(&self) -> u8 {
         match self.settings.mode {
             Mode::Simple => 0,
@@ -349,7 +348,7 @@ impl<P: Peer> Exchange<P> {
     }
 }
 
-/// Why the entry of this peer is refused, if it is.
+/// Why the entry of this peer is rejected, if it is.
 fn refusal<P: Peer>(
     view: &Neighborhood<P>,
     from: P,
@@ -370,7 +369,7 @@ fn refusal<P: Peer>(
     }
 }
 
-/// Moves the wanted entries to the front, and returns them. The order of entries has no meaning.
+/// Moves the matching entries to the front, and returns them. The order of entries has no meaning.
 fn to_front<P: Peer>(
     entries: &mut [Entry<P>],
     is_wanted: impl Fn(&Entry<P>) -> bool,

@@ -1,18 +1,17 @@
-//! `ApproximateSystemSize()` for groups of known size: a layer that reports the size to other
-//! layers.
+//! A constant cluster size: the paper's `ApproximateSystemSize()` where the size is known.
 
 use serde::{Deserialize, Serialize};
 
 use crate::{Context, Never, Peer, Protocol};
 
-/// Reports the size of the group once, at the start.
+/// Reports the cluster size to other layers once, at start-up.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct FixedSize {
-    /// The number of processes in the group, this one included.
+    /// The number of nodes in the cluster, this one included.
     pub size: u32,
 }
 
-/// The number of processes in the group.
+/// The number of nodes in the cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Notice(pub u32);
 

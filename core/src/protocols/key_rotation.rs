@@ -41,10 +41,11 @@ use coordinator::Operation;
 pub use messages::{Change, Command, Message, Notice, OperationId, Reply, Request, Task, Timer};
 pub use survey::{MemberKeys, Progress, Survey, Undecided};
 
-/// The most operations that a node coordinates at the same time.
+/// The maximum number of operations that a node coordinates at the same time.
 pub const MAX_OPERATIONS: usize = 16;
 
-/// The most replies that wait for storage. Further commands are dropped, and retransmitted.
+/// The maximum number of replies that wait for storage. Further commands are dropped, and
+/// retransmitted.
 const MAX_DEFERRED: usize = 16;
 
 /// How long a reply waits for the application: half the time after which a member counts as silent.
@@ -70,7 +71,7 @@ pub enum Storage {
 pub struct KeyRotation<P: Peer> {
     keys: MemberKeys,
     storage: Storage,
-    /// The number of answers that the storage owes.
+    /// The number of outstanding requests to the storage.
     pending_stores: usize,
     /// The senders and numbers of the commands whose replies wait for the storage.
     deferred: Vec<(P, u64)>,

@@ -1,5 +1,7 @@
-//! Algorithm 4: automatic neighbour management. A neighbour that stops answering is replaced by a
-//! peer that a random walk finds.
+//! Failure detection and repair for a partial view: the paper's Algorithm 4, automatic neighbour
+//! management.
+//!
+//! A neighbour that stops replying is replaced with a peer that a random walk finds.
 //!
 //! ```text
 //!  1: addTimer(∆, Heartbeat)
@@ -21,30 +23,29 @@
 //! 23:   addNeighbor(n)
 //! ```
 //!
-//! Where this differs, and why:
-//! - A ping is answered, and a neighbour is judged by its answers. Views are not symmetric: a live
-//!   neighbour may not have this process in its view, and would never ping it.
+//! Differences from the paper:
+//! - A ping gets a pong, and a neighbour is judged by its pongs. Views are not symmetric: a live
+//!   neighbour may not have this node in its view, and would never ping it.
 //! - Timeouts are counted in periods, from the first ping on.
 //! - `RandomNode()` takes time and may fail. So it is a notice ([`Notice::Wanted`]), which is
 //!   answered by a request ([`Request::Candidate`] or [`Request::NotFound`]). The paper's loop
-//!   would block a process that finds no peer; here a failed search is repeated in a later period.
+//!   would block a node that finds no peer; here a failed search is repeated in a later period.
 //!   Searches continue until the view has `degree` neighbours.
-//! - A process leaves by a message to those that ping it, since these have it in their views. The
-//!   message names a neighbour that can take its place.
+//! - A leaving node notifies the nodes that ping it, since these have it in their views. The
+//!   message names a neighbour as its replacement.
 //!
-//! **Staying connected.** A process must find its way back to the group after a failure or an
-//! attack. For this it uses three kinds of peers:
-//! - *Contacts* are configured. A process adds them when its view is empty. If its searches keep
-//!   failing, it pings one of them, so that a few processes that were cut off together find the
+//! **Staying connected.** A node must be able to reconnect to the cluster after a failure or an
+//! attack. It uses three kinds of peers for this:
+//! - *Seeds* (`contacts`) are configured. A node adds them when its view is empty. If its searches
+//!   keep failing, it pings one of them, so that a few nodes that were cut off together find the
 //!   others again.
 //! - *Failed peers* are remembered by the view ([`Neighborhood`](crate::Neighborhood)). One of them
-//!   is pinged in each period, in any life, since it may have restarted. So a group that was split
-//!   becomes one again.
-//! - *Acquaintances* are neighbours that have answered, and were given away in a shuffle. One of
-//!   them is pinged when the view is empty or searches keep failing. Otherwise an attacker could
-//!   isolate a process by exchanging all its neighbours for invented ones.
+//!   is pinged in each period, in any epoch, since it may have restarted. This heals partitions.
+//! - *Former neighbours* (`acquaintances`) have replied before, and were handed over in a shuffle.
+//!   One of them is pinged when the view is empty or searches keep failing. Otherwise an attacker
+//!   could eclipse a node by replacing all its neighbours with fake ones.
 //!
-//! Each peer that answers becomes a neighbour, and replaces another one if the view is full.
+//! Each such peer that replies becomes a neighbour, and replaces another one if the view is full.
 
 use alloc::vec::Vec;
 
@@ -52,47 +53,48 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Change, Context, Peer, Peers, Protocol, Ticks, as_set, wire_by_serde};
 
-/// Automatic neighbour management.
+/// Pings the neighbours of a partial view, and replaces those that fail.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct NeighborManagement<P: Peer> {
     settings: Settings,
-    /// The configured peers, for the start.
+    /// The seeds.
     #[serde(serialize_with = "as_set")]
     contacts: Vec<P>,
     /// The neighbours, and for how many periods each has not answered.
     #[serde(serialize_with = "as_set")]
     neighbors: Vec<Silence<P>>,
-    /// The processes that ping this one, and for how many periods each has not.
+    /// The nodes that ping this one, and for how many periods each has not.
     #[serde(serialize_with = "as_set")]
     watchers: Vec<Silence<P>>,
     /// How many searches are running.
     searches: u8,
     /// For how many periods neighbours have been missing although searches ran.
     in_vain: u8,
-    /// Former neighbours that have answered and were given away; the latest ones, in order.
+    /// The latest former neighbours that had replied and were handed over, in order.
     acquaintances: Vec<P>,
-    /// The peers that were pinged in this period although they are not neighbours: a failed peer, a
-    /// contact and an acquaintance.
+    /// The non-neighbours that were pinged in this period: a failed peer, a seed and a former
+    /// neighbour.
     #[serde(serialize_with = "as_set")]
     asked: Vec<P>,
 }
 
-/// How neighbours are managed.
+/// The settings of neighbour management.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Settings {
-    /// The length of a period. It must be longer than an answer takes.
+    /// The ping interval. It must be longer than a round trip.
     pub period: Ticks,
-    /// After how many unanswered pings a neighbour is removed, and after how many periods of
-    /// failing searches a contact is pinged; at least 1.
+    /// The number of missed pings after which a neighbour is removed, and of periods with failing
+    /// searches after which a seed is pinged; at least 1.
     pub patience: u8,
-    /// The wanted number of neighbours; at most the capacity of the view.
+    /// The target number of neighbours; at most the capacity of the view.
     pub degree: u32,
-    /// The most searches at the same time.
+    /// The maximum number of concurrent searches for a neighbour.
     pub searches: u8,
-    /// The most pinging processes that are remembered, to be informed when this process leaves.
+    /// The maximum number of pinging nodes that are remembered, to be notified when this node
+    /// leaves.
     pub watchers: u16,
-    /// The most former neighbours that are remembered.
+    /// The maximum number of former neighbours that are remembered.
     pub acquaintances: u16,
 }
 
@@ -102,7 +104,7 @@ pub struct Settings {
 struct Silence<P: Peer> {
     peer: P,
     periods: u8,
-    /// Whether it has ever answered; always false if acquaintances are not remembered.
+    /// Whether it has ever replied; always false if former neighbours are not remembered.
     has_answered: bool,
 }
 
@@ -112,17 +114,17 @@ impl<P: Peer> Silence<P> {
     }
 }
 
-/// The messages between processes.
+/// The messages between nodes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Message<P: Peer> {
     /// Asks whether the receiver is running.
     Ping,
-    /// Answers a ping.
+    /// The reply to a ping.
     Pong,
-    /// The sender stops.
+    /// The sender is leaving.
     Leave {
-        /// A neighbour that can take its place.
+        /// A neighbour that can replace it.
         instead: Option<P>,
     },
 }
@@ -137,21 +139,21 @@ pub enum Request<P: Peer> {
     Candidate(P),
     /// A search has failed.
     NotFound,
-    /// This process leaves: inform the processes that know it. Stop the process afterwards.
+    /// Announces a graceful leave to the nodes that know this one. Stop the node afterwards.
     Leave,
 }
 
-/// What the layer reports or asks for.
+/// The notices of this layer, some of which ask for a response.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Notice<P: Peer> {
-    /// Another neighbour is wanted. Answer with [`Request::Candidate`] or [`Request::NotFound`].
+    /// Requests another neighbour. Answer with [`Request::Candidate`] or [`Request::NotFound`].
     Wanted,
-    /// A neighbour has not answered for too long, and was removed.
+    /// A neighbour has timed out, and was removed.
     Failed(P),
     /// A neighbour has left, and was removed.
     Left(P),
-    /// A message was refused.
+    /// A message was rejected.
     Refused {
         /// The sender.
         from: P,
@@ -160,28 +162,28 @@ pub enum Notice<P: Peer> {
     },
 }
 
-/// Why a message is refused.
+/// Why a message is rejected.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
-    /// The answer belongs to no ping of this process.
+    /// The pong matches no outstanding ping.
     #[error("no ping awaits this answer")]
     Unasked,
-    /// The sender leaves, but was neither a neighbour nor pinged this process.
+    /// The sender is leaving, but is not a neighbour and has not pinged this node.
     #[error("it leaves, but it is no neighbour")]
     NoNeighbor,
-    /// More processes ping this one than it remembers. It answers, but does not inform them when it
-    /// leaves.
+    /// More nodes ping this one than [`Settings::watchers`]. They get a pong, but are not notified
+    /// when it leaves.
     #[error("too many processes ping this one")]
     TooManyWatchers,
-    /// A later life of the sender is known.
+    /// A later epoch of the sender is known: it has restarted since.
     #[error("a later life of the sender is known")]
     EarlierLife,
-    /// The process that leaves names a contact, or an unusable address, as its replacement.
+    /// The replacement that a leaving node names has no epoch, or an unusable address.
     #[error("the replacement is no process")]
     NamesNobody,
 }
 
-/// The next period begins.
+/// The heartbeat timer.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Period;
 
@@ -250,7 +252,7 @@ impl<P: Peer> Protocol<P> for NeighborManagement<P> {
 }
 
 impl<P: Peer> NeighborManagement<P> {
-    /// A process that begins with these contacts if its view is empty.
+    /// Creates the protocol with seeds, which are added whenever the view is empty.
     #[must_use]
     pub fn new(settings: Settings, contacts: Vec<P>) -> Self {
         Self {
@@ -276,13 +278,13 @@ impl<P: Peer> NeighborManagement<P> {
         self.searches
     }
 
-    /// How many pinging processes are remembered.
+    /// How many pinging nodes are remembered.
     #[must_use]
     pub fn watchers(&self) -> usize {
         self.watchers.len()
     }
 
-    /// Former neighbours that have answered and were given away; the latest ones, in order.
+    /// The latest former neighbours that had replied and were handed over, in order.
     #[must_use]
     pub fn acquaintances(&self) -> &[P] {
         &self.acquaintances
@@ -359,7 +361,7 @@ impl<P: Peer> NeighborManagement<P> {
     }
 
     /// Starts a search for each missing neighbour that is not yet searched for. If searches keep
-    /// failing, it runs one at a time, and pings a contact.
+    /// failing, it runs one at a time, and pings a seed.
     fn search(&mut self, context: &mut Context<'_, P, Self>) {
         let missing = self.missing(context);
         let searches_fail = self.searches_fail();
@@ -389,7 +391,7 @@ impl<P: Peer> NeighborManagement<P> {
         wanted.saturating_sub(view.peers().len() as u32)
     }
 
-    /// Adds contacts if the view is empty.
+    /// Adds seeds if the view is empty.
     fn add_contacts(&mut self, context: &mut Context<'_, P, Self>) {
         if context.neighborhood().peers().is_empty() {
             let chosen: Peers<P> = context.choose(&self.contacts, self.settings.degree as usize);
@@ -399,7 +401,7 @@ impl<P: Peer> NeighborManagement<P> {
         }
     }
 
-    /// Pings a contact: it may know the rest of the group if searches find no peer.
+    /// Pings a seed: it may know the rest of the cluster if searches find no peer.
     fn ping_a_contact(&mut self, context: &mut Context<'_, P, Self>) {
         let view = context.neighborhood();
         let may_help = |contact: &P| !view.knows(contact) && !view.is_oneself(contact);
@@ -407,15 +409,15 @@ impl<P: Peer> NeighborManagement<P> {
         self.ping_one_of(context, &others);
     }
 
-    /// Pings a failed peer, in any life. After a network split the peers on the other side are
-    /// still running. One answer is enough: shuffles then join the two overlays.
+    /// Pings a failed peer, in any epoch. After a partition the peers on the other side are still
+    /// running. One reply is enough: shuffles then merge the two overlays.
     fn ping_a_failed_peer(&mut self, context: &mut Context<'_, P, Self>) {
         let failed: Vec<P> = context.neighborhood().failed().iter().map(P::to_contact).collect();
         self.ping_one_of(context, &failed);
     }
 
-    /// Pings a former neighbour if the view is empty or searches keep failing. All neighbours may
-    /// be invented.
+    /// Pings a former neighbour if the view is empty or searches keep failing. All current
+    /// neighbours may be fake.
     fn ping_an_acquaintance(&mut self, context: &mut Context<'_, P, Self>) {
         if self.searches_fail() || context.neighborhood().peers().is_empty() {
             let acquaintances = core::mem::take(&mut self.acquaintances);
@@ -424,7 +426,8 @@ impl<P: Peer> NeighborManagement<P> {
         }
     }
 
-    /// Remembers a neighbour that was given away or replaced. It has not failed, left or restarted.
+    /// Remembers a neighbour that was handed over or replaced, unless it has failed, left or
+    /// restarted.
     fn remember_acquaintance(&mut self, context: &Context<'_, P, Self>, gone: P) {
         let view = context.neighborhood();
         if view.has_failed(&gone) || view.knows(&gone) || self.acquaintances.contains(&gone) {
@@ -461,8 +464,8 @@ impl<P: Peer> NeighborManagement<P> {
         self.watchers.iter_mut().for_each(|known| known.periods += 1);
     }
 
-    /// Informs the processes that have this one in their views, and names to each of them a
-    /// neighbour as a replacement. Then informs the remaining neighbours.
+    /// Notifies the nodes that have this one in their views, and names a replacement to each. Then
+    /// notifies the remaining neighbours.
     fn leave(&mut self, context: &mut Context<'_, P, Self>) {
         let neighbors = context.neighborhood().peers().to_vec();
         for &Silence { peer: watcher, .. } in &self.watchers {

@@ -1,4 +1,9 @@
-//! Periodic gossip ("Gossip based dissemination", the second text). In every period:
+//! Classic periodic gossip: push, pull, push-pull and rumor mongering.
+//!
+//! This algorithm is for study and reuse. The node does not run it; it broadcasts with
+//! [`streams`](crate::protocols::streams).
+//!
+//! As described in "Gossip based dissemination", each node does this in every period:
 //!
 //! ```text
 //! 1. Pick f peers from the membership list at random.
@@ -11,13 +16,13 @@
 //! Rules that the text leaves open:
 //! - A message is *recent* ("hot") for a number of periods, for ever, or until other nodes know it
 //!   ([`interest`]).
-//! - The buffer is bounded. When it is full, the oldest message is removed, and this node no longer
-//!   spreads it ([`Notice::CrowdedOut`]). A message that is too long for this node's messages is
+//! - The buffer is bounded. When it is full, the oldest message is evicted, and this node no longer
+//!   spreads it ([`Notice::CrowdedOut`]). A rumor that exceeds this node's message size is
 //!   delivered, but not spread.
 //! - If the buffer does not fit into one message, it is pushed in several. A pull gets at most one
-//!   message as its answer, so a small request cannot cause a flood. If not all fits, a draw
-//!   decides what is sent, so every message is sent at some time.
-//! - A node with an empty buffer does not push, and makes no draw.
+//!   message in reply, which limits amplification. If not all rumors fit, the selection is random,
+//!   so each is eventually sent.
+//! - A node with an empty buffer does not push, and consumes no randomness.
 //! - Each message is delivered at most once; [`crate::seen`] defines what this means.
 
 pub mod interest;
@@ -39,12 +44,12 @@ pub use crate::protocols::periodic_gossip::interest::{Interest, Mongering, Remov
 pub use crate::protocols::periodic_gossip::message::{MAX_RUMORS, Message, Verdict};
 pub use crate::protocols::periodic_gossip::settings::{MIN_MESSAGE, Mode, Settings};
 
-/// The most peers that can send feedback in one period.
+/// The maximum number of peers that can send feedback in one period.
 ///
 /// Our choice: all peers to which a node pushes, and as many that pull.
 pub const MAX_CONTACTS: usize = 2 * MAX_FANOUT;
 
-/// Periodic gossip.
+/// Periodic push, pull or push-pull gossip.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct PeriodicGossip<P: Peer> {
@@ -87,13 +92,13 @@ enum Outcome {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Request<P: Peer> {
-    /// Sends a message to the whole group.
+    /// Sends a message to the whole cluster.
     Publish(Bytes),
     /// Spreads a rumor that another layer has received.
     Spread(Rumor<P>),
 }
 
-/// The next period begins.
+/// The gossip timer.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Period;
 
@@ -140,7 +145,7 @@ impl<P: Peer> Protocol<P> for PeriodicGossip<P> {
 }
 
 impl<P: Peer> PeriodicGossip<P> {
-    /// A node that has received nothing.
+    /// Creates the protocol with an empty buffer.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
         let seen = Seen::new(settings.memory);
@@ -270,7 +275,7 @@ impl<P: Peer> PeriodicGossip<P> {
         }
     }
 
-    /// At the end of a period, removes the rumors that are no longer of interest.
+    /// At the end of a period, removes the rumors in which this node has lost interest.
     fn judge_rumors(&mut self, context: &mut Context<'_, P, Self>) {
         let Interest::Mongering(mongering) = self.settings.hot else { return };
         self.contacts.clear();
@@ -307,7 +312,8 @@ impl<P: Peer> PeriodicGossip<P> {
         accepted.is_ok()
     }
 
-    /// Adds a rumor to the buffer. Returns the one that is not spread because of that.
+    /// Adds a rumor to the buffer. Returns the id of a rumor that was evicted, or is too long to
+    /// spread.
     fn keep(&mut self, rumor: Rumor<P>) -> Option<Id<P>> {
         if PayloadTooLong::check(&rumor.payload, self.settings.max_payload()).is_err() {
             return Some(rumor.id);
@@ -330,7 +336,7 @@ impl<P: Peer> PeriodicGossip<P> {
         });
     }
 
-    /// The names of the latest rumors, as many as fit into this many bytes.
+    /// The ids of the latest rumors, as many as fit into `bytes`.
     fn latest(&self, bytes: u32) -> Vec<Id<P>> {
         let skipped = self.buffer.len().saturating_sub(names(bytes));
         self.hot().skip(skipped).map(|rumor| rumor.id).collect()
@@ -362,7 +368,7 @@ impl<P: Peer> Hot<P> {
     }
 }
 
-/// How many names, or verdicts, fit into this many bytes.
+/// How many ids, or verdicts, fit into `bytes`.
 fn names(bytes: u32) -> usize {
     (bytes as usize / RUMOR_OVERHEAD).min(MAX_RUMORS)
 }

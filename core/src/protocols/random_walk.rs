@@ -1,5 +1,6 @@
-//! Algorithm 6: a random walk with a fixed number of hops. The last process reports to the origin,
-//! which so gets a random node of the group.
+//! Node sampling by random walks of fixed length: the paper's Algorithm 6.
+//!
+//! The last node of a walk reports to the origin, which thereby learns of a random node.
 //!
 //! ```text
 //!  3: function WalkStart(distance)            ▷ Start random walk
@@ -17,25 +18,25 @@
 //! 22: function WalkDone(n, msg)               ▷ Return from random walk
 //! ```
 //!
-//! Where this differs, and why:
-//! - A distance of 0 would wrap around, and one without a limit would never end. Both are refused.
+//! Differences from the paper:
+//! - A distance of 0 would underflow, and an unbounded one would never end. Both are rejected.
 //! - Lines 26 to 29 use the end of the walk. Here [`Notice::Ended`] reports it to the layer that
 //!   asked, with the tag of its request. The end may be the origin itself, or one of its
 //!   neighbours.
-//! - Each hop is acknowledged. Without an acknowledgement it is sent again, first to the same
-//!   neighbour, which recognises the copy, and then to another one. The final report is repeated,
-//!   too. If many acknowledgements are lost, a walk may continue on two ways; the first report
+//! - Each hop is acknowledged. Without an acknowledgement it is retransmitted, first to the same
+//!   neighbour, which detects the duplicate, and then to another one. The final report is
+//!   retransmitted too. If many acknowledgements are lost, a walk may fork; the first report
 //!   counts.
-//! - A process without neighbours ends the walk early, and does not lose it.
-//! - The path is optional and has a limit. Any process on the way can forge it.
+//! - A node without neighbours ends the walk early instead of dropping it.
+//! - The path is optional and bounded. Any node on it can forge it.
 //! - In [`Mode::Metropolis`] a neighbour of degree `d` accepts the walk with probability
 //!   `min(1, degree of the sender / d)`. Otherwise the walk stays where it is, which also counts as
 //!   a hop (Metropolis and Hastings).
 //!
-//! **How random is the end?** If links are symmetric, a plain walk ends at a process with a
-//! probability that grows with its degree, however long the walk is. A walk by Metropolis and
-//! Hastings ends everywhere with the same probability, if it is long enough. If links are directed,
-//! as in views, neither is uniform: a process that is in many views is found more often.
+//! **Uniformity.** If links are symmetric, a plain walk ends at a node with a probability that
+//! grows with its degree, however long the walk is. A Metropolis-Hastings walk ends at every node
+//! with the same probability, if it is long enough. If links are directed, as in views, neither is
+//! uniform: a node with a high in-degree is found more often.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -49,12 +50,12 @@ pub mod message;
 
 pub use crate::protocols::random_walk::message::{Hop, MAX_PATH, Message, Mode, Walk};
 
-/// Random walks: those of this process, and those that pass through it.
+/// Starts random walks, and forwards those of other nodes.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct RandomWalk<P: Peer> {
     settings: Settings,
-    /// The number of the next walk that starts here.
+    /// The sequence number of the next walk that starts here.
     next: u16,
     /// The walks that started here and have not ended.
     #[serde(serialize_with = "as_set")]
@@ -66,31 +67,30 @@ pub struct RandomWalk<P: Peer> {
     taken: VecDeque<(P, Hop<P>, bool)>,
 }
 
-/// The limits of walks. All processes of a group use the same settings.
+/// The limits of walks. All nodes of a cluster use the same settings.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Settings {
-    /// The usual number of hops; at least 1.
+    /// The default number of hops; at least 1.
     pub distance: u8,
-    /// The most hops of a walk. A longer one is refused.
+    /// The maximum number of hops of a walk. A longer one is rejected.
     pub max_distance: u8,
-    /// The length of a period. A message that is not acknowledged within one is sent again.
+    /// The length of a period. A message that is not acknowledged within one is retransmitted.
     pub period: Ticks,
-    /// How often a hop is sent again to the same neighbour before another one is tried. 0: hops are
-    /// not acknowledged, and a lost message ends the walk.
+    /// The number of retransmissions to the same neighbour before another one is tried. With 0,
+    /// hops are not acknowledged, and a lost message ends the walk.
     pub retries: u8,
-    /// How many other neighbours are tried if one does not answer.
+    /// The number of other neighbours that are tried if one does not reply.
     pub detours: u8,
-    /// For how many periods the origin waits for the report; at least 1.
+    /// The origin's timeout for a walk, in periods; at least 1.
     pub patience: u8,
-    /// The most walks that this process runs at the same time.
+    /// The maximum number of concurrent walks that this node starts.
     pub started: u8,
-    /// The most hops that wait here for an acknowledgement, and the most received hops that are
-    /// remembered to recognise copies.
+    /// The maximum number of unacknowledged hops, and of received hops that are remembered for
+    /// duplicate detection.
     pub carried: u16,
-    /// The longest path of a walk, at most [`MAX_PATH`]; 0: no path.
+    /// The maximum length of the recorded path, at most [`MAX_PATH`]. 0 disables recording.
     pub path: u8,
-    /// How many numbers the walks of one origin have; they are reused. It must be greater than
-    /// `started`.
+    /// The modulus of an origin's sequence numbers. It must be greater than `started`.
     pub numbers: NonZeroU16,
 }
 
@@ -112,34 +112,34 @@ pub enum Distance {
     Usual,
     /// This number.
     Exactly(u8),
-    /// The usual number and one more, in turns, up to [`Settings::max_distance`]. In a bipartite
-    /// graph, such as two processes, all walks of the same length end in the same half.
+    /// Alternates between the default and one more, up to [`Settings::max_distance`]. In a
+    /// bipartite graph, such as two nodes, all walks of the same length end in the same half.
     InTurns,
 }
 
-/// What the layer reports.
+/// The notices of this layer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Notice<P: Peer> {
-    /// A walk of this process has ended.
+    /// A walk of this node has ended.
     Ended {
         /// The tag of its request.
         tag: u8,
-        /// The process at which it ended. This may be a neighbour, or this process itself.
+        /// The node at which it ended. This may be a neighbour, or this node itself.
         at: P,
-        /// How many hops were left. It is not 0 if the walk came to a process without neighbours.
+        /// How many hops were left. It is not 0 if the walk came to a node without neighbours.
         left: u8,
-        /// The processes on its way, up to the limit of paths.
+        /// The nodes that it visited, up to [`Settings::path`].
         path: Vec<P>,
     },
-    /// A walk of this process has failed.
+    /// A walk of this node has failed.
     Failed {
         /// The tag of its request.
         tag: u8,
         /// The reason.
         failure: Failure,
     },
-    /// A message was refused.
+    /// A message was rejected.
     Refused {
         /// The sender.
         from: P,
@@ -151,13 +151,13 @@ pub enum Notice<P: Peer> {
 /// Why a walk has failed.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Failure {
-    /// The number of hops is 0 or too great.
+    /// The number of hops is 0 or exceeds [`Settings::max_distance`].
     #[error("a walk takes from 1 to `max_distance` hops")]
     Distance,
     /// The view is empty.
     #[error("there is no neighbour to begin with")]
     NoNeighbor,
-    /// This process has as many walks running as allowed.
+    /// The limit on concurrent walks is reached.
     #[error("too many walks are on their way; wait for one to end")]
     TooMany,
     /// No report arrived in time.
@@ -165,7 +165,7 @@ pub enum Failure {
     Lost,
 }
 
-/// Why a message is refused.
+/// Why a message is rejected.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
     /// The walk has no hop left, or more than allowed.
@@ -177,19 +177,19 @@ pub enum Refusal {
     /// Too many hops wait for an acknowledgement.
     #[error("there is no room for another walk")]
     NoRoom,
-    /// The answer belongs to no message that waits for one.
+    /// The reply matches no outstanding message.
     #[error("no message awaits this answer")]
     Unasked,
-    /// The origin, or a process on the path, is a contact or an unusable address.
+    /// The origin, or a node on the path, has no epoch or an unusable address.
     #[error("the origin or the path names no process")]
     NamesNobody,
 }
 
-/// The end of a period. Armed while an answer is expected.
+/// The retransmission timer. Armed while a reply is outstanding.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Period;
 
-/// A walk of this process that has not ended.
+/// A walk of this node that has not ended.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 struct Awaited {
     number: u16,
@@ -204,7 +204,7 @@ struct Awaited {
 struct Carried<P: Peer> {
     letter: Message<P>,
     to: P,
-    /// How often it was sent again to the same neighbour.
+    /// The number of retransmissions to the same neighbour.
     retried: u8,
     /// How many neighbours did not answer.
     detours: u8,
@@ -250,20 +250,20 @@ impl<P: Peer> Protocol<P> for RandomWalk<P> {
 }
 
 impl<P: Peer> RandomWalk<P> {
-    /// A process that has seen no walk.
+    /// Creates the protocol with no walks.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
         let (awaited, carried, taken) = (Vec::new(), Vec::new(), VecDeque::new());
         Self { settings, next: 0, awaited, carried, taken }
     }
 
-    /// How many walks of this process are running.
+    /// How many walks of this node are running.
     #[must_use]
     pub fn awaited(&self) -> usize {
         self.awaited.len()
     }
 
-    /// How many hops wait here for an acknowledgement, and how many received hops are remembered.
+    /// The number of unacknowledged hops, and of received hops that are remembered.
     #[must_use]
     pub fn carried(&self) -> (usize, usize) {
         (self.carried.len(), self.taken.len())
@@ -353,7 +353,7 @@ impl<P: Peer> RandomWalk<P> {
         if is_new && accepted { self.arrive(context, walk) } else { Ok(()) }
     }
 
-    /// The walk has taken a hop, and is now at this process.
+    /// The walk has taken a hop, and is now at this node.
     fn arrive(
         &mut self,
         context: &mut Context<'_, P, Self>,
@@ -461,8 +461,8 @@ impl<P: Peer> RandomWalk<P> {
         }
     }
 
-    /// Sends a message again that was not acknowledged in a period. Returns false if it is given
-    /// up.
+    /// Retransmits a message that was not acknowledged within a period. Returns false if it is
+    /// abandoned.
     fn try_again(&self, context: &mut Context<'_, P, Self>, carried: &mut Carried<P>) -> bool {
         if !core::mem::replace(&mut carried.overdue, true) {
             return true;
@@ -490,7 +490,7 @@ impl<P: Peer> RandomWalk<P> {
         true
     }
 
-    /// Reports the walks as lost that have not ended in time.
+    /// Reports the walks that have timed out as lost.
     fn drop_overdue_walks(&mut self, context: &mut Context<'_, P, Self>) {
         self.awaited.retain_mut(|awaited| {
             let end_may_come = awaited.periods < self.settings.patience;
@@ -536,7 +536,7 @@ impl<P: Peer> RandomWalk<P> {
     }
 }
 
-/// Whether this process accepts the walk: always, or by the rule of Metropolis and Hastings.
+/// Whether this node accepts the walk: always, or by the rule of Metropolis and Hastings.
 fn accepts<P: Peer>(context: &mut Context<'_, P, RandomWalk<P>>, walk: &Walk<P>) -> bool {
     let degree = context.neighborhood().peers().len() as u32;
     match walk.mode {

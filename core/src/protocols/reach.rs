@@ -1,43 +1,44 @@
-//! Proof of delivery: how many members have a message, as a lower bound that never falls.
+//! Delivery confirmation: acknowledgements give a monotonic lower bound on the number of members
+//! that have a message.
 //!
 //! ```text
-//!  1: function Send(message, members, wanted)
+//!  1: function Send(message, members, requirement)
 //!  2:   asked ← a random subset of the members         ▷ Drawn once: no member is ever added
-//!  3:   number ← Broadcast(message, key)               ▷ The key asks, too, if all are asked
-//!  4: every tick, while a message is followed
-//!  5:   send(ASK, key, number) to the asked members that have not answered,
+//!  3:   number ← Broadcast(message, key)               ▷ If all are asked, the key requests an ack
+//!  4: every tick, while a message is tracked
+//!  5:   send(ASK, key, number) to the asked members that have not acknowledged,
 //!  6:     again after a period, and later less often
-//!  7:   when `within` is over: outcome ← missed if too many members are gone, otherwise open
-//!  8: function Ask(q, key, number)                     ▷ Receive question from q
-//!  9:   question[q] ← (key, number); Answer(q)
-//! 10: function Has(q, first, next, key)                ▷ This process has these messages of q
-//! 11:   has[q] ← first to next; question[q] ← (key, next - 1) if there is a key; Answer(q)
+//!  7:   when `within` expires: outcome ← missed if too many members are gone, otherwise open
+//!  8: function Ask(q, key, number)                     ▷ Receive an ack request from q
+//!  9:   request[q] ← (key, number); Answer(q)
+//! 10: function Has(q, first, next, key)                ▷ This node has these messages of q
+//! 11:   has[q] ← first to next; request[q] ← (key, next - 1) if there is a key; Answer(q)
 //! 12: function Answer(q)
-//! 13:   if question[q] = (key, number) and number < next then
-//! 14:     send(HAVE, key, first, next) to q; forget the question
-//! 15: function Have(q, key, first, next)               ▷ Receive answer from q
+//! 13:   if request[q] = (key, number) and number < next then
+//! 14:     send(HAVE, key, first, next) to q; forget the request
+//! 15: function Have(q, key, first, next)               ▷ Receive an ack from q
 //! 16:   for each message from first to next that q was asked about, and did not have before do
-//! 17:     answers ← answers + 1; outcome ← met if there are enough
+//! 17:     acks ← acks + 1; outcome ← met if there are enough
 //! ```
 //!
 //! - **It sits above a broadcast layer**, which delivers the messages of each origin in order and
 //!   reports what it has by [`Request::Has`], such as [`streams`](crate::protocols::streams). The
 //!   stack [`delivery`](crate::stacks::delivery) connects them.
-//! - **One rule makes samples sound**: the members to ask are drawn once, and the spread does not
-//!   depend on the draw. [`analysis::reach`](crate::analysis::reach) has the reason, and computes
-//!   how many are asked. With a doubt of 0 all are asked, and each is counted.
-//! - **One number for each member** says which messages it has, so an answer covers all messages
-//!   before it, is idempotent, and can come late. Messages that ask all members share their
-//!   questions.
-//! - **Asking does not inform.** A member remembers the question, and answers when it has the
-//!   message. It answers when it is asked, so the sender sets the pace: it spreads its questions if
-//!   there are many.
-//! - **A message that asks all members carries the first question** if no other message is followed.
-//!   So the proof costs one answer of each member. These spread their answers if there are many, and
-//!   the sender asks those that are silent a period later.
-//! - **A key** that was drawn at the start is in each question, and must be in the answer. A process
-//!   that saw no question cannot forge one. Members are trusted.
-//! - **A peer is one life of a process.** A member that restarts is not the member that was asked. A
+//! - **Samples are sound** because the members to ask are drawn once, and dissemination does not
+//!   depend on the draw. [`analysis::reach`](crate::analysis::reach) explains why, and computes the
+//!   sample size. With an error probability (`doubt`) of 0, all members are asked and counted.
+//! - **Acknowledgements are cumulative.** One sequence number per member says which messages it
+//!   has, so an acknowledgement covers earlier messages, is idempotent, and may arrive late.
+//!   Messages that ask all members share their requests.
+//! - **A request does not carry the message.** A member remembers the request, and acknowledges
+//!   once it has the message. It acknowledges only on request, so the sender sets the pace, and
+//!   staggers its requests if there are many.
+//! - **The first request is piggybacked** on a message that asks all members, if no other message
+//!   is tracked. Confirmation then costs one acknowledgement per member. Members stagger these if
+//!   there are many, and the sender asks the silent ones a period later.
+//! - **A random token** (`key`), drawn at start-up, is in each request and must be echoed. A node
+//!   that has seen no request cannot forge an acknowledgement. Members are trusted.
+//! - **A peer is one epoch of a node.** A member that restarts is not the member that was asked. A
 //!   sender that restarts forgets its messages.
 
 use alloc::collections::BTreeSet;
@@ -59,26 +60,28 @@ use crate::protocols::reach::poll::{Followed, Poll};
 pub use crate::protocols::reach::progress::Progress;
 pub use crate::protocols::reach::settings::{Among, Message, Notice, Refusal, Request, Settings};
 
-/// The greatest share that a sample of a partial view can show.
+/// The largest share that can be confirmed by sampling a partial view.
 ///
-/// Our choice: views are nearly uniform samples. A bias of one percentage point would make it
-/// impossible to show 99 %.
+/// Our choice: views are only nearly uniform samples. A bias of one percentage point would make it
+/// impossible to confirm 99 %.
 pub const MOST_OF_SAMPLE: Millionths = Millionths(900_000);
 
-/// The doubt of the nearest feasible wish, if a wish without doubt is not feasible.
+/// The error probability of the nearest feasible requirement, if one with certainty is infeasible.
 const LITTLE_DOUBT: Millionths = Millionths(1000);
 
-/// Proves how far the messages of this process have spread, and answers the questions of others.
+/// The confirmation protocol: collects acknowledgements for this node's messages, and acknowledges
+/// those of others.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
+#[doc(alias("confirmation", "acknowledgement"))]
 pub struct Prover<P: Peer> {
     settings: Settings,
-    /// What the answers to this process must contain.
+    /// The token that acknowledgements to this node must echo.
     key: u64,
-    /// A message that the broadcast layer has not taken yet.
+    /// A message that the broadcast layer has not accepted yet.
     leaving: Option<Leaving<P>>,
     polls: Vec<Poll<P>>,
-    /// What this process has of others, and what they ask.
+    /// The messages received from other origins, and their pending requests.
     #[serde(serialize_with = "as_set")]
     origins: Vec<Origin<P>>,
     #[serde(skip)]
@@ -94,33 +97,33 @@ struct Leaving<P: Peer> {
     payload: Bytes,
     poll: Poll<P>,
     message: Followed<P>,
-    /// Whether the broadcast layer is asked to take it in this step.
+    /// Whether it was offered to the broadcast layer in this step.
     is_offered: bool,
 }
 
-/// Another process whose messages this one receives, or that has asked.
+/// The acknowledgement state for a node whose messages or requests this one receives.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Origin<P: Peer> {
-    /// The process.
+    /// The node.
     pub peer: P,
-    /// This process has all of its messages from this number on …
+    /// This node has all of its messages from this number on …
     pub first: u64,
     /// … to before this number.
     pub next: u64,
-    /// The key, and the number of the message that it asks for.
+    /// The pending acknowledgement request: its token, and the sequence number of the message.
     pub question: Option<(u64, u64)>,
-    /// For how many ticks the answer waits.
+    /// The number of ticks for which the acknowledgement is delayed.
     pub wait: u32,
 }
 
-/// The timer: questions are sent, and time passes. Armed only while a message is followed, or an
-/// answer waits.
+/// The timer that sends requests and expires timeouts. Armed only while a message is tracked or an
+/// acknowledgement is delayed.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Tick;
 
 impl<P: Peer> Prover<P> {
-    /// A process that follows no message.
+    /// Creates the protocol with no tracked messages.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
         Self {
@@ -134,29 +137,30 @@ impl<P: Peer> Prover<P> {
         }
     }
 
-    /// What this process has of others.
+    /// The acknowledgement state for each known origin.
     #[must_use]
     pub fn origins(&self) -> &[Origin<P>] {
         &self.origins
     }
 
-    /// How many messages are followed.
+    /// The number of tracked messages.
     #[must_use]
     pub fn followed(&self) -> usize {
         self.polls.iter().map(Poll::followed).sum()
     }
 
-    /// What the answers to this process must contain.
+    /// The token that acknowledgements to this node must echo.
     pub(crate) fn key(&self) -> u64 {
         self.key
     }
 
-    /// The members that have ignored two questions, each with the first message that it may lack.
+    /// The members that have left two requests unanswered, each with the first message that it may
+    /// lack.
     pub(crate) fn overdue(&self) -> impl Iterator<Item = (P, u64)> {
         self.polls.iter().flat_map(Poll::overdue)
     }
 
-    /// Whether another message can be followed.
+    /// Whether another message can be tracked.
     pub(crate) fn has_room(&self) -> bool {
         self.leaving.is_none() && self.followed() < self.settings.messages as usize
     }
@@ -230,8 +234,8 @@ impl<P: Peer> Prover<P> {
         Ok((Poll::new(size, own, asked, of_view), message))
     }
 
-    /// Line 3. The broadcast layer answers within the same step. The message asks only if no other is
-    /// followed: otherwise it shares its questions.
+    /// Line 3. The broadcast layer responds within the same step. A request is piggybacked only if
+    /// no other message is tracked: otherwise the messages share their requests.
     fn offer(&mut self, context: &mut Context<'_, P, Self>) {
         if let Some(leaving) = &mut self.leaving {
             leaving.is_offered = true;
@@ -244,7 +248,7 @@ impl<P: Peer> Prover<P> {
         }
     }
 
-    /// The message of this process has this number.
+    /// Starts tracking the offered message under the sequence number that it was given.
     fn follow(&mut self, context: &mut Context<'_, P, Self>, number: u64) {
         let Some(leaving) = self.leaving.take_if(|leaving| leaving.is_offered) else { return };
         let Leaving { poll, message, .. } = leaving;
@@ -295,8 +299,8 @@ impl<P: Peer> Prover<P> {
         }
     }
 
-    /// The place of another process. If there is no room for it, it replaces a random one, which is
-    /// restored by its next message or question.
+    /// The index of an origin, which is added if it is new. In a full table it evicts a random one,
+    /// which is restored by its next message or request.
     fn place_of(&mut self, context: &mut Context<'_, P, Self>, peer: P) -> usize {
         self.positions.update(&self.origins, |origin| origin.peer);
         if let Some(place) = self.positions.find(&self.origins, |origin| origin.peer, peer) {
@@ -344,7 +348,7 @@ impl<P: Peer> Prover<P> {
         self.answer(context, place);
     }
 
-    /// Lines 12 to 14. An answer that waits is given at a later tick.
+    /// Lines 12 to 14. A delayed acknowledgement is sent at a later tick.
     fn answer(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
         let Origin { peer, first, next, question, wait } = &mut self.origins[place];
         if *wait > 0 {
@@ -373,7 +377,7 @@ impl<P: Peer> Prover<P> {
     }
 }
 
-/// A uniform random subset, or the whole list without a draw.
+/// A uniform random subset. Taking the whole list consumes no randomness.
 fn subset<P: Peer>(
     context: &mut Context<'_, P, Prover<P>>,
     mut list: Vec<P>,
@@ -435,7 +439,7 @@ impl<P: Peer> Protocol<P> for Prover<P> {
         }
     }
 
-    /// Later messages have another audience.
+    /// Later messages have different recipients.
     fn on_neighbor(&mut self, _: &mut Context<'_, P, Self>, _: Change<P>) {
         if let Some(last) = self.polls.last_mut() {
             last.close();

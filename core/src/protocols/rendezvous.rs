@@ -1,11 +1,12 @@
-//! Rendezvous: overlays that share a contact become one.
+//! Overlay merging: partial-view overlays that share a seed become one.
 //!
-//! A process with a full view cannot see that its overlay is an island. So it calls its contacts for
-//! ever, and a contact takes callers of all islands as neighbours. Shuffles then mix the views.
+//! A node with a full view cannot tell that its overlay is partitioned. So it keeps calling its
+//! seeds (`contacts`), and a seed adds callers from all partitions to its view. Shuffles then mix
+//! the views.
 //!
 //! ```text
 //! every period
-//!   for all contacts c that are not neighbours do
+//!   for all seeds c that are not neighbours do
 //!     with probability 1 / pause[c]
 //!       send(CALL) to c
 //!       pause[c] ← min(2 · pause[c], max(4, n / 8))
@@ -17,8 +18,8 @@
 //!   if no neighbour is known to run then addNeighbor(c)
 //! ```
 //!
-//! A contact receives about eight calls in a period, however large the group is. It does not become
-//! better known than others, since only a lone caller adds it.
+//! A seed receives about eight calls per period, however large the cluster is. Its in-degree does
+//! not grow, since only an isolated caller adds it.
 
 use alloc::vec::Vec;
 
@@ -26,25 +27,25 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Context, Neighborhood, Peer, Protocol, Ticks, as_set, wire_by_serde};
 
-/// The longest pause in a small group, in periods.
+/// The maximum backoff in a small cluster, in periods.
 const PAUSE: u32 = 4;
 
-/// How many calls a contact of a large group receives in a period.
+/// The number of calls that a seed of a large cluster receives per period.
 ///
-/// Our choice: a small part of the 42 messages that it receives with a view of twenty.
+/// Our choice: a small fraction of the 42 messages that it receives with a view of twenty.
 const CALLS: u32 = 8;
 
-/// After how many calls without any answer a contact is reported.
+/// The number of unanswered calls after which a seed is reported as silent.
 const PATIENCE: u8 = 3;
 
-/// Calls the contacts of a process, and answers calls.
+/// Merges overlays by calling this node's seeds, and answers the calls of others.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Rendezvous<P: Peer> {
     period: Ticks,
     #[serde(serialize_with = "as_set")]
     contacts: Vec<Contact<P>>,
-    /// The longest pause, in periods.
+    /// The maximum backoff, in periods.
     longest: u32,
     /// Whether a caller has replaced a neighbour within the last period.
     is_resting: bool,
@@ -60,10 +61,10 @@ struct Contact<P: Peer> {
     calls: Option<u8>,
 }
 
-/// The messages between processes.
+/// The messages between nodes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Message {
-    /// The receiver is a contact of the sender.
+    /// Announces the sender to one of its seeds.
     Call,
     /// Answers a call.
     Answer,
@@ -74,9 +75,9 @@ wire_by_serde!(Message);
 /// The timers.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
-    /// The next period begins. Armed only if there are contacts.
+    /// The next period begins. Armed only if there are seeds.
     Period,
-    /// The next caller may replace a neighbour.
+    /// The cooldown has ended: the next caller may replace a neighbour.
     Rested,
 }
 
@@ -84,17 +85,17 @@ pub enum Timer {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Request<P: Peer> {
-    /// Replaces the contacts, for example after their host names were resolved again.
+    /// Replaces the seeds, for example after their host names were resolved again.
     Contacts(Vec<P>),
-    /// The group has at most so many processes.
+    /// Sets an upper bound on the cluster size.
     Size(u32),
 }
 
-/// What the layer reports.
+/// The notices of this layer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Notice<P: Peer> {
-    /// This contact has never answered. The calls go on.
+    /// This seed has never replied. The node keeps calling it.
     Silent(P),
     /// Passes [`Request::Size`] on to the next layer that needs it.
     Size(u32),
@@ -154,7 +155,7 @@ impl<P: Peer> Protocol<P> for Rendezvous<P> {
 }
 
 impl<P: Peer> Rendezvous<P> {
-    /// A process with these contacts. A period must be longer than an answer takes.
+    /// Creates the protocol with these seeds. `period` must be longer than a round trip.
     #[must_use]
     pub fn new(period: Ticks, peers: impl IntoIterator<Item = P>) -> Self {
         Self { period, contacts: contacts(peers), longest: PAUSE, is_resting: false }
@@ -200,7 +201,7 @@ impl<P: Peer> Rendezvous<P> {
     }
 }
 
-/// Contacts that were not called yet, each once.
+/// The initial state of these seeds, without duplicates.
 fn contacts<P: Peer>(peers: impl IntoIterator<Item = P>) -> Vec<Contact<P>> {
     let mut contacts = Vec::new();
     for contact in peers.into_iter().map(|peer| Contact { peer, pause: 1, calls: Some(0) }) {

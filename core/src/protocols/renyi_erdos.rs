@@ -1,5 +1,8 @@
-//! Algorithm 5: Rényi-Erdős broadcast. A process that receives a new message forwards it to a
-//! number of neighbours that is logarithmic in the size of the group.
+//! Infect-and-die gossip: the paper's Algorithm 5, Rényi-Erdős broadcast.
+//!
+//! A node that receives a new message forwards it once, with a fanout that is logarithmic in the
+//! cluster size. This algorithm is for study and reuse. The node does not run it; it broadcasts
+//! with [`streams`](crate::protocols::streams).
 //!
 //! ```text
 //! 2: Received ← ∅
@@ -10,16 +13,16 @@
 //! 7:     Received ← Received ∪ {msg}
 //! ```
 //!
-//! Where this differs, and why:
-//! - `log(N)` is `ln N + c`. With this mean fanout the message reaches all processes with
-//!   probability `exp(-exp(-c))` for large N (Kermarrec, Massoulié, Ganesh 2003); with `log N`
-//!   alone, in 37 % of the cases. A coin decides on the fraction, so the mean is exact.
+//! Differences from the paper:
+//! - `log(N)` is `ln N + c`. With this mean fanout the message reaches all nodes with probability
+//!   `exp(-exp(-c))` for large N (Kermarrec, Massoulié, Ganesh 2003); with `log N` alone, in 37 %
+//!   of the cases. The fanout is rounded at random, so its mean is exact.
 //! - N may change: another layer reports it by a [`Request::Size`]. Until then, N is the number of
 //!   neighbours at the start, plus one.
 //! - The origin does not forward its own message when it comes back.
 //! - `Received` is bounded; [`crate::seen`] defines what "at most once" means then.
 //!
-//! These probabilities assume that targets are uniform among all processes and drawn anew for each
+//! These probabilities assume that targets are uniform among all nodes and drawn anew for each
 //! message, and that losses are independent. Losses act like a smaller fanout.
 
 use bytes::Bytes;
@@ -29,9 +32,10 @@ use crate::rumor::{Id, Notice, PayloadTooLong, Rumor};
 use crate::seen::{Memory, Refusal, Seen};
 use crate::{Bias, Context, MAX_FANOUT, Peer, Protocol, Ticks};
 
-/// Rényi-Erdős broadcast.
+/// Rényi-Erdős broadcast: infect-and-die gossip with a logarithmic fanout.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
+#[doc(alias = "infect-and-die")]
 pub struct RenyiErdos<P: Peer> {
     settings: Settings,
     fanout: Fanout,
@@ -44,7 +48,7 @@ pub struct RenyiErdos<P: Peer> {
 pub struct Settings {
     /// The `c` in `ln N + c`, in 64ths of a peer. It may be negative.
     pub margin: i16,
-    /// How much the duplicate filter remembers.
+    /// The limits of the duplicate filter.
     pub memory: Memory,
     /// The length of a period, in which `memory.forget_after` counts.
     pub period: Ticks,
@@ -55,18 +59,18 @@ pub struct Settings {
 /// The requests of the application, or of another layer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Request {
-    /// Sends a message to the whole group.
+    /// Sends a message to the whole cluster.
     Broadcast(Bytes),
-    /// Sets the number of processes in the group, including this one.
+    /// Sets the number of nodes in the cluster, including this one.
     Size(u32),
 }
 
-/// The end of a period. Armed only if origins may be forgotten.
+/// The periodic timer. Armed only if origins may be forgotten.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Period;
 
 impl<P: Peer> RenyiErdos<P> {
-    /// A node that has received nothing.
+    /// Creates the protocol in its initial state.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
         let received = Seen::new(settings.memory);
@@ -144,7 +148,7 @@ impl<P: Peer> Protocol<P> for RenyiErdos<P> {
     }
 }
 
-/// A mean number of targets, in 64ths of a peer.
+/// A mean fanout, in 64ths of a peer.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Fanout(u16);
 

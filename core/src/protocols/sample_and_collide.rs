@@ -1,5 +1,7 @@
-//! `ApproximateSystemSize()` by Sample & Collide (Massoulié, Le Merrer, Kermarrec, Ganesh 2006):
-//! draws random processes until enough of them have been drawn before.
+//! Size estimation by Sample & Collide (Massoulié, Le Merrer, Kermarrec, Ganesh 2006).
+//!
+//! This implements the paper's `ApproximateSystemSize()` by sampling random nodes until enough
+//! samples are repeats.
 //!
 //! ```text
 //! repeat
@@ -12,10 +14,10 @@
 //! Details:
 //! - [`analysis::size::sampled`](crate::analysis::size::sampled) computes an interval from the
 //!   result.
-//! - Several walks run at the same time. In each period, ended walks are replaced. A lost walk is
-//!   repeated; since all walks have the same length, this makes no process less likely.
-//! - Sampling also ends when the limit of remembered processes is reached. It fails if too many
-//!   walks fail.
+//! - Several walks run concurrently, and finished ones are replaced in each period. A lost walk is
+//!   repeated; since all walks have the same length, this adds no bias.
+//! - Sampling also ends when the limit of remembered nodes is reached. It fails if too many walks
+//!   fail.
 
 use alloc::vec::Vec;
 
@@ -23,7 +25,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Context, Never, Peer, Protocol, Ticks, as_set};
 
-/// Counts how many samples collide.
+/// The Sample & Collide size estimator.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct SampleAndCollide<P: Peer> {
@@ -41,11 +43,11 @@ pub struct Settings {
     /// The number of collisions at which sampling ends; at least 1. The relative error is about 1 /
     /// √`collisions`.
     pub collisions: u16,
-    /// The most walks at the same time; at least 1.
+    /// The maximum number of concurrent walks; at least 1.
     pub walks: u8,
-    /// The most different processes that are remembered.
+    /// The maximum number of different nodes that are remembered.
     pub seen: u16,
-    /// How many walks may fail.
+    /// The number of failed walks that is tolerated.
     pub failures: u16,
 }
 
@@ -63,18 +65,18 @@ struct Census<P: Peer> {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Request<P: Peer> {
-    /// Estimates the size of the group.
+    /// Estimates the size of the cluster.
     Estimate,
-    /// A walk has ended at this process.
+    /// A walk has ended at this node.
     Sampled(P),
     /// A walk has failed.
     Lost,
 }
 
-/// What the layer reports or asks for.
+/// The notices of this layer, some of which ask for a response.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Notice {
-    /// A walk is wanted. Answer with [`Request::Sampled`] or [`Request::Lost`].
+    /// Requests a random walk. Answer with [`Request::Sampled`] or [`Request::Lost`].
     Wanted,
     /// Sampling has ended.
     Collided {
@@ -90,7 +92,7 @@ pub enum Notice {
 /// Why an estimate has failed.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Failure {
-    /// Another one is running.
+    /// Another estimate is in progress.
     #[error("an estimate is being made; wait for it")]
     Busy,
     /// Too many walks have failed.
@@ -98,7 +100,7 @@ pub enum Failure {
     Walks,
 }
 
-/// The end of a period. Armed while an estimate is running.
+/// The periodic timer. Armed while an estimate is running.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Period;
 
@@ -139,14 +141,13 @@ impl<P: Peer> Protocol<P> for SampleAndCollide<P> {
 }
 
 impl<P: Peer> SampleAndCollide<P> {
-    /// A process that has not estimated anything.
+    /// Creates an idle estimator.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
         Self { settings, walks: 0, census: None }
     }
 
-    /// The number of different processes and of collisions so far; `None` if no estimate is
-    /// running.
+    /// The number of different nodes and of collisions so far; `None` if no estimate is running.
     #[must_use]
     pub fn drawn(&self) -> Option<(usize, u16)> {
         self.census.as_ref().map(|census| (census.seen.len(), census.collisions))

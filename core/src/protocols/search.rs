@@ -1,4 +1,5 @@
-//! Algorithm 7: search by flooding, as in Gnutella. Hits return on the path of the query.
+//! Gnutella-style search by flooding: the paper's Algorithm 7. Hits return along the reverse path
+//! of the query.
 //!
 //! ```text
 //!  4: function QueryStart(query)              ▷ Send query through network
@@ -23,21 +24,22 @@
 //! 35:     echo msg[result] @ msg[server]
 //! ```
 //!
-//! Where this differs, and why:
-//! - A query takes as many hops as its TTL says. As printed it takes one more, since a process that
+//! Differences from the paper:
+//! - A query takes as many hops as its TTL says. As printed it takes one more, since a node that
 //!   receives the TTL 0 has been reached by that hop.
 //! - A query is not sent back to its sender, and the origin recognises its own query. As printed,
-//!   the origin takes a returning query for a new one, and hits for it circulate.
+//!   the origin mistakes a returning query for a new one, and hits for it circulate.
 //! - The application decides what matches. It gets a [`Notice::Asked`], and answers with
 //!   [`Request::Matches`] at any time.
 //! - There are limits on how long and how many queries are remembered, on new queries per neighbour
-//!   and period, and on the results that are passed on for one query.
+//!   and period, and on the results that are forwarded for one query.
 //! - A hit counts its hops. It is dropped when it has taken more than any query can.
-//! - The origin reports each server once, even if messages are duplicated.
+//! - The origin reports each responder (`server`) once, even if messages are duplicated.
 //!
 //! Extensions:
-//! - [`Mode::Rings`] searches a small horizon first, and a wider one if too little was found. The
-//!   query keeps its name, so processes that have answered pass it on without answering again.
+//! - [`Mode::Rings`] is expanding-ring search: it floods with a small TTL first, and with a larger
+//!   one if too little was found. The query keeps its id, so nodes that have answered forward it
+//!   without answering again.
 //! - [`Mode::Walk`] sends a few copies on random walks and does not flood.
 
 use alloc::vec::Vec;
@@ -54,22 +56,22 @@ pub mod terms;
 pub use crate::protocols::search::message::{MAX_QUERY, MAX_RESULT, MAX_RESULTS, Message, Way};
 pub use crate::protocols::search::terms::{Failure, Mode, Notice, Refusal, Request, Settings};
 
-/// Searches: those of this process, and the queries of others.
+/// The search protocol: runs this node's searches, and forwards the queries of others.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Search<P: Peer> {
     settings: Settings,
-    /// How many searches this process has started.
+    /// How many searches this node has started.
     begun: u64,
-    /// The running searches of this process.
+    /// The running searches of this node.
     #[serde(serialize_with = "as_set")]
     own: Vec<Own<P>>,
-    /// The queries of other processes, each with its first sender.
+    /// The queries of other nodes, each with its first sender.
     #[serde(serialize_with = "as_set")]
     received: Vec<Received<P>>,
 }
 
-/// A search of this process.
+/// A search of this node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 struct Own<P: Peer> {
@@ -85,7 +87,7 @@ struct Own<P: Peer> {
     servers: Vec<P>,
 }
 
-/// A query of another process.
+/// A query of another node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 struct Received<P: Peer> {
@@ -100,7 +102,7 @@ struct Received<P: Peer> {
     results: u16,
 }
 
-/// The end of a period. Armed while a query is remembered.
+/// The periodic timer. Armed while a query is remembered.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Period;
 
@@ -149,19 +151,19 @@ impl<P: Peer> Protocol<P> for Search<P> {
 }
 
 impl<P: Peer> Search<P> {
-    /// A process that has received no query.
+    /// Creates the protocol with no searches or queries.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
         Self { settings, begun: 0, own: Vec::new(), received: Vec::new() }
     }
 
-    /// How many searches of this process are running.
+    /// How many searches of this node are running.
     #[must_use]
     pub fn own(&self) -> usize {
         self.own.len()
     }
 
-    /// How many queries of other processes are remembered.
+    /// How many queries of other nodes are remembered.
     #[must_use]
     pub fn received(&self) -> usize {
         self.received.len()
@@ -235,7 +237,7 @@ impl<P: Peer> Search<P> {
         self.own = own;
     }
 
-    /// Reports a hit for a search of this process.
+    /// Reports a hit for a search of this node.
     fn on_own_hit(
         &mut self,
         context: &mut Context<'_, P, Self>,
@@ -366,7 +368,7 @@ impl<P: Peer> Search<P> {
         Ok(())
     }
 
-    /// The peer to which these results are sent. Counts them.
+    /// The next hop on the reverse path. Counts the results against the query's limit.
     fn way_back(&mut self, id: Id<P>, results: &[Bytes]) -> Result<P, Refusal> {
         let received = self.received.iter_mut().find(|received| received.id == id);
         let received = received.ok_or(Refusal::Unasked)?;
@@ -378,7 +380,7 @@ impl<P: Peer> Search<P> {
         Ok(received.from)
     }
 
-    /// The most hops of a query.
+    /// The maximum number of hops of a query.
     fn most_hops(&self, way: Way) -> u8 {
         match way {
             Way::Flood { .. } => self.settings.max_ttl,

@@ -1,12 +1,12 @@
-//! `ApproximateSystemSize()` from averaging: a layer that reports the size to other layers.
+//! Size estimation from [`averaging`](super::averaging): the paper's `ApproximateSystemSize()`.
 //!
-//! Each epoch of averaging yields several counts of the group. This layer sorts the estimates,
-//! discards some at each end, and reports the interval of the others.
+//! Each epoch of averaging yields several independent estimates of the cluster size. This layer
+//! sorts them, trims some at each end, and reports the range of the rest as a confidence interval.
 //! [`analysis::size::counted`](crate::analysis::size::counted) computes its confidence and states
-//! the assumptions. Layers that draw a fanout from the size use the upper end.
+//! the assumptions. Layers that derive a fanout from the size use the upper bound.
 //!
-//! If this process has given up more than [`MOST_GIVEN_UP`] exchanges in an epoch, the assumptions
-//! do not hold, and no size is reported.
+//! If this node has abandoned more than [`MOST_GIVEN_UP`] exchanges in an epoch, the assumptions do
+//! not hold, and no size is reported.
 
 use serde::{Deserialize, Serialize};
 
@@ -14,17 +14,16 @@ use crate::analysis::size::{confidence, counted};
 use crate::protocols::averaging::Averaged;
 use crate::{Context, Never, Peer, Protocol};
 
-/// The most exchanges that a process may give up in an epoch if the counts are to be used.
+/// The maximum number of exchanges that a node may abandon in an epoch whose counts are used.
 ///
-/// Our choice: if a fifth of the messages is lost, a process gives up two exchanges in one epoch of
-/// twenty thousand.
+/// Our choice: at 20 % message loss, a node abandons two exchanges in one epoch out of 20,000.
 pub const MOST_GIVEN_UP: u16 = 1;
 
-/// Estimates are discarded only if the confidence remains at least this. With few counts it is
-/// lower in any case: a group of three has only three counts.
+/// The target confidence: estimates are trimmed only while it stays at least this. With few counts
+/// it is lower in any case: a cluster of three has only three counts.
 pub const SURE: f64 = 0.95;
 
-/// Reports the size of the group after each epoch.
+/// Reports the size of the cluster after each epoch.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct SystemSize {
     settings: Settings,
@@ -33,7 +32,8 @@ pub struct SystemSize {
 /// How the size is computed from the counts.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Settings {
-    /// The whole of a count: [`averaging::Settings::unit`](super::averaging::Settings::unit).
+    /// The fixed-point value of 1 in a count:
+    /// [`averaging::Settings::unit`](super::averaging::Settings::unit).
     pub unit: u64,
     /// How many estimates are discarded at each end; fewer if the confidence would fall below
     /// [`SURE`].
@@ -44,18 +44,18 @@ pub struct Settings {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Request(pub Averaged);
 
-/// What the layer reports.
+/// The notices of this layer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Notice {
-    /// The upper end of the size, for other layers.
+    /// The upper bound of the size, for other layers.
     AtMost(u32),
     /// The result of an epoch, with the size.
     Estimated {
         /// The result of averaging.
         averaged: Averaged,
-        /// The lower end of the size; 0 if it is unknown.
+        /// The lower bound of the size; 0 if it is unknown.
         low: u64,
-        /// The upper end of the size; `u64::MAX` if it is unknown.
+        /// The upper bound of the size; `u64::MAX` if it is unknown.
         high: u64,
     },
 }
@@ -84,7 +84,7 @@ impl<P: Peer> Protocol<P> for SystemSize {
 }
 
 impl SystemSize {
-    /// A process that knows no epoch yet.
+    /// Creates the estimator.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
         Self { settings }
@@ -99,7 +99,7 @@ impl Settings {
         (1..=usize::from(self.trim)).rev().find(is_sure).unwrap_or(0)
     }
 
-    /// The least probability that the interval contains the size.
+    /// The confidence: a lower bound on the probability that the interval contains the size.
     #[must_use]
     pub fn confidence(&self, counts: usize) -> f64 {
         confidence(counts, self.trimmed(counts))

@@ -7,19 +7,19 @@ use serde::{Deserialize, Serialize};
 use crate::wire::{Malformed, Reader, Wire, Writer};
 use crate::{Peer, as_set};
 
-/// The most counts that a process holds.
+/// The maximum number of concurrent counts that a node holds.
 ///
-/// Our choice: with all of them, a message between processes on sockets has at most 770 bytes.
+/// Our choice: with all of them, a message between socket peers has at most 770 bytes.
 pub const MAX_COUNTS: usize = 16;
 
-/// The most bytes of a message without its counts. The frame does not count.
+/// The maximum size of a message without its counts, in bytes, excluding framing.
 pub const MESSAGE_OVERHEAD: usize = 50;
 
-/// The most bytes of a count, for peers that encode in at most 30 bytes.
+/// The maximum size of a count in bytes, for peers that encode in at most 30 bytes.
 pub const COUNT_LENGTH: usize = 45;
 
-/// How many counts fit into a message of this many bytes; at most [`MAX_COUNTS`]. The frame does
-/// not count, nor does the byte that each enclosing stack adds.
+/// The number of counts that fit into a message of `bytes` bytes; at most [`MAX_COUNTS`]. `bytes`
+/// excludes framing, and the byte that each enclosing stack adds.
 #[must_use]
 pub fn counts_within(bytes: usize) -> u8 {
     let counts = bytes.saturating_sub(MESSAGE_OVERHEAD) / COUNT_LENGTH;
@@ -35,45 +35,47 @@ pub struct Time {
     pub round: u16,
 }
 
-/// A process's part of a count. At first the leader of the count holds a whole unit, and the others
-/// hold nothing. So the mean is the unit divided by the number of processes.
+/// A node's share of one instance of counting.
+///
+/// Initially the leader holds a whole unit and the others hold nothing, so the mean is the unit
+/// divided by the number of nodes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Count<P: Peer> {
-    /// A number that the leader has drawn. The counts with the smallest tickets are kept.
+    /// The leader's random priority. The counts with the smallest tickets are kept.
     pub ticket: u32,
-    /// The process that has started the count.
+    /// The node that has started the count.
     pub leader: P,
-    /// The part that this process holds, of [`Settings::unit`](super::Settings::unit).
+    /// This node's share of [`Settings::unit`](super::Settings::unit).
     pub part: u64,
 }
 
 impl<P: Peer> Count<P> {
-    /// Whether both are parts of the same count.
+    /// Whether both are shares of the same count.
     #[must_use]
     pub fn is_of(&self, other: &Self) -> bool {
         (self.ticket, self.leader) == (other.ticket, other.leader)
     }
 }
 
-/// What a process holds.
+/// A node's aggregation state, which it sends in an exchange.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Held<P: Peer> {
-    /// Its part of the sum of all values.
+    /// Its current estimate of the mean: its share of the sum of all values.
     pub value: i64,
-    /// The least value that it has received.
+    /// The minimum value seen.
     pub least: i64,
-    /// The greatest value that it has received.
+    /// The maximum value seen.
     pub greatest: i64,
-    /// The smallest ticket that was dropped for lack of room; `u32::MAX` if none was.
+    /// The smallest ticket that was dropped for lack of capacity; `u32::MAX` if none was.
     pub cut: u32,
-    /// Its parts of the counts, sorted by tickets. All tickets are below `cut`.
+    /// Its shares of the counts, sorted by ticket. All tickets are below `cut`.
     #[serde(serialize_with = "as_set")]
     pub counts: Vec<Count<P>>,
 }
 
-/// The messages between processes.
+/// The messages between nodes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Message<P: Peer> {
@@ -81,25 +83,25 @@ pub enum Message<P: Peer> {
     Push {
         /// The epoch and the round of the sender.
         time: Time,
-        /// The sender's number of the exchange, within this epoch.
+        /// The sender's sequence number for the exchange, within this epoch.
         number: u32,
-        /// What the sender holds. It does not change until the answer arrives.
+        /// The sender's state. It does not change until the reply arrives.
         held: Held<P>,
     },
-    /// Answers a push: the sender now holds the mean.
+    /// The reply to a push: the sender now holds the mean.
     Answer {
         /// The epoch of the exchange.
         epoch: u32,
-        /// The receiver's number of the exchange.
+        /// The sequence number of the push.
         number: u32,
-        /// What the sender held before.
+        /// The sender's state before the exchange.
         held: Held<P>,
     },
     /// Declines a push.
     Declined {
         /// The epoch of the exchange.
         epoch: u32,
-        /// The receiver's number of the exchange.
+        /// The sequence number of the push.
         number: u32,
         /// The epoch and the round of the sender, if it takes part in one.
         time: Option<Time>,

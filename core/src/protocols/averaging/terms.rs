@@ -8,38 +8,37 @@ use serde::{Deserialize, Serialize};
 use crate::Ticks;
 use crate::protocols::averaging::message::MAX_COUNTS;
 
-/// The settings of averaging. All processes of a group use the same.
+/// The settings of averaging. All nodes of a cluster must use the same.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Settings {
-    /// The length of a period. Each process starts one exchange in it.
+    /// The length of a period. Each node starts one exchange in it.
     pub period: Ticks,
-    /// How long a process waits for an answer before it repeats its message.
+    /// The retransmission timeout.
     pub answer: Ticks,
-    /// How often a message is sent at most; at least 1.
+    /// The maximum number of transmissions of a push; at least 1.
     pub tries: u8,
-    /// For how many periods answers are remembered. It must be as long as a partner may repeat its
-    /// message.
+    /// How long replies are cached, in periods. It must cover a partner's retransmissions.
     pub patience: u8,
-    /// For how many periods a process waits for an epoch to join before it begins one; at least 1.
+    /// How long a node waits for an epoch to join before it begins one, in periods; at least 1.
     pub listens: u16,
-    /// Up to which round a process may join an epoch.
+    /// The last round in which a node may join an epoch.
     pub young: u16,
     /// The round in which the result is reported; greater than `young`.
     pub rounds: u16,
-    /// For how many more periods the epoch lasts, for processes that are behind.
+    /// The number of periods for which the epoch continues after that, for nodes that lag.
     pub rest: u16,
-    /// How many numbers epochs have; they are reused. Half of the others count as later, and half
-    /// as earlier. At least 3.
+    /// The modulus of epoch numbers; at least 3. They wrap around, and are compared by serial
+    /// number arithmetic.
     pub epochs: NonZeroU32,
-    /// The most exchanges of other processes that are remembered in an epoch. Further ones are
-    /// declined.
+    /// The maximum number of other nodes' exchanges that are remembered in an epoch. Further ones
+    /// are declined.
     pub met: u16,
-    /// How many counts a process holds, at most [`MAX_COUNTS`]; 0: the group is not counted.
+    /// The number of concurrent counts, at most [`MAX_COUNTS`]. 0 disables size estimation.
     pub counts: u8,
     /// The number of different tickets. If two leaders draw the same ticket, their counts are
     /// distinct, but both may be dropped.
     pub tickets: u32,
-    /// The whole of a count. It must be much greater than the number of processes.
+    /// The fixed-point value of 1 in a count. It must be much greater than the number of nodes.
     pub unit: u64,
 }
 
@@ -50,13 +49,13 @@ impl Settings {
         self.rounds.max(1)
     }
 
-    /// The number of periods of an epoch.
+    /// The length of an epoch in periods.
     #[must_use]
     pub fn length(&self) -> u16 {
         self.told_in().saturating_add(self.rest)
     }
 
-    /// The most counts that a process holds.
+    /// The maximum number of counts that a node holds.
     #[must_use]
     pub fn most_counts(&self) -> usize {
         usize::from(self.counts).min(MAX_COUNTS)
@@ -68,7 +67,7 @@ impl Settings {
         epoch.wrapping_add(1) % self.epochs
     }
 
-    /// Whether an epoch is later than another: its number is within the next half of all numbers.
+    /// Whether `epoch` is later than `than`, by serial number arithmetic.
     #[must_use]
     pub fn is_later(&self, epoch: u32, than: u32) -> bool {
         let epochs = self.epochs.get();
@@ -77,22 +76,22 @@ impl Settings {
     }
 }
 
-/// Sets the value of this process, in a unit on which the group has agreed. It is used from the
-/// next epoch on.
+/// Sets this node's value, in a unit on which the cluster has agreed. It takes effect in the next
+/// epoch.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Request(pub i64);
 
-/// What the layer reports.
+/// The notices of this layer.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Notice<P> {
     /// An epoch has a result.
     Averaged(Averaged),
-    /// This process left an epoch before there was a result.
+    /// This node left an epoch before there was a result.
     Broken {
         /// The number of the epoch.
         epoch: u32,
     },
-    /// A message was refused.
+    /// A message was rejected.
     Refused {
         /// The sender.
         from: P,
@@ -101,44 +100,45 @@ pub enum Notice<P> {
     },
 }
 
-/// The result of an epoch at this process.
+/// The result of an epoch at this node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Averaged {
     /// The number of the epoch.
     pub epoch: u32,
     /// The mean of all values.
     pub average: i64,
-    /// The least value.
+    /// The minimum value.
     pub least: i64,
-    /// The greatest value.
+    /// The maximum value.
     pub greatest: i64,
-    /// The parts of the counts, in ascending order. In a group of `n` processes, each is about
-    /// [`unit`](Settings::unit)`/ n`.
+    /// This node's shares of the counts, in ascending order. In a cluster of `n` nodes, each is
+    /// about [`unit`](Settings::unit)`/ n`.
     pub parts: Vec<u64>,
-    /// How many exchanges this process has given up. The partner may have averaged or not.
+    /// The number of exchanges that this node abandoned. Their partners may or may not have
+    /// averaged.
     pub given_up: u16,
 }
 
-/// Why a message is refused.
+/// Why a message is rejected.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
-    /// The answer belongs to no exchange that waits for one.
+    /// The reply matches no outstanding exchange.
     #[error("no exchange awaits this answer")]
     Unasked,
-    /// The number of the epoch or the round is impossible.
+    /// The epoch or the round is out of range.
     #[error("an epoch or a round beyond those that there are")]
     Time,
-    /// The values are impossible: a mean outside its bounds, more than the whole of a count, too
-    /// many counts, or a count that is repeated or beyond the cut.
+    /// The state is invalid: a mean outside its bounds, a share above the unit, too many counts, or
+    /// a count that is repeated or beyond the cut.
     #[error("the values that it holds are impossible")]
     Held,
-    /// The leader of a count is a contact, or an unusable address.
+    /// The leader of a count has no epoch, or an unusable address.
     #[error("the leader of a count is no process")]
     NamesNobody,
-    /// As many exchanges are remembered as allowed.
+    /// The table of exchanges is full ([`Settings::met`]).
     #[error("there is no room for another exchange")]
     NoRoom,
-    /// It repeats an old exchange; the answer is no longer remembered.
+    /// It duplicates an old exchange, whose reply is no longer cached.
     #[error("its answer was given long ago and is not kept")]
     TooLate,
 }

@@ -6,20 +6,20 @@ use serde::{Deserialize, Serialize};
 use crate::wire::{Malformed, Reader, Wire, Writer};
 use crate::{MAX_CHANGES, Peer, as_set};
 
-/// The most entries in a message. Each may replace a neighbour, which is two changes of the view;
-/// so may the sender, if it has restarted.
+/// The maximum number of entries in a message. Each may replace a neighbour, which is two changes
+/// of the view; so may the sender, if it has restarted.
 pub const MAX_LENGTH: usize = MAX_CHANGES / 2 - 1;
 
-/// The most bytes of a message without its entries: the kind, the number of the exchange, and the
-/// number of entries.
+/// The maximum size of a message without its entries, in bytes: the kind, the sequence number and
+/// the number of entries.
 const MESSAGE_OVERHEAD: usize = 1 + 3 + 1;
 
-/// The most bytes of an entry, for peers that encode in at most 30 bytes, such as
+/// The maximum size, in bytes, of an entry, for peers that encode in at most 30 bytes, such as
 /// [`SocketPeer`](crate::SocketPeer).
 const LONGEST_ENTRY: usize = 30 + 1;
 
-/// How many entries fit into a message of this many bytes; at least 1. The frame does not count,
-/// nor does the byte that each enclosing stack adds.
+/// The number of entries that fit into a message of `bytes` bytes; at least 1. `bytes` excludes
+/// framing, and the byte that each enclosing stack adds.
 #[must_use]
 pub const fn entries_within(bytes: usize) -> u8 {
     match bytes.saturating_sub(MESSAGE_OVERHEAD) / LONGEST_ENTRY {
@@ -29,37 +29,37 @@ pub const fn entries_within(bytes: usize) -> u8 {
     }
 }
 
-/// A neighbour, and the age of the pointer to it.
+/// A view entry: a neighbour, and the age of the link to it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Entry<P: Peer> {
     /// The neighbour.
     pub peer: P,
-    /// The number of periods since the neighbour sent this pointer.
+    /// The number of periods since the neighbour created this entry.
     pub age: u8,
 }
 
 /// The entries of a message.
 pub type Entries<P> = ArrayVec<Entry<P>, MAX_LENGTH>;
 
-/// The peers that a process has offered.
+/// The peers that a node has offered.
 pub type Names<P> = ArrayVec<P, MAX_LENGTH>;
 
-/// The messages between processes.
+/// The messages between nodes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Message<P: Peer> {
     /// Begins an exchange.
     Shuffle {
-        /// The sender's number of the exchange.
+        /// The sender's sequence number for the exchange.
         number: u16,
         /// The sender, and some of its neighbours.
         #[serde(serialize_with = "as_set")]
         entries: Entries<P>,
     },
-    /// Answers a shuffle.
+    /// The reply to a shuffle.
     Answer {
-        /// The receiver's number of the exchange.
+        /// The sequence number of the shuffle.
         number: u16,
         /// Some of the sender's neighbours.
         #[serde(serialize_with = "as_set")]

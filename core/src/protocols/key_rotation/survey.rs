@@ -23,11 +23,11 @@ pub struct MemberKeys {
     pub outdated: usize,
 }
 
-/// How far a member has changed to the next key.
+/// A member's progress in a key rotation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Progress {
-    /// It does not answer.
+    /// It does not reply.
     Silent,
     /// It does not have the key.
     Lacks,
@@ -37,7 +37,7 @@ pub enum Progress {
     Uses,
     /// It would also do so after a restart, and accepts other keys, too.
     Stores,
-    /// It refuses all other keys, and would accept one of them after a restart.
+    /// It rejects all other keys, but would accept one of them after a restart.
     Refuses,
     /// It has no other key.
     Done,
@@ -47,7 +47,8 @@ pub enum Progress {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Survey<P = SocketPeer>(Vec<(P, Option<MemberKeys>)>);
 
-/// The members have several keys, and none of them was installed since they started.
+/// The next key of a rotation is ambiguous: the members have several keys, and none was installed
+/// since they started.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error(
     "the members have several keys, and do not know which of them is the next: {}",
@@ -67,12 +68,13 @@ impl MemberKeys {
         Self { accepted: keys.clone(), stored: keys, latest: None, outdated: 0 }
     }
 
-    /// Whether the member hands out this key. A key that was given to it alone stays there.
+    /// Whether the member lets others fetch this key. A key that was configured on it alone is not
+    /// shared.
     pub(super) fn shares(&self, id: KeyId) -> bool {
         self.latest == Some(id) && self.accepted.contains(&id)
     }
 
-    /// How far the member has changed to this key.
+    /// The member's progress in the rotation to this key.
     #[must_use]
     pub fn progress(&self, next: KeyId) -> Progress {
         if !self.accepted.contains(&next) {
@@ -108,19 +110,20 @@ impl<P: Peer> Survey<P> {
         }
     }
 
-    /// The members, with the keys of those that have answered.
+    /// The members, with the keys of those that have replied.
     #[must_use]
     pub fn members(&self) -> &[(P, Option<MemberKeys>)] {
         &self.0
     }
 
-    /// How far all members have changed to this key: that of the last one.
+    /// The progress of the rotation to this key: the minimum over all members.
     #[must_use]
     pub fn progress(&self, next: KeyId) -> Progress {
         self.0.iter().map(|(_, keys)| progress(keys.as_ref(), next)).min().unwrap_or(Progress::Done)
     }
 
-    /// The members for which the others wait, since they have the least [`progress`](Self::progress).
+    /// The stragglers: the members with the least [`progress`](Self::progress), for which the
+    /// others wait.
     #[must_use]
     pub fn last(&self, next: KeyId) -> Vec<P> {
         let least = self.progress(next);
@@ -130,10 +133,11 @@ impl<P: Peer> Survey<P> {
         self.0.iter().filter(|(_, keys)| is_last(keys)).map(|(member, _)| *member).collect()
     }
 
-    /// The key to which the members change, if they have begun and not finished.
+    /// The target key of an unfinished rotation, if there is one.
     ///
     /// # Errors
-    /// When they have several keys, and do not know which one is the next: all that were informed have been restarted since.
+    /// If the members have several keys and none knows which is the next, because all that knew
+    /// have restarted since.
     pub fn under_way(&self) -> Result<Option<KeyId>, Undecided> {
         let known = || self.0.iter().filter_map(|(_, keys)| keys.as_ref());
         let accepted: BTreeSet<_> = known().flat_map(|keys| &keys.accepted).copied().collect();
@@ -143,8 +147,8 @@ impl<P: Peer> Survey<P> {
                 last.filter(|&only| known().any(|keys| keys.progress(only) < Progress::Done))
             );
         }
-        // A member with a single key has finished, or has not begun. If two rotations have begun, each node chooses the
-        // same.
+        // A member with a single key has finished, or has not begun. If two rotations have begun,
+        // each node chooses the same.
         let latest = known().filter(|keys| keys.accepted.len() > 1).filter_map(|keys| keys.latest);
         let latest = latest.max().ok_or_else(|| Undecided { keys: accepted.into_iter().collect() });
         latest.map(Some)
@@ -155,7 +159,7 @@ impl<P: Peer> Survey<P> {
         self.0.iter().filter_map(|(_, keys)| keys.as_ref()).any(|keys| keys.outdated > 0)
     }
 
-    /// A member that passes on this key.
+    /// A member from which this key can be fetched.
     pub(super) fn holder(&self, id: KeyId) -> Option<P> {
         let has = |keys: &MemberKeys| keys.shares(id);
         let holder = self.0.iter().find(|(_, keys)| keys.as_ref().is_some_and(has));

@@ -1,15 +1,15 @@
-//! Contacts: configured addresses through which a process finds its group.
+//! Seeds (*contacts* in this API): configured addresses through which a node joins its cluster.
 //!
 //! ```text
 //! every period
-//!   for all contacts c at which no member is known do
+//!   for all seeds c at which no member is known do
 //!     if wait[c] periods have passed since the last try then
 //!       send(ASK, 0) to c
 //!       wait[c] ← min(2 · wait[c], longest)
 //! ```
 //!
-//! This never ends, so a group that has lost a contact finds it again, and with it all others that
-//! have the same contact. A process that has a list tries one contact in a period at most.
+//! Retries never stop, so a cluster that has lost a seed finds it again, and with it all nodes that
+//! share the seed. A node that has a member list tries at most one seed per period.
 
 use alloc::vec::Vec;
 
@@ -17,9 +17,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Peer, as_set};
 
-/// The contacts of a process.
+/// A node's seeds, each with its retry backoff.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
+#[doc(alias = "seeds")]
 pub struct Contacts<P: Peer> {
     #[serde(serialize_with = "as_set")]
     list: Vec<Contact<P>>,
@@ -32,23 +33,25 @@ struct Contact<P: Peer> {
     pause: Pause,
 }
 
-/// The pauses between tries: each is twice as long as the one before.
+/// Exponential backoff between retries.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+#[doc(alias = "backoff")]
 pub struct Pause {
-    /// How many periods remain.
+    /// The number of periods until the next retry.
     left: u8,
-    /// The length of the last pause.
+    /// The length of the last delay.
     length: u8,
 }
 
 impl Pause {
-    /// A period has passed. Returns whether the pause is over.
+    /// Advances by one period. Returns whether the delay has expired.
     pub fn pass_period(&mut self) -> bool {
         self.left = self.left.saturating_sub(1);
         self.left == 0
     }
 
-    /// Begins the next pause. Returns whether it is the first of the greatest length.
+    /// Starts the next delay, twice as long, up to `longest`. Returns whether it has just reached
+    /// that maximum.
     pub fn begin(&mut self, longest: u8) -> bool {
         let before = self.length;
         self.length = self.length.saturating_mul(2).clamp(1, longest.max(1));
@@ -58,25 +61,25 @@ impl Pause {
 }
 
 impl<P: Peer> Contacts<P> {
-    /// Contacts that were not tried yet.
+    /// Creates a list of seeds that have not been tried yet.
     #[must_use]
     pub fn new(peers: impl IntoIterator<Item = P>) -> Self {
         let contact = |peer| Contact { peer, pause: Pause::default() };
         Self { list: peers.into_iter().map(contact).collect() }
     }
 
-    /// Whether there are none.
+    /// Whether there are no seeds.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.list.is_empty()
     }
 
-    /// Removes the contacts for which this is true.
+    /// Removes the seeds that match the predicate.
     pub fn remove(&mut self, is_needless: impl Fn(&P) -> bool) {
         self.list.retain(|contact| !is_needless(&contact.peer));
     }
 
-    /// A period has passed. Returns the contacts that can be tried.
+    /// Advances by one period. Returns the seeds that are due for a retry.
     pub fn pass_period(&mut self, is_member: impl Fn(&P) -> bool) -> Vec<P> {
         let mut due = Vec::new();
         for contact in &mut self.list {
@@ -89,8 +92,8 @@ impl<P: Peer> Contacts<P> {
         due
     }
 
-    /// These contacts are tried. Returns those that have not answered for so long that the
-    /// application should know it.
+    /// Records an attempt to reach these seeds. Returns those whose backoff has just reached its
+    /// maximum, to be reported to the application.
     pub fn tried(&mut self, tried: &[P], longest: u8) -> Vec<P> {
         let mut silent = Vec::new();
         for contact in &mut self.list {

@@ -1,66 +1,67 @@
-//! List exchange: a process that finds a difference copies the list of the other one, piece by
-//! piece.
+//! Anti-entropy for the member list: a node whose digest differs from another's pulls that node's
+//! list, page by page.
 //!
 //! ```text
 //! function Compare(q, digest, records)         ▷ With each message from q
 //!   if digest ≠ Digest(list) then
-//!     if the last copy was long ago, and q was unknown, or neither process has news, or p has more
-//!       than a message can hold, then send(ASK, 0) to q
+//!     if the last copy was long ago, and q was unknown, or neither node has updates queued, or p has
+//!       more than a message can hold, then send(ASK, 0) to q
 //! function Ask(q, at)                          ▷ Receive a request from q
 //!   send(PIECE, at, next, list[at..next]) to q
 //! function Piece(q, at, next, records)
-//!   take each record; if next ≠ 0 then send(ASK, next) to q
+//!   merge each record; if next ≠ 0 then send(ASK, next) to q
 //! ```
 //!
 //! The digest is a sum of hashes of incarnations and profile versions, so it does not depend on the
-//! order of a list, and names no member. The first version of a profile is drawn, so different
+//! order of a list, and names no member. The first version of a profile is random, so different
 //! lists have different digests.
 //!
-//! - **Joining is the same**: a new process asks its contacts. Until it has a whole list, its digest
-//!   is 0, and it copies the list of any member that sends a message.
-//! - **Merging is the same**: a process meets a member of the other group, and both copy the list of
-//!   the other. What they learn is news for their groups.
-//! - A failure that only a list reports is taken for a suspicion: after a split, each half has
-//!   declared the other one failed. The members refute it.
+//! - **Joining** uses the same mechanism: a new node asks its seeds. Until it has a complete list,
+//!   its digest is 0, and it copies the list of any member that sends it a message.
+//! - **Merging** does too: a node meets a member of the other cluster, and each copies the other's
+//!   list. They gossip what they learn to their own clusters.
+//! - A failure that is reported only by a copied list is treated as a suspicion, because after a
+//!   partition each side has declared the other failed. Live members refute it.
 
 use serde::{Deserialize, Serialize};
 
 use crate::Peer;
 
-/// The list that is being copied.
+/// The state of member list synchronisation.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
+#[doc(alias = "anti-entropy")]
 pub struct Exchange<P: Peer> {
-    /// Whether the process has received a whole list, or needs none.
+    /// Whether the node has received a complete list, or needs none.
     pub is_complete: bool,
-    /// The copy that is under way.
+    /// The transfer in progress.
     pub copying: Option<Copying<P>>,
-    /// For how many more periods a difference is no reason for another copy.
+    /// The remaining cooldown, in periods, during which a digest mismatch starts no transfer.
     pub rest: u8,
 }
 
-/// A list that is being copied.
+/// A member list transfer in progress.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Copying<P: Peer> {
-    /// The process that has the list.
+    /// The node that has the list.
     pub from: P,
-    /// The place where the next piece begins.
+    /// The offset of the next page.
     pub at: u32,
-    /// For how many periods the piece has not arrived.
+    /// The number of periods spent waiting for that page.
     pub waited: u8,
-    /// Whether the entries are news for the members that this process knew before.
+    /// Whether the entries are to be gossiped to the members that this node knew before.
     pub is_news: bool,
 }
 
 impl<P: Peer> Exchange<P> {
-    /// Nothing was copied yet.
+    /// Creates the state of a node that has no list yet.
     #[must_use]
     pub fn new() -> Self {
         Self { is_complete: false, copying: None, rest: 0 }
     }
 
-    /// A piece from `from` has arrived. Returns whether to ask for the next one.
+    /// Handles a received page. Returns whether to request the next one.
     pub fn arrived(&mut self, piece: Copying<P>, next: u32, rest: u8) -> bool {
         if let Some(current) = &self.copying
             && (current.at != piece.at || !piece.from.answers_for(&current.from))
@@ -75,8 +76,8 @@ impl<P: Peer> Exchange<P> {
         goes_on
     }
 
-    /// A period has passed. Returns the copy of which a piece is missing. After `patience` periods
-    /// the copy is given up.
+    /// Advances by one period. Returns the transfer if its page is overdue. After `patience`
+    /// periods the transfer is abandoned.
     pub fn pass_period(&mut self, patience: u8) -> Option<Copying<P>> {
         self.rest = self.rest.saturating_sub(1);
         let copying = self.copying.as_mut()?;

@@ -1,21 +1,22 @@
-//! Guests: a process copies the list of a group without joining it, for example to search it once.
+//! Client mode: a node copies a cluster's member list without joining, for example to run one
+//! search.
 //!
 //! ```text
 //! every period, until the copy is complete
-//!   if nothing has come since the last one then source ← none; at ← 0
-//!   send(ASK, at) to source, or to all contacts if there is none
-//! function Piece(q, at, next, records)         ▷ The piece that was asked for
+//!   if nothing has arrived since the last one then source ← none; at ← 0
+//!   send(ASK, at) to source, or to all seeds if there is none
+//! function Piece(q, at, next, records)         ▷ The requested page
 //!   source ← q; at ← next
 //!   add q and the live members to the neighbourhood; members ← members ∪ {the live members}
 //!   if next ≠ 0 then send(ASK, next) to q
-//!   else the copy is complete, if q has a whole list
+//!   else the copy is complete, if q has a complete list
 //! ```
 //!
-//! A member that is still joining may lack others. Its digest is 0, and it is asked again in the next
-//! period.
+//! The list of a member that is still joining may be incomplete. Its digest is 0, and it is asked
+//! again in the next period.
 //!
-//! A guest names itself in no message, so it is on no list, and no process waits for it. It does not
-//! follow later changes.
+//! A client never announces itself, so it is on no member list, and no node waits for it. Its copy
+//! is a snapshot, which does not follow later changes.
 
 use alloc::vec::Vec;
 
@@ -27,18 +28,19 @@ use crate::protocols::membership::{
 use crate::reach::Uncertainty;
 use crate::{Context, Neighborhood, Never, Peer, Protocol, Ticks, as_set};
 
-/// A process that copies the list.
+/// A client: copies the member list without becoming a member.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
+#[doc(alias = "client")]
 pub struct Guest<P: Peer> {
     period: Ticks,
     #[serde(serialize_with = "as_set")]
     contacts: Vec<P>,
     /// The member that sends its list.
     source: Option<P>,
-    /// The place where the next piece begins.
+    /// The offset of the next page.
     at: u32,
-    /// Whether a piece has come in this period.
+    /// Whether a page has arrived in this period.
     has_progress: bool,
     is_complete: bool,
     /// The live members that were copied, with their names and tags.
@@ -49,12 +51,12 @@ pub struct Guest<P: Peer> {
     failed: Vec<(P, Profile)>,
 }
 
-/// The end of a period. Armed until the copy is complete.
+/// The retry timer. Armed until the copy is complete.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Period;
 
 impl<P: Peer> Guest<P> {
-    /// A guest that asks these contacts. It repeats a question after each `period`.
+    /// Creates a client that asks these seeds, and retries after each `period`.
     #[must_use]
     pub fn new(period: Ticks, contacts: impl IntoIterator<Item = P>) -> Self {
         Self {
@@ -125,7 +127,7 @@ impl<P: Peer> Protocol<P> for Guest<P> {
         let is_other = |it: &Record<P>| !it.peer.names_no_process() && !is_me(it);
         for Record { peer, state, profile, .. } in records.into_iter().filter(is_other) {
             let profile = profile.map(|known| known.profile).unwrap_or_default();
-            // A view without room for further members is large enough for a search.
+            // A full view is large enough for a search.
             if state.is_live() && context.add_neighbor(peer).is_ok() {
                 self.members.push((peer, profile));
             } else if state == State::Failed && self.failed.len() < most {

@@ -1,4 +1,4 @@
-//! How a process takes what others tell it: lines 6 to 9 and 12 of the [pseudo-code](super).
+//! Merging received membership updates: lines 6 to 9 and 12 of the [pseudo-code](super).
 
 use core::mem;
 
@@ -6,11 +6,12 @@ use crate::protocols::membership::members::Full;
 use crate::protocols::membership::{Cause, Member, Membership, Notice, Record, State};
 use crate::{Change, Context, Peer};
 
-/// How often a process claims its address from a later process there. Both know of each other then.
+/// How often a node reclaims its address from a later node at the same address. Both know of the
+/// conflict by then.
 const CLAIMS: u8 = 2;
 
 impl<P: Peer> Membership<P> {
-    /// Takes what is new in a record. It is news for others if `spreads`.
+    /// Merges a record into the list. If `spreads`, a change is queued for gossip.
     pub(super) fn take(
         &mut self,
         context: &mut Context<'_, P, Self>,
@@ -57,8 +58,8 @@ impl<P: Peer> Membership<P> {
         }
     }
 
-    /// Returns whether a record of the last incarnation counts. If the member itself says that it is
-    /// alive, this ends its suspicion or failure.
+    /// Returns whether a record with the maximum incarnation is accepted. If the member itself
+    /// reports that it is alive, this ends its suspicion or failure.
     pub(super) fn admit_last(&mut self, from: P, record: &Record<P>) -> bool {
         let (is_own, is_alive) = (record.peer == from, record.state == State::Alive);
         if is_own && is_alive {
@@ -80,7 +81,7 @@ impl<P: Peer> Membership<P> {
         }
     }
 
-    /// Informs the application and the neighbourhood of a state that is new.
+    /// Reports a change of state to the application and to the neighbourhood.
     pub(super) fn report_state(
         &mut self,
         context: &mut Context<'_, P, Self>,
@@ -110,7 +111,7 @@ impl<P: Peer> Membership<P> {
         }
     }
 
-    /// This process has another name. Reports the members that have the same one.
+    /// Reports the members whose name conflicts with this node's new name.
     pub(super) fn compare_names(&self, context: &mut Context<'_, P, Self>) {
         let me = context.me();
         let others = self.members().iter().filter(|it| it.peer != me && it.state.is_live());
@@ -124,8 +125,8 @@ impl<P: Peer> Membership<P> {
         !name(peer).is_empty() && name(peer) == name(&me)
     }
 
-    /// A process runs at the address of a member, and takes no part in the membership. So the
-    /// member has left.
+    /// Marks a member as departed because `by`, which takes no part in membership, now runs at its
+    /// address.
     pub fn replaced(&mut self, context: &mut Context<'_, P, Self>, by: &P) {
         if let Some(known) = self.members.at_place_of(by)
             && by.supersedes(&known.peer)
@@ -136,7 +137,7 @@ impl<P: Peer> Membership<P> {
         }
     }
 
-    /// Line 12. Returns whether the sender lacks the latest record of this process.
+    /// Line 12. Returns whether the sender lacks the latest record of this node.
     pub(super) fn hear_of_oneself(
         &mut self,
         context: &mut Context<'_, P, Self>,
@@ -159,12 +160,13 @@ impl<P: Peer> Membership<P> {
                 self.claims += 1;
             }
         }
-        // Others give a process the incarnation of the one that it replaces.
+        // Other members give a restarted node the incarnation of its predecessor.
         let is_replacement = record.peer == me && record.state == State::Alive;
         if record.peer == me && !is_replacement {
             context.notify(Notice::Refuted(from));
         } else if record.state.is_live() && incarnation > 1 {
-            // At first, another life is only what others remember of the time before the start.
+            // Just after start-up, a record of another epoch is only a stale one from before the
+            // restart.
             context.notify(Notice::SameAddress(record.peer));
         }
         if is_replacement {
@@ -176,7 +178,7 @@ impl<P: Peer> Membership<P> {
         true
     }
 
-    /// Gives this process a higher incarnation.
+    /// Raises this node's incarnation.
     pub(super) fn claim(&mut self, context: &mut Context<'_, P, Self>, incarnation: u32) {
         let me = context.me();
         let most = context.neighborhood().capacity().saturating_add(1);

@@ -1,55 +1,56 @@
-//! Local health: how much a process trusts its own view of the others (Lifeguard's LHA-Probe).
+//! Local health awareness (Lifeguard's LHA-Probe): a node that seems to be slow relaxes its own
+//! timeouts.
 //!
 //! ```text
 //! score ← 0                                    ▷ From 0 to S
-//! an answer came in time:                      score ← score - 1
-//! an answer came late, as the one before it:   score ← score + 1
-//! no helper has answered a request for a ping: score ← score + 1
-//! this process had to refute a suspicion:      score ← score + 1
-//! all time-outs and periods of probes last (score + 1) times as long
+//! an ack arrived in time:                      score ← score - 1
+//! an ack arrived late, as did the one before:  score ← score + 1
+//! no relay has replied to an indirect probe:   score ← score + 1
+//! this node had to refute a suspicion:         score ← score + 1
+//! the probe timeout and the probe interval are multiplied by (score + 1)
 //! ```
 //!
-//! A process that handles its messages late would take healthy members for failed. Each of these
-//! signs may come from another process, but only a slow one sees them again and again. A single
-//! late answer is usually that of a slow member, and all that probe it would become slow, too.
+//! A node that handles its messages late would declare healthy members failed. Each of these signs
+//! may be caused by another node, but only a slow node sees them repeatedly. A single late ack
+//! usually comes from a slow member; counting it would slow down all nodes that probe that member.
 //!
-//! An answer through a helper is no sign: the direct way may be cut, or a message was lost.
+//! An indirect ack does not count: the direct path may be blocked, or a message was lost.
 //!
-//! Lifeguard also counts a probe that fails. Here it does not count if helpers confirm it: the
-//! process would otherwise become slow because another one has crashed, above all in small groups.
+//! Lifeguard also counts a failed probe. Here it does not count if relays confirm it with a NACK. A
+//! node would otherwise slow down because another has crashed, especially in small clusters.
 
 use serde::{Deserialize, Serialize};
 
 use crate::Ticks;
 
-/// The score of this process.
+/// This node's local health score: Lifeguard's local health multiplier.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct LocalHealth {
     score: u8,
-    /// Whether the latest answer was late.
+    /// Whether the latest ack was late.
     was_late: bool,
 }
 
 impl LocalHealth {
-    /// How many times as long as usual this process waits.
+    /// The factor by which timeouts are multiplied.
     #[must_use]
     pub fn factor(&self) -> u8 {
         self.score.saturating_add(1)
     }
 
-    /// The time that this process waits instead of the usual one.
+    /// Scales a timeout by the [`factor`](Self::factor).
     #[must_use]
     pub fn stretched(&self, usual: Ticks) -> Ticks {
         Ticks(usual.0.saturating_mul(self.factor().into()))
     }
 
-    /// A sign that this process is fast enough.
+    /// Records a timely ack, which lowers the score.
     pub fn improve(&mut self) {
         self.score = self.score.saturating_sub(1);
         self.was_late = false;
     }
 
-    /// An answer has come late. The score does not exceed `worst`.
+    /// Records a late ack. The score is capped at `worst`.
     pub fn note_late(&mut self, worst: u8) {
         if self.was_late {
             self.worsen(worst);
@@ -57,7 +58,7 @@ impl LocalHealth {
         self.was_late = worst > 0;
     }
 
-    /// A sign that this process is slow. The score does not exceed `worst`.
+    /// Records a sign that this node is slow. The score is capped at `worst`.
     pub fn worsen(&mut self, worst: u8) {
         self.score = worst.min(self.score.saturating_add(1));
     }

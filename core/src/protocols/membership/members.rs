@@ -1,4 +1,4 @@
-//! The list of members, with those that have failed or left.
+//! The member list, including failed and departed members.
 
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
@@ -12,7 +12,7 @@ use crate::protocols::membership::settings::Settings;
 use crate::protocols::membership::suspicion;
 use crate::{Peer, as_set};
 
-/// A member, as this process knows it.
+/// An entry of the member list.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Member<P: Peer> {
@@ -26,10 +26,10 @@ pub struct Member<P: Peer> {
     pub profile: Profile,
     /// The version of the profile; 0 if it is not known yet.
     pub version: u32,
-    /// How many periods ago its state or its profile changed; at most [`Settings::remember`]. Always
-    /// 0 while it is alive.
+    /// The number of periods since its state or its profile changed; at most
+    /// [`Settings::remember`]. Always 0 while it is alive.
     pub age: u16,
-    /// How many of its latest probes were answered only through others; at most
+    /// The number of consecutive probes that it acknowledged only indirectly; at most
     /// [`Settings::detours`].
     pub detours: u8,
 }
@@ -47,7 +47,7 @@ impl<P: Peer> Member<P> {
         }
     }
 
-    /// What other processes can learn from this one.
+    /// The membership update that describes this entry.
     #[must_use]
     pub fn record(&self, with_profile: bool) -> Record<P> {
         let Self { version, profile, .. } = self;
@@ -68,8 +68,8 @@ impl<P: Peer> Member<P> {
     }
 }
 
-/// All processes of which something is known, at most one life of each address, and this process.
-/// Their order has no meaning.
+/// The member list: all known nodes including the local one, with at most one epoch per address.
+/// The order has no meaning.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(bound = "", from = "Vec<Member<P>>")]
 pub struct Members<P: Peer> {
@@ -84,20 +84,20 @@ pub struct Members<P: Peer> {
     digest: u32,
 }
 
-/// How a record changed the list.
+/// The effect of merging a record into the list.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Merged<P> {
-    /// What was known of the address before.
+    /// The previous entry for the address.
     pub before: Option<(P, State)>,
-    /// Whether the state is another one, or a member is new.
+    /// Whether the record superseded the entry, or the member is new.
     pub is_news: bool,
-    /// Whether the profile is another one.
+    /// Whether the profile has changed.
     pub has_new_profile: bool,
-    /// Whether the profile has another name.
+    /// Whether the name has changed.
     pub has_new_name: bool,
 }
 
-/// The list has no room for another member.
+/// The member list is full.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Full;
 
@@ -116,19 +116,19 @@ impl<P: Peer> Members<P> {
         }
     }
 
-    /// All of them.
+    /// All entries.
     #[must_use]
     pub fn all(&self) -> &[Member<P>] {
         &self.list
     }
 
-    /// How many are alive or suspected, with this process.
+    /// The number of alive or suspected members, including the local node.
     #[must_use]
     pub fn live(&self) -> u32 {
         self.live
     }
 
-    /// How many have failed.
+    /// The number of failed members.
     #[must_use]
     pub fn failed(&self) -> u32 {
         self.failed
@@ -140,37 +140,37 @@ impl<P: Peer> Members<P> {
         self.digest.max(1)
     }
 
-    /// What is known of this process.
+    /// The entry of `peer`.
     #[must_use]
     pub fn get(&self, peer: &P) -> Option<&Member<P>> {
         self.at_place_of(peer).filter(|member| member.peer == *peer)
     }
 
-    /// What is known of this process, or of another life of it.
+    /// The entry for the address of `peer`, in any epoch.
     #[must_use]
     #[inline]
     pub fn at_place_of(&self, peer: &P) -> Option<&Member<P>> {
         self.places.position(&self.peers, peer).map(|place| &self.list[place])
     }
 
-    /// Whether this process is alive or suspected.
+    /// Whether `peer` is alive or suspected.
     #[must_use]
     pub fn is_live(&self, peer: &P) -> bool {
         self.get(peer).is_some_and(|member| member.state.is_live())
     }
 
-    /// Whether this process has left. Usually none has, and no look-up is needed.
+    /// Whether `peer` has left. Needs no look-up in the usual case that no member has.
     #[must_use]
     pub fn has_left(&self, peer: &P) -> bool {
         self.list.len() > (self.live + self.failed) as usize
             && self.get(peer).is_some_and(|member| member.state == State::Left)
     }
 
-    /// Takes what is new in a record; `None` if there is nothing. The list holds at most `most`
-    /// live members, and `most` plus [`Settings::remembered`] entries.
+    /// Merges a record into the list; `None` if it contains nothing new. The list holds at most
+    /// `most` live members, and `most` plus [`Settings::remembered`] entries.
     ///
     /// # Errors
-    /// If there is no room for another live member.
+    /// If there is no slot for another live member.
     pub fn merge(
         &mut self,
         record: &Record<P>,
@@ -223,7 +223,8 @@ impl<P: Peer> Members<P> {
         Ok(Some(Merged { before, is_news, has_new_profile, has_new_name }))
     }
 
-    /// Lets a record of the last incarnation replace the entry of this address, unless that is alive.
+    /// Lets a record with the maximum incarnation replace the entry for this address, unless that
+    /// is alive.
     pub(super) fn make_refutable(&mut self, peer: &P) {
         let place = self.places.position(&self.peers, peer);
         if let Some(place) = place.filter(|&place| self.list[place].state != State::Alive) {
@@ -231,7 +232,7 @@ impl<P: Peer> Members<P> {
         }
     }
 
-    /// Changes an entry, and what depends on it.
+    /// Changes an entry, and updates the counters and the digest.
     fn change(&mut self, place: usize, change: impl FnOnce(&mut Member<P>)) {
         let member = &mut self.list[place];
         self.digest = self.digest.wrapping_sub(member.digest());
@@ -256,8 +257,8 @@ impl<P: Peer> Members<P> {
         self.list.len() - 1
     }
 
-    /// Counts so many periods for all that are not alive. Returns the members whose suspicion was
-    /// not refuted in time, as failed. Forgets those that failed or left long ago.
+    /// Ages all entries that are not alive by `periods`, and removes expired failed and departed
+    /// members. Returns a failure record for each suspicion that has timed out.
     pub fn pass_periods(&mut self, periods: u8, settings: &Settings) -> Vec<Record<P>> {
         let are_alive = self.suspected == 0 && self.list.len() == self.live as usize;
         if are_alive {
@@ -265,12 +266,12 @@ impl<P: Peer> Members<P> {
         }
         let (mut failed, mut is_over) = (Vec::new(), false);
         for member in self.list.iter_mut().filter(|member| member.state != State::Alive) {
-            // Of a long period, only a part has passed since a change.
+            // Only part of a stretched period has passed since a change.
             let passed = if member.age == 0 { 1 } else { periods.into() };
             member.age = settings.remember.min(member.age.saturating_add(passed));
             if let State::Suspected { confirmations } = member.state {
                 let time = suspicion::time_out(settings, self.live, confirmations);
-                // A process that handles its messages late may have a refutation among them.
+                // A node that handles its messages late may have a refutation among them.
                 let time = if periods > 1 { time.saturating_mul(2) } else { time };
                 if member.age >= time.min(settings.remember) {
                     failed.push(Record::new(member.peer, member.incarnation, State::Failed));
@@ -284,7 +285,7 @@ impl<P: Peer> Members<P> {
         failed
     }
 
-    /// The suspicions of which at least half of the time has passed.
+    /// The suspicions that are at least halfway to their timeout.
     #[must_use]
     pub fn questions(&self, settings: &Settings) -> Vec<(P, u32, State)> {
         if self.suspected == 0 {
@@ -301,7 +302,7 @@ impl<P: Peer> Members<P> {
         urgent.map(|member| (member.peer, member.incarnation, member.state)).collect()
     }
 
-    /// Forgets those that failed or left first.
+    /// Evicts the oldest failed or departed members.
     fn forget_oldest(&mut self) {
         let gone = self.list.iter().filter(|member| !member.state.is_live());
         if let Some(oldest) = gone.map(|member| member.age).max() {
@@ -309,7 +310,7 @@ impl<P: Peer> Members<P> {
         }
     }
 
-    /// Forgets processes that are not live.
+    /// Removes the failed and departed members that match the predicate.
     fn forget(&mut self, is_needless: impl Fn(&Member<P>) -> bool) {
         self.list.retain(|member| member.state.is_live() || !is_needless(member));
         self.peers.clear();
@@ -318,8 +319,8 @@ impl<P: Peer> Members<P> {
         self.failed = self.list.iter().filter(|it| it.state == State::Failed).count() as u32;
     }
 
-    /// A probe of this member was answered by itself, or only through others. Returns whether the
-    /// latter has happened `limit` times in a row.
+    /// Records whether a probe of `peer` was acknowledged directly. Returns whether it has just
+    /// reached `limit` indirect acks in a row.
     pub fn note_route(&mut self, peer: &P, is_direct: bool, limit: u8) -> bool {
         let Some(place) = self.places.position(&self.peers, peer) else { return false };
         let detours = &mut self.list[place].detours;
@@ -335,7 +336,7 @@ impl<P: Peer> Default for Members<P> {
     }
 }
 
-/// Everything else follows from the list.
+/// All other fields are derived from the list.
 impl<P: Peer> PartialEq for Members<P> {
     fn eq(&self, other: &Self) -> bool {
         self.list == other.list
@@ -356,7 +357,7 @@ impl<P: Peer> Serialize for Members<P> {
     }
 }
 
-/// A file may contain several lives of an address. The first one is kept.
+/// A file may contain several epochs of an address. The first one is kept.
 impl<P: Peer> From<Vec<Member<P>>> for Members<P> {
     fn from(list: Vec<Member<P>>) -> Self {
         let mut members = Self::new();

@@ -8,69 +8,71 @@ use crate::Peer;
 use crate::protocols::membership::record::Record;
 use crate::wire::{Malformed, Reader, Wire, Writer};
 
-/// The most records in a message.
+/// The maximum number of records in a message.
 ///
 /// Our choice: more than fit into a datagram of the default size.
 pub const MAX_RECORDS: usize = 64;
 
-/// The most bytes of a message besides its records, for peers that encode in at most 30 bytes.
+/// The maximum size of a message without its records, in bytes, for peers that encode in at most 30
+/// bytes.
 pub const OVERHEAD: usize = 1 + 3 + 31 + 5 + 1;
 
-/// A message. Each carries news, whatever its purpose.
+/// A membership message. Every kind can piggyback membership updates.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Message<P: Peer> {
-    /// Its purpose.
+    /// The message type.
     pub kind: Kind<P>,
-    /// A hash of the sender's list; 0 if the sender has not received a whole list yet, and in the
-    /// messages of indirect probes, which are to be short.
+    /// The digest of the sender's member list. It is 0 until the sender has a complete list, and in
+    /// indirect probes, to keep them short.
     pub digest: u32,
-    /// News of members, or a piece of the sender's list.
+    /// Membership updates, or a page of the sender's list.
     pub records: Vec<Record<P>>,
 }
 
-/// The purpose of a message.
+/// The type of a membership message.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Kind<P: Peer> {
-    /// Only the news.
+    /// Gossip: carries only membership updates.
     News,
     /// Asks for an [`Ack`](Self::Ack).
     Ping {
-        /// The number of the probe.
+        /// The sequence number of the probe.
         number: u16,
-        /// The process that probes, if the sender only relays the ping.
+        /// The node that probes, if the sender only relays the ping.
         prober: Option<P>,
     },
-    /// Answers a ping. The relay of the ping passes it on to the prober.
+    /// Acknowledges a ping. A relay forwards it to the prober.
     Ack {
-        /// The number of the probe.
+        /// The sequence number of the probe.
         number: u16,
         /// As in the ping.
         prober: Option<P>,
     },
-    /// Asks the receiver to relay a ping.
+    /// Requests an indirect probe: SWIM's ping-req.
+    #[doc(alias = "ping-req")]
     Relay {
-        /// The number of the probe.
+        /// The sequence number of the probe.
         number: u16,
         /// The destination of the ping.
         to: P,
     },
-    /// The receiver of a [`Relay`](Self::Relay) has sent the ping, and has no answer yet.
+    /// The receiver of a [`Relay`](Self::Relay) has sent the ping, and has no ack yet.
     Nack {
-        /// The number of the probe.
+        /// The sequence number of the probe.
         number: u16,
     },
-    /// Asks for a piece of the receiver's list.
+    /// Requests a page of the receiver's member list.
     Ask {
-        /// The place in the list where the piece begins.
+        /// The offset of the page in the list.
         at: u32,
     },
-    /// A piece of the sender's list.
+    /// A page of the sender's member list.
     Piece {
-        /// The place where it begins.
+        /// The offset of this page.
         at: u32,
-        /// The place where the next piece begins; 0 if this is the last one.
+        /// The offset of the next page; 0 if this is the last one.
         next: u32,
     },
 }

@@ -1,5 +1,7 @@
-//! Dissemination: each message carries news, and while there are any, some random members receive
-//! them at every beat.
+//! Dissemination of membership updates (*news* in this API).
+//!
+//! Updates are piggybacked on other messages. While any are queued, they are also gossiped to a few
+//! random members at every [`Settings::beat`](super::Settings::beat).
 //!
 //! ```text
 //! function Learn(record)                       ▷ It is newer than what was known
@@ -7,12 +9,12 @@
 //! function Take()                              ▷ For the next message
 //!   take the records with the least sent[record] that fit into a datagram
 //!   forget those that were sent λ · ⌈ln(n + 1)⌉ times
-//! function Repeated(record)                    ▷ Another process sends what this one knows
+//! function Repeated(record)                    ▷ A duplicate from another node
 //!   sent[record] ← sent[record] + 1
 //! ```
 //!
-//! The last function ends the dissemination early when most processes know the news. The few that
-//! miss it find a difference when they compare their lists ([`exchange`](super::exchange)).
+//! The last function ends dissemination early once most nodes have the update. The few that miss it
+//! are repaired by anti-entropy ([`exchange`](super::exchange)).
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -24,9 +26,10 @@ use crate::protocols::membership::members::Members;
 use crate::protocols::membership::message::MAX_RECORDS;
 use crate::protocols::membership::record::Record;
 
-/// The members of which others should hear, those first that were sent least often.
+/// The queue of membership updates to disseminate, the least transmitted first.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
+#[doc(alias("dissemination", "piggyback"))]
 pub struct News<P: Peer> {
     queue: VecDeque<Item<P>>,
 }
@@ -36,45 +39,45 @@ pub struct News<P: Peer> {
 struct Item<P: Peer> {
     peer: P,
     sent: u8,
-    /// Whether the profile is part of the news.
+    /// Whether the update includes the profile.
     with_profile: bool,
 }
 
 impl<P: Peer> News<P> {
-    /// No news.
+    /// Creates an empty queue.
     #[must_use]
     pub fn new() -> Self {
         Self { queue: VecDeque::new() }
     }
 
-    /// Whether there are none.
+    /// Whether the queue is empty.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.queue.is_empty()
     }
 
-    /// Whether there are more than a message can hold.
+    /// Whether more updates are queued than a message can hold.
     #[must_use]
     pub fn is_flooded(&self) -> bool {
         self.queue.len() > MAX_RECORDS / 2
     }
 
-    /// The record of this member is new.
+    /// Queues an update about this member, and resets its transmission count.
     pub fn learn(&mut self, peer: P, with_profile: bool) {
         let known = self.remove(&peer);
         let with_profile = with_profile || known.is_some_and(|item| item.with_profile);
         self.insert(Item { peer, sent: 0, with_profile });
     }
 
-    /// Another process sends what this one knows.
+    /// Counts a duplicate from another node as one transmission.
     pub fn repeated(&mut self, peer: &P, limit: u8) {
         if let Some(item) = self.remove(peer) {
             self.insert_again(item, 1, limit);
         }
     }
 
-    /// Appends news to the records of a message that goes to `copies` members. They take at most
-    /// `room` bytes.
+    /// Appends at most `room` bytes of updates to the records of a message that goes to `copies`
+    /// members. An update is dropped after `limit` transmissions.
     pub fn take(
         &mut self,
         members: &Members<P>,
@@ -101,7 +104,7 @@ impl<P: Peer> News<P> {
         }
     }
 
-    /// Drops the news of processes that are not on the list any more.
+    /// Drops the updates about nodes that are no longer on the list.
     pub fn retain(&mut self, members: &Members<P>) {
         self.queue.retain(|item| members.get(&item.peer).is_some());
     }

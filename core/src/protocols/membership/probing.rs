@@ -1,29 +1,30 @@
-//! Probing: in each period a process pings one member, and asks others for help if no answer comes.
+//! SWIM's failure detector: a node pings one member per probe interval, and probes it indirectly if
+//! no ack arrives.
 //!
 //! ```text
 //! waiting ← {}
 //! every period
-//!   if the probe that began `patience` periods ago has no answer then suspect its member
-//!   if the next one has no answer then m ← its member                          ▷ A last try
+//!   if the probe that began `patience` periods ago has no ack then suspect its member
+//!   if the next one has no ack then m ← its member                             ▷ A final retry
 //!   else
 //!     if waiting = {} then waiting ← all members
 //!     m ← Random(waiting); waiting ← waiting \ {m}
 //!   send(PING) to m
-//! after a time-out without an answer from m
+//! after a timeout without an ack from m
 //!   send(RELAY, m) to k random members         ▷ Each sends PING to m, and NACK at once
 //! ```
 //!
-//! Drawing one of those that wait is the same as following a list that was shuffled. So a member of
-//! a group of n is pinged again after at most 2n - 1 periods. A new member waits as well.
+//! Drawing from `waiting` is equivalent to SWIM's round-robin over a shuffled list. So in a cluster
+//! of n, a member is pinged again after at most 2n - 1 periods. A new member is added to `waiting`.
 //!
-//! - **Late answers count.** SWIM suspects a member at the end of the period. Here several probes
-//!   run at the same time, and each has `patience` periods. A member that answers late is therefore
-//!   not suspected, and causes no news.
-//! - **A last try** precedes a suspicion. Where datagrams are lost, most suspicions are false, and
-//!   each causes more traffic than a ping.
-//! - **Relays keep no state.** A relayed ping names the process that probes. Lifeguard's helpers
-//!   send a NACK when most of the time has passed; here they send it at once, which says the same
-//!   about the way to the helper and needs no timer.
+//! - **Late acks count.** SWIM suspects a member at the end of the period. Here several probes
+//!   overlap, and each lasts `patience` periods. A member that replies late is therefore not
+//!   suspected, and causes no gossip.
+//! - **A final retry** precedes a suspicion. On a lossy network most suspicions are false, and each
+//!   causes more traffic than a ping.
+//! - **Relays are stateless.** A relayed ping names the prober. Lifeguard's relays send a NACK
+//!   shortly before the timeout; here they send it at once, which says the same about the path to
+//!   the relay and needs no timer.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -32,7 +33,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Context, Peer, Protocol, as_set};
 
-/// The probes of a process.
+/// The state of the failure detector.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Probing<P: Peer> {
@@ -41,7 +42,7 @@ pub struct Probing<P: Peer> {
     waiting: Vec<P>,
     /// One for each of the last periods, the latest at the end.
     probes: VecDeque<Probe<P>>,
-    /// The number of the next probe.
+    /// The sequence number of the next probe.
     next: u16,
 }
 
@@ -51,38 +52,38 @@ pub struct Probing<P: Peer> {
 pub struct Probe<P: Peer> {
     /// The member.
     pub peer: P,
-    /// The number of the probe.
+    /// The sequence number of the probe.
     pub number: u16,
-    /// Whether it has an answer.
+    /// Whether it was acknowledged.
     pub is_answered: bool,
-    /// Whether the time-out has passed.
+    /// Whether the probe timeout has expired.
     pub is_late: bool,
-    /// How many helpers were asked.
+    /// The number of relays that were asked for an indirect probe.
     pub asked: u8,
-    /// How many of them have confirmed that there is no answer.
+    /// The number of NACKs from them.
     pub confirmed: u8,
 }
 
 impl<P: Peer> Probing<P> {
-    /// No probe has begun.
+    /// Creates the state with no probes.
     #[must_use]
     pub fn new() -> Self {
         Self { waiting: Vec::new(), probes: VecDeque::new(), next: 0 }
     }
 
-    /// A member has joined.
+    /// Adds a new member to the current round.
     pub fn join(&mut self, peer: P) {
         self.waiting.push(peer);
     }
 
-    /// The member has shown that it is alive, or is gone: its earlier probes do not matter.
+    /// Cancels the outstanding probes of a member that has proved to be alive, or is gone.
     pub fn excuse(&mut self, peer: &P) {
         for probe in self.probes.iter_mut().filter(|probe| probe.peer == *peer) {
             probe.is_answered = true;
         }
     }
 
-    /// A member is gone.
+    /// Removes a member, and cancels its probes.
     pub fn remove(&mut self, peer: &P) {
         self.excuse(peer);
         if let Some(place) = self.waiting.iter().position(|waiting| waiting == peer) {
@@ -90,7 +91,7 @@ impl<P: Peer> Probing<P> {
         }
     }
 
-    /// Begins the next probe, if there are members. There are `numbers` different numbers.
+    /// Starts the next probe, if there are members. Sequence numbers wrap at `numbers`.
     pub fn begin<X: Protocol<P>>(
         &mut self,
         context: &mut Context<'_, P, X>,
@@ -115,7 +116,7 @@ impl<P: Peer> Probing<P> {
         (self.probes.len() + 1 >= patience.into()).then_some(oldest.peer)
     }
 
-    /// One of the members that wait.
+    /// Draws a member that has not been probed in this round.
     fn draw<X: Protocol<P>>(&mut self, context: &mut Context<'_, P, X>) -> Option<P> {
         if self.waiting.is_empty() {
             self.waiting.extend_from_slice(context.neighborhood().peers());
@@ -127,8 +128,8 @@ impl<P: Peer> Probing<P> {
         Some(self.waiting.swap_remove(place))
     }
 
-    /// Ends the probe that has lasted for `patience` periods. Returns it if it has no answer. Then the
-    /// later probes of its member do not matter.
+    /// Ends the probe that has lasted `patience` periods. If it has no ack, returns it and cancels
+    /// the later probes of its member.
     pub fn end_oldest(&mut self, patience: u8) -> Option<Probe<P>> {
         if self.probes.len() < usize::from(patience.max(1)) {
             return None;
@@ -138,15 +139,15 @@ impl<P: Peer> Probing<P> {
         Some(silent)
     }
 
-    /// The time-out of the latest probe has passed. Returns the probe if it has no answer.
+    /// Handles the timeout of the latest probe. Returns the probe if it has no ack.
     pub fn time_out(&mut self) -> Option<&mut Probe<P>> {
         let latest = self.probes.back_mut().filter(|probe| !probe.is_answered)?;
         latest.is_late = true;
         Some(latest)
     }
 
-    /// An answer to the probe with this number has arrived. Returns the probe, unless it is over or
-    /// has an answer. Earlier probes of the same member are answered too.
+    /// Handles an ack, which also covers earlier probes of the same member. Returns the probe,
+    /// unless it has ended or was already acknowledged.
     pub fn answer(&mut self, number: u16) -> Option<Probe<P>> {
         let is_it = |probe: &Probe<P>| probe.number == number && !probe.is_answered;
         let place = self.probes.iter().rposition(is_it)?;
@@ -157,7 +158,7 @@ impl<P: Peer> Probing<P> {
         Some(probe)
     }
 
-    /// A helper confirms that the probe with this number has no answer yet.
+    /// Handles a relay's NACK for the probe with this number.
     pub fn confirm(&mut self, number: u16) {
         if let Some(probe) = self.probes.iter_mut().rfind(|probe| probe.number == number) {
             probe.confirmed = probe.asked.min(probe.confirmed.saturating_add(1));

@@ -1,4 +1,4 @@
-//! What a member says about itself: its name and its tags.
+//! Member metadata: a name and tags.
 
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -7,19 +7,21 @@ use core::fmt;
 
 use serde::{Deserialize, Serialize, Serializer};
 
-/// The most bytes of a profile: the name, and for each tag its key, its value and two more bytes.
+/// The maximum size of a profile in bytes: the name, plus the key, the value and two more bytes for
+/// each tag.
 ///
 /// Our choice: several profiles fit into a datagram.
 pub const MAX_PROFILE: usize = 200;
 
-/// The name and the tags of a member. Copies share the text.
+/// A member's metadata: its name and tags. Clones share the text.
 ///
 /// The text is the name, and then a line `key=value` for each tag, in the order of the keys.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Deserialize)]
 #[serde(try_from = "String")]
+#[doc(alias = "metadata")]
 pub struct Profile(Option<Arc<str>>);
 
-/// Why a profile is refused.
+/// Why a profile is invalid.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum BadProfile {
     /// It is longer than [`MAX_PROFILE`].
@@ -28,7 +30,7 @@ pub enum BadProfile {
         /// Its length in bytes.
         length: usize,
     },
-    /// A name or a tag cannot be told apart from the next one.
+    /// A tag key is empty or contains `=`, or the name or a tag contains a line break.
     #[error("a key is empty or contains `=`, or a text contains a line break")]
     Unreadable,
     /// Two tags have the same key.
@@ -37,11 +39,11 @@ pub enum BadProfile {
 }
 
 impl Profile {
-    /// A profile with this name, which may be empty, and these tags: keys and values.
+    /// Creates a profile from a name, which may be empty, and key-value tags.
     ///
     /// # Errors
-    /// If it is too long, if a key is empty, contains `=` or comes twice, or if a text contains a
-    /// line break.
+    /// If it is too long, if a key is empty, contains `=` or is repeated, or if the name or a tag
+    /// contains a line break.
     pub fn new<'a>(
         name: &str,
         tags: impl IntoIterator<Item = (&'a str, &'a str)>,

@@ -1,15 +1,15 @@
-//! What processes tell each other about a member, and which of two records is newer.
+//! Membership updates (*records*), and their order of precedence.
 //!
 //! ```text
 //! record r is newer than record s of the same address if
 //!   r.incarnation > s.incarnation
-//!   or r.incarnation = s.incarnation and r is about a later life of the address
+//!   or r.incarnation = s.incarnation and r is about a later epoch of the address
 //!   or both are equal and r.state > s.state     ▷ alive < suspected < failed < left
 //! ```
 //!
-//! This order is total. A process keeps the newest record that it has received, so the order of
-//! arrival does not matter. Only the member itself raises its incarnation: so it refutes a
-//! suspicion or a failure. The profile has a version of its own, and is compared by that alone.
+//! This order is total. A node keeps the newest record that it has received, so the order of
+//! arrival does not matter. Only the member itself raises its incarnation, to refute a suspicion or
+//! a failure. The profile has its own version, and is compared by that alone.
 
 use serde::{Deserialize, Serialize};
 
@@ -20,31 +20,30 @@ use crate::wire::{Malformed, Reader, Wire, Writer};
 /// The state of a member.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum State {
-    /// It answers.
+    /// It responds to probes.
     Alive,
-    /// It has not answered a probe. It fails unless it refutes this in time.
+    /// It has missed a probe. It is declared failed unless it refutes the suspicion in time.
     Suspected {
-        /// How many other processes have probed it too; at most
-        /// [`MAX_CONFIRMATIONS`].
+        /// How many other nodes have probed it too; at most [`MAX_CONFIRMATIONS`].
         confirmations: u8,
     },
     /// It has failed.
     Failed,
-    /// It has left the group.
+    /// It has left the cluster.
     Left,
 }
 
-/// The most confirmations of a suspicion that are counted.
+/// The maximum number of confirmations of a suspicion that are counted.
 pub const MAX_CONFIRMATIONS: u8 = 31;
 
 impl State {
-    /// Whether the member belongs to the group: it is alive or suspected.
+    /// Whether the member belongs to the cluster: it is alive or suspected.
     #[must_use]
     pub fn is_live(self) -> bool {
         self < Self::Failed
     }
 
-    /// Whether both are the same, apart from confirmations.
+    /// Whether both are the same state, ignoring confirmations.
     #[must_use]
     pub fn is_like(self, other: Self) -> bool {
         core::mem::discriminant(&self) == core::mem::discriminant(&other)
@@ -54,31 +53,33 @@ impl State {
 /// A profile and its version.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Versioned {
-    /// The version. A later profile of the same process has a greater one; 0 stands for none.
+    /// The version. A later profile of the same node has a greater one; 0 stands for none.
     pub version: u32,
     /// The profile.
     pub profile: Profile,
 }
 
-/// What a process knows of a member.
+/// A membership update: the state of one member at one incarnation.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
+#[doc(alias = "update")]
 pub struct Record<P: Peer> {
     /// The member.
     pub peer: P,
-    /// How often it has refuted a suspicion, counted from 1; 0 if only its address is known.
+    /// SWIM's incarnation number, which the member raises to refute a suspicion. It starts at 1; 0
+    /// means that only the address is known.
     pub incarnation: u32,
     /// Its state.
     pub state: State,
-    /// Its profile, if that is part of the news.
+    /// Its profile, if the update includes it.
     pub profile: Option<Versioned>,
 }
 
-/// The most bytes of a record without a profile. It holds for peers that encode in at most 30
+/// The maximum size of a record without a profile, in bytes, for peers that encode in at most 30
 /// bytes.
 pub const RECORD: usize = 30 + 1 + 5;
 
-/// The most bytes that a profile takes in a record besides its text.
+/// The maximum overhead of a profile in a record, in bytes.
 pub const PROFILE: usize = 5 + 2;
 
 impl<P: Peer> Record<P> {
@@ -88,13 +89,13 @@ impl<P: Peer> Record<P> {
         Self { peer, incarnation, state, profile: None }
     }
 
-    /// The most bytes that it takes in a message.
+    /// An upper bound on its encoded size, in bytes.
     #[must_use]
     pub fn length(&self) -> usize {
         RECORD + self.profile.as_ref().map_or(0, |it| PROFILE + it.profile.text().len())
     }
 
-    /// Whether it is newer than what is known of the same address.
+    /// Whether it supersedes the given entry for the same address.
     #[must_use]
     pub fn is_newer_than(&self, peer: &P, incarnation: u32, state: State) -> bool {
         if self.incarnation != incarnation {

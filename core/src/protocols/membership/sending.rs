@@ -1,4 +1,4 @@
-//! What a process writes into its messages: news, corrections, and pieces of the list.
+//! Building outgoing messages: piggybacked updates, corrections, and pages of the member list.
 
 use alloc::vec::Vec;
 
@@ -12,8 +12,8 @@ impl<P: Peer> Membership<P> {
         Message { kind, digest, records }
     }
 
-    /// Sends a message to one process, with these records and with news. What the process should
-    /// refute comes first. Records without room are left out.
+    /// Sends a message with these records and with queued updates. A record that the receiver
+    /// should refute comes first. Records that do not fit are left out.
     pub(super) fn send(
         &mut self,
         context: &mut Context<'_, P, Self>,
@@ -36,12 +36,12 @@ impl<P: Peer> Membership<P> {
         context.send(self.message(kind, records), &[to]);
     }
 
-    /// The record with which this process introduces itself.
+    /// The record with which this node introduces itself.
     pub(super) fn introduction(&self, me: &P) -> Vec<Record<P>> {
         self.members.get(me).map(|own| own.record(true)).into_iter().collect()
     }
 
-    /// Fills a message that goes to so many members with news.
+    /// Fills a message that goes to `copies` members with queued updates.
     #[inline]
     pub(super) fn add_news(&mut self, records: &mut Vec<Record<P>>, copies: u8) {
         if !self.news.is_empty() {
@@ -52,8 +52,8 @@ impl<P: Peer> Membership<P> {
         }
     }
 
-    /// What is known, if a record is outdated. A failure corrects nothing: after a split, each half
-    /// has declared the other one failed.
+    /// The local record, if `record` is stale. A failure is never sent as a correction: after a
+    /// partition, each side has declared the other failed.
     pub(super) fn correction(&self, record: &Record<P>) -> Option<Record<P>> {
         let Record { peer, incarnation, state, .. } = record;
         let known = self.members.get(peer).filter(|known| known.state != State::Failed)?;
@@ -61,7 +61,7 @@ impl<P: Peer> Membership<P> {
         known.is_newer_than(peer, *incarnation, *state).then_some(known)
     }
 
-    /// Sends a piece of the list, which begins with this process.
+    /// Sends a page of the member list. Every page begins with this node's own record.
     pub(super) fn send_piece(&mut self, context: &mut Context<'_, P, Self>, at: u32, to: P) {
         let me = context.me();
         let mut records = self.introduction(&me);

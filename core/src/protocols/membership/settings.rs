@@ -9,65 +9,76 @@ use crate::protocols::membership::profile::{MAX_PROFILE, Profile};
 use crate::protocols::membership::record::{PROFILE, RECORD};
 use crate::{Peer, Ticks};
 
-/// A message has room for the record of its sender, for another one, both with a profile, and for
-/// what its receiver should refute.
+/// The minimum message size, in bytes. It fits the sender's record and one more, both with a
+/// profile, and a record that the receiver should refute.
 pub const MIN_MESSAGE: usize = OVERHEAD + 3 * RECORD + 2 * PROFILE;
 
-/// The powers of e from 1 on, rounded down. Larger groups need the overlay.
+/// The powers of e from 1 on, rounded down. Larger clusters need the overlay.
 const POWERS: [u32; 13] = [1, 2, 7, 20, 54, 148, 403, 1096, 2980, 8103, 22_026, 59_874, 162_754];
 
-/// The settings of a process. The presets assume ticks of a millisecond.
+/// The settings of the membership protocol. The presets assume ticks of a millisecond.
 ///
 /// The capacity of the neighbourhood limits the number of members.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Settings {
-    /// The length of a period. In each, the process pings one member.
+    /// The probe interval: SWIM's protocol period. The node pings one member in each.
+    #[doc(alias = "probe_interval")]
     pub period: Ticks,
-    /// How long the process waits for an answer before it asks helpers; less than a period.
+    /// The probe timeout, after which the node probes indirectly; less than a period.
+    #[doc(alias = "probe_timeout")]
     pub time_out: Ticks,
-    /// How many helpers are asked.
+    /// The number of relays for an indirect probe: SWIM's k.
+    #[doc(alias = "indirect_checks")]
     pub helpers: u8,
-    /// For how many periods a member may leave a ping unanswered before it is suspected; at least 1.
+    /// The number of periods without an ack after which a member is suspected; at least 1.
     pub patience: u8,
-    /// How many different numbers probes have; they are reused. An answer that is late by this many
-    /// periods is taken for a newer one.
+    /// The modulus of probe sequence numbers. An ack that is late by this many periods is mistaken
+    /// for a newer one.
     pub numbers: u16,
-    /// How many periods a suspected member of a small group has to refute; at least 1.
+    /// The base of the [suspicion timeout](super::suspicion), in periods; at least 1. Larger
+    /// clusters add to it.
     pub suspicion: u8,
-    /// How many helpers must confirm a suspicion. The time doubles for each that does not; at most
-    /// [`MAX_CONFIRMATIONS`](super::MAX_CONFIRMATIONS).
+    /// The number of relays that must confirm a suspicion; at most
+    /// [`MAX_CONFIRMATIONS`](super::MAX_CONFIRMATIONS). The timeout doubles for each missing
+    /// confirmation.
     pub confirmations: u8,
-    /// How much slower a process may become that handles its messages late: its periods last up to
-    /// this many times longer.
+    /// The maximum [local health](super::local_health) score. The probe interval and timeout of a
+    /// slow node are multiplied by up to one more than this.
     pub slowdown: u8,
-    /// The time between messages with news. Without news there are none.
+    /// The interval at which queued membership updates are gossiped. Nothing is sent while there
+    /// are none.
+    #[doc(alias = "gossip_interval")]
     pub beat: Ticks,
-    /// To how many members news are sent at a time.
+    /// The number of members to which updates are gossiped at a time.
     pub fanout: u8,
-    /// How often news are sent, times the logarithm of the group's size ([`copies`](Self::copies));
-    /// at least 1.
+    /// The retransmission multiplier, SWIM's λ; at least 1. See [`copies`](Self::copies).
+    #[doc(alias = "retransmit_mult")]
     pub spread: u8,
-    /// The longest pause between two tries to reach a contact or a failed member, in periods.
+    /// The maximum backoff between attempts to reach a seed or a failed member, in periods.
     pub pause: u8,
-    /// How many periods must pass before a process copies another list because it differs.
+    /// The cooldown after a list transfer, in periods, during which a digest mismatch starts no
+    /// other.
     pub rest: u8,
-    /// After how many probes that were answered only through others the application is informed.
+    /// The number of consecutive probes with only indirect acks that causes
+    /// [`Notice::OnlyThroughOthers`].
     pub detours: u8,
-    /// For how many periods a process remembers members that failed or left; longer than any
-    /// suspicion.
+    /// How long failed and departed members are retained, in periods; longer than any suspicion
+    /// timeout.
     pub remember: u16,
-    /// How many of them it remembers at least, if it needs no room for live members.
+    /// The number of failed and departed members that can be retained beyond the capacity for live
+    /// ones.
     pub remembered: u32,
-    /// The version of the first profile is drawn from this many. It tells different lists apart.
+    /// The range from which the first profile version is drawn. It gives different lists different
+    /// digests.
     pub versions: u32,
-    /// The most bytes in a message between processes. The frame does not count, nor does the byte
-    /// that each enclosing stack adds. Less than [`MIN_MESSAGE`] counts as that. It limits the
-    /// length of profiles ([`longest_profile`](Self::longest_profile)).
+    /// The maximum message size in bytes, excluding framing and the byte that each enclosing stack
+    /// adds. Smaller values are raised to [`MIN_MESSAGE`]. It limits the length of profiles
+    /// ([`longest_profile`](Self::longest_profile)).
     pub max_message: u32,
 }
 
 impl Settings {
-    /// For processes on one host. When it has much work, they all pause.
+    /// The preset for nodes on one host, which all pause when the host is overloaded.
     #[must_use]
     pub fn one_host() -> Self {
         Self {
@@ -79,7 +90,7 @@ impl Settings {
         }
     }
 
-    /// For a local network. This is the default.
+    /// The preset for a LAN. This is the default.
     #[must_use]
     pub fn local_network() -> Self {
         Self {
@@ -104,7 +115,7 @@ impl Settings {
         }
     }
 
-    /// For processes in several places, with round trips of up to a second.
+    /// The preset for a WAN, with round trips of up to a second.
     #[must_use]
     pub fn wide_area() -> Self {
         Self {
@@ -117,20 +128,21 @@ impl Settings {
         }
     }
 
-    /// The most bytes of the records in a message.
+    /// The number of bytes that are available for records in a message.
     #[must_use]
     pub fn room(&self) -> usize {
         (self.max_message as usize).max(MIN_MESSAGE) - OVERHEAD
     }
 
-    /// The longest profile in bytes, at most [`MAX_PROFILE`]. Longer ones of others are ignored.
+    /// The maximum profile size in bytes, at most [`MAX_PROFILE`]. Longer profiles of other members
+    /// are ignored.
     #[must_use]
     pub fn longest_profile(&self) -> usize {
         let both = self.room() - 3 * RECORD - 2 * PROFILE;
         MAX_PROFILE.min(both / 2)
     }
 
-    /// How often a process sends the same news, in a group of this size: SWIM's λ · ⌈ln(n + 1)⌉.
+    /// How often a node transmits each update in a cluster of this size: SWIM's λ · ⌈ln(n + 1)⌉.
     #[must_use]
     pub fn copies(&self, size: u32) -> u8 {
         let logarithm = POWERS.partition_point(|power| *power <= size.max(1));
@@ -148,23 +160,23 @@ impl Default for Settings {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Request<P: Peer> {
-    /// Sets the name and the tags of this process. If they are unchanged, announces them at once to
-    /// up to [`MAX_FANOUT`](crate::MAX_FANOUT) members, ahead of gossip.
+    /// Sets the name and the tags of this node. If they are unchanged, announces them at once to up
+    /// to [`MAX_FANOUT`](crate::MAX_FANOUT) members, ahead of gossip.
     Describe(Profile),
-    /// Replaces the contacts, for example after their host names were resolved again.
+    /// Replaces the seeds, for example after their host names were resolved again.
     Contacts(Vec<P>),
-    /// This process leaves: informs the group. Stop the process afterwards.
+    /// Announces a graceful leave to the cluster. Stop the node afterwards.
     Leave,
 }
 
 /// Why a member is suspected, or has failed.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Cause {
-    /// It has not answered this process, or has not refuted the suspicion in time.
+    /// It has not acknowledged this node's probe, or has not refuted the suspicion in time.
     Silence,
-    /// Another process reports it.
+    /// Another node reports it.
     Report,
-    /// Another process runs at its address.
+    /// A later node runs at its address.
     Restart,
 }
 
@@ -172,9 +184,9 @@ pub enum Cause {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Notice<P: Peer> {
-    /// The process is a member.
+    /// The node has become a member.
     Joined(P),
-    /// The member does not answer. It is still a neighbour.
+    /// The member is suspected of having failed. It is still a neighbour.
     Suspected {
         /// The member.
         peer: P,
@@ -195,21 +207,23 @@ pub enum Notice<P: Peer> {
     Left(P),
     /// The name or the tags of the member have changed.
     Described(P),
-    /// This process was suspected, or taken for failed, and has refuted it. The peer has reported it.
+    /// This node was suspected or declared failed, as reported by the given peer, and has refuted
+    /// it.
     Refuted(P),
-    /// The member has the same name as this process. It receives this notice too.
+    /// Name conflict: the member has the same name as this node. It receives this notice too.
     SameName(P),
-    /// Another running process claims the address of this one. It receives this notice too. The peer
-    /// is that process, or this one if others have replaced that already.
+    /// Address conflict: another running node claims this node's address. It receives this notice
+    /// too. The peer is that node, or the local one if other members have already replaced that
+    /// node.
     SameAddress(P),
-    /// Other members reach this one, but this process does not: its pings, or the answers, are
-    /// lost. Check firewalls, routes and the advertised address.
+    /// The member is reachable only indirectly: this node's pings or their acks are lost, while
+    /// those of relays arrive. Check firewalls, routes and the advertised address.
     OnlyThroughOthers(P),
-    /// This contact does not answer. The process keeps trying.
+    /// This seed does not reply. The node keeps retrying.
     SilentContact(P),
-    /// The list is full, so this process was not added. This is reported once in a period.
+    /// The member list is full, so the given node was rejected. Reported at most once per period.
     TurnedAway(P),
-    /// Another process sees this one at this address, which is not its own, and cannot add it to its
-    /// list. Check the advertised address. This is reported once.
+    /// Another node sees this one at the given address, which is not the advertised one, and cannot
+    /// add it to its list. Check the advertised address. Reported once.
     SeenElsewhere(P),
 }

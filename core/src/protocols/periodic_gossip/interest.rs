@@ -3,20 +3,20 @@
 //! In "Epidemic Algorithms for Replicated Database Maintenance" (Demers et al. 1987, section 1.4),
 //! a site loses interest in a rumor when it contacts sites that already know it. The variants of
 //! the paper are parameters here. Rules that the paper leaves open:
-//! - A node judges a rumor once, at the end of each period, even if it was sent to several peers.
-//!   This is the footnote of the paper's Table 3, applied to pushes as well.
+//! - A node evaluates a rumor once, at the end of each period, even if it was sent to several
+//!   peers. This is the footnote of the paper's Table 3, applied to pushes as well.
 //! - A rumor was *needed* if the receiver did not know it at the start of its own period. Another
 //!   copy may have arrived since. If all nodes act at the same time, this is the state at the start
-//!   of the cycle, as in the paper's tables. A receiver that refuses a rumor reports that it did
+//!   of the cycle, as in the paper's tables. A receiver that rejects a rumor reports that it did
 //!   not need it.
-//! - A pull asks for all rumors and names none, as in Table 3. A push-pull exchange names the
-//!   rumors of its sender. They are not sent back, and do not count as contacts.
+//! - A pull asks for all rumors and lists none, as in Table 3. A push-pull exchange lists the ids
+//!   of its sender's rumors. These are not sent back, and do not count as contacts.
 //! - Feedback that is lost or late has no effect. So a rumor without any feedback stays hot.
 //! - Feedback is accepted only from peers to which rumors were sent in this period: peers that this
-//!   node drew, and peers that pulled. Other feedback is refused
+//!   node selected, and peers that pulled. Other feedback is rejected
 //!   ([`Notice::FeedbackRefused`](crate::rumor::Notice::FeedbackRefused)), and feedback on rumors
-//!   that were not sent is ignored. A peer that lies can end the interest in a rumor after k
-//!   periods if no other peer needs it, or keep it for ever.
+//!   that were not sent is ignored. A lying peer can end the interest in a rumor after k periods if
+//!   no other peer needs it, or keep it hot for ever.
 
 use core::num::NonZeroU16;
 
@@ -24,7 +24,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Bias;
 
-/// For how long a node spreads a rumor.
+/// How long a rumor stays hot: the rule by which a node stops spreading it.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Interest {
     /// For ever.

@@ -8,29 +8,31 @@ use crate::Peer;
 use crate::rumor::{Id, Rumor};
 use crate::wire::{Malformed, Reader, Wire, Writer};
 
-/// The most rumors, the most names of rumors, and the most verdicts on them, in one message.
+/// The maximum number of rumors, of rumor ids, and of verdicts in one message.
 ///
-/// Our choice: more of the smallest than fit into a datagram of the default size.
+/// Our choice: more than fit into a datagram of the default size, even if they are of minimum size.
 pub const MAX_RUMORS: usize = 64;
 
-/// The most bytes of a message besides its rumors and names: its kind, and the lengths of two
-/// lists.
+/// The maximum size of a message without its rumors and ids, in bytes: its kind, and the lengths of
+/// two lists.
 pub const MESSAGE_OVERHEAD: u32 = 3;
 
-/// The messages between nodes. Their order matters where all messages of a round arrive together:
-/// requests come before rumors. Feedback could have any place, since it is used only when the next
-/// period begins.
+/// The messages between nodes.
+///
+/// The order of the variants matters where all messages of a round arrive together: requests come
+/// before rumors. The position of feedback is arbitrary, since it is used only when the next period
+/// begins.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Message<P: Peer> {
     /// Asks for rumors.
     Pull {
-        /// The latest rumors of the sender, which it does not need.
+        /// The ids of the sender's latest rumors, which it does not need.
         have: Vec<Id<P>>,
     },
     /// Sends rumors and asks for others.
     Exchange {
-        /// The latest rumors of the sender.
+        /// The ids of the sender's latest rumors.
         have: Vec<Id<P>>,
         /// Some of them.
         rumors: Vec<Rumor<P>>,

@@ -8,7 +8,7 @@ use crate::protocols::periodic_gossip::message::MESSAGE_OVERHEAD;
 use crate::rumor::RUMOR_OVERHEAD;
 use crate::seen::Memory;
 
-/// The fewest bytes that [`Settings::max_message`] may allow: a short payload and some names.
+/// The minimum of [`Settings::max_message`]: enough for a short payload and a few ids.
 pub const MIN_MESSAGE: u32 = MESSAGE_OVERHEAD + 4 * RUMOR_OVERHEAD as u32;
 
 /// The settings of a gossiping node.
@@ -18,17 +18,16 @@ pub struct Settings {
     pub mode: Mode,
     /// The number of peers in each period, at most [`MAX_FANOUT`](crate::MAX_FANOUT).
     pub fanout: u8,
-    /// The length of a period.
+    /// The gossip interval.
     pub period: Ticks,
     /// How long a rumor is spread.
     pub hot: Interest,
-    /// The most rumors that are spread at the same time; at least 1.
+    /// The capacity of the buffer of hot rumors; at least 1.
     pub buffer: u16,
-    /// The most bytes in one message; at least [`MIN_MESSAGE`]. It holds for peers that encode in
-    /// at most 30 bytes. The frame does not count, nor does the byte that each enclosing stack
-    /// adds.
+    /// The maximum message size in bytes; at least [`MIN_MESSAGE`]. It holds for peers that encode
+    /// in at most 30 bytes, and excludes framing and the byte that each enclosing stack adds.
     pub max_message: u32,
-    /// How much the duplicate filter remembers.
+    /// The limits of the duplicate filter.
     pub memory: Memory,
 }
 
@@ -39,7 +38,7 @@ impl Settings {
         self.room().saturating_sub(RUMOR_OVERHEAD as u32)
     }
 
-    /// The most bytes of rumors and names in one message.
+    /// The number of bytes that are available for rumors and ids in a message.
     #[must_use]
     pub fn room(&self) -> u32 {
         self.max_message.saturating_sub(MESSAGE_OVERHEAD)

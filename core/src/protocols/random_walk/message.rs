@@ -17,21 +17,22 @@ pub const MAX_PATH: usize = 36;
 pub enum Mode {
     /// Each neighbour has the same probability.
     Plain,
-    /// A neighbour may refuse the walk, with a probability that corrects for the degrees.
+    /// Metropolis-Hastings: a neighbour may reject the walk, with a probability that corrects for
+    /// the degrees.
     Metropolis,
 }
 
-/// A walk, as it is sent from one process to the next.
+/// A walk, as it is sent from one node to the next.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Walk<P: Peer> {
-    /// The hop that this message is.
+    /// Identifies the walk and this hop.
     pub hop: Hop<P>,
     /// How hops are chosen.
     pub mode: Mode,
     /// The number of neighbours of the sender.
     pub degree: u32,
-    /// The processes on its way, up to the limit of paths.
+    /// The nodes that it has visited, up to [`Settings::path`](super::Settings::path).
     pub path: Vec<P>,
 }
 
@@ -39,36 +40,36 @@ pub struct Walk<P: Peer> {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Hop<P: Peer> {
-    /// The process that started the walk.
+    /// The node that started the walk.
     pub origin: P,
-    /// The origin's number of the walk.
+    /// The origin's sequence number for the walk.
     pub number: u16,
     /// How many hops are left, including this one.
     pub left: u8,
 }
 
-/// The messages between processes.
+/// The messages between nodes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Message<P: Peer> {
     /// The next hop of a walk.
     Walk(Walk<P>),
-    /// The sender has accepted this hop.
+    /// Acknowledges a hop: the sender has accepted the walk.
     Taken(Hop<P>),
     /// The sender has not accepted this hop: the walk stays with the receiver.
     Stays(Hop<P>),
     /// A walk of the receiver has ended at the sender.
     End {
-        /// The number of the walk.
+        /// The sequence number of the walk.
         number: u16,
         /// How many hops were left.
         left: u8,
-        /// The processes on its way, up to the limit of paths.
+        /// The nodes that it visited, up to [`Settings::path`](super::Settings::path).
         path: Vec<P>,
     },
-    /// The sender has received the report of its walk.
+    /// Acknowledges an [`End`](Self::End).
     Heard {
-        /// The number of the walk.
+        /// The sequence number of the walk.
         number: u16,
     },
 }

@@ -1,4 +1,4 @@
-//! Messages that the same members are asked about, and what these have answered.
+//! Acknowledgement tracking for messages that ask the same members.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -9,25 +9,24 @@ use crate::protocols::reach::settings::{Notice, Settings};
 use crate::reach::{Millionths, Outcome, Reach};
 use crate::{Context, Neighborhood, Peer, Protocol, Ticks, as_set};
 
-/// How many periods pass after the question of this number, from 1, until the next one: 1, 1, 1, 2,
-/// 2, 2, 3, …
+/// The retry backoff: the number of periods after request number `tries`, counted from 1. It is 1,
+/// 1, 1, 2, 2, 2, 3, …
 ///
-/// Our choice: three questions suffice unless many messages are lost, and members that have crashed
-/// get few.
+/// Our choice: three requests suffice unless loss is heavy, and crashed members get few.
 #[must_use]
 pub fn gap(tries: u32) -> u32 {
     tries.div_ceil(3)
 }
 
-/// Some messages, and the members that are asked about them.
+/// A batch of tracked messages, and the members that are asked to acknowledge them.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Poll<P: Peer> {
-    /// The size of the audience.
+    /// The number of recipients.
     size: u32,
-    /// 1 if this process belongs to the audience, otherwise 0. It has its messages.
+    /// 1 if this node is a recipient, otherwise 0. It always has its own messages.
     own: u32,
-    /// Whether the audience is the view.
+    /// Whether the recipients are the view.
     of_view: bool,
     /// Whether the view has changed since.
     is_closed: bool,
@@ -42,33 +41,34 @@ pub struct Poll<P: Peer> {
 #[serde(bound = "")]
 struct Asked<P: Peer> {
     peer: P,
-    /// It has the followed messages before this number, or will never have them.
+    /// It has the tracked messages before this number, or will never have them.
     next: u64,
-    /// How often it was asked since its last answer.
+    /// The number of requests since its last acknowledgement.
     tries: u8,
     /// The time until it may be asked again.
     wait: Ticks,
 }
 
-/// A message that is followed.
+/// A tracked message: one whose acknowledgements are being counted.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Followed<P: Peer> {
-    /// Its name for the application.
+    /// The application's identifier for the message.
     pub ticket: u64,
     number: u64,
     /// How many of the asked members have it.
     answers: u32,
-    /// How many answers are enough.
+    /// The number of acknowledgements that meets the requirement.
     enough: u32,
-    /// How many members of the audience have it if there are enough answers, except with this doubt.
+    /// The number of recipients that `enough` acknowledgements confirm, with error probability
+    /// `doubt`.
     shown: u32,
     doubt: Millionths,
-    /// The time from the request to the outcome.
+    /// The timeout, from the request to the outcome.
     within: Ticks,
     /// The time that is left.
     left: Ticks,
-    /// For how long no question about it is sent, since the first one comes with it.
+    /// The delay before the first separate request, if one was piggybacked on the message.
     pub pause: Ticks,
     stage: Stage,
     /// The members that will never have it: they have skipped it.
@@ -80,15 +80,15 @@ pub struct Followed<P: Peer> {
 enum Stage {
     /// There is no outcome yet.
     Pending,
-    /// The goal is met.
+    /// The requirement is met.
     Met,
-    /// The time was over before. Late answers are still counted, for as long again.
+    /// It has timed out. Late acknowledgements are counted for one more timeout.
     Late,
 }
 
 impl<P: Peer> Followed<P> {
-    /// A message that has no number yet. So many answers show that so many members have it, with
-    /// this doubt.
+    /// Creates a message that has no sequence number yet. `enough` acknowledgements confirm that
+    /// `shown` members have it, with error probability `doubt`.
     #[must_use]
     pub fn new(ticket: u64, within: Ticks, (enough, shown, doubt): (u32, u32, Millionths)) -> Self {
         Self {
@@ -108,8 +108,8 @@ impl<P: Peer> Followed<P> {
 }
 
 impl<P: Peer> Poll<P> {
-    /// No messages yet, and the members that are asked. `own` is 1 if this process belongs to the
-    /// audience.
+    /// Creates an empty poll of the `asked` members among `size` recipients. `own` is 1 if this
+    /// node is a recipient.
     #[must_use]
     pub fn new(size: u32, own: u32, asked: Vec<P>, of_view: bool) -> Self {
         let asked = asked.into_iter();
@@ -118,7 +118,7 @@ impl<P: Peer> Poll<P> {
         Self { size, own, of_view, is_closed: false, asked, messages }
     }
 
-    /// The view has changed. Later messages have another audience.
+    /// Closes the poll to further messages, because the view has changed.
     pub fn close(&mut self) {
         self.is_closed = true;
     }
@@ -129,19 +129,20 @@ impl<P: Peer> Poll<P> {
         self.of_view && self.asked.len() as u32 + 1 == self.size
     }
 
-    /// Whether a message with this new poll can join: both ask the whole view.
+    /// Whether a message with the poll `new` can share this one: both ask the whole view.
     #[must_use]
     pub fn also_asks_for(&self, new: &Self) -> bool {
         !self.is_closed && self.size == new.size && self.asks_all() && new.asks_all()
     }
 
-    /// How many messages are followed.
+    /// The number of tracked messages.
     #[must_use]
     pub fn followed(&self) -> usize {
         self.messages.len()
     }
 
-    /// See [`Prover::overdue`](crate::protocols::reach::Prover::overdue). `tries` is 1 before the first question.
+    /// See [`Prover::overdue`](crate::protocols::reach::Prover::overdue). `tries` is 1 before the
+    /// first request.
     pub(crate) fn overdue(&self) -> impl Iterator<Item = (P, u64)> {
         self.asked.iter().filter(|member| member.tries > 2).filter_map(|member| {
             let lacks = |it: &&Followed<P>| it.stage == Stage::Pending && it.number >= member.next;
@@ -149,7 +150,7 @@ impl<P: Peer> Poll<P> {
         })
     }
 
-    /// Follows another message.
+    /// Starts tracking another message.
     pub fn follow(&mut self, number: u64, message: Followed<P>, mut report: impl FnMut(Notice<P>)) {
         let ticket = message.ticket;
         self.messages.push_back(Followed { number, ..message });
@@ -158,7 +159,7 @@ impl<P: Peer> Poll<P> {
         self.end_if_met(place, &mut report);
     }
 
-    /// What is known about a message.
+    /// The current delivery bound of a message.
     fn reach(&self, place: usize) -> Reach<P> {
         let message = &self.messages[place];
         let counted = self.own + message.answers;
@@ -179,8 +180,8 @@ impl<P: Peer> Poll<P> {
         }
     }
 
-    /// The number of the latest message without an outcome that has no pause, and the members to ask
-    /// about it now.
+    /// The acknowledgement requests that are due: the sequence number of the latest pending message
+    /// whose pause is over, and the members to ask now.
     pub fn questions<X: Protocol<P>>(
         &mut self,
         context: &mut Context<'_, P, X>,
@@ -210,8 +211,8 @@ impl<P: Peer> Poll<P> {
         Some((number?, to))
     }
 
-    /// A tick has passed. Messages whose time is over get an outcome, and are still followed for as
-    /// long again, unless there are many.
+    /// Advances by one tick. Messages that time out get an outcome, and are tracked for one more
+    /// timeout unless `is_crowded`.
     pub fn pass<X: Protocol<P, Notice = Notice<P>>>(
         &mut self,
         context: &mut Context<'_, P, X>,
@@ -232,7 +233,7 @@ impl<P: Peer> Poll<P> {
         self.messages.retain(|message| message.stage == Stage::Pending || !is_over(message));
     }
 
-    /// The outcome of a message whose time is over.
+    /// The outcome of a message that has timed out.
     fn late_outcome(&self, place: usize, view: &Neighborhood<P>) -> Outcome<P> {
         let reach = self.reach(place);
         let message = &self.messages[place];

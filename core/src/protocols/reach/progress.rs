@@ -1,13 +1,13 @@
-//! What the application knows of a message that it has sent.
+//! The confirmation status of a sent message.
 
 use crate::Peer;
 use crate::protocols::reach::settings::Notice;
 use crate::reach::{Outcome, Reach};
 
-/// What the application knows of one message, from the notices about it.
+/// The confirmation status of one message, accumulated from the notices about it.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Progress<P: Peer> {
-    /// Its number among the messages of this process.
+    /// Its sequence number among this node's messages.
     pub number: u64,
     /// How many members have it by now.
     pub reach: Reach<P>,
@@ -16,14 +16,14 @@ pub struct Progress<P: Peer> {
 }
 
 impl<P: Peer> Progress<P> {
-    /// The ticket of a message that was sent, and what is known of it; `None` for another notice.
+    /// The ticket and the initial status from a [`Notice::Sent`]; `None` for any other notice.
     #[must_use]
     pub fn begin(notice: &Notice<P>) -> Option<(u64, Self)> {
         let Notice::Sent { ticket, number, reach } = notice else { return None };
         Some((*ticket, Self { number: *number, reach: reach.clone(), outcome: None }))
     }
 
-    /// Takes note of a later notice with the ticket of this message.
+    /// Applies a later notice with this message's ticket.
     pub fn note(&mut self, notice: &Notice<P>) {
         match notice {
             Notice::Has { member, .. } => {

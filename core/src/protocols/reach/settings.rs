@@ -1,4 +1,4 @@
-//! The settings, messages, requests and notices of proofs of delivery.
+//! The settings, messages, requests and notices of delivery confirmation.
 
 use alloc::vec::Vec;
 
@@ -10,34 +10,35 @@ use crate::reach::{Goal, Millionths, Outcome, Reach};
 use crate::rumor::PayloadTooLong;
 use crate::{Peer, Ticks, wire_by_serde};
 
-/// The settings of a process.
+/// The settings of delivery confirmation.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Settings {
-    /// The time between two looks at the followed messages. Questions leave only then.
+    /// The timer granularity. Acknowledgement requests are sent only at ticks.
     pub tick: Ticks,
-    /// The least time between two questions to the same member.
+    /// The minimum interval between two requests to the same member.
     pub period: Ticks,
-    /// How many questions leave in a tick on average. If more members are asked, their questions
-    /// are spread over several ticks, so that the answers do not come all at once. So are the answers
-    /// to a question that came with a message.
+    /// The average number of requests per tick. If more members are asked, the requests are spread
+    /// over several ticks to avoid a burst of acknowledgements. So are the acknowledgements of a
+    /// piggybacked request.
     pub at_once: u16,
-    /// The most members that are asked about a message.
+    /// The maximum number of members that are asked about a message.
     pub asked: u32,
-    /// The most messages that are followed.
+    /// The maximum number of tracked messages.
     pub messages: u32,
-    /// The most other processes whose messages and questions are remembered; as many as the broadcast
-    /// layer has streams.
+    /// The maximum number of origins whose messages and requests are remembered. It should equal
+    /// the broadcast layer's number of streams.
     pub origins: u16,
-    /// The share of the asked members that stays silent, although it is asked repeatedly. A sample
-    /// is large enough to allow for it.
+    /// The share of the asked members that is expected to stay silent despite retries. Samples are
+    /// sized to tolerate it.
     pub silence: Millionths,
-    /// How many values each half of the key can have: `u32::MAX`, or few in a world to explore.
+    /// The range of each half of the random token: `u32::MAX`, or a small number for model
+    /// checking.
     pub keys: u32,
 }
 
 impl Settings {
-    /// Usual settings, with so much time between two questions to the same member. Up to ten thousand
-    /// members are asked, and as many messages followed.
+    /// The default settings, with `period` between two requests to the same member. Up to 10,000
+    /// members are asked, and as many messages tracked.
     #[must_use]
     pub fn asking_every(period: Ticks) -> Self {
         Self {
@@ -52,32 +53,34 @@ impl Settings {
         }
     }
 
-    /// Over how many ticks the questions to so many members are spread, or their answers.
+    /// The number of ticks over which the requests to `members` members, or their acknowledgements,
+    /// are spread.
     #[must_use]
     pub fn ticks(&self, members: usize) -> u32 {
         members.div_ceil(usize::from(self.at_once).max(1)) as u32
     }
 
-    /// For how long no further question is sent after one that came with a message.
+    /// The delay between a piggybacked request and the first separate one.
     #[must_use]
     pub fn pause(&self, members: usize) -> Ticks {
         self.period.max(Ticks(self.tick.0.saturating_mul(self.ticks(members))))
     }
 }
 
-/// The messages between processes.
+/// The messages between nodes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Message {
-    /// The sender wants to know when the receiver has this message of it.
+    /// An acknowledgement request: asks the receiver to reply once it has this message of the
+    /// sender.
     Ask {
-        /// What the answer must contain.
+        /// The token that the acknowledgement must echo.
         key: u64,
-        /// The number of the message.
+        /// The sequence number of the message.
         number: u64,
     },
-    /// The sender has the receiver's messages from `first` to before `next`.
+    /// A cumulative acknowledgement of the receiver's messages `first..next`.
     Have {
-        /// The key of the question.
+        /// The token of the request.
         key: u64,
         /// The number of the first message.
         first: u64,
@@ -88,16 +91,19 @@ pub enum Message {
 
 wire_by_serde!(Message);
 
-/// The members of which a share is wanted. They are those at the time of the request: members that
-/// have crashed unnoticed count, and later ones do not.
+/// The recipients to which a delivery requirement applies.
+///
+/// They are fixed at the time of the request: members that have crashed unnoticed count, and those
+/// that join later do not.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
+#[doc(alias = "recipients")]
 pub enum Among<P: Peer> {
-    /// This process and its view. Use it where the view holds all members.
+    /// This node and its view. Use it where the view holds all members.
     Members,
     /// These members, for example those with a certain tag.
     These(Vec<P>),
-    /// A group of this size, of which the view is a random sample. It can show up to nine tenths.
+    /// A cluster of this size, of which the view is a random sample. At most 90 % can be confirmed.
     Sample(u32),
 }
 
@@ -105,30 +111,30 @@ pub enum Among<P: Peer> {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Request<P: Peer> {
-    /// Sends a message to the whole group, and follows it.
+    /// Broadcasts a message to the whole cluster, and tracks its acknowledgements.
     Send {
-        /// Repeated in each notice about the message.
+        /// The caller's identifier, repeated in each notice about the message.
         ticket: u64,
         /// The content.
         payload: Bytes,
-        /// The audience.
+        /// The recipients.
         among: Among<P>,
-        /// What is wanted.
+        /// The delivery requirement.
         goal: Goal,
     },
-    /// From the broadcast layer: this process has the messages of `origin` from `first` to before
-    /// `next`. For a message of this process it comes in the step of [`Notice::Broadcast`].
+    /// From the broadcast layer: this node has the messages of `origin` from `first` to before
+    /// `next`. For a message of this node it comes in the step of [`Notice::Broadcast`].
     Has {
-        /// The process that sent them.
+        /// The node that sent them.
         origin: P,
         /// The number of the first message.
         first: u64,
         /// The number after the last message.
         next: u64,
-        /// The key that came with them, if they ask for an answer.
+        /// The token that was piggybacked on them, if they request an acknowledgement.
         key: Option<u64>,
     },
-    /// From the broadcast layer: it did not take a message.
+    /// From the broadcast layer: it rejected a message.
     NotSent(Refusal),
     /// Sets [`Settings::silence`].
     Silence(Millionths),
@@ -138,11 +144,12 @@ pub enum Request<P: Peer> {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Notice<P: Peer> {
-    /// To the broadcast layer: send this message to the whole group.
+    /// To the broadcast layer: send this message to the whole cluster.
     Broadcast {
         /// The message.
         payload: Bytes,
-        /// To be sent along, and reported where the message arrives: it asks for an answer.
+        /// A token to piggyback on the message and report at each receiver. It requests an
+        /// acknowledgement.
         key: Option<u64>,
     },
     /// The message was not sent.
@@ -156,12 +163,12 @@ pub enum Notice<P: Peer> {
     Sent {
         /// The ticket of the request.
         ticket: u64,
-        /// Its number among the messages of this process.
+        /// Its sequence number among this node's messages.
         number: u64,
-        /// What is known at first. Each [`Notice::Has`] is to be [added](Reach::add).
+        /// The initial delivery bound. [Add](Reach::add) each later [`Notice::Has`] to it.
         reach: Reach<P>,
     },
-    /// An asked member has the message. This may come after the outcome.
+    /// A member has acknowledged the message. This may come after the outcome.
     Has {
         /// The ticket of the request.
         ticket: u64,
@@ -175,33 +182,33 @@ pub enum Notice<P: Peer> {
         /// The outcome.
         outcome: Outcome<P>,
     },
-    /// The broadcast layer did not take a message of another layer.
+    /// The broadcast layer rejected a message of another layer.
     NotSent(Refusal),
 }
 
 /// Why a message was not sent.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
-    /// Too few members can be asked.
+    /// The requirement cannot be confirmed, because too few members can be asked.
     #[error(
         "this cannot be proven with the members that can be asked; a share of {} with a doubt of {} can",
         f64::from(nearest.share), f64::from(nearest.doubt)
     )]
     Infeasible {
-        /// The greatest share that can be proven with the same doubt, or with 0.1 % if no doubt was
-        /// allowed.
+        /// The largest share that can be confirmed with the same error probability, or with 0.1 %
+        /// if certainty was required.
         nearest: Goal,
     },
-    /// There are no recipients, or the node cannot vouch for its member list.
+    /// There are no recipients, or the member list is uncertain.
     #[error(
         "there are no recipients, or the member list is uncertain: the node has not joined, has just started \
          alone, or sees no majority; wait, or name the recipients with `Among::These`"
     )]
     NoAudience,
-    /// It is too long.
+    /// The payload is too long.
     #[error(transparent)]
     TooLong(PayloadTooLong),
-    /// Earlier messages are still being sent or followed.
+    /// Backpressure: earlier messages are still being sent or tracked.
     #[error("there is no room for another message yet; send it again later")]
     NoRoom,
 }

@@ -12,46 +12,46 @@ use crate::wire::{Malformed, Reader, Wire, Writer};
 /// The longest query, in bytes.
 pub const MAX_QUERY: usize = 128;
 
-/// The most results in a hit.
+/// The maximum number of results in a hit.
 pub const MAX_RESULTS: usize = 8;
 
 /// The longest result, in bytes. With it, a hit fits into a datagram of 1200 bytes.
 pub const MAX_RESULT: usize = 128;
 
-/// How a query spreads.
+/// How a query is forwarded.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Way {
-    /// A process that receives it for the first time passes it on to several neighbours.
+    /// A node that receives it for the first time forwards it to several neighbours.
     Flood {
-        /// The number of neighbours.
+        /// The fanout.
         degree: u8,
     },
-    /// Each receiver passes it on to one neighbour.
+    /// Each receiver forwards it to one neighbour.
     Walk,
 }
 
-/// The messages between processes.
+/// The messages between nodes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Message<P: Peer> {
     /// Asks for matches.
     Query {
-        /// The name of the query.
+        /// The id of the query.
         id: Id<P>,
-        /// How many hops are left, including this one; at least 1.
+        /// The TTL: the remaining hops, including this one; at least 1.
         left: u8,
         /// The number of the ring, from 0.
         ring: u8,
-        /// How it spreads.
+        /// How it is forwarded.
         way: Way,
         /// The search text.
         text: Bytes,
     },
     /// Returns matches.
     Hit {
-        /// The name of the query.
+        /// The id of the query.
         id: Id<P>,
-        /// The process that has the results.
+        /// The node that has the results.
         server: P,
         /// How many hops the hit has taken, including this one.
         hops: u8,

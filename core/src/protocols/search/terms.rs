@@ -9,78 +9,78 @@ use crate::protocols::search::message::{MAX_QUERY, MAX_RESULTS, Way};
 use crate::rumor::Id;
 use crate::{Peer, Ticks};
 
-/// The limits of searches. All processes of a group use the same settings.
+/// The limits of searches. All nodes of a cluster use the same settings.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Settings {
     /// The length of a period.
     pub period: Ticks,
     /// For how many periods a query is remembered, and a search waits for hits; at least 1.
     pub patience: u8,
-    /// The most neighbours to which a query is passed on.
+    /// The maximum fanout of a query.
     pub degree: u8,
-    /// The most hops of a query that floods.
+    /// The maximum TTL of a flood.
     pub max_ttl: u8,
-    /// The most hops of a query that walks.
+    /// The maximum length of a walk, in hops.
     pub max_hops: u8,
-    /// The most searches that this process runs at the same time.
+    /// The maximum number of concurrent searches of this node.
     pub own: u8,
-    /// The most servers that one search reports.
+    /// The maximum number of responders that one search reports.
     pub servers: u16,
-    /// The most queries of other processes that are remembered.
+    /// The maximum number of queries of other nodes that are remembered.
     pub carried: u16,
-    /// The most new queries from one neighbour in a period.
+    /// The rate limit: new queries per neighbour and period.
     pub from_one: u8,
-    /// The most results of one query that are passed on.
+    /// The maximum number of results that are forwarded per query.
     pub results: u16,
 }
 
-/// The most hops of a query that walks.
+/// The maximum length of a walk, in hops.
 ///
-/// Our choice: with the way back this is the length of the longest walk of
-/// [the overlay](crate::stacks::overlay::Settings::keeping).
+/// Our choice: with the return path, this is the length of the longest walk of [the
+/// overlay](crate::stacks::overlay::Settings::keeping).
 const FARTHEST_WALK: u8 = 32;
 
-/// The most hops of a query that floods.
+/// The maximum TTL of a flood.
 ///
-/// Our choice: more than the seven of the paper. So a cheap flood, with three neighbours each, can
-/// reach a million processes: 3^13 are more.
+/// Our choice: more than the paper's seven, so that a cheap flood with a fanout of three can reach
+/// a million nodes (3^13 is more).
 const FARTHEST_FLOOD: u8 = 16;
 
-/// The most neighbours to which a query is passed on.
+/// The maximum fanout of a query.
 ///
 /// Our choice: more than the seven of the paper, for searches that must be more reliable. If
 /// neighbours are uniform and nothing is lost, an unlimited flood to `d` neighbours misses a given
-/// process of a large group with a probability of about e^-d.
+/// node of a large cluster with a probability of about e^-d.
 const WIDEST: u8 = 16;
 
 /// For how many periods a query is remembered.
 ///
-/// Our choice: a walk and its way back are 64 hops, and a period has time for eight of them. The
-/// overlay requires that a period is several times as long as an answer takes.
+/// Our choice: a walk and its return path are 64 hops, and a period has time for eight of them. The
+/// overlay requires a period of several round trips.
 const PATIENCE: u8 = 8;
 
-/// The most searches that this process runs at the same time.
+/// The maximum number of concurrent searches of this node.
 ///
 /// Our choice: a person runs one or two.
 const OWN: u8 = 4;
 
-/// The most new queries from one neighbour in a period.
+/// The rate limit: new queries per neighbour and period.
 ///
-/// Our choice: a neighbour may start all of its own searches at once, and pass on as many of other
-/// processes.
+/// Our choice: a neighbour may start all of its own searches at once, and forward as many of other
+/// nodes.
 const FROM_ONE: u8 = 2 * OWN;
 
-/// The most servers that one search reports.
+/// The maximum number of responders that one search reports.
 ///
 /// Our choice: more than a person reads.
 const SERVERS: u16 = 256;
 
 impl Settings {
-    /// Searches over a view of `view` neighbours. A period must be several times as long as an
-    /// answer takes; the period of the overlay is suitable.
+    /// The default settings for a view of `view` neighbours. `period` must be several round trips
+    /// long; the period of the overlay is suitable.
     ///
     /// The limits allow each neighbour to send as many queries as it may, and all results of a
-    /// query to pass through this process.
+    /// query to pass through this node.
     #[must_use]
     pub fn over(view: u32, period: Ticks) -> Self {
         let periods = u32::from(PATIENCE) + 1;
@@ -100,29 +100,30 @@ impl Settings {
     }
 }
 
-/// How a search spreads.
+/// The search strategy.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Mode {
-    /// Asks all processes within a number of hops.
+    /// Flooding: asks all nodes within the TTL.
     Flood {
         /// The number of hops.
         ttl: u8,
-        /// To how many neighbours each process passes the query on.
+        /// The fanout.
         degree: u8,
     },
-    /// Floods with a few hops first, and with more if too little was found.
+    /// Expanding rings: floods with a small TTL first, and with a larger one if too little was
+    /// found.
     Rings {
-        /// The number of hops of the first ring.
+        /// The TTL of the first ring.
         first: u8,
         /// How many hops each further ring adds.
         step: u8,
-        /// The most hops.
+        /// The maximum TTL.
         last: u8,
-        /// To how many neighbours each process passes the query on.
+        /// The fanout.
         degree: u8,
         /// How many periods pass between two rings.
         wait: u8,
-        /// The number of servers that is enough. No further ring is searched then.
+        /// The number of responders at which the search stops expanding.
         enough: u16,
     },
     /// Sends a few copies of the query on random walks.
@@ -149,7 +150,7 @@ impl Mode {
         }
     }
 
-    /// To how many neighbours the origin sends the query.
+    /// The number of neighbours to which the origin sends the query.
     #[must_use]
     pub fn copies(self) -> u8 {
         match self {
@@ -159,7 +160,7 @@ impl Mode {
         }
     }
 
-    /// How its queries spread.
+    /// How its queries are forwarded.
     #[must_use]
     pub fn way(self) -> Way {
         match self {
@@ -182,9 +183,9 @@ pub enum Request<P: Peer> {
         /// How the search spreads.
         mode: Mode,
     },
-    /// Answers a [`Notice::Asked`]: this process has matches.
+    /// Answers a [`Notice::Asked`]: this node has matches.
     Matches {
-        /// The name of the query.
+        /// The id of the query.
         id: Id<P>,
         /// The matches: at most [`MAX_RESULTS`], of at most [`MAX_RESULT`](super::MAX_RESULT) bytes
         /// each.
@@ -192,30 +193,30 @@ pub enum Request<P: Peer> {
     },
 }
 
-/// What the layer reports or asks for.
+/// The notices of this layer, some of which ask for a response.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Notice<P: Peer> {
-    /// Another process searches for this text. The application answers with [`Request::Matches`] if
-    /// it has matches. Each query is reported once.
+    /// Another node searches for this text. The application answers with [`Request::Matches`] if it
+    /// has matches. Each query is reported once.
     Asked {
-        /// The name of the query.
+        /// The id of the query.
         id: Id<P>,
         /// The search text.
         text: Bytes,
     },
-    /// A search of this process has found results.
+    /// A search of this node has found results.
     Hit {
         /// The tag of its request.
         tag: u8,
-        /// The process that has the results.
+        /// The node that has the results.
         server: P,
         /// How many hops the hit took: the length of the query's path.
         hops: u8,
         /// The results.
         results: Vec<Bytes>,
     },
-    /// A search of this process has ended.
+    /// A search of this node has ended.
     Ended {
         /// The tag of its request.
         tag: u8,
@@ -232,12 +233,12 @@ pub enum Notice<P: Peer> {
     /// Results were not sent: there are too many, they are too long, or the query is no longer
     /// remembered.
     LeftOut {
-        /// The name of the query.
+        /// The id of the query.
         id: Id<P>,
         /// How many results.
         results: u32,
     },
-    /// A message was refused.
+    /// A message was rejected.
     Refused {
         /// The sender.
         from: P,
@@ -249,7 +250,7 @@ pub enum Notice<P: Peer> {
 /// Why a search was not started.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Failure {
-    /// The number of hops or neighbours is 0 or too great.
+    /// The TTL or the fanout is 0, or exceeds its limit.
     #[error("a search goes to at least 1 neighbour and 1 hop, and no farther than is allowed")]
     Reach,
     /// The query is too long.
@@ -258,24 +259,24 @@ pub enum Failure {
     /// The view is empty.
     #[error("there is no neighbour to begin with")]
     NoNeighbor,
-    /// This process has as many searches running as allowed, or one with the same tag.
+    /// The limit on concurrent searches is reached, or a search with the same tag is running.
     #[error("too many searches are on their way, or one with this tag; wait for one to end")]
     TooMany,
 }
 
-/// Why a message is refused.
+/// Why a message is rejected.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
-    /// The number of hops is 0 or too great.
+    /// The hop count is 0, or exceeds its limit.
     #[error("a query or a hit takes from 1 to as many hops as are allowed")]
     Hops,
     /// The neighbour has sent too many new queries in this period.
     #[error("too many queries of one neighbour in a period")]
     Flooding,
-    /// As many queries are remembered as allowed.
+    /// The table of queries is full ([`Settings::carried`]).
     #[error("there is no room for another query")]
     NoRoom,
-    /// The query of the hit is not remembered.
+    /// The hit matches no remembered query.
     #[error("no query awaits this hit")]
     Unasked,
     /// This server was already reported.
@@ -284,7 +285,7 @@ pub enum Refusal {
     /// The hit has no results, or exceeds the number of results or servers.
     #[error("too many results, or none")]
     Results,
-    /// The origin or the server is a contact, or an unusable address.
+    /// The origin or the responder has no epoch, or an unusable address.
     #[error("the origin or the server is no process")]
     NamesNobody,
 }
