@@ -130,19 +130,19 @@ pub enum Notice<P: Peer> {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
     /// The reply matches no outstanding exchange.
-    #[error("no exchange awaits this answer")]
+    #[error("unsolicited or late shuffle reply")]
     Unasked,
     /// An entry names the receiver. A correct sender leaves it out.
-    #[error("an entry names the receiver")]
+    #[error("a shuffle entry names the receiver")]
     NamesReceiver,
     /// The message contains another entry for the same address, in any epoch.
-    #[error("an entry repeats another")]
+    #[error("duplicate shuffle entry")]
     Repeated,
     /// An entry has no epoch, or an unusable address.
-    #[error("an entry names no process")]
+    #[error("a shuffle entry is not a valid peer")]
     NamesNobody,
     /// A later epoch of the sender is known: it has restarted since.
-    #[error("a later life of the sender is known")]
+    #[error("stale message: the sender has restarted since")]
     EarlierLife,
 }
 

@@ -152,16 +152,16 @@ pub enum Notice<P: Peer> {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Failure {
     /// The number of hops is 0 or exceeds [`Settings::max_distance`].
-    #[error("a walk takes from 1 to `max_distance` hops")]
+    #[error("invalid walk length; use 1 to `max_distance` hops")]
     Distance,
     /// The view is empty.
-    #[error("there is no neighbour to begin with")]
+    #[error("this node has no neighbours; wait until it has joined a cluster")]
     NoNeighbor,
     /// The limit on concurrent walks is reached.
-    #[error("too many walks are on their way; wait for one to end")]
+    #[error("too many walks are in progress; wait for one to end")]
     TooMany,
     /// No report arrived in time.
-    #[error("its end has not reported in time")]
+    #[error("the walk timed out")]
     Lost,
 }
 
@@ -169,19 +169,19 @@ pub enum Failure {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
     /// The walk has no hop left, or more than allowed.
-    #[error("a walk has from 1 to `max_distance` hops left")]
+    #[error("the hop count of a walk is out of range")]
     Distance,
     /// The path is too long.
-    #[error("the path is longer than is allowed")]
+    #[error("the path of a walk is too long")]
     Path,
     /// Too many hops wait for an acknowledgement.
-    #[error("there is no room for another walk")]
+    #[error("too many unacknowledged walks")]
     NoRoom,
     /// The reply matches no outstanding message.
-    #[error("no message awaits this answer")]
+    #[error("unsolicited or late reply to a walk")]
     Unasked,
     /// The origin, or a node on the path, has no epoch or an unusable address.
-    #[error("the origin or the path names no process")]
+    #[error("the origin or the path of a walk contains an invalid peer")]
     NamesNobody,
 }
 

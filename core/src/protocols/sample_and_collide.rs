@@ -93,10 +93,10 @@ pub enum Notice {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Failure {
     /// Another estimate is in progress.
-    #[error("an estimate is being made; wait for it")]
+    #[error("a size estimate is already in progress; wait for its result")]
     Busy,
     /// Too many walks have failed.
-    #[error("too many walks have failed")]
+    #[error("too many random walks have failed")]
     Walks,
 }
 

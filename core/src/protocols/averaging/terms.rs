@@ -123,22 +123,22 @@ pub struct Averaged {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
     /// The reply matches no outstanding exchange.
-    #[error("no exchange awaits this answer")]
+    #[error("unsolicited or late averaging reply")]
     Unasked,
     /// The epoch or the round is out of range.
-    #[error("an epoch or a round beyond those that there are")]
+    #[error("averaging epoch or round out of range")]
     Time,
     /// The state is invalid: a mean outside its bounds, a share above the unit, too many counts, or
     /// a count that is repeated or beyond the cut.
-    #[error("the values that it holds are impossible")]
+    #[error("invalid averaging state")]
     Held,
     /// The leader of a count has no epoch, or an unusable address.
-    #[error("the leader of a count is no process")]
+    #[error("the leader of a count is not a valid peer")]
     NamesNobody,
     /// The table of exchanges is full ([`Settings::met`]).
-    #[error("there is no room for another exchange")]
+    #[error("too many averaging exchanges in this epoch")]
     NoRoom,
     /// It duplicates an old exchange, whose reply is no longer cached.
-    #[error("its answer was given long ago and is not kept")]
+    #[error("duplicate averaging exchange whose cached reply has expired")]
     TooLate,
 }

@@ -31,7 +31,7 @@ pub enum BadProfile {
         length: usize,
     },
     /// A tag key is empty or contains `=`, or the name or a tag contains a line break.
-    #[error("a key is empty or contains `=`, or a text contains a line break")]
+    #[error("a tag key is empty or contains `=`, or the name or a tag contains a line break")]
     Unreadable,
     /// Two tags have the same key.
     #[error("two tags have the same key")]

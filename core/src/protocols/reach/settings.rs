@@ -191,7 +191,8 @@ pub enum Notice<P: Peer> {
 pub enum Refusal {
     /// The requirement cannot be confirmed, because too few members can be asked.
     #[error(
-        "this cannot be proven with the members that can be asked; a share of {} with a doubt of {} can",
+        "too few members can be asked to confirm this delivery requirement; the nearest feasible one \
+         is a share of {} with an error probability of {}",
         f64::from(nearest.share), f64::from(nearest.doubt)
     )]
     Infeasible {
@@ -209,7 +210,7 @@ pub enum Refusal {
     #[error(transparent)]
     TooLong(PayloadTooLong),
     /// Backpressure: earlier messages are still being sent or tracked.
-    #[error("there is no room for another message yet; send it again later")]
+    #[error("too many messages are in flight; send it again later")]
     NoRoom,
 }
 

@@ -251,16 +251,16 @@ pub enum Notice<P: Peer> {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Failure {
     /// The TTL or the fanout is 0, or exceeds its limit.
-    #[error("a search goes to at least 1 neighbour and 1 hop, and no farther than is allowed")]
+    #[error("the TTL or the fanout is out of range; use values from 1 to the configured limits")]
     Reach,
     /// The query is too long.
-    #[error("a query has at most {MAX_QUERY} bytes")]
+    #[error("the query is too long; the limit is {MAX_QUERY} bytes")]
     TooLong,
     /// The view is empty.
-    #[error("there is no neighbour to begin with")]
+    #[error("this node has no neighbours; wait until it has joined a cluster")]
     NoNeighbor,
     /// The limit on concurrent searches is reached, or a search with the same tag is running.
-    #[error("too many searches are on their way, or one with this tag; wait for one to end")]
+    #[error("too many searches are in progress, or this tag is in use; wait for one to end")]
     TooMany,
 }
 
@@ -268,24 +268,24 @@ pub enum Failure {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
     /// The hop count is 0, or exceeds its limit.
-    #[error("a query or a hit takes from 1 to as many hops as are allowed")]
+    #[error("the hop count of a query or hit is out of range")]
     Hops,
     /// The neighbour has sent too many new queries in this period.
-    #[error("too many queries of one neighbour in a period")]
+    #[error("a neighbour has exceeded the query rate limit")]
     Flooding,
     /// The table of queries is full ([`Settings::carried`]).
-    #[error("there is no room for another query")]
+    #[error("the query table is full")]
     NoRoom,
     /// The hit matches no remembered query.
-    #[error("no query awaits this hit")]
+    #[error("hit for an unknown or expired query")]
     Unasked,
     /// This server was already reported.
-    #[error("this server was heard of")]
+    #[error("duplicate hit from the same responder")]
     Repeated,
     /// The hit has no results, or exceeds the number of results or servers.
-    #[error("too many results, or none")]
+    #[error("a hit is empty, or exceeds the limit on results")]
     Results,
     /// The origin or the responder has no epoch, or an unusable address.
-    #[error("the origin or the server is no process")]
+    #[error("the origin or the responder is not a valid peer")]
     NamesNobody,
 }
