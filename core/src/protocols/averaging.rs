@@ -422,7 +422,7 @@ impl<P: Peer> Averaging<P> {
 
 /// The node's state before an exchange, or `None` if it declines; and whether the message was
 /// accepted.
-type Said<P> = (Option<Held<P>>, Result<(), Refusal>);
+type Response<P> = (Option<Held<P>>, Result<(), Refusal>);
 
 impl<P: Peer> Part<P> {
     /// Replies to another node's exchange. A duplicate gets the same reply, and does not count
@@ -432,7 +432,7 @@ impl<P: Peer> Part<P> {
         met: (P, u32),
         theirs: &Held<P>,
         settings: &Settings,
-    ) -> Result<Said<P>, Refusal> {
+    ) -> Result<Response<P>, Refusal> {
         if let Some(kept) = self.kept.iter().find(|kept| kept.met == met) {
             return Ok((kept.answer.clone(), Ok(())));
         }

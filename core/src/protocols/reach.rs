@@ -67,7 +67,7 @@ pub use crate::protocols::reach::settings::{Among, Message, Notice, Refusal, Req
 pub const MOST_OF_SAMPLE: Millionths = Millionths(900_000);
 
 /// The error probability of the nearest feasible requirement, if one with certainty is infeasible.
-const LITTLE_DOUBT: Millionths = Millionths(1000);
+const FALLBACK_ERROR_PROBABILITY: Millionths = Millionths(1000);
 
 /// The confirmation protocol: collects acknowledgements for this node's messages, and acknowledges
 /// those of others.
@@ -219,7 +219,8 @@ impl<P: Peer> Prover<P> {
         let allowed = !is_sample || goal.share <= MOST_OF_SAMPLE;
         let shown = question(others, needed - own.min(needed), goal.doubt.into(), silence, most);
         let Some(Question { asked, silent }) = shown.filter(|_| allowed) else {
-            let doubt = if goal.doubt > Millionths::ZERO { goal.doubt } else { LITTLE_DOUBT };
+            let doubt =
+                if goal.doubt > Millionths::ZERO { goal.doubt } else { FALLBACK_ERROR_PROBABILITY };
             let shown = own + most_shown(others, doubt.into(), silence, most);
             let share = (u64::from(shown) * u64::from(Millionths::ONE.0) / u64::from(size)) as u32;
             let most = if is_sample { MOST_OF_SAMPLE } else { Millionths::ONE };

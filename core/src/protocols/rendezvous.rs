@@ -36,7 +36,7 @@ const PAUSE: u32 = 4;
 const CALLS: u32 = 8;
 
 /// The number of unanswered calls after which a seed is reported as silent.
-const PATIENCE: u8 = 3;
+const SILENT_AFTER_CALLS: u8 = 3;
 
 /// Merges overlays by calling this node's seeds, and answers the calls of others.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -169,7 +169,7 @@ impl<P: Peer> Rendezvous<P> {
                 *calls = None;
                 continue;
             }
-            if calls.take_if(|calls| *calls >= PATIENCE).is_some() {
+            if calls.take_if(|calls| *calls >= SILENT_AFTER_CALLS).is_some() {
                 context.notify(Notice::Silent(*peer));
             }
             *pause = self.longest.min(*pause);

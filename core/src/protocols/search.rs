@@ -333,7 +333,7 @@ impl<P: Peer> Search<P> {
         results.retain(|result| result.len() <= MAX_RESULT);
         results.truncate(MAX_RESULTS);
         let mut sent = 0;
-        if let Ok(back) = self.way_back(id, &results) {
+        if let Ok(back) = self.reverse_hop(id, &results) {
             sent = results.len();
             context.send(Message::Hit { id, server: context.me(), hops: 1, results }, &[back]);
         }
@@ -363,13 +363,13 @@ impl<P: Peer> Search<P> {
         if hops == most_hops {
             return Err(Refusal::Hops);
         }
-        let back = self.way_back(id, &results)?;
+        let back = self.reverse_hop(id, &results)?;
         context.send(Message::Hit { id, server, hops: hops + 1, results }, &[back]);
         Ok(())
     }
 
     /// The next hop on the reverse path. Counts the results against the query's limit.
-    fn way_back(&mut self, id: Id<P>, results: &[Bytes]) -> Result<P, Refusal> {
+    fn reverse_hop(&mut self, id: Id<P>, results: &[Bytes]) -> Result<P, Refusal> {
         let received = self.received.iter_mut().find(|received| received.id == id);
         let received = received.ok_or(Refusal::Unasked)?;
         let sum = received.results.saturating_add(results.len() as u16);

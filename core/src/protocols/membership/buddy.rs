@@ -19,7 +19,7 @@ impl<P: Peer> Membership<P> {
     /// The record that `peer` should refute, if it is not alive in the list. The record may be of a
     /// later epoch of its address. If only an earlier epoch is listed, `peer` counts as unknown:
     /// another layer has heard from it first.
-    pub(super) fn doubt(&self, peer: &P) -> Option<Record<P>> {
+    pub(super) fn record_to_refute(&self, peer: &P) -> Option<Record<P>> {
         if peer.is_contact() || self.is_full && !self.members.is_live(peer) {
             return None;
         }

@@ -21,8 +21,8 @@ impl<P: Peer> Membership<P> {
         to: P,
         mut records: Vec<Record<P>>,
     ) {
-        if let Some(doubt) = self.doubt(&to) {
-            records.insert(0, doubt);
+        if let Some(record) = self.record_to_refute(&to) {
+            records.insert(0, record);
         }
         let mut room = self.settings.room();
         let mut fits = |record: &Record<P>| {
@@ -65,7 +65,7 @@ impl<P: Peer> Membership<P> {
     pub(super) fn send_piece(&mut self, context: &mut Context<'_, P, Self>, at: u32, to: P) {
         let me = context.me();
         let mut records = self.introduction(&me);
-        records.extend(self.doubt(&to));
+        records.extend(self.record_to_refute(&to));
         let used: usize = records.iter().map(Record::length).sum();
         let mut room = self.settings.room().saturating_sub(used);
         let mut next = at;

@@ -38,42 +38,42 @@ pub struct Settings {
 ///
 /// Our choice: with the return path, this is the length of the longest walk of [the
 /// overlay](crate::stacks::overlay::Settings::keeping).
-const FARTHEST_WALK: u8 = 32;
+const MAX_WALK_HOPS: u8 = 32;
 
 /// The maximum TTL of a flood.
 ///
 /// Our choice: more than the paper's seven, so that a cheap flood with a fanout of three can reach
 /// a million nodes (3^13 is more).
-const FARTHEST_FLOOD: u8 = 16;
+const MAX_TTL: u8 = 16;
 
 /// The maximum fanout of a query.
 ///
 /// Our choice: more than the seven of the paper, for searches that must be more reliable. If
 /// neighbours are uniform and nothing is lost, an unlimited flood to `d` neighbours misses a given
 /// node of a large cluster with a probability of about e^-d.
-const WIDEST: u8 = 16;
+const MAX_QUERY_FANOUT: u8 = 16;
 
 /// For how many periods a query is remembered.
 ///
 /// Our choice: a walk and its return path are 64 hops, and a period has time for eight of them. The
 /// overlay requires a period of several round trips.
-const PATIENCE: u8 = 8;
+const QUERY_LIFETIME: u8 = 8;
 
 /// The maximum number of concurrent searches of this node.
 ///
 /// Our choice: a person runs one or two.
-const OWN: u8 = 4;
+const MAX_SEARCHES: u8 = 4;
 
 /// The rate limit: new queries per neighbour and period.
 ///
 /// Our choice: a neighbour may start all of its own searches at once, and forward as many of other
 /// nodes.
-const FROM_ONE: u8 = 2 * OWN;
+const QUERY_RATE_LIMIT: u8 = 2 * MAX_SEARCHES;
 
 /// The maximum number of responders that one search reports.
 ///
 /// Our choice: more than a person reads.
-const SERVERS: u16 = 256;
+const MAX_RESPONDERS: u16 = 256;
 
 impl Settings {
     /// The default settings for a view of `view` neighbours. `period` must be several round trips
@@ -83,19 +83,19 @@ impl Settings {
     /// query to pass through this node.
     #[must_use]
     pub fn over(view: u32, period: Ticks) -> Self {
-        let periods = u32::from(PATIENCE) + 1;
-        let carried = view.saturating_mul(u32::from(FROM_ONE) * periods);
+        let periods = u32::from(QUERY_LIFETIME) + 1;
+        let carried = view.saturating_mul(u32::from(QUERY_RATE_LIMIT) * periods);
         Self {
             period,
-            patience: PATIENCE,
-            degree: WIDEST,
-            max_ttl: FARTHEST_FLOOD,
-            max_hops: FARTHEST_WALK,
-            own: OWN,
-            servers: SERVERS,
+            patience: QUERY_LIFETIME,
+            degree: MAX_QUERY_FANOUT,
+            max_ttl: MAX_TTL,
+            max_hops: MAX_WALK_HOPS,
+            own: MAX_SEARCHES,
+            servers: MAX_RESPONDERS,
             carried: u16::try_from(carried).unwrap_or(u16::MAX),
-            from_one: FROM_ONE,
-            results: SERVERS * MAX_RESULTS as u16,
+            from_one: QUERY_RATE_LIMIT,
+            results: MAX_RESPONDERS * MAX_RESULTS as u16,
         }
     }
 }
