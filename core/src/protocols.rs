@@ -11,8 +11,8 @@
 //! | key rotation | [`key_rotation`] |
 //! | classic gossip, which the node does not run | [`renyi_erdos`], [`periodic_gossip`] |
 //!
-//! Each module begins with its pseudo-code, and says where it departs from its source. "Algorithm
-//! N" refers to the listings of *the paper*: "The Art of Programming Gossip-based Systems" (Eugster,
+//! Each module begins with its pseudo-code, and says where it departs from its source. Numbered
+//! algorithms are those of *the paper*: "The Art of Programming Gossip-based Systems" (Eugster,
 //! Felber and Le Fessant, 2007).
 
 pub mod adoption;

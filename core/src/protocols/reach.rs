@@ -4,7 +4,7 @@
 //! ```text
 //!  1: function Send(message, members, requirement)
 //!  2:   asked ← a random subset of the members         ▷ Drawn once: no member is ever added
-//!  3:   number ← Broadcast(message, key)               ▷ If all are asked, the key requests an ack
+//!  3:   number ← Broadcast(message, key)               ▷ The key requests acks, if all are asked
 //!  4: every tick, while a message is tracked
 //!  5:   send(ASK, key, number) to the asked members that have not acknowledged,
 //!  6:     again after a period, and later less often

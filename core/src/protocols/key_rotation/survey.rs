@@ -33,7 +33,8 @@ pub enum Progress {
     Lacks,
     /// It accepts the key, and encrypts with another one.
     Accepts,
-    /// It encrypts with the key, and would not do so after a restart, because it cannot store its keys.
+    /// It encrypts with the key, and would not do so after a restart, because it cannot store its
+    /// keys.
     Uses,
     /// It would also do so after a restart, and accepts other keys, too.
     Stores,

@@ -4,8 +4,8 @@
 //! ```text
 //! function Compare(q, digest, records)         ▷ With each message from q
 //!   if digest ≠ Digest(list) then
-//!     if the last copy was long ago, and q was unknown, or neither node has updates queued, or p has
-//!       more than a message can hold, then send(ASK, 0) to q
+//!     if the last copy was long ago, and q was unknown, or neither node has updates queued, or p
+//!       has more than a message can hold, then send(ASK, 0) to q
 //! function Ask(q, at)                          ▷ Receive a request from q
 //!   send(PIECE, at, next, list[at..next]) to q
 //! function Piece(q, at, next, records)

@@ -191,8 +191,8 @@ pub enum Notice<P: Peer> {
 pub enum Refusal {
     /// The requirement cannot be confirmed, because too few members can be asked.
     #[error(
-        "too few members can be asked to confirm this delivery requirement; the nearest feasible one \
-         is a share of {} with an error probability of {}",
+        "too few members can be asked to confirm this delivery requirement; the nearest feasible \
+         one is a share of {} with an error probability of {}",
         f64::from(nearest.share), f64::from(nearest.doubt)
     )]
     Infeasible {
