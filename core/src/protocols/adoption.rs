@@ -97,19 +97,19 @@ pub enum Notice<P: Peer> {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
     /// The sender was not asked for adoption.
-    #[error("unsolicited adoption reply")]
+    #[error("this process did not ask it for adoption")]
     Unasked,
     /// The sender claims to be the local node, in this or an earlier epoch.
-    #[error("the sender claims this node's own address")]
+    #[error("it speaks in the name of this process")]
     Oneself,
     /// The view has a capacity of 0.
-    #[error("the view has no free slot")]
+    #[error("the view has no room")]
     NoRoom,
     /// A later epoch of the sender is known: it has restarted since.
-    #[error("stale message: the sender has restarted since")]
+    #[error("a later life of the sender is known")]
     EarlierLife,
     /// The offered neighbour has no epoch, or an unusable address.
-    #[error("the offered neighbour is not a valid peer")]
+    #[error("the neighbour that it gives is no process")]
     NamesNobody,
 }
 

@@ -130,19 +130,19 @@ pub enum Notice<P: Peer> {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
     /// The reply matches no outstanding exchange.
-    #[error("unsolicited or late shuffle reply")]
+    #[error("no exchange awaits this answer")]
     Unasked,
     /// An entry names the receiver. A correct sender leaves it out.
-    #[error("a shuffle entry names the receiver")]
+    #[error("an entry names the receiver")]
     NamesReceiver,
     /// The message contains another entry for the same address, in any epoch.
-    #[error("duplicate shuffle entry")]
+    #[error("an entry repeats another")]
     Repeated,
     /// An entry has no epoch, or an unusable address.
-    #[error("a shuffle entry is not a valid peer")]
+    #[error("an entry names no process")]
     NamesNobody,
     /// A later epoch of the sender is known: it has restarted since.
-    #[error("stale message: the sender has restarted since")]
+    #[error("a later life of the sender is known")]
     EarlierLife,
 }
 

@@ -166,20 +166,20 @@ pub enum Notice<P: Peer> {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
     /// The pong matches no outstanding ping.
-    #[error("unsolicited or late ping reply")]
+    #[error("no ping awaits this answer")]
     Unasked,
     /// The sender is leaving, but is not a neighbour and has not pinged this node.
-    #[error("leave message from a node that is not a neighbour")]
+    #[error("it leaves, but it is no neighbour")]
     NoNeighbor,
     /// More nodes ping this one than [`Settings::watchers`]. They get a pong, but are not notified
     /// when it leaves.
-    #[error("too many nodes ping this one")]
+    #[error("too many processes ping this one")]
     TooManyWatchers,
     /// A later epoch of the sender is known: it has restarted since.
-    #[error("stale message: the sender has restarted since")]
+    #[error("a later life of the sender is known")]
     EarlierLife,
     /// The replacement that a leaving node names has no epoch, or an unusable address.
-    #[error("the replacement neighbour is not a valid peer")]
+    #[error("the replacement is no process")]
     NamesNobody,
 }
 

@@ -169,19 +169,19 @@ pub enum Failure {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
     /// The walk has no hop left, or more than allowed.
-    #[error("the hop count of a walk is out of range")]
+    #[error("a walk has from 1 to `max_distance` hops left")]
     Distance,
     /// The path is too long.
-    #[error("the path of a walk is too long")]
+    #[error("the path is longer than is allowed")]
     Path,
     /// Too many hops wait for an acknowledgement.
-    #[error("too many unacknowledged walks")]
+    #[error("there is no room for another walk")]
     NoRoom,
     /// The reply matches no outstanding message.
-    #[error("unsolicited or late reply to a walk")]
+    #[error("no message awaits this answer")]
     Unasked,
     /// The origin, or a node on the path, has no epoch or an unusable address.
-    #[error("the origin or the path of a walk contains an invalid peer")]
+    #[error("the origin or the path names no process")]
     NamesNobody,
 }
 

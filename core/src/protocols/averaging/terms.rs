@@ -123,22 +123,22 @@ pub struct Averaged {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
     /// The reply matches no outstanding exchange.
-    #[error("unsolicited or late averaging reply")]
+    #[error("no exchange awaits this answer")]
     Unasked,
     /// The epoch or the round is out of range.
-    #[error("averaging epoch or round out of range")]
+    #[error("an epoch or a round beyond those that there are")]
     Time,
     /// The state is invalid: a mean outside its bounds, a share above the unit, too many counts, or
     /// a count that is repeated or beyond the cut.
-    #[error("invalid averaging state")]
+    #[error("the values that it holds are impossible")]
     Held,
     /// The leader of a count has no epoch, or an unusable address.
-    #[error("the leader of a count is not a valid peer")]
+    #[error("the leader of a count is no process")]
     NamesNobody,
     /// The table of exchanges is full ([`Settings::met`]).
-    #[error("too many averaging exchanges in this epoch")]
+    #[error("there is no room for another exchange")]
     NoRoom,
     /// It duplicates an old exchange, whose reply is no longer cached.
-    #[error("duplicate averaging exchange whose cached reply has expired")]
+    #[error("its answer was given long ago and is not kept")]
     TooLate,
 }

@@ -268,24 +268,24 @@ pub enum Failure {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize, thiserror::Error)]
 pub enum Refusal {
     /// The hop count is 0, or exceeds its limit.
-    #[error("the hop count of a query or hit is out of range")]
+    #[error("a query or a hit takes from 1 to as many hops as are allowed")]
     Hops,
     /// The neighbour has sent too many new queries in this period.
-    #[error("a neighbour has exceeded the query rate limit")]
+    #[error("too many queries of one neighbour in a period")]
     Flooding,
     /// The table of queries is full ([`Settings::carried`]).
-    #[error("the query table is full")]
+    #[error("there is no room for another query")]
     NoRoom,
     /// The hit matches no remembered query.
-    #[error("hit for an unknown or expired query")]
+    #[error("no query awaits this hit")]
     Unasked,
     /// This server was already reported.
-    #[error("duplicate hit from the same responder")]
+    #[error("this server was heard of")]
     Repeated,
     /// The hit has no results, or exceeds the number of results or servers.
-    #[error("a hit is empty, or exceeds the limit on results")]
+    #[error("too many results, or none")]
     Results,
     /// The origin or the responder has no epoch, or an unusable address.
-    #[error("the origin or the responder is not a valid peer")]
+    #[error("the origin or the server is no process")]
     NamesNobody,
 }
