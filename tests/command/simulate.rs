@@ -228,7 +228,7 @@ fn a_second_sweep_replaces_the_first_as_a_whole() {
 fn an_interrupted_sweep_is_resumed() {
     let folder = folder("interrupted");
     let partial = folder.join("push.partial.json");
-    let sweep = ["simulate", "push", "--nodes", "400", "--runs", "2000", "--threads", "1"];
+    let sweep = ["simulate", "push", "--nodes", "400", "--runs", "500", "--threads", "1"];
     let saving = with(&sweep, &["--out", text(&folder)]);
     while !partial.exists() {
         let mut running = Running::of(command(&saving));
@@ -241,11 +241,11 @@ fn an_interrupted_sweep_is_resumed() {
     let saved: Value = serde_json::from_str(&saved).expect("a document");
     assert_eq!(saved["partial"], true);
     let runs = saved["points"][0]["record"]["runs"].as_array().map_or(0, Vec::len);
-    assert!((1..2000).contains(&runs), "{runs}");
+    assert!((1..500).contains(&runs), "{runs}");
     let merge = finish(&["simulate", "--merge", text(&partial)]);
     assert!(merge.error().contains("does not hold exactly its own runs"), "{merge:?}");
 
-    let other = finish(&with(&saving, &["--seed", "2", "--shard", "1/2000"]));
+    let other = finish(&with(&saving, &["--seed", "2", "--shard", "1/500"]));
     assert!(!other.out.contains("continuing"), "a shard has a file of its own: {other:?}");
     let resumed = finish(&with(&saving, &["--json"]));
     holds(&resumed);

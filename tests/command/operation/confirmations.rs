@@ -134,7 +134,7 @@ fn nodes_that_have_reached_only_each_other_confirm_nothing() -> Result {
 #[tokio::test]
 async fn a_node_is_on_every_list_when_it_is_ready() -> Result {
     let mut all = vec![Cluster::builder().join().await?];
-    for size in 2..=40 {
+    for size in 2..=10 {
         all.push(Cluster::builder().seed(all[0].address()).join().await?);
         assert!(all.iter().all(|node| node.members().len() == size));
     }

@@ -1,4 +1,4 @@
-//! The table of known figures holds, and fails if the machines or the figures are changed.
+//! The table of known figures fails if the machines or the figures are changed.
 
 use std::num::NonZeroUsize;
 
@@ -21,16 +21,11 @@ fn quick_trials() -> Vec<Trial> {
     trials.filter(|trial| trial.quick.is_some()).collect()
 }
 
-/// With so many rows, a false alarm has a probability below 1 %; the seed is fixed.
+/// The test of `simulate --validate --quick` runs this table, with a fixed seed.
 #[test]
-fn the_quick_table_holds() {
-    let trials = quick_trials();
-    let rows: usize = trials.iter().map(|trial| trial.rows.len()).sum();
+fn a_false_alarm_of_the_quick_table_has_a_probability_below_one_percent() {
+    let rows: usize = quick_trials().iter().map(|trial| trial.rows.len()).sum();
     assert!(rows >= 20 && rows as f64 * MEAN_FAILS < 0.01, "{rows}");
-    for line in trials.iter().flat_map(lines) {
-        println!("{} {} {}: {} {}", line.id, line.setting, line.figure, line.known, line.ours);
-        assert!(line.holds, "{line:?}");
-    }
 }
 
 #[test]
