@@ -1,6 +1,6 @@
-//! Clusters of the node that ships, on a simulated network with delay, loss and a bottleneck.
+//! Clusters of real `Endpoint`s on a simulated network with delay, loss and a bottleneck.
 //!
-//! Time is simulated, and nodes take none of it. Deliveries are counted by the testbed, and not by the nodes.
+//! Time is simulated, and computation takes none. The testbed counts deliveries, not the nodes.
 
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
@@ -42,7 +42,7 @@ pub struct Bottleneck {
     pub queue: Duration,
 }
 
-/// What has happened since the last [`Testbed::reset`].
+/// The measurements since the last [`Testbed::reset`].
 #[derive(Clone, Debug, Default)]
 pub struct Record {
     /// The deliveries, and the messages that were reported as missed.
@@ -64,7 +64,7 @@ pub struct Record {
 }
 
 impl Record {
-    /// The latency that this share of the deliveries does not exceed.
+    /// The given quantile of the delivery latencies.
     pub fn latency(&mut self, share: f64) -> Duration {
         let rank = ((self.latencies.len() - 1) as f64 * share).ceil() as usize;
         *self.latencies.select_nth_unstable(rank).1
@@ -74,9 +74,9 @@ impl Record {
 /// A cluster, and its network.
 #[derive(Debug)]
 pub struct Testbed {
-    /// It may change at any time.
+    /// The network, which may be changed at any time.
     pub network: Network,
-    /// What has happened.
+    /// The measurements so far.
     pub record: Record,
     now: Duration,
     nodes: Vec<Node>,
@@ -184,13 +184,13 @@ impl Testbed {
         &self.nodes[node].endpoint
     }
 
-    /// Broadcasts a message as soon as the node takes it. One that has stopped takes none.
+    /// Broadcasts a message as soon as the node accepts it. A stopped node accepts none.
     pub fn send(&mut self, node: usize, payload: Bytes) {
         self.nodes[node].outbox.push_back(payload);
         self.turn(node);
     }
 
-    /// Stops a node without a word.
+    /// Stops a node without announcing it.
     pub fn crash(&mut self, node: usize) {
         self.nodes[node].is_running = false;
     }
@@ -207,7 +207,7 @@ impl Testbed {
         self.turn(node);
     }
 
-    /// How many messages a node has taken from its application.
+    /// How many messages a node has accepted from its application.
     #[must_use]
     pub fn sent(&self, node: usize) -> usize {
         self.nodes[node].sent.len()
@@ -242,7 +242,7 @@ impl Testbed {
         condition(self)
     }
 
-    /// Lets time pass.
+    /// Advances the simulation by this time.
     pub fn run_for(&mut self, time: Duration) {
         let end = self.now + time;
         while self.events.peek().is_some_and(|Reverse((at, ..))| *at <= end)

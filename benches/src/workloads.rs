@@ -1,4 +1,4 @@
-//! What the members of a [`Testbed`] send. All have the default `Config`.
+//! Workloads for a [`Testbed`]. All nodes have the default `Config`.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -23,7 +23,7 @@ pub fn local(size: usize, seed: u64) -> Testbed {
     Testbed::new(size, &Config::default(), LOCAL, seed)
 }
 
-/// Each of the senders sends `count` messages, one in each interval, in turns.
+/// Each sender sends `count` messages, one per interval, in turns.
 pub fn send(
     testbed: &mut Testbed,
     senders: Range<usize>,
@@ -51,8 +51,8 @@ pub fn finish(testbed: &mut Testbed) {
     );
 }
 
-/// Senders that have more than a link to node 0 can carry. Returns the testbed after 30 s, and the bits
-/// per second that node 0 has received of each.
+/// Saturates a bottleneck on the way to node 0. Returns the testbed after 30 s, and the bits per
+/// second that node 0 has received from each sender.
 #[must_use]
 pub fn saturate(senders: usize, link: Bottleneck, round_trip: Duration) -> (Testbed, Vec<f64>) {
     const SECONDS: f64 = 30.0;

@@ -9,9 +9,9 @@
 //! The machine acknowledges a message when it delivers it. So nothing is dropped after that point:
 //! a message that was acknowledged reaches the application.
 //!
-//! Applications that wait to send before they read on can block each other for ever. Each node in
-//! such a cycle is paused, has a blocked sender, and sees no event read. That ends with
-//! [`SendError::Deadlock`].
+//! Applications that wait for a send before they read on can block each other for ever. Each node
+//! in such a cycle is paused, has a blocked sender, and sees no event read. [`SendError::Deadlock`]
+//! breaks the cycle.
 
 use core::time::Duration;
 
@@ -26,7 +26,8 @@ pub(super) struct Backpressure {
     backlog: usize,
     /// When the senders stop waiting for this node.
     stalled_at: Option<Duration>,
-    /// Whether an event was read since the machine last heard of that, and when it may hear of it again.
+    /// Whether an event was read since the last such report to the machine, and when the next is
+    /// allowed.
     has_read: bool,
     next_renewal: Duration,
     /// When a blocked sender of this node counts as deadlocked, unless an event is read before.
@@ -95,7 +96,8 @@ impl Endpoint {
         }
     }
 
-    /// The senders wait for an application that is behind, as long as it reads. An overlay cannot tell them.
+    /// The senders wait for an application that is behind, as long as it reads. An overlay cannot
+    /// signal this.
     fn is_reading_slowly(&self) -> bool {
         let Backpressure { has_read, next_renewal, .. } = self.backpressure;
         self.metrics.paused && has_read && next_renewal <= self.now && self.config.overlay.is_none()

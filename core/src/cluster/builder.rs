@@ -58,8 +58,8 @@ impl EndpointBuilder {
         self
     }
 
-    /// Lets a [client](Config::client) copy the list of a seed that cannot vouch for it yet. This
-    /// suits a search; a confirmation may then overlook members.
+    /// Lets a [client](Config::client) copy the member list of a seed even if it may be incomplete.
+    /// This suits a search; a confirmation may then overlook members.
     pub fn trust_seeds(self) -> Self {
         Self { trust: Trust::Complete, ..self }
     }
@@ -118,7 +118,7 @@ impl EndpointBuilder {
             return Err(StartError::NoSeed);
         }
         let node = config.node(id, contacts())?;
-        // The draws may reveal these 64 bits. The other 192 remain secret.
+        // The random draws may reveal these 64 bits. The other 192 remain secret.
         let drawn = u64::from_le_bytes(*entropy.first_chunk().expect("it is longer"));
         let rng_seed = rng_seed.unwrap_or(drawn);
         let driver = DriverConfig {

@@ -69,7 +69,7 @@ impl Endpoint {
         Counts { live, known: live + missing(members).count() as u32, expected }
     }
 
-    /// An expected size says what the node would otherwise have to wait for.
+    /// With an expected size, the node need not wait for former members to find it.
     pub(super) fn may_be_restarting(&self) -> bool {
         !self.joining.is_done() && self.config.expected_size.is_none() && self.has_just_started()
     }

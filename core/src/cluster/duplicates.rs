@@ -33,7 +33,7 @@ impl Duplicates {
         (first <= last).then_some(first)
     }
 
-    /// Forgets all origins but the latest, and those that may go on.
+    /// Forgets all origins but the latest, and those that may still send.
     pub(super) fn forget(&mut self, may_go_on: impl Fn(SocketPeer) -> bool) {
         self.origins.retain(|&id, origin| origin.rank + LATEST > self.count || may_go_on(id));
     }

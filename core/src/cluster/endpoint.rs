@@ -218,7 +218,7 @@ impl Endpoint {
         self.driver.poll_transmit(max_datagrams)
     }
 
-    /// Whether so much waits to be sent that a batch of input should be interrupted.
+    /// Whether enough output is queued that a batch of input should be interrupted.
     #[must_use]
     pub fn should_transmit(&self) -> bool {
         self.driver.should_transmit()
@@ -245,8 +245,9 @@ impl Endpoint {
         self.events.pop().inspect(|_| self.on_event_read())
     }
 
-    /// States the time since 1970 at the moment `now`. Optional: the node otherwise counts on from
-    /// its epoch, and does not notice a [separation](Warning::Separation) while its host is suspended.
+    /// Sets the time since 1970 at the moment `now`. Optional: the node otherwise counts on from
+    /// its epoch, and does not notice a [separation](Warning::Separation) while its host is
+    /// suspended.
     pub fn set_system_time(&mut self, now: Duration, since_1970: Duration) {
         self.advance(now);
         self.system_time = since_1970;
@@ -283,7 +284,7 @@ impl Endpoint {
         self.roster.get(id).map(|_| self.describe(id))
     }
 
-    /// The neighbours, and their places in the broadcast trees.
+    /// The neighbours, and their roles in the broadcast trees.
     #[must_use]
     pub fn links(&self) -> BTreeMap<SocketPeer, Links> {
         roster::links(self.node())

@@ -84,7 +84,7 @@ pub enum Event {
     /// `Cluster` answers from its catalogue instead.
     #[non_exhaustive]
     SearchRequest {
-        /// The name of the request.
+        /// The identifier of the request.
         id: Id<SocketPeer>,
         /// The search text.
         query: Bytes,
@@ -146,7 +146,7 @@ pub enum Warning {
     /// A member answers only indirect probes.
     #[error("other nodes reach {0}, and this one does not; check firewalls and routes")]
     NoDirectPath(Member),
-    /// The path to a member loses large datagrams, and carries small ones. Broadcasts go on in
+    /// The path to a member drops large datagrams, and carries small ones. Broadcasts continue in
     /// fragments. At most once in ten minutes for each size.
     #[error(
         "the path to {to} drops datagrams of about {bytes} bytes, so messages are sent in fragments; \

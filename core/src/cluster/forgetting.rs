@@ -1,4 +1,4 @@
-//! Declares that a failed member will not return. To all nodes it has then left.
+//! Declares that a failed member will not return. All nodes then list it as having left.
 
 use alloc::boxed::Box;
 use alloc::string::{String, ToString};
@@ -27,8 +27,9 @@ pub enum ForgetError {
 }
 
 impl Endpoint {
-    /// Lets the failed members with this name or address count as having left, on all nodes that this
-    /// one reaches. Returns them; none if they have left already. One that is running rejoins by itself.
+    /// Marks the failed members with this name or address as having left, on all nodes that this
+    /// one reaches. Returns them; none if they have left already. One that is running rejoins by
+    /// itself.
     ///
     /// # Errors
     /// If there is no such member, or only a live one.
@@ -52,7 +53,8 @@ impl Endpoint {
         }
         let others: Vec<_> = neighbors(self.node()).collect();
         for member in &failed {
-            // The machine takes it for the member's own announcement, and spreads it by gossip, too.
+            // The machine treats it as the member's own announcement, and spreads it by gossip,
+            // too.
             let record =
                 Record::new(member.id, member.incarnation.unwrap_or_default(), State::Left);
             let news = list_message(Kind::News, [record].into());

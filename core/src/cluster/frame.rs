@@ -1,4 +1,4 @@
-//! The messages between endpoints: those of the machine, and those of the parts beside it.
+//! The messages between endpoints: those of the machine, and those of the components beside it.
 //!
 //! The first byte selects the layer. Release f6fc386 drops an [`Extension`] with a warning, so one is
 //! sent only in reply to a later release, on request of the application, or to reach a silent member.
@@ -35,11 +35,11 @@ pub(super) enum Extension {
     Relayed { from: SocketPeer, receipt: Receipt },
 }
 
-/// What a node tells one that announces itself.
+/// A node's reply to an announcement.
 #[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
 pub(super) struct Status {
     pub(super) stage: Stage,
-    /// Of its member list.
+    /// The digest of its member list.
     pub(super) digest: u32,
     pub(super) expected_size: Option<u32>,
 }

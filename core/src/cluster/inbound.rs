@@ -32,7 +32,7 @@ impl Inbound {
         self.waiting.is_empty()
     }
 
-    /// Whether paths should take no more chunks. Those that they have taken still find room.
+    /// Whether paths should accept no more chunks. Those that they have accepted still fit.
     pub(super) fn is_full(&self) -> bool {
         self.waiting.len() >= CAPACITY / 2
     }

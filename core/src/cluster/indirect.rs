@@ -31,7 +31,7 @@ const HELPERS: usize = 2;
 const QUERIES: usize = 64;
 
 impl Endpoint {
-    /// Queries the silent members through others.
+    /// Sends acknowledgement requests to the silent members through other members.
     pub(super) fn query_indirectly(&mut self) {
         let overdue = |processed| {
             let members = self.prover(processed).overdue();
@@ -70,7 +70,7 @@ impl Endpoint {
         }
     }
 
-    /// Returns the answer to a query.
+    /// Returns the acknowledgement, if the receipt requests one.
     fn on_receipt(&mut self, from: SocketPeer, receipt: Receipt) -> Option<Receipt> {
         match receipt {
             Receipt::Query { origin, processed, key, number } => {

@@ -61,7 +61,7 @@ pub(super) struct Joining {
 pub(super) enum Trust {
     #[default]
     Joined,
-    /// Those that have a whole list, even if they cannot vouch for it.
+    /// Those that have a member list, even if it may lack members.
     Complete,
     Any,
 }

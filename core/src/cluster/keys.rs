@@ -30,7 +30,7 @@ const STORE_RETRIES: u32 = 2;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum NextKey {
-    /// The key of an unfinished rotation, or else this newly generated one. Since nobody else has
+    /// The key of an unfinished rotation, or else this newly generated one. Since no other node has
     /// it, it is used only if this node can store it.
     Generated(Key),
     /// This key, of which the caller keeps a copy.

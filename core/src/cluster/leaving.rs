@@ -196,7 +196,8 @@ impl Endpoint {
         }
     }
 
-    /// A member remembers one request of each node, so those of confirmations come first.
+    /// A member remembers one acknowledgement request per node, so those of confirmations come
+    /// first.
     fn ask_lagging(&mut self) {
         let view = &self.driver.node().neighborhood;
         self.departure.lagging.retain(|id, _| view.contains(id));

@@ -37,7 +37,7 @@ pub enum MemberState {
     Left,
 }
 
-/// The place of a neighbour in the broadcast trees of this node.
+/// The role of a neighbour in the broadcast trees of this node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct Links {

@@ -4,9 +4,9 @@
 //! the window and pacing follow RFC 9002, as RFC 8085 asks of bulk transfers over UDP. Small messages
 //! share a chunk, and a path that drops large datagrams gets them in fragments.
 //!
-//! A path has no handshake, and may give up. Each chunk names the lowest number that its sender will
-//! still retransmit, and the receiver skips to that. To the machine this is a loss, which it repairs as
-//! on any network. So either end can forget a path at any time.
+//! A path has no handshake, and may give up. Each chunk carries the lowest number that its sender
+//! will still retransmit, and the receiver skips to that. The machine sees this as a loss, which it
+//! repairs as on any network. So either end can drop a path at any time.
 
 mod congestion;
 mod packet;

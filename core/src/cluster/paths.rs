@@ -36,7 +36,7 @@ const REORDERED: usize = 4 << 20;
 
 const HELLO_INTERVAL: Duration = Duration::from_secs(1);
 
-/// After this time without use, the path to a node that is no neighbour is forgotten.
+/// After this idle time, the path to a node that is not a neighbour is dropped.
 const IDLE: Duration = Duration::from_secs(30);
 
 pub(super) struct Paths {
@@ -64,7 +64,7 @@ pub(super) struct Paths {
 struct Path {
     sender: Sender,
     receiver: Receiver,
-    /// Whether the peer is known to have paths; otherwise when to ask it again.
+    /// Whether the peer is known to support paths; otherwise when to ask it again.
     is_open: bool,
     next_hello: Duration,
     is_ready: bool,
@@ -72,7 +72,8 @@ struct Path {
     used_at: Duration,
 }
 
-/// Asks whether the receiver has paths. To one that has not, it ends a subscription that does not exist.
+/// Asks whether the receiver supports paths. A node that does not reads it as unsubscribing from an
+/// unknown stream.
 fn hello() -> path::Message {
     let unspecified = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0));
     streams::Message::Stop { origin: SocketPeer::contact(unspecified) }
@@ -118,7 +119,7 @@ impl Paths {
         self.deadlines.first().map(|(at, _)| *at)
     }
 
-    /// Acts on the path to a peer, which is created if there is room. The next flush looks at it.
+    /// Acts on the path to a peer, which is created if there is capacity. The next flush visits it.
     fn with<T>(
         &mut self,
         now: Duration,
@@ -158,7 +159,7 @@ impl Paths {
         Some(result)
     }
 
-    /// The peer has shown that it has paths.
+    /// Records that the peer supports paths.
     pub(super) fn open(&mut self, now: Duration, peer: SocketPeer) {
         self.with(now, peer, |path| path.is_open = true);
     }

@@ -38,7 +38,8 @@ pub enum NotReady {
     /// The seeds that answer have not joined a cluster themselves.
     #[error("the seed has not joined its cluster; check that its own seeds run")]
     SeedNotJoined,
-    /// The seed of a client [cannot vouch](super::Uncertainty::JustStarted) for its list yet.
+    /// The seed of a client has [just started](super::Uncertainty::JustStarted), so its member list
+    /// may be incomplete.
     #[error("the seed has just started alone, and members of an earlier run may still find it")]
     SeedJustStarted,
     /// Every seed has an incompatible setting, and this is the first of them. For a client, one seed
@@ -130,7 +131,7 @@ impl Endpoint {
     }
 
     /// States that further seeds are being resolved. Until the next [`set_seeds`](Self::set_seeds),
-    /// the node does not take itself for a cluster of one.
+    /// the node does not consider itself a cluster of one.
     pub fn expect_seeds(&mut self) {
         self.connectivity.expects_seeds = true;
     }
@@ -183,7 +184,7 @@ impl Endpoint {
         self.is_alone() && (self.connectivity.is_isolated || missing(members).next().is_some())
     }
 
-    /// Whether the node has the whole member list. A node with seeds is no cluster of its own.
+    /// Whether the node has the whole member list. A node with seeds is not a cluster on its own.
     pub(super) fn has_member_list(&self) -> bool {
         let is_complete = match &self.node().protocol.neighbors {
             Provider::List(list) => list.is_complete(),

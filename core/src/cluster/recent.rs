@@ -1,4 +1,4 @@
-//! The latest messages, and how far each has provably spread among the members of its time.
+//! The latest messages, and how many of the members at the time provably have each.
 //!
 //! All members acknowledge a confirmed message. Of any other, this node hears only from its children
 //! in the broadcast tree. Members that join later are not counted.
@@ -34,7 +34,7 @@ pub struct RecentMessage {
     /// How many nodes can confirm it to this one, including this one.
     pub observable: u32,
     prefix: ArrayVec<u8, PREFIX>,
-    /// The live members of its time, in order; `None` in an overlay.
+    /// The live members at the time of the message, in order; `None` in an overlay.
     live: Option<Arc<[SocketPeer]>>,
     /// The members to which this node forwards it, and whether they have it.
     children: BTreeMap<SocketPeer, bool>,
@@ -49,7 +49,7 @@ impl RecentMessage {
         &self.prefix
     }
 
-    /// The number of members of its time; `None` in an overlay.
+    /// The number of members at the time of the message; `None` in an overlay.
     #[must_use]
     pub fn members(&self) -> Option<u32> {
         self.confirmed.map(|(_, of)| of).or(self.live.as_ref().map(|live| live.len() as u32))

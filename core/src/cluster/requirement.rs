@@ -84,14 +84,14 @@ pub struct Requirement {
     pub recipients: Recipients,
     /// The share of them that must have the message, above 0 and up to 1.
     pub share: f64,
-    /// The number of them that must have the message, instead of a share; 0 counts as 1. Since it does not depend
-    /// on the member list, the node need not vouch for that.
+    /// The number of them that must have the message, instead of a share; 0 counts as 1. This does
+    /// not depend on the member list, so the list need not be known to be complete.
     pub at_least: Option<u32>,
     /// Whether a member counts only when its application has [acknowledged](super::Endpoint::acknowledge)
     /// the message. The sender counts at once.
     pub processed: bool,
-    /// Whether to count the recipients on the member list even if the node has not joined, or
-    /// [cannot vouch](super::Uncertainty) for the list.
+    /// Whether to count the recipients on the member list even if the node has not joined, or the
+    /// list [may be incomplete](super::Uncertainty).
     pub trust_member_list: bool,
     /// The greatest probability that [`Met`](crate::reach::Outcome::Met) is wrong. Above 0, a large
     /// cluster is sampled instead of counted.

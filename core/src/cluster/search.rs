@@ -10,7 +10,7 @@ use crate::SocketPeer;
 use crate::protocols::search::{self, Failure, Mode};
 use crate::rumor::Id;
 
-/// Names a search of this node while it runs.
+/// Identifies a search of this node while it runs.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct SearchId(u8);
 

@@ -20,7 +20,8 @@ pub(super) struct Separations {
 }
 
 impl Separations {
-    /// Messages are `offered` for so long. A tenth of it is left for detecting the failure, and for catching up.
+    /// Messages are retained for `offered`. A tenth of that is left for detecting the failure, and
+    /// for catching up.
     pub(super) fn new(me: SocketPeer, offered: Duration) -> Self {
         let long = (offered - offered / 10).as_millis() as u64;
         Self { me, long, seen: BTreeMap::new(), count: 0 }

@@ -1,44 +1,46 @@
-//! Membership: every process has the complete list of the members, and detects failures. SWIM (Das,
-//! Gupta, Motivala 2002) with the extensions of Lifeguard (Dadgar, Phillips, Currey 2017).
+//! Membership and failure detection: SWIM (Das, Gupta, Motivala 2002) with the Lifeguard extensions
+//! (Dadgar, Phillips, Currey 2017). Every node has the full member list.
 //!
 //! ```text
 //!  1: every period
-//!  2:   for all m suspected for longer than their time-out do Take(m, failed)   ▷ suspicion
-//!  3:   if the oldest probe has no answer then Take(its member, suspected)      ▷ probing
+//!  2:   for all m suspected for longer than their timeout do Take(m, failed)    ▷ suspicion
+//!  3:   if the oldest probe has no ack then Take(its member, suspected)         ▷ probing
 //!  4:   send(PING) to the next member
-//!  5:   send(ASK) to a silent contact; tell a failed member that it is one      ▷ contacts
+//!  5:   send(ASK) to a silent seed; send a failed member its own record         ▷ contacts
 //!  6: function Take(record)                     ▷ From a message, or from lines 2 and 3
 //!  7:   if record is newer than list[record.member] then                        ▷ record
 //!  8:     list[record.member] ← record; Learn(record)                           ▷ news
 //!  9:     add the member to the neighbourhood, or remove it
-//! 10: function Receive(q, message, records)      ▷ If q has started again: Take(q, alive)
+//! 10: function Receive(q, message, records)      ▷ If q has restarted: Take(q, alive)
 //! 11:   for all r ∈ records do
 //! 12:     if r is about p then refute it if it is not alive: send it with a higher incarnation
 //! 13:     else if q is a member, or r is about q, then Take(r)
-//! 14:   answer the message; if q is not alive in list then tell it              ▷ buddy
+//! 14:   reply to the message; if q is not alive in list then send it its record ▷ buddy
 //! 15:   Compare(q, message)                                                     ▷ exchange
 //! ```
 //!
-//! Each part is a small machine in a file of its own, beside its pseudo-code: [`probing`],
-//! [`suspicion`], [`local_health`], [`buddy`], [`news`], [`exchange`] and [`contacts`]. This file
-//! connects them over the one list, [`members`]. They are not layers of a stack, since each message
-//! carries what several of them have to say.
+//! Each component is a small state machine in its own module, with its pseudo-code: [`probing`],
+//! [`suspicion`], [`local_health`], [`buddy`], [`news`] (dissemination of membership updates),
+//! [`exchange`] (list synchronisation) and [`contacts`] (seeds). This module connects them through
+//! the member list, [`members`]. They are not layers of a stack, since one message carries data of
+//! several of them. A period is one probe interval.
 //!
-//! **The neighbourhood is the list**: its peers are the members that are alive or suspected. Its
-//! capacity limits the list. After a step that changes many members, it follows in several steps.
+//! **The neighbourhood mirrors the member list**: its peers are the members that are alive or
+//! suspected, and its capacity limits the list. After a step that changes many members, it catches
+//! up over several steps.
 //!
 //! Rules that the papers leave open:
-//! - A message alone makes no process a member: it may be old. Only if an earlier process at the
-//!   same address is on the list, the sender replaces that one.
-//! - A ping carries the suspicions that will soon end, and its answer corrects outdated records. So a
-//!   process that has missed a refutation hears of it before it declares the member failed.
-//! - Line 13 ignores the news of a process that is taken for failed until it has refuted that. A
-//!   process that receives nothing would otherwise declare all others failed.
-//! - If two running processes have the same address, each claims it until both know that. Then the
-//!   later one stays on the list, and the other one returns when that has failed or left.
-//! - A member cannot raise the last incarnation, which only forged records reach. So at this
-//!   incarnation a process believes no accusation but its own, and the member refutes that directly.
-//! - All limits hold for forged messages too, but there is no authentication.
+//! - A message alone does not make its sender a member, since it may be stale. The exception is a
+//!   restart: the sender replaces an earlier node at the same address that is on the list.
+//! - A ping carries the suspicions that are about to expire, and its ack corrects outdated records.
+//!   So a node that has missed a refutation learns of it before it declares the member failed.
+//! - Line 13 ignores membership updates from a node that is considered failed, until it has refuted
+//!   that. A node that receives nothing would otherwise declare all others failed.
+//! - If two running nodes have the same address, each claims it until both know of the conflict.
+//!   The later one then stays on the list, and the other returns when that has failed or left.
+//! - A member cannot raise the maximum incarnation number, which only forged records reach. At this
+//!   incarnation a node therefore trusts only its own suspicion, which the member refutes directly.
+//! - All limits hold for forged messages too, but this protocol does not authenticate them.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -80,12 +82,12 @@ use crate::protocols::membership::local_health::LocalHealth;
 use crate::protocols::membership::news::News;
 use crate::protocols::membership::probing::{Probe, Probing};
 
-/// The membership of a process.
+/// The SWIM membership protocol of one node; see the [module documentation](self).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Membership<P: Peer> {
     settings: Settings,
-    /// The profile of this process, until it starts.
+    /// The name and tags of this node, until it starts.
     profile: Profile,
     members: Members<P>,
     probing: Probing<P>,
@@ -93,54 +95,54 @@ pub struct Membership<P: Peer> {
     news: News<P>,
     exchange: Exchange<P>,
     contacts: Contacts<P>,
-    /// The pause before the next message to a failed member.
+    /// The backoff before the next attempt to reach a failed member.
     recall: Pause,
-    /// How many usual periods the current one lasts.
+    /// The length of the current period, in probe intervals.
     stretch: u8,
-    /// The changes of the neighbourhood that are still to be made, in order.
+    /// The pending changes to the neighbourhood, in order.
     changes: VecDeque<Change<P>>,
     /// Whether [`Timer::Beat`] is armed.
     is_beating: bool,
     /// Whether this period has reported that the list is full.
     is_full: bool,
-    /// How often this process has claimed its address from a later process there.
+    /// How often this node has claimed its address from a later node at the same address.
     claims: u8,
     seen: Seen,
 }
 
-/// At which address others see this process.
+/// At which address others see this node.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 enum Seen {
     /// At its own, as far as it knows.
     Here,
     /// At another one, so they cannot list it.
     Elsewhere,
-    /// Some see it elsewhere. Others have pinged it since, so they list it.
+    /// Some see it at another address. Others have pinged it since, so they list it.
     Both,
 }
 
 /// The timers.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Timer {
-    /// The next period begins.
+    /// The next probe interval begins.
     Period,
-    /// The latest ping has no answer yet.
+    /// The probe timeout: the latest ping has not been acknowledged.
     TimeOut,
-    /// News are sent. Armed only if there are any.
+    /// Gossips pending membership updates. Armed only if there are any.
     Beat,
-    /// The neighbourhood follows the list. Armed only after a step with many changes.
+    /// Applies pending changes to the neighbourhood. Armed only after a step with many changes.
     Changes,
 }
 
-/// The most questions in a ping. The answer has room for all corrections.
+/// The most suspicions in a ping. The ack can hold a correction for each.
 const MAX_QUESTIONS: usize = 12;
 
 /// The most changes of the neighbourhood in one step. A restarted neighbour takes two more.
 const CHANGES: usize = MAX_CHANGES - 2;
 
 impl<P: Peer> Membership<P> {
-    /// A process that has not started yet. It joins through its contacts. The neighbours that it
-    /// has from the beginning are members, too.
+    /// Creates a node that will join through the seeds in `contacts`. Its initial neighbours are
+    /// members, too.
     #[must_use]
     pub fn new(
         settings: Settings,
@@ -166,8 +168,8 @@ impl<P: Peer> Membership<P> {
         }
     }
 
-    /// The list: this process, the members, and those that have failed or left. Their order has no
-    /// meaning.
+    /// The member list, in no particular order: this node, the live members, and those that have
+    /// failed or left.
     #[must_use]
     pub fn members(&self) -> &[Member<P>] {
         self.members.all()
@@ -179,19 +181,20 @@ impl<P: Peer> Membership<P> {
         self.members().iter().filter(|member| member.state.is_live()).filter(has_tag)
     }
 
-    /// What is known of this process.
+    /// The entry of this peer on the member list.
     #[must_use]
     pub fn member(&self, peer: &P) -> Option<&Member<P>> {
         self.members.get(peer)
     }
 
-    /// Whether the list is whole: this process has received one, or needs none, and copies no other.
+    /// Whether the member list is complete: this node has copied one, or needs none, and no copy is
+    /// in progress.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.exchange.is_complete && self.exchange.copying.is_none()
     }
 
-    /// Whether others see this process at another address ([`Notice::SeenElsewhere`]), and no member
+    /// Whether others see this node at another address ([`Notice::SeenElsewhere`]), and no member
     /// has pinged it since.
     #[must_use]
     pub fn is_unlisted(&self) -> bool {
@@ -203,20 +206,20 @@ impl<P: Peer> Membership<P> {
         self.members.digest()
     }
 
-    /// How many members are alive or suspected, with this process.
+    /// How many members are alive or suspected, including this node.
     #[must_use]
     pub fn size(&self) -> u32 {
         self.members.live()
     }
 
-    /// How many times as long as usual the process waits for answers ([`local_health`]).
+    /// The factor by which Lifeguard stretches this node's timeouts ([`local_health`]).
     #[must_use]
     pub fn slowdown(&self) -> u8 {
         self.health.factor()
     }
 
-    /// Returns whether the sender of a message is a member. The neighbourhood has replaced an
-    /// earlier life of the sender, and so does the list.
+    /// Returns whether the sender of a message is a member. If it has restarted, the neighbourhood
+    /// has already replaced its earlier epoch, and the list follows.
     fn meet(&mut self, context: &mut Context<'_, P, Self>, sender: P) -> bool {
         let Some(known) = self.members.at_place_of(&sender) else { return false };
         if !sender.supersedes(&known.peer) {
@@ -244,7 +247,7 @@ impl<P: Peer> Membership<P> {
         }
     }
 
-    /// Copies the list of a process if it differs ([`exchange`]).
+    /// Copies the member list of a node if its digest differs ([`exchange`]).
     fn compare(
         &mut self,
         context: &mut Context<'_, P, Self>,
@@ -274,7 +277,8 @@ impl<P: Peer> Membership<P> {
         self.take(context, &record, Cause::Silence, true);
     }
 
-    /// What a ping asks: whether the suspicions that will soon end are outdated.
+    /// The suspicions that are about to expire. A ping carries them, so that its ack can correct
+    /// outdated ones.
     fn questions(&self, context: &mut Context<'_, P, Self>) -> Vec<Record<P>> {
         let mut urgent = self.members.questions(&self.settings);
         if urgent.len() > MAX_QUESTIONS {
@@ -318,7 +322,7 @@ impl<P: Peer> Membership<P> {
         }
     }
 
-    /// Lets the neighbourhood follow the list, and arms the timers that are needed.
+    /// Applies pending changes to the neighbourhood, and arms the timers that are needed.
     #[inline]
     fn settle(&mut self, context: &mut Context<'_, P, Self>) {
         for _ in 0..CHANGES {
@@ -345,7 +349,7 @@ impl<P: Peer> Membership<P> {
     }
 }
 
-/// Whether this record is line 14 of a process that sees this one at another address.
+/// Whether this record comes from line 14 of a node that sees this one at another address.
 fn is_oneself_elsewhere<P: Peer>(me: &P, record: &Record<P>) -> bool {
     record.incarnation == 0 && record.state == State::Failed && me.can_appear_as(&record.peer)
 }
@@ -555,7 +559,7 @@ impl<P: Peer> Protocol<P> for Membership<P> {
 
     fn uncertainty(&self, uptime: Ticks) -> Option<Uncertainty> {
         let Settings { period, pause, .. } = self.settings;
-        // Members try a lost seed or a failed member again within this time.
+        // Members retry a lost seed or a failed member within this time.
         let has_just_started = uptime.0 / period.0.max(1) <= pause.into();
         if has_just_started && self.members().len() <= 1 {
             return Some(Uncertainty::JustStarted);

@@ -1,66 +1,72 @@
-//! Reliable broadcast by streams: every message arrives, or its number is reported.
+//! Reliable broadcast over per-origin streams: every message is delivered, or reported as missed.
 //!
-//! Each origin cuts its messages into numbered parts. The parts of one origin are a *stream*. A
-//! process receives each stream in order from one other process, its *source*. So duplicates, gaps,
-//! order and flow control all depend on one number per stream: `next`, below which it has all.
+//! Each origin packs its messages into numbered *segments* ([`Part`]), which form its *stream*. A
+//! node receives each stream in order from one other node, its *parent*, and forwards it to its
+//! *children* ([`Subscriber`]). Deduplication, gap detection, ordering and flow control therefore
+//! all rest on one number per stream: `next`, below which the node has every segment.
+//!
+//! Below, `PART` carries a segment, `WANT` subscribes, acknowledges and grants credit, `STOP`
+//! unsubscribes, and `HEADS` is a digest. A period is one gossip interval, and `patience` is the
+//! stall timeout in periods.
 //!
 //! ```text
 //!  1: function Broadcast(message)
-//!  2:   cut message into parts, or collect it with others for one part
-//!  3:   Take(me, part) for each full part, and for the collected messages at each tick
-//!  4: function Take(origin, part)             ▷ Part number `next` of the stream
-//!  5:   store part; next ← next + 1
+//!  2:   split message into fragments, or batch it with others in one segment
+//!  3:   Take(me, segment) for each full segment, and for the current batch at each tick
+//!  4: function Take(origin, segment)          ▷ Segment number `next` of the stream
+//!  5:   store segment; next ← next + 1
 //!  6:   send(PART) to GetNeighbors(ln N + c) if it is the first of the stream
-//!  7:   send(PART) to the subscribers that have all before it, and credit for it
+//!  7:   send(PART) to the children that have all earlier segments, and credit for this one
 //!  8:   deliver the messages that it completes
-//!  9: function Part(q, origin, number, part)  ▷ Receive part from q
-//! 10:   source ← q if there is none; otherwise send(STOP) to q if q is not the source
-//! 11:   if number = next then Take(origin, part)
-//! 12:     send(WANT, next, credit) to source when half of the credit is used, or at the next tick
-//! 13:   else if number > next then            ▷ Once for each gap, and again at some ticks
-//! 14:     keep part until it is the next; send(WANT, next, credit, lost) to source
+//!  9: function Part(q, origin, number, segment) ▷ Receive segment from q
+//! 10:   parent ← q if there is none; otherwise send(STOP) to q if q is not the parent
+//! 11:   if number = next then Take(origin, segment)
+//! 12:     send(WANT, next, credit) to parent when half of the credit is used, or at the next tick
+//! 13:   else if number > next then            ▷ Once per gap, then with exponential backoff
+//! 14:     buffer segment until it is in order; send(WANT, next, credit, lost) to parent
 //! 15: function Want(q, origin, next, credit)  ▷ q has all below next; or next is ANY
-//! 16:   if part number next is not stored then send(HEADS) to q; next ← oldest if it is ANY
-//! 17:   subscribers ← subscribers ∪ {q}; send the lost parts, and those below next + credit, to q
+//! 16:   if segment number next is not stored then send(HEADS) to q; next ← oldest if it is ANY
+//! 17:   children ← children ∪ {q}; send the lost segments, and those below next + credit, to q
 //! 18: every period
 //! 19:   send(HEADS, {origin, oldest, next} for each stream) to GetNeighbors(1)
-//! 20:   remove the subscribers that made no progress for `patience` periods
-//! 21:   CatchUp(stream) for each that made no progress, and of which another process has more
+//! 20:   remove the children that made no progress for `patience` periods
+//! 21:   CatchUp(stream) for each that made no progress, and in which another node is ahead
 //! 22: function CatchUp(stream)
-//! 23:   send(STOP) to source; source ← that process, or the origin in turns
-//! 24:   send(WANT, next, credit, lost) to source ▷ ANY if none had part next for `patience` periods
-//! 25: function Heads(q, heads)                ▷ Answered by HEADS where this process has more, or new parts
-//! 26:   for each stream of which q is the source, and has only later parts do
-//! 27:     if this process wants ANY then skip to the oldest part of q
+//! 23:   send(STOP) to parent; parent ← that node, alternating with the origin
+//! 24:   send(WANT, next, credit, lost) to parent ▷ ANY if no node had segment next for `patience` periods
+//! 25: function Heads(q, digest)               ▷ Reply with HEADS where this node is ahead, or has new segments
+//! 26:   for each stream in which q is the parent, and has only later segments do
+//! 27:     if this node wants ANY then skip to the oldest segment of q
 //! 28:     else if q is the origin, and nothing was delivered then CatchUp(stream), with ANY
-//! 29:   remember q for each stream of which it has more
+//! 29:   remember q for each stream in which it is ahead
 //! ```
 //!
-//! - **A tree for each stream.** Its first part is flooded, as in
-//!   [`renyi_erdos`](crate::protocols::renyi_erdos). The first sender becomes the source, and later
-//!   parts come from it alone, so each process receives them about once. If a source fails, the
-//!   comparison with random neighbours finds another one. Subscriptions do not depend on the view.
-//! - **Flow control.** Credit is granted from process to process. A process grants a part of its
-//!   free room, that is, of its store without the parts that its own subscribers lack. So a slow
-//!   subscriber slows down the origin, for at most `patience` periods: then it is removed, and must
-//!   catch up from what is stored. The origin refuses messages while it has no room
-//!   ([`Streams::has_room`]). It keeps what no other process has yet. A process with a slow
-//!   application grants no credit ([`Request::Accept`]). One with a full store asks its source to
-//!   wait half as long again, so that it outlasts the subscriber that blocks it.
-//! - **Stability** ([`Streams::with_stability`]) makes this end to end, if the view lists all members:
-//!   the origin keeps each part until every member has it, has failed or has stopped reading. A
-//!   subscriber that was removed then turns to the origin, and misses nothing.
-//! - **A late start.** A process that has no message of a stream does not search for dropped parts:
-//!   it goes on without them as soon as the origin says that it lacks them, too. `ANY` subscribes to
-//!   what is stored when it arrives. So nothing is dropped between the answer and the subscription.
-//! - **Receive buffers are small.** So a process halves its credit when a part is missing, and
-//!   raises it with progress, as TCP does. Parts that come after a missing one are kept while there
-//!   is room.
-//! - **A part fills a datagram**, and holds several short messages or a piece of a long one. Since
-//!   the origin packs it, other processes pass it on as it is. Each is counted as one, so a limit
-//!   on parts is a limit on bytes.
-//! - **Forged messages** can fill places and slow a stream down, but exceed no limit. If forged
-//!   parts come first, the real ones are ignored. Authentication is the driver's task.
+//! - **One tree per stream.** The first segment is flooded, as in
+//!   [`renyi_erdos`](crate::protocols::renyi_erdos). The first sender becomes the parent, and later
+//!   segments come from it alone, so each node receives them about once. If a parent fails, the
+//!   digest exchange with random neighbours finds another. Subscriptions do not depend on the view.
+//! - **Flow control.** Credit is granted hop by hop. A node grants a share of its free capacity:
+//!   its store, less the segments that its own children lack. A slow child therefore slows down the
+//!   origin, for at most `patience` periods; then it is removed, and must catch up from what is
+//!   stored. The origin rejects messages while it has no capacity ([`Streams::has_room`]), and
+//!   keeps every segment that no other node has yet. A node with a slow application grants no
+//!   credit ([`Request::Accept`]). A node with a full store asks its parent to wait half as long
+//!   again, so that it outlasts the child that blocks it.
+//! - **Stability** ([`Streams::with_stability`]) makes flow control end to end, if the view lists
+//!   all members: the origin keeps each segment until every member has it, has failed or has
+//!   stopped reading. A child that was removed then subscribes at the origin, and misses nothing.
+//! - **Late joiners.** A node that has no message of a stream does not search for evicted segments:
+//!   it skips them as soon as the origin reports that it lacks them, too. `ANY` subscribes to
+//!   whatever is stored when it arrives, so no eviction can fall between the reply and the
+//!   subscription.
+//! - **Receive buffers are small**, so a node halves its credit when a segment is missing, and
+//!   raises it with progress, as TCP does. Out-of-order segments are buffered while there is
+//!   capacity.
+//! - **A segment fills a datagram**, and holds several short messages or a fragment of a long one.
+//!   The origin packs it, and other nodes forward it unchanged. Each counts as one, so a limit on
+//!   segments is a limit on bytes.
+//! - **Forged messages** can occupy slots and slow a stream down, but cannot exceed a limit. If
+//!   forged segments arrive first, the real ones are ignored. Authentication is the driver's task.
 
 use alloc::vec::Vec;
 use core::mem;
@@ -98,37 +104,37 @@ pub use crate::protocols::streams::parts::Parts;
 pub use crate::protocols::streams::settings::{NotSent, Notice, Request, Settings, Timer};
 pub use crate::protocols::streams::stream::{Offer, Stream, Subscriber};
 
-/// The greatest number of a part or a message. No process sends that many.
+/// The upper bound on segment and message numbers. No node sends that many.
 const LAST: u64 = 1 << 62;
 
-/// The place of the stream of this process.
+/// The index of this node's own stream.
 const OWN: usize = 0;
 
-/// Reliable broadcast by streams.
+/// Reliable broadcast over per-origin streams; see the [module documentation](self).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "", from = "Stored<P>", into = "Stored<P>")]
 pub struct Streams<P: Peer> {
     settings: Settings,
     fanout: Fanout,
-    /// Short messages of this process that are not sent yet.
+    /// The batch of short messages that this node has not sent yet.
     draft: Vec<u8>,
-    /// All streams, the one of this process first.
+    /// All streams, this node's own first.
     streams: Table<P>,
     /// Whether the application accepts messages.
     accepts: bool,
-    /// How many messages of this process were accepted, if it reports what it has.
+    /// How many of this node's own messages were accepted, if it reports its progress.
     reported: Option<u64>,
     stability: Option<Stability<P>>,
-    /// For how many periods the process has run, up to `settings.young`.
+    /// The node's uptime in periods, up to `settings.young`.
     age: u8,
     /// Whether [`Timer::Tick`] is armed.
     ticking: bool,
-    /// The place of the stream that is first in the next [`Message::Heads`].
+    /// The index of the first stream in the next digest ([`Message::Heads`]).
     first_told: u32,
 }
 
 impl<P: Peer> Streams<P> {
-    /// A process that has received nothing.
+    /// Creates a node that has received nothing.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
         Self {
@@ -145,22 +151,23 @@ impl<P: Peer> Streams<P> {
         }
     }
 
-    /// The same process, which also reports what it has: [`Notice::Has`].
+    /// Enables progress reports: [`Notice::Has`].
     #[must_use]
     pub fn reporting(self) -> Self {
         Self { reported: Some(0), ..self }
     }
 
-    /// The same process, for a view that lists all members. It keeps its messages until each member
-    /// has them, has failed, or has stopped reading. Of the stable parts it stores at most `cache`,
-    /// and at most half as many of its own are unstable.
+    /// Enables message stability, for a view that lists all members.
+    ///
+    /// The node keeps its messages until each member has them, has failed, or has stopped reading.
+    /// It stores at most `cache` stable segments, and at most half as many of its own are unstable.
     #[must_use]
     pub fn with_stability(self, cache: u32) -> Self {
         Self { stability: Some(Stability::new(cache)), ..self }
     }
 
-    /// Whether a message of this length can be broadcast now. This changes only when the process
-    /// handles an event.
+    /// Whether there is capacity to broadcast a message of this length now. The result changes only
+    /// when the node handles an event.
     #[must_use]
     pub fn has_room(&self, length: usize) -> bool {
         let Some(own) = self.streams.first() else { return false };
@@ -168,13 +175,13 @@ impl<P: Peer> Streams<P> {
         own.needed() + parts < self.free() && self.members_have_room(parts)
     }
 
-    /// The number of neighbours to which the first part of a stream is sent.
+    /// The number of neighbours to which the first segment of a stream is flooded.
     #[must_use]
     pub fn fanout(&self) -> Fanout {
         self.fanout
     }
 
-    /// The streams that this process knows, its own first.
+    /// The streams that this node knows, its own first.
     #[must_use]
     pub fn streams(&self) -> &[Stream<P>] {
         &self.streams
@@ -221,14 +228,14 @@ impl<P: Peer> Streams<P> {
         self.tick_later(context);
     }
 
-    /// As in Nagle's algorithm, messages are then not collected. Their parts are nearly empty, so this
-    /// needs the larger window of stability.
+    /// As in Nagle's algorithm, messages are not batched while few segments are in flight. Such
+    /// segments are nearly empty, so this needs the larger window that stability provides.
     fn has_few_in_flight(&self) -> bool {
         let Stream { next, copied, .. } = self.streams[OWN];
         self.stability.is_some() && next - copied < u64::from(self.settings.credit / 4)
     }
 
-    /// Makes a part of the collected messages, if there are any and the store has room.
+    /// Sends the current batch as a segment, unless it is empty or the store is full.
     fn send_draft(&mut self, context: &mut Context<'_, P, Self>) {
         if !self.draft.is_empty() && self.free() > 0 {
             let block = Bytes::copy_from_slice(&self.draft);
@@ -244,7 +251,7 @@ impl<P: Peer> Streams<P> {
         self.take(context, OWN, Part { sequence, key, content });
     }
 
-    /// Lines 4 to 8. Returns whether there was room for the part.
+    /// Lines 4 to 8. Returns whether the store had capacity for the segment.
     fn take(&mut self, context: &mut Context<'_, P, Self>, place: usize, part: Part) -> bool {
         let room = match part.content {
             Content::Messages(_) => 1,
@@ -272,7 +279,7 @@ impl<P: Peer> Streams<P> {
         true
     }
 
-    /// Evicts a part if the store or the cache is full. Returns whether there is room for another one.
+    /// Evicts a segment if the store or the cache is full. Returns whether another one fits.
     fn make_room(&mut self, place: usize, usage: Usage) -> bool {
         let cache = self.stability.as_ref().map_or(u64::MAX, |it| it.cache.into());
         let has_room = usage.stored < self.settings.store.into();
@@ -280,14 +287,14 @@ impl<P: Peer> Streams<P> {
             return true;
         }
         let has_evicted = self.streams.evict(place, usage, &self.settings);
-        // Parts become stable in batches, and then the cache shrinks with each part that comes.
+        // Segments become stable in batches. The cache then shrinks with each new segment.
         if usage.cached > cache.max(1) {
             self.streams.evict(place, self.streams.usage(), &self.settings);
         }
         has_room || has_evicted
     }
 
-    /// Sends stored parts to the subscribers that have credit for them.
+    /// Sends stored segments to the children that have granted credit for them.
     fn send_parts(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
         let (stream, mut to) = (&mut self.streams[place], Peers::new());
         while let Some(number) = stream.select_subscribers(&mut to) {
@@ -348,7 +355,7 @@ impl<P: Peer> Streams<P> {
         }
     }
 
-    /// Takes the next part, and those after it that came ahead.
+    /// Takes the next segment, and the buffered ones that follow it.
     fn take_all(&mut self, context: &mut Context<'_, P, Self>, place: usize, part: Part) {
         let mut next = Some(part);
         while next.is_some_and(|part| self.take(context, place, part)) {
@@ -380,7 +387,7 @@ impl<P: Peer> Streams<P> {
         }
     }
 
-    /// Tells the source what this process has and how much it accepts.
+    /// Sends an acknowledgement and new credit to the parent.
     fn want(&mut self, context: &mut Context<'_, P, Self>, place: usize, again: bool) {
         let (credit, wants_any) = (self.credit(place), self.wants_any(place));
         let stream = &self.streams[place];
@@ -393,8 +400,8 @@ impl<P: Peer> Streams<P> {
         context.send(Message::Want { origin: *origin, next, credit, lost }, &[source]);
     }
 
-    /// An equal share of the free room for each stream that is not quiet, or what is reserved for it,
-    /// within the stream's pace.
+    /// The credit for a stream: an equal share of the free capacity among the active streams, or
+    /// its reservation, capped by its window (`pace`).
     fn credit(&self, place: usize) -> u16 {
         if !self.accepts {
             return 0;
@@ -443,8 +450,8 @@ impl<P: Peer> Streams<P> {
         self.renew_credit(context, place);
     }
 
-    /// Grants new credit to a source that has none left. The source has not caused the delay, so
-    /// earlier offers are no reason to leave it.
+    /// Grants new credit to a parent that has none left. The parent did not cause the delay, so
+    /// earlier offers are no reason to switch parents.
     fn renew_credit(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
         let stream = &self.streams[place];
         if stream.next >= stream.supply.limit && self.credit(place) > 0 {
@@ -487,8 +494,8 @@ impl<P: Peer> Streams<P> {
         context.set_timer(self.settings.period, Timer::Period);
     }
 
-    /// Asks a source without credit to wait for room in the store. Each `Want` renews the
-    /// subscription, so these must end: otherwise processes would take turns in blocking the source.
+    /// Asks a parent without credit to wait until the store has capacity. Each `Want` renews the
+    /// subscription, so these must end: otherwise nodes could take turns in blocking the parent.
     fn ask_to_wait(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
         let Stream { next, quiet, supply, .. } = &self.streams[place];
         let expects_room = self.accepts && *quiet < self.settings.patience;
@@ -497,8 +504,8 @@ impl<P: Peer> Streams<P> {
         }
     }
 
-    /// Sends the first part that a subscriber has not acknowledged once more. If only the
-    /// acknowledgement was lost, it is repeated.
+    /// Retransmits the first unacknowledged segment to each stalled child. If only the
+    /// acknowledgement was lost, the child repeats it.
     fn repeat_first(&self, context: &mut Context<'_, P, Self>, place: usize) {
         let stream = &self.streams[place];
         let silent = stream.subscribers.iter().filter(|it| it.stalled > 0);
@@ -525,7 +532,8 @@ impl<P: Peer> Streams<P> {
                 }
                 self.tick_later(context);
             } else if *next > supply.acknowledged {
-                // On a slow link, half of the credit never comes within a tick. The pace rises as fast.
+                // On a slow link, half of the credit never arrives within a tick. Grow the window
+                // at the same rate.
                 if supply.gap == 0 && *next > self.settings.first_credit().into() {
                     let raise = (*next / 2 - supply.acknowledged / 2).min(u16::MAX.into()) as u16;
                     supply.pace = supply.pace.saturating_add(raise).min(self.settings.credit);
@@ -542,7 +550,7 @@ impl<P: Peer> Streams<P> {
     }
 }
 
-/// Sends a part if it is stored.
+/// Sends a segment if it is stored.
 fn send_part<P: Peer>(
     context: &mut Context<'_, P, Streams<P>>,
     stream: &Stream<P>,
@@ -596,7 +604,7 @@ impl<P: Peer> Protocol<P> for Streams<P> {
         }
     }
 
-    /// A message that is too long needs no room, since it is refused.
+    /// An oversized message needs no capacity, since it is rejected.
     fn has_room(&self, request: &Request) -> bool {
         match request {
             Request::Broadcast(message) | Request::Ask { message, .. } => {
@@ -622,7 +630,7 @@ impl<P: Peer> Protocol<P> for Streams<P> {
         }
     }
 
-    /// A partial view changes without a departure, so only a list of all members is followed.
+    /// A partial view changes without any departure, so only a full member list is tracked.
     fn on_neighbor(&mut self, context: &mut Context<'_, P, Self>, change: Change<P>) {
         if let (Some(stability), Change::Down(member)) = (&mut self.stability, change) {
             stability.forget(&member);
@@ -630,7 +638,8 @@ impl<P: Peer> Protocol<P> for Streams<P> {
         }
     }
 
-    /// Another process has all own messages, and so has each neighbour that subscribes to them.
+    /// Whether some other node, and every child that is a neighbour, has all of this node's
+    /// messages.
     fn is_flushed(&self, view: &Neighborhood<P>) -> bool {
         let Some(own) = self.streams.first() else { return true };
         let lags = |it: &Subscriber<P>| it.acknowledged < own.next && view.contains(&it.peer);

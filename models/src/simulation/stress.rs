@@ -1,8 +1,8 @@
 //! A stress test of the whole node, in the manner of TigerBeetle's VOPR and FoundationDB's simulation.
 //!
-//! A seed [draws](Scenario::draw) settings, a workload and faults. The run drives real
+//! A seed [generates](Scenario::draw) settings, a workload and faults. The run drives real
 //! [`Endpoint`](rumormill_core::cluster::Endpoint)s, with bytes, handshakes and keys, in simulated
-//! time. It judges what they claim against what really happened. A failure is
+//! time, and checks what they report against the ground truth. A failure is
 //! [shrunk](Scenario::shrink) to a few steps.
 //!
 //! ```

@@ -49,8 +49,8 @@ impl Preset {
 
 /// For simulations, benchmarks and stacks of your own. A tick is a millisecond.
 impl Config {
-    /// The machine of a node that joins through `seeds`. To join a running cluster, give its driver
-    /// this [`label`](Self::label), too.
+    /// Builds the state machine of a node that joins through `seeds`. To join a running cluster,
+    /// give its driver this [`label`](Self::label), too.
     ///
     /// # Errors
     /// If a setting is [invalid](Self::validate).

@@ -90,7 +90,7 @@ impl Congestion {
         self.window = MINIMUM * self.datagram;
     }
 
-    /// The rate is a window in a round trip, and a margin for it to grow.
+    /// The pacing rate is one window per round trip, plus a margin for growth.
     fn time_for(&self, bytes: usize, rtt: Duration) -> Duration {
         let quarters = if self.window < self.slow_start_threshold { 8 } else { 5 };
         let nanos = (rtt.as_nanos() as u64).saturating_mul(4 * bytes as u64);

@@ -1,4 +1,5 @@
-//! The messages that wait for the congestion window: acknowledgements first, then the origins in turns.
+//! The messages that wait for the congestion window: acknowledgements first, then the origins
+//! round-robin.
 
 use alloc::collections::{BTreeMap, VecDeque};
 

@@ -1,4 +1,4 @@
-//! The receiving end of a path: it orders the chunks, joins fragments and acknowledges.
+//! The receiving end of a path: it orders the chunks, reassembles fragments and acknowledges.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;

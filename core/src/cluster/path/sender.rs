@@ -168,7 +168,7 @@ impl Sender {
         self.loss_deadline.or((self.in_flight > 0).then_some(self.sent_at + backoff))
     }
 
-    /// When the next chunk may be sent, if there is one and the window has room.
+    /// When the next chunk may be sent, if there is one and the window allows it.
     fn release(&self) -> Option<Duration> {
         let has_new = self.queue.len() > 0 || !self.rest.is_empty();
         let has_chunk = self.lost > 0 || has_new && (self.flight.len() as u64) < WINDOW;
@@ -347,8 +347,8 @@ impl Sender {
         self.large_losses = self.large_losses.saturating_add(is_large.into());
     }
 
-    /// If the path has turned out to drop large datagrams, goes on with smaller ones. Returns the length
-    /// of the chunk that does not arrive.
+    /// If the path has turned out to drop large datagrams, switches to smaller ones. Returns the
+    /// length of the chunk that does not arrive.
     pub(in crate::cluster) fn reduce(&mut self, now: Duration) -> Option<usize> {
         if self.large_losses < BLACK_HOLE {
             return None;

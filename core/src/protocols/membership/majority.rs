@@ -1,4 +1,4 @@
-//! Whether the live members may be the smaller side of a partition.
+//! Detects that the live members may be the minority side of a partition.
 
 use alloc::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
-//! How processes compare their streams, and find the parts that they lack: lines 19 and 22 to 29 of
-//! [`streams`](super).
+//! Anti-entropy: nodes exchange digests, and fetch the segments that they lack. Lines 19 and 22 to
+//! 29 of [`streams`](super).
 
 use alloc::vec::Vec;
 
@@ -8,20 +8,21 @@ use crate::protocols::streams::stream::{Offer, Stream};
 use crate::protocols::streams::{LAST, Streams};
 use crate::{Context, Peer};
 
-/// For how many periods after its latest part a stream is in every answer. So a process that lacks the
-/// part finds out within a period, however many streams there are, at a cost of this number of heads.
+/// For how many periods after its latest segment a stream is in every digest reply. A node that
+/// lacks the segment thus finds out within a period, however many streams there are. The cost is
+/// this many digest entries.
 ///
 /// Our choice: it would take as many lost exchanges in a row to miss it.
 const RECENT: u8 = 4;
 
-/// The most messages that answer one of a neighbour. Any other process gets one.
+/// The most messages in reply to a neighbour's digest. Any other node gets one.
 const MAX_ANSWERS: usize = 64;
 
 impl<P: Peer> Streams<P> {
     /// Lines 22 to 24.
     pub(super) fn catch_up(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
         let Stream { supply, quiet, .. } = &self.streams[place];
-        // With stability nothing is lost by waiting, so a slow source is kept.
+        // With stability nothing is lost by waiting, so a slow parent is kept.
         let is_flowing = self.stability.is_some() && *quiet < self.settings.patience.min(2);
         if supply.offer.is_none() || is_flowing || self.credit(place) == 0 {
             return;
@@ -41,17 +42,17 @@ impl<P: Peer> Streams<P> {
         self.want(context, place, true);
     }
 
-    /// Whether the process has given up the next part, and goes on with any later one.
+    /// Whether the node has given up on the next segment, and accepts any later one.
     pub(super) fn wants_any(&self, place: usize) -> bool {
         self.streams[place].supply.failures >= self.most_failures()
     }
 
-    /// After how many periods without the next part a process gives it up.
+    /// After how many periods without the next segment a node gives up on it.
     fn most_failures(&self) -> u8 {
         self.settings.patience.saturating_add(1)
     }
 
-    /// What this process has of some streams: of each in turn.
+    /// The next digest. If not all streams fit, they are listed round-robin.
     pub(super) fn next_heads(&mut self) -> Vec<Head<P>> {
         let told = self.streams.iter().filter(|stream| stream.is_told(&self.settings));
         let (count, most) = (told.clone().count(), self.settings.heads());
@@ -121,7 +122,7 @@ impl<P: Peer> Streams<P> {
         }
     }
 
-    /// Lines 26 to 28, for one stream: its source has only later parts.
+    /// Lines 26 to 28, for one stream whose parent has only later segments.
     fn pass_over(&mut self, context: &mut Context<'_, P, Self>, place: usize, later: Offer<P>) {
         let (wants_any, most) = (self.wants_any(place), self.most_failures());
         let Stream { origin, next, sequence, supply, tracking, .. } = &mut self.streams[place];

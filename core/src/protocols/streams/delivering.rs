@@ -1,4 +1,4 @@
-//! From parts to messages: line 8 of [`streams`](super).
+//! Reassembly and delivery of messages: line 8 of [`streams`](super).
 
 use bytes::Bytes;
 
@@ -11,7 +11,7 @@ use crate::rumor::{Id, Rumor};
 use crate::{Context, Peer};
 
 impl<P: Peer> Streams<P> {
-    /// Delivers the messages that the latest part completes.
+    /// Delivers the messages that the latest segment completes.
     pub(super) fn deliver(
         &mut self,
         context: &mut Context<'_, P, Self>,
@@ -54,7 +54,7 @@ impl<P: Peer> Streams<P> {
         }
     }
 
-    /// Reports [`Notice::Has`], if the process does that.
+    /// Emits [`Notice::Has`], if progress reports are enabled.
     pub(super) fn notify_progress(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
         let Stream { origin, sequence, unbroken, key, .. } = &mut self.streams[place];
         if let Some(next) = sequence.filter(|_| self.reported.is_some()) {
@@ -82,7 +82,7 @@ fn deliver_next<P: Peer>(
     }
 }
 
-/// Goes on with message number `next`, and reports those before it that were not delivered.
+/// Advances to message number `next`, and reports the undelivered ones before it as missed.
 pub(super) fn report_missed<P: Peer>(
     context: &mut Context<'_, P, Streams<P>>,
     stream: &mut Stream<P>,

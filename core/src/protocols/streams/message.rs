@@ -1,4 +1,4 @@
-//! The messages between the processes that keep streams.
+//! The wire messages of [`Streams`](super::Streams).
 
 use alloc::vec::Vec;
 
@@ -9,73 +9,74 @@ use crate::protocols::streams::part::{Content, Part};
 use crate::rumor::MAX_PAYLOAD;
 use crate::wire::{Malformed, Reader, Wire, Writer};
 
-/// The most streams in a [`Message::Heads`].
+/// The most streams in a digest ([`Message::Heads`]).
 ///
 /// Our choice: as many as fit into a datagram of the default size.
 pub const MAX_HEADS: usize = 20;
 
-/// The most bytes of a message besides the content of its part. It holds for peers that encode in
-/// at most 30 bytes.
+/// The most bytes that a message adds to the content of its segment, for peers that encode in at
+/// most 30 bytes.
 pub const PART_OVERHEAD: u32 = 1 + 30 + 10 + 3 + 10 + 11 + 5 + 5 + 3;
 
-/// The most bytes of a [`Head`], for the same peers.
+/// The most bytes of a digest entry ([`Head`]), for the same peers.
 pub const HEAD_BYTES: u32 = 30 + 1 + 10 + 10;
 
-/// The number with which a process asks for the oldest stored part and all after it.
+/// The segment number that requests the oldest stored segment and all later ones.
 pub const ANY: u64 = u64::MAX;
 
-/// The messages between processes.
+/// A message between nodes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Message<P: Peer> {
-    /// A part of a stream.
+    /// A segment of a stream.
     Part {
-        /// The stream.
+        /// The origin of the stream.
         origin: P,
-        /// The number of the part.
+        /// The segment number.
         number: u64,
         /// The [silence](super::Stream::silence) of the stream at the sender.
         silence: u16,
-        /// The part.
+        /// The segment.
         part: Part,
     },
-    /// Subscribes to a stream, and acknowledges its parts.
+    /// Subscribes to a stream, acknowledges its segments and grants credit.
     Want {
-        /// The stream.
+        /// The origin of the stream.
         origin: P,
-        /// The sender has all parts before this number, or accepts [`ANY`].
+        /// The sender has all segments before this number, or accepts [`ANY`].
         next: u64,
-        /// How many parts from there on the sender accepts.
+        /// How many segments from `next` on the sender accepts.
         credit: u16,
-        /// How many parts from `next` on were lost, and are to be sent again.
+        /// How many segments from `next` on were lost, and must be retransmitted.
         lost: u16,
     },
-    /// Ends the subscription to a stream.
+    /// Unsubscribes from a stream.
     Stop {
-        /// The stream.
+        /// The origin of the stream.
         origin: P,
     },
-    /// Tells what the sender has of some streams.
+    /// A digest: the segments that the sender has of some streams.
     Heads {
         /// One entry for each stream.
         heads: Vec<Head<P>>,
-        /// Whether this answers such a message. An answer is not answered.
+        /// Whether this is a reply to a digest. A reply gets no reply.
         answer: bool,
     },
 }
 
-/// What a process has of a stream.
+/// A digest entry: the range of segments that a node has of one stream.
+#[doc(alias = "digest")]
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Head<P: Peer> {
-    /// The stream.
+    /// The origin of the stream.
     pub origin: P,
-    /// For how many periods the process has known it, up to
+    /// For how many periods the node has known the stream, up to
     /// [`Settings::young`](super::Settings::young).
     pub age: u8,
-    /// The number of the oldest stored part.
+    /// The number of the oldest stored segment.
     pub oldest: u64,
-    /// The number of the next part.
+    /// The number of the next segment.
     pub next: u64,
 }
 

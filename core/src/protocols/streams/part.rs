@@ -1,36 +1,39 @@
-//! The parts of a stream: how messages are cut into them, and read back.
+//! Segments: how messages are batched or fragmented into them, and read back.
 
 use alloc::vec::Vec;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// The bytes before each message in [`Content::Messages`]: its length, the low byte first.
+/// The size of the little-endian length prefix of each message in [`Content::Messages`].
 pub const LENGTH: usize = 2;
 
-/// What one datagram carries of a stream: several short messages, or a piece of a long one.
+/// A segment of a stream. It fits into one datagram, and holds several short messages or a fragment
+/// of a long one.
+#[doc(alias = "segment")]
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Part {
-    /// The number of its first message.
+    /// The sequence number of its first message.
     pub sequence: u64,
     /// The key that came with one of its messages ([`Request::Ask`](super::Request::Ask)).
     pub key: Option<u64>,
-    /// The messages, or the piece.
+    /// The messages, or the fragment.
     pub content: Content,
 }
 
-/// The content of a part.
+/// The content of a segment.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Content {
-    /// Whole messages, each behind its length.
+    /// A batch of whole messages, each prefixed with its length.
     Messages(Bytes),
-    /// A piece of a message that does not fit into one part.
+    /// A fragment of a message that does not fit into one segment.
+    #[doc(alias = "fragment")]
     Piece {
-        /// The number of the piece in the message, from 0.
+        /// The index of the fragment in the message, from 0.
         index: u32,
-        /// How many pieces the message has.
+        /// How many fragments the message has.
         count: u32,
-        /// The piece.
+        /// The bytes of the fragment.
         bytes: Bytes,
     },
 }
@@ -45,7 +48,7 @@ impl Part {
     }
 }
 
-/// The messages in the content of a part. They end at the first length that does not fit.
+/// Iterates over the messages in a batch. Stops at the first length that overruns it.
 pub fn messages(block: &Bytes) -> impl Iterator<Item = Bytes> {
     let mut at = 0;
     core::iter::from_fn(move || {
@@ -59,13 +62,13 @@ pub fn messages(block: &Bytes) -> impl Iterator<Item = Bytes> {
     })
 }
 
-/// Appends a message to the content of a part.
+/// Appends a message to a batch.
 pub fn append(block: &mut Vec<u8>, message: &Bytes) {
     block.extend_from_slice(&(message.len() as u16).to_le_bytes());
     block.extend_from_slice(message);
 }
 
-/// The pieces of a message, each of at most `size` bytes.
+/// Splits a message into fragments of at most `size` bytes.
 pub fn pieces(message: &Bytes, size: usize) -> impl Iterator<Item = Content> {
     let count = message.len().div_ceil(size) as u32;
     (0..count).map(move |index| {

@@ -1,7 +1,8 @@
-//! The stored parts of a stream: a queue in small blocks.
+//! The stored segments of a stream: a queue of small blocks.
 //!
-//! Streams grow and shrink as origins come and go. One buffer for each would need ever new room in
-//! the heap, since the holes that dropped parts leave are too small for it. A block fits into one.
+//! Streams grow and shrink as origins come and go. One contiguous buffer per stream would fragment
+//! the heap, since the holes that evicted segments leave are too small for it. A block fits into
+//! such a hole.
 
 use alloc::collections::VecDeque;
 use core::hash::{Hash, Hasher};
@@ -12,10 +13,10 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::protocols::streams::part::Part;
 
-/// The most parts in a block. It then takes about as much memory as a datagram.
+/// The most segments in a block. A full block takes about as much memory as a datagram.
 const BLOCK: usize = 16;
 
-/// Parts, the oldest first. Only they are compared and serialised, and not the blocks.
+/// A queue of segments, oldest first. Equality and serialisation ignore the block layout.
 #[derive(Clone, Default)]
 pub struct Parts {
     /// None is empty. All but the first and the last are full.
@@ -26,25 +27,25 @@ pub struct Parts {
 }
 
 impl Parts {
-    /// The number of parts.
+    /// The number of segments.
     #[must_use]
     pub fn len(&self) -> usize {
         self.len
     }
 
-    /// Whether there is no part.
+    /// Whether the queue is empty.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// For how many parts there is memory.
+    /// The number of segments for which memory is allocated.
     #[must_use]
     pub fn capacity(&self) -> usize {
         self.blocks.iter().chain([&self.spare]).map(VecDeque::capacity).sum()
     }
 
-    /// The part in this place.
+    /// The segment at this index.
     #[must_use]
     pub fn get(&self, place: usize) -> Option<&Part> {
         let first = self.blocks.front()?;
@@ -54,12 +55,12 @@ impl Parts {
         }
     }
 
-    /// All parts.
+    /// Iterates over the segments, oldest first.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = &Part> {
         self.blocks.iter().flatten()
     }
 
-    /// Appends a part.
+    /// Appends a segment.
     pub fn push(&mut self, part: Part) {
         self.len += 1;
         match self.blocks.back_mut() {
@@ -72,7 +73,7 @@ impl Parts {
         }
     }
 
-    /// Drops the oldest part, if there is one.
+    /// Drops the oldest segment, if there is one.
     pub fn drop_oldest(&mut self) {
         let dropped = self.blocks.front_mut().and_then(VecDeque::pop_front);
         self.len -= usize::from(dropped.is_some());
@@ -81,14 +82,14 @@ impl Parts {
         }
     }
 
-    /// Drops the latest part, if there is one.
+    /// Drops the latest segment, if there is one.
     pub fn drop_latest(&mut self) {
         let dropped = self.blocks.back_mut().and_then(VecDeque::pop_back);
         self.len -= usize::from(dropped.is_some());
         self.blocks.pop_back_if(|last| last.is_empty());
     }
 
-    /// Frees the memory that only further parts would need.
+    /// Frees unused capacity.
     pub fn shrink(&mut self) {
         self.spare.shrink_to_fit();
         self.blocks.shrink_to_fit();

@@ -1,19 +1,21 @@
-//! The messages of [stability](super::stability), as values of [`Message::Want`] that no subscriber sends.
+//! The messages of [stability](super::stability), encoded as values of [`Message::Want`] that no
+//! child sends.
 //!
-//! [`Message`] is released, and cannot gain variants. To release f6fc386 a poll is a request for parts
-//! that it does not have. It answers with its head, which tells the origin what it needs to know.
+//! [`Message`] is released, and cannot gain variants. Release f6fc386 reads a poll as a request for
+//! segments that it does not have. It replies with a digest entry, which gives the origin what it
+//! needs.
 
 use crate::Peer;
 use crate::protocols::streams::LAST;
 use crate::protocols::streams::message::Message;
 
-/// From the origin it is a poll, and to the origin it is a report.
+/// A poll when sent by the origin, and a report when sent to it.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub(super) struct Status<P> {
     pub(super) origin: P,
-    /// The sender has the parts before this number.
+    /// The sender has the segments before this number.
     pub(super) next: u64,
-    /// In a poll: all members have the parts before this number.
+    /// In a poll: all members have the segments before this number.
     pub(super) stable: u64,
 }
 
@@ -33,7 +35,7 @@ impl<P: Peer> Status<P> {
 }
 
 impl<P: Peer> Message<P> {
-    /// Whether it passes between a process and its subscriber, rather than between any two.
+    /// Whether it travels between a parent and its child, rather than between any two nodes.
     pub(crate) fn is_of_tree(&self) -> bool {
         !matches!(self, Self::Heads { .. }) && Status::of(self).is_none()
     }

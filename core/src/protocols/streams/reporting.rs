@@ -1,14 +1,15 @@
-//! Message [stability](super::stability), at the members: they report to the origin, and stand in for it.
+//! Message [stability](super::stability), at the members: they report to the origin, and retransmit
+//! if it crashes.
 //!
 //! ```text
 //! function Poll(origin, next, stable)
-//!   hold the parts from stable on               ▷ Others may need them if the origin crashes
-//!   send(REPORT, own next) to origin if the application is reading; again when all before next have come
+//!   hold the segments from stable on            ▷ Others may need them if the origin crashes
+//!   send(REPORT, own next) to origin if the application is reading; again when all before next have arrived
 //! function Down(q)                              ▷ q has failed or left
-//!   subscribe at the origin to each stream whose source was q
+//!   subscribe at the origin to each stream whose parent was q
 //! every period, for each incomplete stream
-//!   if less than two parts have come then request the rest again
-//!   if its origin is no member, and no part and no poll has come for 3 · `patience` periods then
+//!   if fewer than two segments have arrived then request the rest again
+//!   if its origin is not a member, and no segment or poll has arrived for 3 · `patience` periods then
 //!     report the rest as missed
 //! ```
 
@@ -22,32 +23,32 @@ use crate::protocols::streams::stream::Stream;
 use crate::protocols::streams::{OWN, Streams};
 use crate::{Context, Peer};
 
-/// After how many times `patience` periods without a poll the unstable parts are no longer held.
+/// After how many stall timeouts (`patience`) without a poll unstable segments are no longer held.
 const HOLD: u8 = 4;
 
-/// After how many times `patience` periods an incomplete message of a former member is given up. The
-/// others hold its parts for longer.
+/// After how many stall timeouts an incomplete message of a former member is abandoned. The other
+/// nodes hold its segments for longer.
 const GIVE_UP: u8 = 3;
 
-/// What stability adds to a stream.
+/// The per-stream state of stability.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub(super) struct Tracking<P: Peer> {
-    /// At the origin: the parts from this number on must stay.
+    /// At the origin: the segments from this number on must not be evicted.
     pub(super) pinned: Option<u64>,
-    /// At a member: those from this number on stay unless the store overflows.
+    /// At a member: those from this number on are kept unless the store overflows.
     pub(super) held: Option<u64>,
-    /// The periods since the latest poll, while parts are held.
+    /// The periods since the latest poll, while segments are held.
     since_poll: u8,
-    /// The origin has sent the parts before this number.
+    /// The origin has sent the segments before this number.
     announced: u64,
-    /// Where to report when these have come.
+    /// Where to report once these have arrived.
     report_to: Option<P>,
-    /// For how many periods parts have been missing, and none has come although there was room.
+    /// For how many periods segments have been missing, and none has arrived despite free capacity.
     waited: u8,
-    /// How many more parts must come in this period, or the missing ones are requested again.
+    /// How many more segments must arrive in this period, or the missing ones are requested again.
     expected: u8,
-    /// Whether the next part is too long for this process.
+    /// Whether the next segment is too long for this node.
     pub(super) is_rejected: bool,
 }
 
@@ -67,7 +68,7 @@ impl<P: Peer> Default for Tracking<P> {
 }
 
 impl<P: Peer> Streams<P> {
-    /// An origin behind NAT is seen at another address.
+    /// Handles a poll. An origin behind NAT is seen at another address.
     pub(super) fn on_poll(&mut self, context: &mut Context<'_, P, Self>, from: P, poll: Status<P>) {
         let is_of_origin = from == poll.origin || poll.origin.can_appear_as(&from);
         let place = self.streams.find(poll.origin).filter(|_| is_of_origin);
@@ -81,8 +82,8 @@ impl<P: Peer> Streams<P> {
         }
     }
 
-    /// Whether the origin should wait for this process: the application reads, and the process is
-    /// receiving parts, or has no reason to expect any.
+    /// Whether the origin should wait for this node: the application is reading, and the node is
+    /// receiving segments, or has no reason to expect any.
     fn keeps_up(&self, place: usize) -> bool {
         let patience = self.settings.patience;
         let tracking = &self.streams[place].tracking;
@@ -96,7 +97,7 @@ impl<P: Peer> Streams<P> {
         context.send(Status { origin, next, stable: next }.message(), &[to]);
     }
 
-    /// A part of the stream was taken.
+    /// Records that a segment of the stream was accepted.
     pub(super) fn note_progress(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
         let Stream { next, tracking, .. } = &mut self.streams[place];
         (tracking.waited, tracking.is_rejected) = (0, false);
@@ -122,10 +123,11 @@ impl<P: Peer> Streams<P> {
         }
         let most = patience.saturating_mul(GIVE_UP);
         tracking.waited = if is_waiting { most.min(tracking.waited.saturating_add(1)) } else { 0 };
-        // A client is no member, but polls while it runs.
+        // A client is not a member, but polls while it runs.
         let is_silent = tracking.held.is_none() || tracking.since_poll >= most;
         let is_gone = is_silent && !context.neighborhood().contains(origin);
-        // If a whole window was lost, no gap shows it, and the source repeats one part in a period.
+        // If a whole window was lost, no gap shows it, and the parent retransmits only one segment
+        // per period.
         let is_trickling = mem::replace(&mut tracking.expected, if is_waiting { 2 } else { 0 }) > 0;
         if is_waiting && tracking.waited == most && is_gone {
             self.give_up(context, place);
@@ -134,7 +136,7 @@ impl<P: Peer> Streams<P> {
         }
     }
 
-    /// Reports the messages that are known to exist, and that no survivor has offered.
+    /// Reports as missed the messages that are known to exist, and that no survivor has offered.
     fn give_up(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
         let stream = &mut self.streams[place];
         let last = stream.drop_ahead().max(stream.sequence);
@@ -146,7 +148,8 @@ impl<P: Peer> Streams<P> {
         }
     }
 
-    /// A member has failed or left. Only the origin is sure not to be a descendant of this process.
+    /// A member has failed or left. Its children subscribe at the origin, the only node that is
+    /// certain not to be their descendant.
     pub(super) fn on_departure(&mut self, context: &mut Context<'_, P, Self>, member: P) {
         for place in 0..self.streams.len() {
             let stream = &self.streams[place];
@@ -155,7 +158,7 @@ impl<P: Peer> Streams<P> {
                 self.on_stop(context, member, origin);
             }
             if origin == member {
-                // The survivors compare the stream once more.
+                // The survivors exchange digests of the stream once more.
                 self.streams[place].quiet = 0;
             } else if is_orphan && context.neighborhood().contains(&origin) {
                 self.streams[place].supply.source = Some(origin);

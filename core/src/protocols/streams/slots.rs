@@ -1,4 +1,4 @@
-//! Which origins have a slot in the table of streams.
+//! Allocation and eviction of slots in the stream table.
 
 use crate::protocols::streams::settings::{Notice, Settings};
 use crate::protocols::streams::stream::Stream;
@@ -6,7 +6,7 @@ use crate::protocols::streams::{OWN, Streams};
 use crate::{Context, Neighborhood, Peer};
 
 impl<P: Peer> Streams<P> {
-    /// The place of a stream. If it is new, it begins with this part and message.
+    /// The index of a stream. A new one begins at this segment and message.
     pub(super) fn place_of(
         &mut self,
         context: &mut Context<'_, P, Self>,
@@ -29,7 +29,8 @@ impl<P: Peer> Streams<P> {
         Some(self.streams.len() - 1)
     }
 
-    /// Forgets old streams until any origin has a place. Returns whether this one has.
+    /// Evicts old streams until an unreserved slot is free. Returns whether this origin gets a
+    /// slot.
     fn make_place(&mut self, origin: P, neighborhood: &Neighborhood<P>) -> bool {
         let Settings { streams, for_neighbors, .. } = self.settings;
         while self.streams.len() >= streams.saturating_sub(for_neighbors).into() {
@@ -40,8 +41,8 @@ impl<P: Peer> Streams<P> {
         true
     }
 
-    /// Forgets the stream that was silent for the longest time, if one may be forgotten. Those of
-    /// neighbours come last, since they may go on.
+    /// Evicts the stream that has been idle longest, if any may be evicted. Those of neighbours
+    /// come last, since they may resume.
     fn forget_one(&mut self, neighborhood: &Neighborhood<P>) -> bool {
         let others = self.streams.iter().enumerate().skip(OWN + 1);
         let old = others.filter(|(_, stream)| stream.may_be_forgotten(&self.settings));

@@ -1,20 +1,20 @@
-//! Message stability, at the origin: a part is released when every member has it.
+//! Message stability, at the origin: a segment is released when every member has it.
 //!
 //! ```text
 //! every tick and period
 //!   stable ← the least `next` of the members that are not left behind
-//!   if enough parts are new, or were released, then send(POLL, next, stable) to all members
-//!   else send(POLL, next, stable) to those that lack polled parts, less and less often
-//! every period, for each member that lacks polled parts
+//!   if enough segments are new, or were released, then send(POLL, next, stable) to all members
+//!   else send(POLL, next, stable) to those that lack polled segments, with exponential backoff
+//! every period, for each member that lacks polled segments
 //!   send(HEADS) to it if it has made no progress for two periods  ▷ It may then subscribe here
 //!   leave it behind if it has not reported for `patience` periods
-//! function Report(q, next)                   ▷ Also the head of release f6fc386, if it shows progress
+//! function Report(q, next)                   ▷ Also a digest of release f6fc386, if it shows progress
 //!   next[q] ← next; q is not left behind
 //! ```
 //!
-//! The origin keeps its unstable parts, so a member can always turn to it. They count against its
-//! room, so the slowest member sets the pace. A slow sender polls once for several messages, and one
-//! that sends only a few never does. [`super::reporting`] is the members' side.
+//! The origin keeps its unstable segments, so a member can always fetch them there. They count
+//! against its capacity, so the slowest member sets the pace. A slow sender polls once for several
+//! messages, and one that sends only a few never does. [`super::reporting`] is the members' side.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -31,20 +31,20 @@ use crate::{Context, Neighborhood, Peer, Peers};
 /// The most polls in a tick. Our choice: their reports fit into a socket's buffer.
 const BURST: usize = 256;
 
-/// The fewest parts between two polls while there is room.
+/// The fewest segments between two polls while there is capacity.
 const MIN_INTERVAL: u64 = 4;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub(super) struct Stability<P: Peer> {
-    /// The most parts that are stored although they are stable.
+    /// The most stable segments that are still stored.
     pub(super) cache: u32,
-    /// All members have the own parts before this number.
+    /// All members have this node's segments before this number.
     stable: u64,
     /// The values of `next` and `stable` when all members were last polled.
     polled: u64,
     announced: u64,
-    /// The ticks and the periods since then, while a member lacks polled parts.
+    /// The ticks and the periods since then, while a member lacks polled segments.
     ticks: u8,
     periods: u8,
     members: BTreeMap<P, Progress>,
@@ -55,7 +55,7 @@ pub(super) struct Stability<P: Peer> {
 /// What the origin knows of a member.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 struct Progress {
-    /// It has the parts before this number.
+    /// It has the segments before this number.
     next: u64,
     /// The periods without progress, up to 2.
     stalled: u8,
@@ -95,7 +95,7 @@ impl<P: Peer> Stability<P> {
         self.stable < self.polled
     }
 
-    /// The members that lack polled parts, and are not left behind.
+    /// The members that lack polled segments, and are not left behind.
     fn lagging(&mut self, patience: u8) -> impl Iterator<Item = &mut Progress> {
         let polled = self.polled;
         self.members.values_mut().filter(move |it| it.next < polled && it.is_counted(patience))
@@ -109,16 +109,16 @@ impl<P: Peer> Stability<P> {
 }
 
 impl<P: Peer> Streams<P> {
-    /// After how many new parts the members are polled. Together, all origins leave at most an eighth
-    /// of the store unpolled.
+    /// After how many new segments the members are polled. Together, all origins leave at most an
+    /// eighth of the store unpolled.
     fn poll_interval(&self, stability: &Stability<P>) -> u64 {
         let share = u64::from(self.settings.store) / (8 * self.streams.len() as u64);
         share.min(u64::from(stability.cache) / 16).max(MIN_INTERVAL)
     }
 
-    /// Whether the members have room for this number of further parts. An origin takes at most as
-    /// much of their stores as is left, so all busy origins get equal shares. Any origin can send one
-    /// message.
+    /// Whether the members have capacity for this many more segments. An origin takes at most as
+    /// much of their stores as remains free, so all busy origins get equal shares. Any origin can
+    /// send one message.
     pub(super) fn members_have_room(&self, parts: u64) -> bool {
         self.stability.as_ref().is_none_or(|stability| {
             let unstable = self.streams[OWN].needed();
@@ -128,7 +128,7 @@ impl<P: Peer> Streams<P> {
         })
     }
 
-    /// Releases the stable parts, and sends the polls that are due.
+    /// Releases the stable segments, and sends the polls that are due.
     pub(super) fn poll(&mut self, context: &mut Context<'_, P, Self>) {
         self.release(context.neighborhood());
         let Some(interval) = self.stability.as_ref().map(|it| self.poll_interval(it)) else {
@@ -168,7 +168,7 @@ impl<P: Peer> Streams<P> {
         }
     }
 
-    /// A member may drop the pieces of an incomplete message, so only whole messages are stable.
+    /// A member may drop the fragments of an incomplete message, so only whole messages are stable.
     fn release(&mut self, view: &Neighborhood<P>) {
         let (Some(it), own) = (&mut self.stability, &self.streams[OWN]) else { return };
         if it.is_waiting() || view.peers().is_empty() {
@@ -187,7 +187,7 @@ impl<P: Peer> Streams<P> {
         }
     }
 
-    /// Counts a period for the members that lack polled parts.
+    /// Counts a period for the members that lack polled segments.
     pub(super) fn await_members(&mut self, context: &mut Context<'_, P, Self>) {
         let Some(it) = &mut self.stability else { return };
         it.reading = it.reading.saturating_sub(1);
@@ -207,7 +207,8 @@ impl<P: Peer> Streams<P> {
         self.poll(context);
     }
 
-    /// A member has the own parts before `next`. If it is reading, it is waited for without progress, too.
+    /// A member reports that it has this node's segments before `next`. While it is reading, the
+    /// origin waits for it even without progress.
     pub(super) fn on_report(
         &mut self,
         context: &mut Context<'_, P, Self>,
@@ -229,8 +230,8 @@ impl<P: Peer> Streams<P> {
         }
     }
 
-    /// The origin is the last resort of a member that lacks parts. If it has no free slot for this one,
-    /// it takes that of a subscriber that lacks none.
+    /// The origin is the last resort of a member that lacks segments. If it has no free child slot,
+    /// it displaces a child that is up to date.
     pub(super) fn make_slot(&mut self, context: &mut Context<'_, P, Self>, peer: P, most: usize) {
         let own = &mut self.streams[OWN];
         if own.subscribers.len() >= most && own.subscribers.iter().all(|it| it.peer != peer) {

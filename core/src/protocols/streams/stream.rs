@@ -1,5 +1,4 @@
-//! The stream of one origin: its latest parts, the process that sends them, and those that receive
-//! them.
+//! The stream of one origin: its latest segments, and this node's parent and children in its tree.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -16,102 +15,105 @@ use crate::protocols::streams::reporting::Tracking;
 use crate::protocols::streams::settings::Settings;
 use crate::{Peer, Peers, as_set};
 
-/// What a process has of a stream.
+/// A node's state of one stream.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Stream<P: Peer> {
-    /// The process that sends its messages in it.
+    /// The node that broadcasts in this stream.
     pub origin: P,
-    /// The number of the next part. All before it were received or skipped.
+    /// The number of the next segment. All earlier ones were received or skipped.
     pub next: u64,
-    /// The number of the next message; `None` if the stream begins here with the next part.
+    /// The number of the next message; `None` if this node starts the stream at the next segment.
     pub sequence: Option<u64>,
     /// The messages from this number on were delivered without a gap.
     pub unbroken: u64,
-    /// A key that waits: for the next part of this process, or for the end of a message of another.
+    /// A pending acknowledgement key. It waits for this node's next segment, or for the end of
+    /// another origin's message.
     pub key: Option<u64>,
-    /// The latest parts, up to `next`.
+    /// The latest segments, up to `next`.
     parts: Parts,
-    /// Parts after a missing one, by their numbers.
+    /// Out-of-order segments, by number.
     ahead: BTreeMap<u64, Part>,
-    /// How many of the latest parts are pieces of a message that is not complete.
+    /// How many of the latest segments are fragments of an incomplete message.
     pub pieces: u32,
-    /// How many further pieces that message has. There is room for them.
+    /// How many more fragments that message has. Capacity is reserved for them.
     pub reserved: u32,
-    /// Another process has all parts before this number.
+    /// Some other node has all segments before this number.
     pub copied: u64,
-    /// For how many periods this process has known the stream.
+    /// For how many periods this node has known the stream.
     pub age: u8,
-    /// For how many periods no part has come, up to `patience`.
+    /// For how many periods no segment has arrived, up to `patience`.
     pub quiet: u8,
-    /// For how many periods the origin has sent no new part, up to `forget_after`. A process takes
-    /// this number from the sender of a part. Otherwise each new process would renew all streams,
-    /// and bring them back to the processes that have forgotten them.
+    /// For how many periods the origin has been idle, up to `forget_after`. A node adopts this
+    /// number from the sender of a segment. Otherwise each new node would refresh all streams, and
+    /// bring them back to the nodes that have evicted them.
     pub silence: u16,
-    /// The processes that receive the stream from this one.
+    /// The children: the nodes that receive the stream from this one.
     #[serde(serialize_with = "as_set")]
     pub subscribers: Vec<Subscriber<P>>,
-    /// How this process receives the stream.
+    /// The link to the parent.
     pub supply: Supply<P>,
     /// [`Streams`](super::Streams) serialises it.
     #[serde(skip)]
     pub(super) tracking: Tracking<P>,
 }
 
-/// A process that receives a stream from this one.
+/// A child in a broadcast tree: a node that receives a stream from this one.
+#[doc(alias = "child")]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Subscriber<P: Peer> {
-    /// The process.
+    /// The child.
     pub peer: P,
-    /// It has all parts before this number.
+    /// It has all segments before this number.
     pub acknowledged: u64,
-    /// The parts before this number were sent to it.
+    /// The segments before this number were sent to it.
     pub sent: u64,
-    /// It accepts the parts before this number.
+    /// It has granted credit for the segments before this number.
     pub limit: u64,
-    /// Counts the periods without progress, although parts are missing: each twice, or once if the
-    /// process says that it has no room.
+    /// Counts the periods in which it lacks segments and makes no progress: each twice, or once if
+    /// it reports that it has no capacity.
     pub stalled: u16,
 }
 
-/// How a process receives a stream.
+/// A node's link to its parent in a broadcast tree, with the state of flow control and repair.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Supply<P: Peer> {
-    /// The process from which it comes.
+    /// The parent: the node from which the stream comes.
+    #[doc(alias = "parent")]
     pub source: Option<P>,
     /// The last acknowledged number.
     pub acknowledged: u64,
-    /// The source may send the parts before this number.
+    /// The parent may send the segments before this number.
     pub limit: u64,
-    /// The most parts to accept at once. It falls with losses and rises with progress.
+    /// The window: the most segments to accept at once. It shrinks on loss and grows with progress.
     pub pace: u16,
-    /// For how many ticks a part has been missing, from 1; 0 if none is.
+    /// For how many ticks a segment has been missing, from 1; 0 if none is.
     pub gap: u8,
-    /// How many parts must fit into the store before the next one is taken; 0 if it was not refused.
+    /// The free capacity that the next segment needs, in segments; 0 if it was not rejected.
     pub lacking: u32,
-    /// A process that has more. Only those of the current period count.
+    /// A node that is ahead of this one. Only offers of the current period count.
     pub offer: Option<Offer<P>>,
-    /// For how many periods other processes had later parts, but none had the next one. Each part
-    /// that comes makes up for one.
+    /// For how many periods other nodes had later segments, but none had the next one. Each segment
+    /// that arrives takes one off.
     pub failures: u8,
 }
 
-/// A process that has more parts of a stream.
+/// A candidate parent: a node that has more segments of a stream.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Offer<P: Peer> {
-    /// The process.
+    /// The node.
     pub from: P,
-    /// The oldest part of use that it has.
+    /// The oldest useful segment that it has.
     pub oldest: u64,
 }
 
 impl<P: Peer> Subscriber<P> {
-    /// The subscriber has all parts before `next`, and accepts `credit` more. Returns which parts to
-    /// send again, of the `lost` ones that it asks for: none if they are sent anyway. `None` if the
-    /// message is out of date.
+    /// Records that the child has all segments before `next`, and accepts `credit` more. Returns
+    /// which of the `lost` segments to retransmit: none if they will be sent anyway. Returns `None`
+    /// if the acknowledgement is stale.
     pub fn acknowledge(&mut self, next: u64, credit: u16, lost: u16) -> Option<Range<u64>> {
         if next < self.acknowledged && lost == 0 {
             return None;
@@ -132,7 +134,7 @@ impl<P: Peer> Subscriber<P> {
 }
 
 impl<P: Peer> Stream<P> {
-    /// A stream that begins with this part and message.
+    /// Creates a stream that begins at this segment and message.
     #[must_use]
     pub fn new(origin: P, next: u64, sequence: Option<u64>, pace: u16) -> Self {
         let supply = Supply {
@@ -165,25 +167,24 @@ impl<P: Peer> Stream<P> {
         }
     }
 
-    /// The stored parts.
+    /// The stored segments.
     #[must_use]
     pub fn parts(&self) -> &Parts {
         &self.parts
     }
 
-    /// How many parts are stored, those after a missing one included.
+    /// How many segments are stored, including out-of-order ones.
     #[must_use]
     pub fn stored(&self) -> usize {
         self.parts.len() + self.ahead.len()
     }
 
-    /// Keeps a part that comes after a missing one.
+    /// Buffers an out-of-order segment.
     pub fn keep_ahead(&mut self, number: u64, part: Part) {
         self.ahead.insert(number, part);
     }
 
-    /// Goes on with message number `next`. Returns the first and the last number that were not
-    /// delivered before.
+    /// Advances to message number `next`. Returns the first and the last number that this skips.
     pub fn go_on_with(&mut self, next: u64) -> Option<(u64, u64)> {
         let expected = self.sequence.filter(|&expected| expected >= next);
         if expected.is_some() {
@@ -193,37 +194,38 @@ impl<P: Peer> Stream<P> {
         self.sequence.replace(next).map(|first| (first, next - 1))
     }
 
-    /// Whether a part is known to be missing.
+    /// Whether a segment is known to be missing.
     #[must_use]
     pub fn has_gap(&self) -> bool {
         !self.ahead.is_empty()
     }
 
-    /// Takes out the next part, if it came ahead.
+    /// Removes the next segment from the out-of-order buffer, if it is there.
     pub fn take_ahead(&mut self) -> Option<Part> {
         self.ahead.remove(&self.next)
     }
 
-    /// How many parts are missing before the first that came ahead; all that were sent if none did.
+    /// How many segments are missing before the first buffered one; `u16::MAX`, meaning all that
+    /// were sent, if none is buffered.
     #[must_use]
     pub fn missing(&self) -> u16 {
         let first = self.ahead.keys().next();
         first.map_or(u16::MAX, |first| first.saturating_sub(self.next).min(u16::MAX.into()) as u16)
     }
 
-    /// The number of the oldest stored part, or of the next one if none is stored.
+    /// The number of the oldest stored segment, or of the next one if none is stored.
     #[must_use]
     pub fn oldest(&self) -> u64 {
         self.next - self.parts.len() as u64
     }
 
-    /// The part with this number, if it is stored.
+    /// The segment with this number, if it is stored.
     #[must_use]
     pub fn part(&self, number: u64) -> Option<&Part> {
         self.parts.get(number.checked_sub(self.oldest())? as usize)
     }
 
-    /// Appends the next part.
+    /// Appends the next segment.
     pub fn push(&mut self, part: Part) {
         self.parts.push(part);
         self.next += 1;
@@ -232,12 +234,12 @@ impl<P: Peer> Stream<P> {
         (self.supply.offer, self.supply.failures) = (None, self.supply.failures.saturating_sub(1));
     }
 
-    /// Drops a part that is not needed: the oldest, or else the last that came ahead.
+    /// Evicts a segment that is not needed: the oldest, or else the last out-of-order one.
     pub fn drop_one(&mut self) {
         self.drop_beyond(self.needed());
     }
 
-    /// The same, but unstable parts stay, too.
+    /// As `drop_one`, but keeps unstable segments, too.
     pub(super) fn drop_stable(&mut self) {
         self.drop_beyond(self.needed().max(self.unstable()));
     }
@@ -250,13 +252,12 @@ impl<P: Peer> Stream<P> {
         }
     }
 
-    /// Drops the parts that came ahead. Returns the number of a message in the last of them.
+    /// Drops the out-of-order segments. Returns the number of a message in the last of them.
     pub(super) fn drop_ahead(&mut self) -> Option<u64> {
         mem::take(&mut self.ahead).pop_last().map(|(_, part)| part.sequence)
     }
 
-    /// Frees the memory that only further parts would need. Otherwise each origin that has ever sent
-    /// would keep it.
+    /// Frees unused capacity, which each origin that has ever sent would otherwise keep.
     fn shrink(&mut self) {
         self.parts.shrink();
         if self.ahead.is_empty() {
@@ -264,7 +265,7 @@ impl<P: Peer> Stream<P> {
         }
     }
 
-    /// Drops all parts, and goes on with this number.
+    /// Drops all segments, and continues at this number.
     pub fn skip_to(&mut self, next: u64) {
         self.parts = Parts::default();
         self.ahead.clear();
@@ -275,8 +276,8 @@ impl<P: Peer> Stream<P> {
         }
     }
 
-    /// The subscriber `peer`. If it is new, it has all parts before `next`. `None` if it is new, and
-    /// there are `most` others.
+    /// Finds or adds the child `peer`. A new child has all segments before `next`. Returns `None`
+    /// if it is new, and there are already `most` children.
     pub fn subscriber(&mut self, peer: P, next: u64, most: usize) -> Option<&mut Subscriber<P>> {
         let known = self.subscribers.iter().position(|subscriber| subscriber.peer == peer);
         if known.is_none() && self.subscribers.len() >= most {
@@ -290,15 +291,16 @@ impl<P: Peer> Stream<P> {
         self.subscribers.get_mut(place)
     }
 
-    /// Whether other processes are told of the stream: it has begun, and will not be forgotten soon.
-    /// Without a part, its silence is unknown.
+    /// Whether the stream is announced in digests: it has begun, and will not be evicted soon.
+    /// Without a stored segment, its idle time is unknown.
     #[must_use]
     pub fn is_told(&self, settings: &Settings) -> bool {
         let is_recent = |after| self.silence < after / 2 && !self.parts.is_empty();
         self.next > 0 && settings.forget_after.is_none_or(is_recent)
     }
 
-    /// Whether the stream may make way for another one: nothing came of it, or nothing for long.
+    /// Whether the stream may be evicted for another one: no segment ever arrived, or none for
+    /// long.
     #[must_use]
     pub fn may_be_forgotten(&self, settings: &Settings) -> bool {
         let never_came = self.next == 0 && self.quiet >= settings.patience;
@@ -313,7 +315,7 @@ impl<P: Peer> Stream<P> {
         if self.quiet == patience {
             self.shrink();
         }
-        // The origin tells of its parts until another process has them.
+        // The origin announces its segments until another node has them.
         if self.copied == self.next {
             self.silence = forget_after.unwrap_or_default().min(self.silence.saturating_add(1));
         }
@@ -324,8 +326,8 @@ impl<P: Peer> Stream<P> {
         }
     }
 
-    /// How many parts must stay: those that a subscriber lacks, those that no other process has,
-    /// own ones that are not stable, the pieces of an incomplete message, and the last part.
+    /// How many segments must be kept: those that a child lacks, those that no other node has, this
+    /// node's own unstable ones, the fragments of an incomplete message, and the last segment.
     #[must_use]
     pub fn needed(&self) -> u64 {
         let acknowledged = self.subscribers.iter().map(|subscriber| subscriber.acknowledged);
@@ -334,25 +336,26 @@ impl<P: Peer> Stream<P> {
         lacked.max(self.pieces.into()).max(1).min(self.parts.len() as u64)
     }
 
-    /// How many of the stored parts some member may lack, according to the origin's latest poll.
+    /// How many of the stored segments some member may lack, according to the origin's latest poll.
     pub(super) fn unstable(&self) -> u64 {
         let unstable = self.tracking.held.map_or(0, |stable| self.next.saturating_sub(stable));
         unstable.min(self.parts.len() as u64)
     }
 
-    /// How many parts can be dropped.
+    /// How many segments can be evicted.
     #[must_use]
     pub fn spare(&self) -> u64 {
         self.stored() as u64 - self.needed()
     }
 
-    /// Takes note of the next subscribers to send to: those that wait for the lowest number.
+    /// Returns the lowest segment number that children are waiting for, with those children, and
+    /// marks it as sent to them.
     pub fn next_to_send(&mut self) -> Option<(u64, Peers<P>)> {
         let mut to = Peers::new();
         self.select_subscribers(&mut to).map(|number| (number, to))
     }
 
-    /// The same, into a list of the caller: it is too large to be returned for each part.
+    /// As `next_to_send`, but fills the caller's list, which is too large to return per segment.
     pub(super) fn select_subscribers(&mut self, to: &mut Peers<P>) -> Option<u64> {
         let waiting = self.subscribers.iter().filter(|it| it.sent < it.limit);
         let number = waiting.map(|it| it.sent).min().filter(|number| *number < self.next)?;
@@ -366,7 +369,7 @@ impl<P: Peer> Stream<P> {
         Some(number)
     }
 
-    /// Drops the pieces of an incomplete message. They are the next parts again.
+    /// Drops the fragments of an incomplete message, and rewinds `next` to the first of them.
     pub fn drop_pieces(&mut self) {
         (0..self.pieces).for_each(|_| self.parts.drop_latest());
         self.next -= u64::from(self.pieces);
@@ -379,12 +382,12 @@ impl<P: Peer> Stream<P> {
         self.end_message();
     }
 
-    /// The latest parts are no longer kept as pieces of an incomplete message.
+    /// Ends reassembly: the latest segments no longer count as fragments of an incomplete message.
     pub fn end_message(&mut self) {
         (self.pieces, self.reserved) = (0, 0);
     }
 
-    /// The message of which the latest parts are the pieces.
+    /// Reassembles the message whose fragments are the latest segments.
     #[must_use]
     pub fn joined(&self) -> Bytes {
         let numbers = self.next - u64::from(self.pieces)..self.next;
@@ -394,7 +397,7 @@ impl<P: Peer> Stream<P> {
         message.into()
     }
 
-    /// What other processes are told of the stream.
+    /// The digest entry for this stream.
     #[must_use]
     pub fn head(&self) -> Head<P> {
         Head { origin: self.origin, age: self.age, oldest: self.oldest(), next: self.next }

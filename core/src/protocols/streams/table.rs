@@ -1,5 +1,5 @@
-//! The streams of a process, with the totals of their parts. No operation on a part depends on the
-//! number of streams.
+//! The stream table of a node, with running totals of its segments. The cost of an operation on a
+//! segment does not depend on the number of streams.
 //!
 //! One stream at a time is *open*: the one that was last borrowed mutably. The totals are kept
 //! without it, so they cannot be out of date.
@@ -17,7 +17,7 @@ use crate::protocols::streams::stream::Stream;
 /// With up to this number of streams, each eviction compares all of them.
 const FEW: usize = 16;
 
-/// Only the streams are part of its value.
+/// Equality and hashing consider only the streams.
 #[derive(Clone)]
 pub(super) struct Table<P: Peer> {
     streams: Vec<Stream<P>>,
@@ -30,19 +30,19 @@ pub(super) struct Table<P: Peer> {
     is_touched: Vec<bool>,
 }
 
-/// What one stream takes of the store, or several together, in parts.
+/// How much of the store one or several streams use, in segments.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Usage {
     pub(super) stored: u64,
-    /// The parts that must stay, and those that are reserved.
+    /// The segments that must be kept, and those that are reserved.
     needed: u64,
     /// The same, with those that are not stable yet.
     pub(super) held: u64,
-    /// The stored parts that are not held.
+    /// The stored segments that are not held.
     pub(super) cached: u64,
     /// The sum of the squares of `cached`.
     squares: u64,
-    /// The number of streams with a new part in this period.
+    /// The number of streams with a new segment in this period.
     pub(super) active: u64,
 }
 
@@ -55,7 +55,7 @@ impl Usage {
         Self { stored, needed, held, cached, squares: cached * cached, active: active.into() }
     }
 
-    /// How many more parts can be stored without dropping one that is needed.
+    /// How many more segments can be stored without evicting one that is needed.
     pub(super) fn free(self, settings: &Settings) -> u64 {
         u64::from(settings.store).saturating_sub(self.needed)
     }
@@ -120,14 +120,14 @@ impl<P: Peer> Table<P> {
         touched.len()
     }
 
-    /// The place of a selected stream. It may have no work after all.
+    /// The table index of a selected stream. It may have no work after all.
     pub(super) fn due(&self, index: usize) -> usize {
         self.touched[index]
     }
 
-    /// Drops a part that is not needed, to store one of the stream at `place`. Returns whether there
-    /// was one. It is taken from the stream that caches the most, and first from those that are no
-    /// longer told. Parts that are not stable come last.
+    /// Evicts a segment that is not needed, to store one of the stream at `place`. Returns whether
+    /// there was one. It is taken from the stream that caches the most, and first from those that
+    /// are no longer announced. Unstable segments come last.
     pub(super) fn evict(&mut self, place: usize, usage: Usage, settings: &Settings) -> bool {
         let Usage { cached, squares, .. } = usage;
         let spare = |stream: &Stream<P>| match cached {

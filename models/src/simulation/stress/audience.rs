@@ -16,7 +16,8 @@ pub(super) type Pids = BTreeSet<Pid>;
 pub(super) struct Audiences {
     /// How long the network must be calm until all lists are complete.
     settling: Duration,
-    /// When the latest fault ends, or the latest process has started in doubt.
+    /// When the latest fault ends, or the latest process started whose member list may be
+    /// incomplete.
     disturbed_until: Duration,
     /// When the latest fault of the network or pause ends.
     faulty_until: Duration,
@@ -47,7 +48,7 @@ impl Audiences {
         self.established.contains(&member)
     }
 
-    /// Whether the failure detector has no excuse for a wrong list.
+    /// Whether no recent fault can explain a wrong member list.
     pub(super) fn is_calm(&self, now: Duration) -> bool {
         self.faulty_until.is_zero() || now >= self.faulty_until + self.settling
     }

@@ -1,5 +1,5 @@
-//! Draws a scenario. Each has only some kinds of steps (swarm testing: Groce et al. 2012), since a
-//! run with all of them rarely gets far in any one direction.
+//! Generates a random scenario. Each has only some kinds of steps (swarm testing: Groce et al.
+//! 2012), since a run with all of them rarely gets far in any one direction.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -43,7 +43,7 @@ struct Draw {
 }
 
 impl Scenario {
-    /// The scenario of this seed.
+    /// Generates the scenario for this random seed.
     #[must_use]
     pub fn draw(seed: u64) -> Self {
         let scenario = Self {
@@ -66,7 +66,7 @@ impl Scenario {
             let (kind, at) = (draw.one_of(&kinds), draw.uniform_time(span));
             kind(&mut draw, at);
         }
-        // Whatever else happens, some senders ask who has their messages.
+        // Every scenario has some confirmed messages.
         for _ in 0..draw.number(1..=8) {
             let at = draw.uniform_time(span + 15_000);
             draw.step(at, |it| Action::Send(it.question()));
@@ -142,7 +142,7 @@ impl Draw {
         self.step(at, |it| Action::Client { is_behind_nat: it.sometimes(2), burst: it.question() });
     }
 
-    /// What is sent right after a start meets the least complete lists.
+    /// Messages sent right after a start meet the least complete member lists.
     fn start(&mut self, at: Duration, node: usize) {
         let moves = self.sometimes(3);
         self.push(at, node, Action::Start { moves });
@@ -246,7 +246,7 @@ impl Draw {
         Burst { count: burst.count.min(most as u32), bytes, ..burst }
     }
 
-    /// Of a fault: from less than a round trip to more than failure detection needs.
+    /// The duration of a fault: from less than a round trip to more than failure detection needs.
     fn length(&mut self) -> Duration {
         if self.sometimes(2) { self.time(10..=10_000) } else { self.time(10_000..=40_000) }
     }
@@ -274,7 +274,7 @@ impl Draw {
         choices[self.number(0..=choices.len() - 1)].clone()
     }
 
-    /// True once in this number of times.
+    /// True with probability 1 / `times`.
     fn sometimes(&mut self, times: usize) -> bool {
         self.number(1..=times) == 1
     }

@@ -1,4 +1,4 @@
-//! The ground truth about messages, against which the claims of the nodes are judged.
+//! The ground truth about messages, against which the nodes' reports are checked.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

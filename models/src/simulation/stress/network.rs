@@ -32,7 +32,7 @@ impl Network {
         self.faults.push(Active { node, fault, until, idle_at: Duration::ZERO });
     }
 
-    /// The times at which copies of a datagram arrive. A client is in the place of its seed.
+    /// The times at which copies of a datagram arrive. A client shares the faults of its seed.
     pub(super) fn arrivals(
         &mut self,
         now: Duration,

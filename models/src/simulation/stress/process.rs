@@ -1,4 +1,5 @@
-//! One life of a node or a client: its endpoint, its clock, and the state of its application.
+//! One run of a node or a client, from start to stop: its endpoint, its clock, and the state of its
+//! application.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::net::SocketAddr;
@@ -9,7 +10,7 @@ use rumormill_core::cluster::{Endpoint, Event};
 
 use super::scenario::Burst;
 
-/// A process by the order of the starts.
+/// Identifies a process, in order of start.
 pub(super) type Pid = usize;
 
 pub(super) struct Process {
@@ -35,7 +36,7 @@ pub(super) struct Process {
     pub(super) inbox: VecDeque<(Event, usize)>,
     pub(super) backlog: usize,
     pub(super) reads_at: Duration,
-    /// When the application last went on after it had stopped reading.
+    /// When the application last resumed reading.
     pub(super) unread_until: Duration,
     pub(super) time_per_message: Duration,
 }

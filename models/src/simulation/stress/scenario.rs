@@ -8,7 +8,7 @@ use rumormill_core::cluster::{Config, Limits};
 /// The settings, the workload and the faults of one run. It displays as a readable sequence.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Scenario {
-    /// Decides the draws of the nodes and of the network.
+    /// Seeds the random choices of the nodes and of the network.
     pub(super) seed: u64,
     /// The nodes have the numbers below this one. All start at time zero, unless they are `late`.
     pub(super) nodes: usize,

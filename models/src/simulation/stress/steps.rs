@@ -24,7 +24,7 @@ const FOREVER: Duration = Duration::from_secs(1 << 30);
 /// The system time at the start of a run, in milliseconds since 1970.
 const BEGINNING: u64 = 1_767_225_600_000;
 
-/// The address of a node in its first life.
+/// The initial address of a node.
 fn address(node: usize) -> SocketAddr {
     ([10, 0, 0, node as u8 + 1], 7101).into()
 }
@@ -241,7 +241,7 @@ impl World<'_> {
         pid
     }
 
-    /// A node has its key file from its earlier life, or a copy from another node.
+    /// A node keeps its key file across a restart, or gets a copy from another node.
     fn keys_for(&mut self, node: usize) -> Option<KeyRing> {
         if self.nodes[node].lives.is_empty() {
             let other = self

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-/// A promise of the node.
+/// An invariant that the stress test checks.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Invariant {

@@ -64,7 +64,7 @@ pub(super) struct World<'a> {
     pub(super) coverage: Coverage,
 }
 
-/// What outlasts the processes of a node.
+/// The state of a node that survives restarts.
 #[derive(Clone)]
 pub(super) struct Node {
     pub(super) lives: Vec<Pid>,
