@@ -1,4 +1,4 @@
-//! Datagrams that reach a node with a key, and one without. The input is a list of them, each behind its length.
+//! Datagrams that reach a node with a key, and one without. The input is a list of them, each prefixed with its length.
 #![no_main]
 
 use std::net::SocketAddr;
@@ -21,7 +21,7 @@ fn receive(mut node: Sealing, input: &[u8]) {
     while let Some((&length, after)) = rest.split_first() {
         let (datagram, after) = after.split_at(after.len().min(length.into()));
         rest = after;
-        // Those that begin well get further.
+        // A valid prefix lets the input reach deeper code.
         let mut datagram = [&[b'r', b's', VERSION], datagram].concat();
         let opened = node.open(&mut datagram, source);
         assert!(!matches!(opened, Ok(Opened::Frame(_))), "there is no session");

@@ -1,4 +1,4 @@
-//! The messages of all protocols, as a node receives them: they are refused, or encoded to the same bytes again.
+//! The messages of all protocols, as a node receives them: each is rejected, or round-trips to the same bytes.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

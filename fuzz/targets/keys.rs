@@ -1,4 +1,4 @@
-//! The text of a ring of keys.
+//! The text form of a key ring.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

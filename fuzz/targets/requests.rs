@@ -20,7 +20,7 @@ fn read(line: &[u8]) {
     }
 }
 
-/// Random bytes rarely form a request, so they also take the place of the `?` in each of these.
+/// Random bytes rarely form a request, so they also replace the `?` in each of these.
 const FORMS: [&str; 8] = [
     "?",
     r#"{"send":{"text":"?"}}"#,

@@ -1,4 +1,4 @@
-//! A frame of key rotation is refused, or encoded to the same bytes again.
+//! A key rotation frame is rejected, or round-trips to the same bytes.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

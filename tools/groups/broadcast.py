@@ -20,10 +20,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 COMMAND = Path(__file__).parents[2] / "target/release/rumormill"
-"""The optimised command."""
+"""The release binary."""
 
 STEP = 0.02
-"""The seconds between two looks at the output of the nodes."""
+"""The polling interval for the output of the nodes, in seconds."""
 
 
 @dataclass
@@ -53,14 +53,14 @@ class Node:
         return sorted(self.out.read_bytes().splitlines(), key=lambda line: line.split(b" ")[0])
 
     def peak_memory(self) -> float:
-        """The greatest resident memory so far, in MB."""
+        """The peak resident memory so far, in MB."""
         status = Path(f"/proc/{self.process.pid}/status").read_text()
         found = re.search(r"VmHWM:\s+(\d+) kB", status)
         return int(found[1]) / 1000 if found else float("nan")
 
 
 def start(folder: Path, number: int, options: list[str]) -> Node:
-    """Starts a node of the group."""
+    """Starts a node of the cluster."""
     out, err = folder / f"{number}.out", folder / f"{number}.err"
     arguments = [str(COMMAND), "run", "--bind", "127.0.0.1:0", *options]
     with out.open("wb") as output, err.open("wb") as messages:
@@ -71,16 +71,16 @@ def start(folder: Path, number: int, options: list[str]) -> Node:
 
 
 def main() -> int:
-    """Measures one group."""
+    """Measures one cluster."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--nodes", type=int, default=5)
     parser.add_argument("--senders", type=int, default=1)
-    parser.add_argument("--lines", type=int, default=10_000, help="of each sender")
-    parser.add_argument("--length", type=int, help="bytes of each line; otherwise they are short")
+    parser.add_argument("--lines", type=int, default=10_000, help="lines per sender")
+    parser.add_argument("--length", type=int, help="bytes per line (default: short lines)")
     parser.add_argument("--loss", type=int, default=0, help="percentage of the datagrams to drop")
     parser.add_argument("--with-key", action="store_true", help="encrypt all datagrams")
-    parser.add_argument("--pause", type=int, default=0, help="stop a receiver for so many seconds")
-    parser.add_argument("--limit", type=int, default=60, help="give up after so many seconds")
+    parser.add_argument("--pause", type=int, default=0, help="seconds to pause a receiver")
+    parser.add_argument("--limit", type=int, default=60, help="timeout in seconds")
     chosen = parser.parse_args()
 
     with tempfile.TemporaryDirectory() as name:
@@ -132,8 +132,8 @@ def main() -> int:
     total = chosen.lines * chosen.senders
     print(
         f"{complete} of {len(receivers)} receivers have all {total} lines "
-        f"after {seconds:.2f} s ({total / seconds:.0f} a second); "
-        f"at most {memory:.0f} MB in a node; {reports} reports of lost lines"
+        f"after {seconds:.2f} s ({total / seconds:.0f} per second); "
+        f"at most {memory:.0f} MB per node; {reports} reports of lost lines"
     )
     return int(complete < len(receivers) or bool(reports))
 

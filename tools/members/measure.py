@@ -1,10 +1,10 @@
-"""Measures groups of `rumormill run` on this computer, with default settings.
+"""Measures clusters of `rumormill run` on this host, with default settings.
 
-idle      the datagrams that a node sends in a second while nothing happens
-late      how soon a seed that starts late without --join is a member of a group that knows it
-split     how soon two groups merge that started while the network was split
+idle      the datagrams that a node sends per second in an idle cluster
+late      how soon a seed that starts late without --join is a member of a cluster that knows it
+split     how soon two clusters merge that started during a network partition
 
-`split` makes a network of its own, for which it needs `unshare` and `ip`.
+`split` creates a network namespace, for which it needs `unshare` and `ip`.
 """
 
 import argparse
@@ -21,10 +21,10 @@ from pathlib import Path
 from statistics import mean
 
 PATIENCE = 120
-"""After how many seconds a group counts as separate."""
+"""After how many seconds a cluster counts as separate."""
 
 SETTLING = 60
-"""After how many seconds a complete group counts as idle."""
+"""After how many seconds a complete cluster counts as idle."""
 
 
 @dataclass
@@ -64,7 +64,7 @@ class Group:
         threading.Thread(target=node.watch, daemon=True).start()
 
     def sent(self) -> list[int]:
-        """How many datagrams each node has sent, greetings included."""
+        """How many datagrams each node has sent, handshakes included."""
         counts = []
         for node in self.nodes:
             ask = [str(self.command), "status", "--json", "--node", node.address]
@@ -74,7 +74,7 @@ class Group:
         return counts
 
     def wait(self, size: int, nodes: list[Node]) -> float | None:
-        """When the last of the nodes had so many on its list; `None` if one of them never had."""
+        """When the last of the nodes listed this many members; `None` if one of them never did."""
         late = time.monotonic() + PATIENCE
         while any(node.size != size for node in nodes):
             if time.monotonic() > late:
@@ -151,7 +151,7 @@ def main() -> int:
     parser.add_argument("--nodes", type=int, default=10)
     parser.add_argument("--seconds", type=int, default=30, help="of `idle`")
     parser.add_argument("--command", type=Path, default=Path("target/release/rumormill"))
-    parser.add_argument("--flags", type=str.split, default=[], help="of `late`, for each node")
+    parser.add_argument("--flags", type=str.split, default=[], help="node flags for `late`")
     arguments = parser.parse_args()
     if arguments.what == "split" and "RUMORMILL_SPLIT" not in os.environ:
         network = ["unshare", "--user", "--net", "--map-root-user", sys.executable, *sys.argv]

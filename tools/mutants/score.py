@@ -185,9 +185,9 @@ def limit(test: Test) -> float:
 def main() -> int:
     """Scores a random sample, or all mutants."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--sample", type=int, help="how many viable mutants (default: all)")
-    parser.add_argument("--seed", type=int, default=1, help="selects the sample")
-    parser.add_argument("--only", default="", metavar="REGEX", help="only mutants with such names")
+    parser.add_argument("--sample", type=int, help="viable mutants to test (default: all)")
+    parser.add_argument("--seed", type=int, default=1, help="random seed of the sample")
+    parser.add_argument("--only", default="", metavar="REGEX", help="filters mutants by name")
     parser.add_argument("--verbose", action="store_true", help="name the test that catches each")
     options = parser.parse_args()
 

@@ -11,7 +11,7 @@ NAMES = ("chromium", "chromium-browser", "google-chrome", "chrome")
 
 @contextmanager
 def chromium() -> Iterator[Browser]:
-    """Starts the Chromium of this system, without a window."""
+    """Starts the Chromium of this system, headless."""
     path = next((path for name in NAMES if (path := shutil.which(name))), None)
     if path is None:
         raise SystemExit("Chromium is missing; install it, on Debian with `apt install chromium`")

@@ -1,4 +1,4 @@
-"""Groups that do not exist, to look at the page in states that are hard to reach."""
+"""Mock clusters, to view the page in states that are hard to reach."""
 
 import json
 import threading
@@ -88,7 +88,7 @@ def troubled() -> Status:
         message(0, 9, 27, "the newest message", prediction=14.2),
         message(1, 24, 27, text, prediction=26.8),
         message(2, 27, 27, "one that all have", prediction=27),
-        message(3, 6, 6, "one without a proof", prediction=6, members=27),
+        message(3, 6, 6, "one without a confirmation", prediction=6, members=27),
     ]
     made = status(members, spread, refused={"no ping awaits this answer": 12})
     made["totals"] |= {"missed": 3, "unconfirmed": 1}
@@ -121,7 +121,7 @@ class Server(ThreadingHTTPServer):
 
 
 class Handler(BaseHTTPRequestHandler):
-    """Serves the page of a group at `/GROUP/`."""
+    """Serves the page of a mock cluster at `/GROUP/`."""
 
     server: Server
 
@@ -148,7 +148,7 @@ class Handler(BaseHTTPRequestHandler):
 
 @contextmanager
 def serve() -> Iterator[str]:
-    """Serves all groups; returns the beginning of their URLs."""
+    """Serves all mock clusters; returns their base URL."""
     server = Server()
     threading.Thread(target=server.serve_forever, daemon=True).start()
     try:

@@ -1,4 +1,4 @@
-"""Makes pictures of the page, in three widths, light and dark.
+"""Takes screenshots of the page, in three widths, light and dark.
 
 look.py FOLDER [GROUP...]
 """

@@ -1,4 +1,4 @@
-"""Drives the page of a real group in Chromium.
+"""Drives the page of a real cluster in Chromium.
 
 test_page.py, after `cargo build`; RUMORMILL names another program.
 """
@@ -86,7 +86,7 @@ class PageTest(unittest.TestCase):
         self.shows("#messages", text)
         self.shows("#messages", "from " + others[0].address)
         self.assertEqual(self.page.locator("#messages img, #messages p b").count(), 0)
-        # Without a proof, a member that gets the message from another one is not asked.
+        # Without a confirmation, a member that gets the message from another one is not asked.
         send = (PROGRAM, "send", "to all", "--within=60s", f"--node={self.first.address}")
         subprocess.run(send, check=True, capture_output=True)
         self.shows("#messages li >> nth=0", "3 of 3 nodes")

@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-"""Ages a group: thousands of origins come and go, while nodes restart in turn.
+"""Ages a cluster: thousands of origins come and go, while nodes restart in turn.
 
     cargo build --release
     tools/soak/ageing.py --origins 9000
 
-Each origin is a client that sends one message. A node has slots for 6000 of them, and the periods
+Each origin is a client that sends one message. A node has slots for 6000 of them, and the intervals
 are 50 times shorter than usual, so the nodes forget origins within the run. Each message must
-arrive once, and no origin may be turned away. The nodes send, too, so their stores are full. They
-run in a network of their own.
+arrive once, and no origin may be rejected. The nodes send, too, so their stores are full. They
+run in their own network namespace.
 """
 
 import argparse
@@ -23,7 +23,7 @@ from group import COMMAND, Group, address, enter_own_network
 NODES = 4
 
 PERIOD = "--period-ms=10"
-"""An origin may be forgotten after 36 s, and is not told to new nodes after 18 s."""
+"""An origin may be forgotten after 36 s, and is not announced to new nodes after 18 s."""
 
 PAUSE = 0.05
 """The least seconds between two origins: at most 720 come within 36 s."""
@@ -38,19 +38,19 @@ TEXT = "from a guest ".ljust(1000, ".")
 
 
 class Visited(Group):
-    """A group with messages of guests. A guest does not know its name in advance."""
+    """A cluster with messages from clients. A client does not know its identity in advance."""
 
     def text(self, origin: str, number: int) -> str:
         """The text of each message."""
         return TEXT
 
     def visit(self) -> None:
-        """Sends a message as a guest, and waits until half of the nodes have it."""
+        """Sends a message as a client, and waits until half of the nodes have it."""
         begin = time.monotonic()
         send = ["send", f"--via={address(0)}", "--share=0.5", "--within=5s", TEXT]
         sent = subprocess.run([self.command, *send], capture_output=True, text=True, check=False)
         if sent.returncode != 0:
-            self.problems.append(f"a guest has failed: {sent.stdout}{sent.stderr}")
+            self.problems.append(f"a client has failed: {sent.stdout}{sent.stderr}")
         self.watch(max(PAUSE - (time.monotonic() - begin), PAUSE / 10))
 
     def restart(self, number: int) -> None:
@@ -60,10 +60,10 @@ class Visited(Group):
         self.go_on(number)
 
     def check_places(self, number: int) -> None:
-        """The node must have had a place for each origin."""
+        """The node must have had a slot for each origin."""
         run = self.runs[number]
         if parts := self.ask(run)["totals"]["turned_away"]:
-            self.problems.append(f"{run.peer} has turned away {parts} parts")
+            self.problems.append(f"{run.peer} has rejected {parts} segments")
 
 
 def age(group: Visited, origins: int) -> None:
@@ -84,11 +84,11 @@ def age(group: Visited, origins: int) -> None:
     group.check_places(0)
     guests = len(first.next.keys() - {run.peer for run in [*group.runs, *group.former]})
     if guests != origins:
-        group.problems.append(f"{first.peer} has {guests} of {origins} messages of guests")
+        group.problems.append(f"{first.peer} has {guests} of {origins} client messages")
 
 
 def main() -> int:
-    """Runs the group in a network of its own."""
+    """Runs the cluster in its own network namespace."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--origins", type=int, default=9000)
     parser.add_argument("--command", type=Path, default=COMMAND)

@@ -1,4 +1,4 @@
-"""A group of `rumormill run` nodes on this host, and what each of them has received."""
+"""A cluster of `rumormill run` nodes on this host, and what each of them has received."""
 
 import json
 import os
@@ -17,10 +17,10 @@ from pathlib import Path
 from typing import Any
 
 COMMAND = Path(__file__).parents[2] / "target/release/rumormill"
-"""The optimised command."""
+"""The release binary."""
 
 STEP = 0.005
-"""The seconds between two looks at what the nodes print."""
+"""The polling interval for the output of the nodes, in seconds."""
 
 FIRST_PORT = 7101
 
@@ -28,13 +28,13 @@ LENGTH = 1000
 """The length of a message. It fills a datagram, so each takes the same memory in a node."""
 
 CAUSED_BY_LOSS = ("suspected", "recovered")
-"""Events that happen without a fault: a ping and the pings through others may be lost."""
+"""Events that happen without a fault: direct and indirect probes may be lost."""
 
 QUIET = 5
-"""After so many seconds without an event, nothing is under way."""
+"""After this many seconds without an event, the cluster counts as quiescent."""
 
 PATIENCE = 120
-"""For how many seconds the group may settle after the last fault, or block a sender."""
+"""For how many seconds the cluster may settle after the last fault, or block a sender."""
 
 
 @dataclass(eq=False)
@@ -44,7 +44,7 @@ class Run:
     process: subprocess.Popen[bytes]
     started: float = field(default_factory=time.monotonic)
     peer: str = ""
-    """Its name in the group. It is known after the first event."""
+    """Its identity in the cluster. It is known after the first event."""
     line: bytes = b""
     """The beginning of a line that is not complete."""
     next: dict[str, int] = field(default_factory=dict)
@@ -104,7 +104,7 @@ class Group:
         self.selector.register(file, selectors.EVENT_READ, read)
 
     def watch(self, seconds: float) -> None:
-        """Handles for so long what the nodes print."""
+        """Handles the output of the nodes for this time."""
         end = time.monotonic() + seconds
         while (left := end - time.monotonic()) > 0:
             time.sleep(min(left, STEP))
@@ -119,7 +119,7 @@ class Group:
             run.process.stdout.close()
             if run.stopped_by is None:
                 run.stopped_by = signal.SIGCHLD
-                self.problems.append(f"{run.peer} has ended by itself")
+                self.problems.append(f"{run.peer} exited unexpectedly")
         *lines, run.line = (run.line + text).split(b"\n")
         for line in lines:
             self._take(run, json.loads(line))
@@ -164,7 +164,7 @@ class Group:
             run.sent.append(time.monotonic())
 
     def _await_room(self, pipe: int, peer: str) -> None:
-        """Ends the program if a node does not read its input."""
+        """Exits if a node does not read its input."""
         room, end = select.poll(), time.monotonic() + PATIENCE
         room.register(pipe, select.POLLOUT)
         while not room.poll(0):
@@ -212,7 +212,7 @@ class Group:
                 return json.loads(answer.readline())["status"]
 
     def settle(self, dead: Run) -> float:
-        """Waits until nothing is under way, all lists are correct, and all messages have arrived.
+        """Waits until the cluster is quiet, all lists are correct, and all messages have arrived.
 
         Only `dead` may be missing for good. Returns the seconds until the latest event.
         """
@@ -236,7 +236,7 @@ class Group:
         for run in live:
             known = {(it["peer"], it["state"]) for it in self.ask(run)["members"]}
             if known != truth:
-                found.append(f"{run.peer} has a wrong list: {known ^ truth}")
+                found.append(f"{run.peer} has a wrong member list: {known ^ truth}")
         for origin in [*self.runs, *self.former]:
             sent = len(origin.sent)
             if origin.stopped_by == signal.SIGKILL:
@@ -267,10 +267,10 @@ def address(number: int) -> str:
 
 
 def enter_own_network() -> None:
-    """Starts this program again in a network of its own, unless it runs in one."""
+    """Restarts this program in its own network namespace, unless it runs in one."""
     if "RUMORMILL_SOAK" not in os.environ:
         network = ["unshare", "--user", "--net", "--map-root-user", sys.executable, *sys.argv]
         os.execvpe(network[0], network, {**os.environ, "RUMORMILL_SOAK": "1"})
-    # Without segments, each datagram is a packet of its own in the recording.
+    # Without segmentation offload, each datagram is a packet of its own in the recording.
     subprocess.run(["ip", "link", "set", "lo", "up", "gso_max_segs", "1"], check=True)
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit("ended by a signal"))
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit("terminated by a signal"))

@@ -19,7 +19,7 @@ MOST_GROWTH = 0.03
 """By how much the memory may grow in a replay, or in the second half of the soak."""
 
 AT_ONCE = 64
-"""So many packets are sent before the queues of the nodes are looked at."""
+"""The number of packets sent between two checks of the nodes' socket queues."""
 
 MOST_WAITING = 64 << 10
 """More bytes than this in one queue let the others wait. A buffer has at least thrice as much."""
@@ -75,7 +75,7 @@ def check_replay(group: Group, dead: Run, path: Path, order: Random | None) -> d
         f"{suspicions} members were suspected, and {usual} without it": suspicions > 3 * usual + 6,
         f"{accepted} old datagrams were accepted": accepted > len(group.runs),
         f"the memory grew by {growth:.1%}": growth > MOST_GROWTH,
-        f"{unread} datagrams had no room": unread > 0,
+        f"{unread} datagrams overflowed a receive buffer": unread > 0,
     }
     name = "shuffled" if order else "in order"
     group.problems += [f"replay {name}: {what}" for what, is_so in problems.items() if is_so]
@@ -84,7 +84,7 @@ def check_replay(group: Group, dead: Run, path: Path, order: Random | None) -> d
 
 
 def replay(path: Path, order: Random | None, watch: Callable[[float], None]) -> int:
-    """Sends recorded packets as fast as the nodes read them. Returns how many had no room.
+    """Sends recorded packets as fast as the nodes read them. Returns how many were dropped.
 
     Each packet has its original source. With `order`, they are shuffled.
     """
@@ -109,6 +109,6 @@ def replay(path: Path, order: Random | None, watch: Callable[[float], None]) -> 
 
 
 def waiting() -> tuple[int, int]:
-    """How many bytes wait in the longest queue of a socket, and how many datagrams had no room."""
+    """The bytes in the longest socket queue, and the datagrams dropped by full buffers."""
     rows = [row.split() for row in Path("/proc/net/udp").read_text().splitlines()[1:]]
     return max(int(row[4].partition(":")[2], 16) for row in rows), sum(int(row[12]) for row in rows)

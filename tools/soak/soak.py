@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""Runs a group under loss, kills, restarts and pauses, and then replays all of its datagrams.
+"""Runs a cluster under loss, kills, restarts and pauses, and then replays all of its datagrams.
 
     cargo build --release
     tools/soak/soak.py --minutes 60
 
-Messages flow all the time. At the end, each list of members must be correct, each node must have
-each message, and the memory must not have grown. To replay the recorded datagrams must change
-nothing. The nodes run on this host, in a network of their own, for which the program needs
+Messages flow all the time. At the end, each member list must be correct, each node must have
+each message, and the memory must not have grown. Replaying the recorded datagrams must change
+nothing. The nodes run on this host, in their own network namespace, for which the program needs
 `unshare` and `ip`.
 """
 
@@ -43,7 +43,7 @@ FAULTS = {
     "short pauses": (signal.SIGSTOP, 1, 5),
     "long pauses": (signal.SIGSTOP, 15, 40),
 }
-"""The signal, and the least and the most seconds until the node goes on or is started again. A
+"""The signal, and the least and the most seconds until the node resumes or restarts. A
 suspicion lasts longer than a short pause, and not as long as a long one."""
 
 BETWEEN_FAULTS = 15
@@ -55,7 +55,7 @@ SAMPLES = 60
 
 @dataclass(frozen=True)
 class Fault:
-    """A node fails, and goes on later."""
+    """A node fails, and resumes later."""
 
     kind: str
     node: int
@@ -115,7 +115,7 @@ def disturb(group: Group, random: Random, seconds: float) -> dict[str, Any]:
 
 
 def growth(memory: list[list[int]]) -> float:
-    """The growth of the mean memory by the line that fits best, as a share."""
+    """The growth of the mean memory by linear regression, as a share."""
     means = [mean(sample) for sample in memory]
     slope, start = linear_regression(range(len(means)), means)
     return slope * (len(means) - 1) / start
@@ -154,15 +154,15 @@ def soak(group: Group, recording: Recording, seed: int, seconds: float) -> dict[
 
 
 def table(of: dict[str, Any], size: int, minutes: float) -> str:
-    """The figures for people."""
+    """The figures in human-readable form."""
     rows = {
         "group": f"{size} nodes, {minutes:g} minutes",
         "faults": ", ".join(f"{count} {kind}" for kind, count in of["faults"].items()),
         "messages": f"{of['messages']:,} sent, and {STORE:,} before; {of['delivered']:,} received",
         "datagrams": f"{of['recorded']:,} recorded; {of['lost']:,} others lost on purpose",
         "last change": f"{of['settled_after']:.1f} s after the last fault",
-        "memory": f"{of['memory_mb']:.1f} MB in a node, {of['growth']:+.1%} in the second half",
-        "processor time": f"{of['processor_seconds_per_minute']:.1f} s in a minute",
+        "memory": f"{of['memory_mb']:.1f} MB per node, {of['growth']:+.1%} in the second half",
+        "processor time": f"{of['processor_seconds_per_minute']:.1f} s per minute",
     }
     for name in ("replay", "shuffled replay"):
         done = of[name.replace(" ", "_")]
@@ -176,14 +176,14 @@ def table(of: dict[str, Any], size: int, minutes: float) -> str:
 
 
 def main() -> int:
-    """Runs the soak in a network of its own."""
+    """Runs the soak in its own network namespace."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--minutes", type=float, default=60)
     parser.add_argument("--nodes", type=int, default=30)
     parser.add_argument("--loss", type=int, default=5, help="percentage of the datagrams to drop")
-    parser.add_argument("--seed", type=int, default=1, help="of faults and messages")
+    parser.add_argument("--seed", type=int, default=1, help="random seed of faults and messages")
     parser.add_argument("--command", type=Path, default=COMMAND)
-    parser.add_argument("--without-key", action="store_true", help="to see that the replay fails")
+    parser.add_argument("--without-key", action="store_true", help="shows that the replay fails")
     parser.add_argument("--json", action="store_true", help="print one JSON document")
     chosen = parser.parse_args()
     enter_own_network()

@@ -39,7 +39,7 @@ def compare_suite(suite: Suite, limits: Limits, report: Report) -> None:
     compare_counts(suite, model, report)
     for goal in suite.goals:
         for key in goal.unknown:
-            why = "it is not known how to compute it"
+            why = "this script cannot compute it"
             report.add(Comparison(suite.name, goal.name, key, "figures", why, "fails"))
         for claim in goal.claims:
             answer = model.ask(claim.query, limits.timeout)
@@ -47,7 +47,7 @@ def compare_suite(suite: Suite, limits: Limits, report: Report) -> None:
 
 
 def compared(limits: Limits, path: Path) -> Report:
-    """The report of one export, from a process of its own."""
+    """The report of one export, computed in a subprocess."""
     report = Report(quiet=True)
     try:
         compare_suite(Suite.read(path), limits, report)
@@ -90,13 +90,13 @@ def failed(path: Path, error: Exception) -> Comparison:
 
 def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description="Recomputes with Storm what an export claims.")
-    parser.add_argument("directory", type=Path, help="where the export is")
+    parser.add_argument("directory", type=Path, help="the directory of the export")
     parser.add_argument("--exact-limit", type=int, default=100_000, metavar="STATES",
                         help="larger models are solved in floats, within 1e-10 (%(default)s)")
     parser.add_argument("--limit", type=int, default=1_000_000, metavar="STATES",
                         help="larger models are skipped (%(default)s)")
     parser.add_argument("--timeout", type=float, default=300, metavar="SECONDS",
-                        help="for one figure; one that takes longer is a failure (%(default)s)")
+                        help="seconds per figure; a timeout is a failure (%(default)s)")
     parser.add_argument("--json", action="store_true", help="print JSON")
     return parser.parse_args()
 

@@ -18,7 +18,7 @@ class Graph:
     measures: list[str] = field(default_factory=list)
     """The names of the rewards."""
     declared: int | None = None
-    """How many states there are, by the head of the file."""
+    """How many states there are, according to the file's header."""
     choices: list[int] = field(default_factory=list)
     """The first choice of each state."""
     rewards: list[list[str]] = field(default_factory=list)
@@ -81,7 +81,7 @@ def check(graph: Graph) -> None:
         graph.faults.append(f"{graph.states} states where {graph.declared} are declared")
     first = len(graph.labels.get("init", []))
     if first != 1:
-        graph.faults.append(f"{first} states are the first one")
+        graph.faults.append(f"{first} initial states instead of one")
     total = cache(lambda weights: sum(map(Fraction, weights)))
     begun = 0
     for place in range(1, len(graph.rows) + 1):

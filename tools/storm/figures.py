@@ -48,7 +48,7 @@ class Interval:
                     return interval
             case {"infinite": True, **rest} if not rest:
                 return Interval.exactly(math.inf)
-        raise ValueError(f"this is no figure: {value}")
+        raise ValueError(f"invalid figure: {value}")
 
     @property
     def is_exact(self) -> bool:
@@ -123,7 +123,7 @@ def pairs(value: dict[str, Any] | None, *beside: str) -> Iterator[tuple[str, Int
     if value is None:
         return
     if not set(value) <= {*ENDS, UNIFORM, SAMPLED, *beside}:
-        raise ValueError(f"ends are called {ENDS}: {value}")
+        raise ValueError(f"expected the keys {ENDS}: {value}")
     for end in ENDS:
         if value.get(end) is not None:
             yield end, Interval.claimed(value[end])

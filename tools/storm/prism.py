@@ -61,7 +61,7 @@ def read_header(path: Path) -> Header:
 def read_known(text: str) -> Claim:
     words = KNOWN.fullmatch(text)
     if words is None or words["measure"] not in MEASURES:
-        raise ValueError(f"this is no known figure: {text}")
+        raise ValueError(f"invalid `known` comment: {text}")
     value = math.inf if words["value"] == "infinite" else Fraction(words["value"])
     query = Query(words["label"], words["measure"], words["end"])
     if words["bound"] is not None:
@@ -89,7 +89,7 @@ def compare_suite(
     goals = {goal.name: goal for goal in suite.goals}
     for label, goal_name in header.goals.items():
         if goal_name not in goals:
-            why = f"none of {suite.name} is called so"
+            why = f"{suite.name} has no goal of this name"
             report.add(Comparison(name, label, "goal", goal_name, why, "fails"), is_figure=False)
             continue
         for claim in goals[goal_name].claims:
@@ -109,16 +109,16 @@ def compare_model(path: Path, directory: Path | None, timeout: float, report: Re
     if directory is not None:
         export = directory / f"{header.suite}.json"
         if not export.exists():
-            raise FileNotFoundError(f"nothing is exported of {header.suite}")
+            raise FileNotFoundError(f"the export lacks the suite {header.suite}")
         suite = Suite.read(export)
         compare_suite(path.stem, header, suite, model, timeout, report)
 
 
 def parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description="Solves the hand-written models with Storm.")
-    parser.add_argument("directory", type=Path, nargs="?", help="where an export is")
+    parser.add_argument("directory", type=Path, nargs="?", help="the directory of an export")
     parser.add_argument("--timeout", type=float, default=300, metavar="SECONDS",
-                        help="for one figure; one that takes longer is a failure (%(default)s)")
+                        help="seconds per figure; a timeout is a failure (%(default)s)")
     parser.add_argument("--json", action="store_true", help="print JSON")
     return parser.parse_args()
 

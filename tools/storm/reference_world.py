@@ -91,7 +91,7 @@ def arrival(state: State, node: int) -> Choice:
 
 
 def explore(nodes: int) -> dict[State, list[Choice]]:
-    """All states in the order in which a search in breadth finds them, the first one first."""
+    """All states in breadth-first order, from the initial state."""
     first = State(frozenset({0}), frozenset(), ())
     world: dict[State, list[Choice]] = {}
     waiting, known = deque([first]), {first}

@@ -86,7 +86,7 @@ def seed() -> None:
         path = COPY / "core/src" / bug.file
         text = path.read_text()
         if text.count(bug.right) != 1:
-            sys.exit(f"{name} no longer fits: `{bug.right}` must stand once in {bug.file}")
+            sys.exit(f"{name} is outdated: `{bug.right}` must occur once in {bug.file}")
         choice = f'(if crate::is_seeded("{name}") {{ {bug.wrong} }} else {{ {bug.right} }})'
         path.write_text(text.replace(bug.right, choice))
     with (COPY / "core/src/lib.rs").open("a") as file:

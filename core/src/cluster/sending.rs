@@ -22,7 +22,7 @@ pub enum SendError {
     TooLong(#[from] PayloadTooLong),
     /// Backpressure: earlier messages are still in flight, or 1,000 confirmations are in progress.
     #[error(
-        "the node is full of messages that others have not acknowledged, so this one was not sent; try again later"
+        "the send buffer is full of messages that others have not acknowledged, so this one was not sent; try again later"
     )]
     Blocked,
     /// The message was blocked for the stall timeout, in which the application read no event although

@@ -166,6 +166,6 @@ pub enum NotSent {
     TooLong(PayloadTooLong),
     /// Backpressure: other nodes have not received the earlier messages yet.
     #[doc(alias = "backpressure")]
-    #[error("the group has no room for another message yet; send it again later")]
+    #[error("the cluster has no capacity for another message yet; send it again later")]
     NoRoom,
 }

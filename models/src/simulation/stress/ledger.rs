@@ -62,7 +62,7 @@ impl World<'_> {
         ensure!(
             message.payload == payload,
             Delivery,
-            "{name} gets other bytes for message {sequence} of {from}"
+            "{name} delivers a wrong payload for message {sequence} of {from}"
         );
         if message.claim.as_ref().is_some_and(|claim| !claim.confirmation.processed) {
             message.holders.insert(receiver);
@@ -96,7 +96,7 @@ impl World<'_> {
         ensure!(
             first == next,
             Delivery,
-            "{name} goes on with message {first} of {from} instead of {next}"
+            "{name} continues with message {first} of {from} instead of {next}"
         );
         ensure!(
             last < ledger.messages.len() as u64,
