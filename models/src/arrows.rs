@@ -1,9 +1,9 @@
-//! Directed graphs of numbers, and their strongly connected components.
+//! Directed graphs as adjacency lists, and their strongly connected components.
 
-/// No component.
+/// Marks an unvisited vertex, or one whose component is complete.
 const NONE: u32 = u32::MAX;
 
-/// A directed graph: for each number, the list of those that it leads to.
+/// A directed graph in compressed sparse row form. Vertices are numbered from 0.
 #[derive(Clone, Default)]
 pub(crate) struct Arrows {
     ends: Vec<u32>,
@@ -11,7 +11,7 @@ pub(crate) struct Arrows {
 }
 
 impl Arrows {
-    /// The next number leads to these.
+    /// Appends a vertex with these successors.
     pub(crate) fn push(&mut self, targets: impl IntoIterator<Item = u32>) {
         self.targets.extend(targets);
         self.ends.push(self.targets.len() as u32);
@@ -26,16 +26,16 @@ impl Arrows {
         &self.targets[start as usize..self.ends[from as usize] as usize]
     }
 
-    /// The lists, one after the other.
+    /// The successors of each vertex, in order.
     pub(crate) fn lists(&self) -> impl Iterator<Item = &[u32]> {
         (0..self.len() as u32).map(|from| self.of(from))
     }
 
-    /// The strongly connected components, each as the list of its members. A component comes after those
-    /// that it leads to. Within one, a member comes after those that it leads to, except where they
-    /// close a cycle.
+    /// The strongly connected components in reverse topological order, each as the list of its
+    /// members. Within a component, a member comes after its successors, except where they close a
+    /// cycle.
     ///
-    /// R. Tarjan, "Depth-first search and linear graph algorithms" (1972), with a stack of its own
+    /// R. Tarjan, "Depth-first search and linear graph algorithms" (1972), with an explicit stack
     /// instead of recursion.
     pub(crate) fn components(&self) -> Self {
         let mut search = Search {
@@ -57,23 +57,22 @@ impl Arrows {
 
 struct Search<'a> {
     arrows: &'a Arrows,
-    /// When each was met; [`NONE`] if it was not.
+    /// The discovery index of each vertex; [`NONE`] if it is unvisited.
     order: Vec<u32>,
-    /// The first met of those that are known to be in the same component; [`NONE`] once the
-    /// component is complete.
+    /// The low link of each vertex; [`NONE`] once its component is complete.
     low: Vec<u32>,
-    /// The nodes that were left, in this order, and are not in a complete component yet.
+    /// The finished vertices that are not in a complete component yet, in post-order.
     left: Vec<u32>,
     met: u32,
     found: Arrows,
 }
 
-/// A number on the way from the root to the current place of the search.
+/// A frame of the depth-first search.
 struct Step {
     at: u32,
-    /// Which of its arrows is next.
+    /// The index of the next edge to follow.
     next: usize,
-    /// How many had been left when it was met.
+    /// The length of `left` when the vertex was discovered.
     left_before: usize,
 }
 
@@ -110,8 +109,8 @@ impl Search<'_> {
         self.low[at as usize] = self.low[at as usize].min(low);
     }
 
-    /// All targets of the number were visited. If it was the first of its component that was met, the
-    /// component consists of the numbers that were left since.
+    /// Finishes a vertex. If it is the root of its component, the component consists of the
+    /// vertices finished since its discovery.
     fn leave(&mut self, step: &Step) -> u32 {
         let at = step.at;
         self.left.push(at);

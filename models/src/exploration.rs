@@ -1,4 +1,4 @@
-//! The complete exploration of small groups: worlds, their states, and the properties claimed of them.
+//! Model checking of small clusters: worlds, their state spaces, and their properties.
 
 pub mod diagram;
 pub mod draws;

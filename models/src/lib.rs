@@ -1,15 +1,15 @@
-//! Tools that examine a rumormill machine instead of running it on sockets.
+//! The model checker and the simulator of rumormill.
 //!
-//! A [`World`](world::World) is a group of machines, the network between them, the faults and the
-//! application. One event in it is one step of one machine, the same [`Node`](rumormill_core::Node) that
-//! a driver runs.
+//! A [`World`](world::World) is the model: a cluster of nodes, the network between them, the faults
+//! and the application. One step is one event of one [`Node`](rumormill_core::Node), the same state
+//! machine that runs on sockets.
 //!
-//! - [`explore`] visits every state of a world and judges properties.
-//! - [`stateright`] checks the same world with an independent checker.
-//! - [`random`] judges the same properties in random runs of larger worlds, and shrinks what fails.
-//! - [`story`] prints counterexamples and saves them as traces.
+//! - [`explore`] visits every reachable state of a world, and checks safety and liveness.
+//! - [`stateright`] cross-checks the same world with an independent model checker.
+//! - [`random`] checks the same properties in random runs of larger worlds, and shrinks failures.
+//! - [`story`] prints counterexamples and witnesses, and saves them as traces.
 //! - [`exact`] computes probabilities and expected values.
-//! - [`simulate`] runs large groups, and [`experiments`] summarise many such runs.
+//! - [`simulate`] runs large clusters, and [`experiments`] summarise many such runs.
 //!
 //! The checks of the built-in protocols are in a package of their own, `rumormill-suites`, so that the
 //! check of another protocol does not compile them.
@@ -29,7 +29,7 @@ pub use renaming::sorted;
 pub use simulation::stress;
 pub use simulation::{experiments, plot, simulate};
 
-/// Runs as numbered lines, and as traces that a replay accepts.
+/// Counterexamples and witnesses, as numbered lines and as replayable traces.
 pub mod story {
     pub use crate::world::{Story, Untold, tell};
 }

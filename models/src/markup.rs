@@ -1,4 +1,4 @@
-//! Text within XML.
+//! XML escaping.
 
 /// The text with the special characters of XML escaped. Characters that XML cannot contain, such as most
 /// control characters, are replaced.

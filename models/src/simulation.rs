@@ -1,4 +1,4 @@
-//! Simulation of large groups, experiments with many runs, and plots.
+//! Simulation of large clusters, experiments with many runs, and plots.
 
 pub mod experiments;
 pub mod plot;

@@ -1,4 +1,4 @@
-//! Runs drawn as sequence diagrams, in SVG.
+//! Executions as sequence diagrams, in SVG.
 
 use std::fmt::Write as _;
 
@@ -12,25 +12,25 @@ const COLUMN: usize = 150;
 const ROW: usize = 30;
 const LEFT: usize = 60;
 const TOP: usize = 50;
-/// From the last life line to the numbers of the rows.
+/// The gap between the last lifeline and the row numbers.
 const ASIDE: usize = 35;
 const NUMBER_WIDTH: usize = 24;
 const CAPTION: usize = 110;
 const CAPTION_WIDTH: usize = 760;
 
-/// Draws a run in SVG, with a life line for each of `nodes` machines and a row for each scene.
+/// Draws an execution in SVG, with a lifeline for each of `nodes` nodes and a row for each step.
 ///
 /// - Blue dot: a timer, a request or a start. Red dot: a forged message.
-/// - Green ring: the machine notified its application.
+/// - Green ring: the node notified its application.
 /// - Arrow: a message, from the row in which it was sent to the row in which it arrived; dashed if it
 ///   was lost or its receiver was not running.
-/// - Small dot: a message that was still sent although its machine crashed within the step.
+/// - Small dot: a message that was still sent although its node crashed within the step.
 ///
 /// Each row shows its whole text as a tooltip. Messages with the same [`Debug`](std::fmt::Debug) text
 /// count as equal.
 ///
-/// The captions stand to the right of the view box. A page that makes the picture as wide as its style
-/// property `--drawing` shows the drawing without them.
+/// The captions are to the right of the view box. To hide them, a page sets the width of the
+/// picture to its style property `--drawing`.
 #[must_use]
 pub fn sequence_diagram<X: Protocol<ModelPeer>>(nodes: usize, scenes: &[Scene<X>]) -> String {
     drawn(nodes, &scenes.iter().map(Plain::of).collect::<Vec<_>>())
@@ -52,7 +52,7 @@ pub(crate) fn drawn(nodes: usize, scenes: &[Plain]) -> String {
 /// A diagram in progress.
 struct Diagram {
     svg: String,
-    /// Where the numbers of the rows begin. The captions follow them.
+    /// The x coordinate of the row numbers. The captions follow them.
     numbers: usize,
     /// The messages in flight, in the order in which they were sent.
     sent: Vec<Sent>,
@@ -62,7 +62,7 @@ struct Sent {
     from: ModelPeer,
     to: ModelPeer,
     message: String,
-    /// The height of the row.
+    /// The y coordinate of the row in which it was sent.
     y: usize,
 }
 
@@ -167,14 +167,14 @@ impl Diagram {
         }
     }
 
-    /// The place of the letter among the messages in flight, if it was sent in the current step: then no
-    /// equal one was sent later.
+    /// The index of the message among those in flight. It must have been sent in the current step,
+    /// so that no equal one was sent later.
     fn latest(&self, letter: &Letter<String>) -> Option<usize> {
         self.sent.iter().rposition(|sent| sent.is(letter.from, letter.to, &letter.message))
     }
 
-    /// Draws a message from the place where it was sent. Where the world forgets senders, equal messages
-    /// to one machine are drawn in the order in which they were sent.
+    /// Draws a message from the point where it was sent. With anonymous senders, equal messages to
+    /// one node are matched in the order in which they were sent.
     fn arrow(
         &mut self,
         from: Option<ModelPeer>,

@@ -1,8 +1,8 @@
-//! The draw oracle: runs a handler once for every possible sequence of draws.
+//! Enumeration of random draws: runs a handler once for every possible sequence of outcomes.
 //!
-//! The first run answers each draw with its first outcome. After each run the answers advance like an
-//! odometer, the last one first, until all are exhausted. After the same answers the handler must ask
-//! for the same draw, which is a free check that it is pure.
+//! The first run gives each draw its first outcome. After each run the outcomes advance like an
+//! odometer, the last one first, until all are exhausted. After the same outcomes the handler must
+//! request the same draw, which also checks that it is deterministic.
 
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -32,49 +32,48 @@ impl<T: fmt::Debug> fmt::Debug for Branch<T> {
     }
 }
 
-/// The most draws in one run of a handler.
+/// The maximum number of draws in one run of a handler.
 pub const MAX_DRAWS: usize = 100;
 
-/// The most sequences of outcomes that the draws of one step may have.
+/// The maximum number of outcome sequences in one step.
 pub const MAX_BRANCHES: usize = 100_000;
 
 /// Why the draws of a handler cannot be enumerated.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum DrawError {
-    /// The handler asked for other draws, or did something else, after the same draws: it depends on hidden
-    /// state.
+    /// The handler is not deterministic: it behaved differently after the same draws.
     #[error(
-        "the handler did something else after the same draws: it depends on hidden state, such as a clock, a \
-         global variable or the order of a HashMap"
+        "the handler is not deterministic: it behaved differently after the same draws, so it \
+         depends on hidden state, such as a clock, a global variable or the order of a HashMap"
     )]
     Impure,
-    /// The handler might draw for ever.
+    /// The handler exceeded [`MAX_DRAWS`], and might never stop drawing.
     #[error(
-        "the handler draws more than {MAX_DRAWS} times in a step; if it repeats a draw until the outcome is \
-         suitable, let it draw once among the suitable outcomes"
+        "the handler draws more than {MAX_DRAWS} times in a step; instead of rejection sampling, \
+         draw once among the suitable outcomes"
     )]
     Endless,
-    /// Too many sequences of outcomes.
+    /// The draws have more than [`MAX_BRANCHES`] outcome sequences.
     #[error(
-        "the draws of a step have more than {MAX_BRANCHES} sequences of outcomes; let the handler draw less, \
-         or use a smaller group"
+        "the draws of a step have more than {MAX_BRANCHES} sequences of outcomes; make fewer \
+         draws in the handler, or use a smaller cluster"
     )]
     TooManyBranches,
-    /// A probability with a fraction that exceeds 128 bits.
+    /// A probability overflows a 128-bit fraction.
     #[error(
-        "a sequence of draws has a probability that is too fine for an exact fraction of 128 bits; let the \
-         handler draw less, or with rounder probabilities"
+        "the probability of a sequence of draws overflows a 128-bit fraction; make fewer draws in \
+         the handler, or use probabilities with smaller denominators"
     )]
     TooFine,
 }
 
 /// Runs `handler` once for each sequence of outcomes that its draws can have.
 ///
-/// A run that draws more than [`MAX_DRAWS`] times is ended by unwinding, since nothing else ends a loop
-/// in the handler's code; the values that the handler holds are dropped.
+/// A run that draws more than [`MAX_DRAWS`] times is aborted by unwinding, the only way out of a
+/// loop in the handler. The values that the handler holds are dropped.
 ///
 /// # Errors
-/// When the handler is not a function of its draws, or draws without end.
+/// When the handler is not deterministic, or exceeds a limit.
 pub fn every_branch<T>(
     mut handler: impl FnMut(&mut Odometer) -> T,
 ) -> Result<Vec<Branch<T>>, DrawError> {
@@ -100,13 +99,14 @@ pub fn every_branch<T>(
 struct Endless;
 
 fn unless_endless<T>(run: impl FnOnce() -> T) -> Result<T, DrawError> {
-    // Values that the run left half changed are not used again.
+    // State that the aborted run left inconsistent is not used again.
     catch_unwind(AssertUnwindSafe(run)).map_err(|cause| {
         if cause.is::<Endless>() { DrawError::Endless } else { resume_unwind(cause) }
     })
 }
 
-/// Answers known draws as set, and new ones by their first outcome.
+/// The source of randomness of [`every_branch`]: replays the known outcomes, and gives each new
+/// draw its first outcome.
 #[derive(Clone, Debug, Default)]
 pub struct Odometer {
     draws: Vec<Draw>,

@@ -1,23 +1,23 @@
-//! Exact answers about an explored world: the probability of a goal, and its expected cost.
+//! Probabilistic model checking: the exact probability of reaching a goal, and its expected cost.
 //!
-//! The graph is a Markov decision process: the scheduler and adversarial faults choose; draws and random
-//! faults are left to chance. So each question has a least and a greatest answer, over all schedulers
-//! and adversaries. A third answer is that of a scheduler that draws each of its choices uniformly: a
-//! simulation can check it.
+//! The graph is a Markov decision process: the scheduler and adversarial faults are
+//! nondeterministic, while draws and random faults are probabilistic. So each query has a minimum
+//! and a maximum over all schedulers and adversaries. A third result is for a scheduler that
+//! chooses uniformly at random, which a simulation can check.
 //!
-//! The answers are proven, not iterated until they seem stable: such an iteration is wrong without
-//! notice where a chain is slow.
+//! The results are sound. Plain value iteration stops when values seem stable, which is silently
+//! wrong on slowly converging chains.
 //!
-//! 1. The graph alone decides where the goal is certain and where it is out of reach. End components are
-//!    collapsed, so that the remaining equations have one solution.
-//! 2. Small systems are solved in fractions, by policy iteration. Its last step is the proof: no choice
-//!    of any state is better.
-//! 3. Large systems are solved in intervals that certainly contain the answer. The lower ends are
-//!    iterated from zero with arithmetic that rounds down. The upper ends are guessed and proven by
-//!    induction, which works for probabilities and expected values alike.
+//! 1. Graph analysis finds the states where the goal has probability 0 or 1. End components are
+//!    collapsed, so that the remaining equations have a unique solution.
+//! 2. Small systems are solved in rationals, by policy iteration. Its last step is the proof: no
+//!    state has a better choice.
+//! 3. Large systems are solved in intervals that provably contain the value. The lower bounds are
+//!    iterated from zero, rounding down. The upper bounds are guessed and proven by induction,
+//!    which works for probabilities and expected values alike.
 //!
-//! Least, uniform and greatest answers are computed at the same time, so three systems of equations are
-//! in memory.
+//! The minimum, uniform and maximum results are computed in parallel, so three systems of equations
+//! are in memory.
 
 mod estimate;
 pub mod export;
@@ -45,40 +45,40 @@ use problem::Problem;
 pub use estimate::{Estimate, Sampled};
 pub use sampling::{MAX_ACTIONS, Sample, SampleError, sample, sample_space, seeded};
 
-/// Which solution of the equations is wanted.
+/// Whether to minimise or to maximise.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Optimum {
     Least,
     Greatest,
 }
 
-/// How choices are made.
+/// How nondeterministic choices are resolved.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Chooser {
-    /// For the least answer.
+    /// To minimise the value.
     Least,
     /// Each choice is drawn uniformly.
     Uniform,
-    /// For the greatest answer.
+    /// To maximise the value.
     Greatest,
 }
 
 /// A cost that is added up until the goal is reached.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Reward {
-    /// [`Price::rounds`].
+    /// [`Cost::rounds`].
     Rounds,
-    /// [`Price::messages`].
+    /// [`Cost::messages`].
     Messages,
-    /// [`Price::steps`].
+    /// [`Cost::steps`].
     Steps,
 }
 
 impl Reward {
-    /// All of them.
+    /// All rewards.
     pub const ALL: [Self; 3] = [Self::Rounds, Self::Messages, Self::Steps];
 
-    /// The part of an action's price.
+    /// This component of an action's cost.
     #[must_use]
     pub fn of(self, price: &Price) -> Weight {
         match self {
@@ -88,7 +88,7 @@ impl Reward {
         }
     }
 
-    /// The part of a price that was paid.
+    /// This component of a run's cost.
     #[must_use]
     pub fn in_all(self, paid: &Paid) -> u64 {
         match self {
@@ -109,58 +109,58 @@ impl fmt::Display for Reward {
     }
 }
 
-/// The answer to a question about numbers. It prints as `6218/3675`, `0.25 to 0.26`, `infinite` or `unknown`,
-/// with `{:?}`, too.
+/// A probability or an expected value. Both `{}` and `{:?}` print it as `6218/3675`,
+/// `0.25 to 0.26`, `infinite` or `unknown`.
 #[derive(Clone, PartialEq)]
 pub enum Answer {
     /// Exactly this fraction.
     Exact(BigRational),
-    /// A number that is certainly between these bounds.
+    /// An interval that provably contains the value.
     Between(f64, f64),
-    /// Infinite: the goal is missed with a probability above 0.
+    /// Infinite: the goal is missed with a positive probability.
     Infinite,
     /// Not found within the allowed effort.
     Unknown,
 }
 
-/// The least and the greatest answer, and that of a scheduler between them.
+/// The minimum and the maximum of a value over all schedulers, and its value for the uniform one.
 #[derive(Clone, PartialEq, Debug, Serialize)]
 pub struct Extremes {
-    /// The least over all schedulers and adversaries.
+    /// The minimum over all schedulers and adversaries.
     #[serde(rename = "min")]
     pub least: Answer,
-    /// For the scheduler and adversary that draw each choice uniformly.
+    /// The value if the scheduler and the adversary choose uniformly at random.
     pub uniform: Answer,
-    /// The estimate of the uniform answer from random runs, if there were any.
+    /// The Monte Carlo estimate of `uniform`, if there were random runs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sampled: Option<Sampled>,
-    /// The greatest over all schedulers and adversaries.
+    /// The maximum over all schedulers and adversaries.
     #[serde(rename = "max")]
     pub greatest: Answer,
 }
 
-/// The effort for answers in fractions instead of intervals.
+/// The size limit for solving in rationals instead of intervals.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Effort {
-    /// The most transitions before the goal for which answers are fractions.
+    /// The maximum number of transitions before the goal for which answers are fractions.
     pub exact_transitions: usize,
 }
 
 impl Default for Effort {
-    /// Fractions where they take seconds at most.
+    /// Fractions where they take at most seconds.
     fn default() -> Self {
         Self { exact_transitions: 100_000 }
     }
 }
 
-/// Questions about one goal: the states in which a property holds.
+/// Probability and expected-cost queries about one goal: the states in which a property holds.
 pub struct Exact<'a> {
     problem: Problem<'a>,
     in_fractions: bool,
 }
 
 impl<'a> Exact<'a> {
-    /// Prepares questions about the property at that place in the list.
+    /// Prepares queries whose goal is the property with this index.
     #[must_use]
     pub fn new(graph: &'a Graph, property: usize, effort: Effort) -> Self {
         let problem = Problem::new(graph, graph.where_holds(property));
@@ -179,7 +179,8 @@ impl<'a> Exact<'a> {
         })
     }
 
-    /// The expected cost until the goal is reached; infinite where it is missed with a probability above 0.
+    /// The expected cost until the goal is reached; infinite if it is missed with a positive
+    /// probability.
     #[must_use]
     pub fn expected(&self, reward: Reward) -> Extremes {
         Extremes::of(|chooser| {
@@ -221,7 +222,7 @@ impl<'a> Exact<'a> {
     }
 }
 
-/// Computes the least, the uniform and the greatest answer at the same time.
+/// Computes the minimum, uniform and maximum results in parallel.
 fn for_each_chooser<T: Send>(ask: impl Fn(Chooser) -> T + Sync) -> [T; 3] {
     let ask = &ask;
     thread::scope(|scope| {
@@ -243,13 +244,13 @@ where
 }
 
 impl Extremes {
-    /// Whether all of them are certain.
+    /// Whether all three answers are [precise](Answer::is_certain).
     #[must_use]
     pub fn is_certain(&self) -> bool {
         [&self.least, &self.uniform, &self.greatest].into_iter().all(Answer::is_certain)
     }
 
-    /// The same with an estimate of the uniform answer from random runs.
+    /// Adds a Monte Carlo estimate of the uniform answer.
     #[must_use]
     pub fn beside(mut self, estimate: Option<Estimate>) -> Self {
         self.sampled = estimate.and_then(|estimate| estimate.against(&self.uniform));
@@ -262,11 +263,11 @@ impl Extremes {
     }
 }
 
-/// The greatest width of an interval that counts as an answer; above 1, in relation to the answer.
+/// The maximum width of an interval that counts as precise: absolute up to 1, relative above.
 pub const NARROW: f64 = 1e-9;
 
 impl Answer {
-    /// Whether it is exact, or an interval that is [`NARROW`].
+    /// Whether it is precise: exact, infinite, or an interval that is [`NARROW`].
     #[must_use]
     pub fn is_certain(&self) -> bool {
         match self {
@@ -276,7 +277,8 @@ impl Answer {
         }
     }
 
-    /// Whether the answer is at least the fraction; `None` where its interval contains both cases.
+    /// Whether the answer is at least `fraction`; `None` if it is unknown, or its interval
+    /// straddles the fraction.
     #[must_use]
     pub fn is_at_least(&self, fraction: &Weight) -> Option<bool> {
         let fraction = BigRational::of(fraction);

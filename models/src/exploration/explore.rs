@@ -1,12 +1,12 @@
-//! The explicit-state explorer: it visits every state of a world and judges properties.
+//! The explicit-state model checker: visits every reachable state of a world and checks properties.
 //!
-//! States are compared by all of their bytes, not by a hash. The search is breadth first, so the first state
-//! that refutes a property is found on a shortest path. Liveness is judged on the whole graph, so cycles and
-//! joins do not affect its soundness.
+//! States are compared by all their bytes, not by a hash. The search is breadth first, so the
+//! counterexample to an invariant is a shortest one. Liveness is checked on the complete graph, so
+//! it is sound with cycles and merging paths.
 //!
-//! In a world that is `symmetric` or `unordered`, a state here is a class of states: they differ only in the
-//! names of interchangeable machines, or in the order of sets. Probabilities and verdicts are those of the
-//! whole world.
+//! In a `symmetric` or `unordered` world, each state here is an equivalence class of states that
+//! differ only in the names of interchangeable nodes, or in the order of sets. Probabilities and
+//! verdicts are those of the unreduced world.
 
 mod cycle;
 mod fairness;
@@ -29,49 +29,52 @@ use crate::property::Claimed;
 use crate::world::{Application, Engine, Story, Successors, Told, Untold, World, WorldError};
 use quotient::Judgement;
 
-/// The most properties that are judged in one exploration.
+/// The maximum number of properties in one exploration.
 pub const MAX_PROPERTIES: usize = 64;
 
-/// Whether a property holds.
+/// The result of checking one property.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Verdict {
     /// The property's name.
     pub property: &'static str,
-    /// In which sense it was claimed.
+    /// The kind of property.
     pub notion: Notion,
     /// Whether it holds.
     pub holds: bool,
-    /// The run that shows it, where one run can: a counterexample to a property that fails, or a witness of
-    /// a [`Notion::Sometimes`] that holds.
+    /// A counterexample to a property that fails, or a witness of a [`PropertyKind::Sometimes`]
+    /// that holds; `None` if no single run can show the verdict.
     pub evidence: Option<Run>,
 }
 
-/// A run through the graph: each entry leads from one state to the next.
+/// A path or a lasso in the state graph.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Run {
-    /// The numbers of the states, from a first one on.
+    /// The state numbers, beginning with an initial state.
     pub states: Vec<u32>,
-    /// For a run that goes round for ever: the last state is followed by the one at this place.
+    /// For a lasso, the index of the state that follows the last one.
     pub back_to: Option<usize>,
 }
 
-/// A world that was explored.
+/// The state graph and the verdicts of an explored world.
 pub struct Exploration {
     /// All reachable states and the transitions between them. If the exploration ended early, those that were
     /// found.
     pub graph: Graph,
-    /// The verdict on each property. If the exploration ended early, the verdict on the property that was
-    /// refuted, and no other: with [`Limits::first_refutation`], or when a limit was hit and an
-    /// [`always`](Notion::Always) was refuted before.
+    /// The verdict on each property.
+    ///
+    /// If the exploration ended early, only that on the violated invariant. This happens with
+    /// [`Limits::first_refutation`], or if a limit is hit after an
+    /// [invariant](PropertyKind::Always) was violated.
     pub verdicts: Vec<Verdict>,
-    /// Whether its states are classes of states, in which machines have no names.
+    /// Whether the graph is reduced by symmetry, so that nodes have no fixed names.
     by_class: bool,
 }
 
 impl Exploration {
-    /// Judges the predicate of the property at that place in the list in the sense of another notion. `None`
-    /// where that is undecided: a notion of fairness in a symmetric world, or a probability with an interval
-    /// that contains the claimed one.
+    /// Checks the predicate of the property with this index as another kind of property.
+    ///
+    /// Returns `None` if that is undecided: for fairness in a symmetric world, or if the interval
+    /// of a probability contains the bound.
     #[must_use]
     pub fn judge(&self, property: usize, notion: Notion) -> Option<Verdict> {
         if self.by_class && notion.names_machines() {
@@ -81,7 +84,7 @@ impl Exploration {
         liveness::judge_one(&self.graph, property, name, notion)
     }
 
-    /// Tells the run that shows a verdict; `None` where no single run can.
+    /// The counterexample or witness of a verdict; `None` if no single run can show it.
     ///
     /// # Errors
     /// When the world is not the one that was explored.
@@ -94,7 +97,7 @@ impl Exploration {
         Story::through(world, &self.classes(run), run.back_to).map(Some)
     }
 
-    /// Does the same without the type of the machines.
+    /// Like [`story`](Self::story), for a type-erased world.
     pub(crate) fn told(
         &self,
         engine: &Engine,
@@ -109,8 +112,8 @@ impl Exploration {
         run.states.iter().map(|&state| self.graph.state(state)).collect()
     }
 
-    /// How many states and transitions of the world those of a complete graph stand for: in a symmetric
-    /// world, more than the graph has.
+    /// The numbers of states and transitions that a complete graph represents: with symmetry
+    /// reduction, more than the graph has.
     ///
     /// # Errors
     /// When the world is not the one that was explored.
@@ -121,7 +124,7 @@ impl Exploration {
         self.stands_for_in(world.engine())
     }
 
-    /// Does the same without the type of the machines.
+    /// Like [`stands_for`](Self::stands_for), for a type-erased world.
     pub(crate) fn stands_for_in(&self, engine: &Engine) -> Result<(u128, u128), WorldError> {
         if engine.is_symmetric() {
             quotient::whole(engine, &self.graph)
@@ -131,14 +134,13 @@ impl Exploration {
     }
 }
 
-/// Explores all of a world and judges the properties.
+/// Explores all reachable states of a world and checks the properties.
 ///
-/// If the standard error is a terminal, the progress is printed there, first after three seconds. Otherwise
-/// nothing is printed; [`explore_watched`] never prints.
+/// If standard error is a terminal, progress is printed there, first after three seconds.
+/// [`explore_watched`] never prints.
 ///
 /// # Errors
-/// When the world is larger than the limits, when nothing can happen in it, or when a handler is not a pure
-/// function.
+/// When the world exceeds the limits or has no transitions, or when a handler is not deterministic.
 pub fn explore<X: Protocol<ModelPeer>, A: Application<X>>(
     world: &World<X, A>,
     properties: &[Property<X, A>],
@@ -167,13 +169,13 @@ pub fn explore_watched<X: Protocol<ModelPeer>, A: Application<X>>(
     search(&question, limits, watch)
 }
 
-/// A world and the properties that are claimed of it, without the type of its machines.
+/// A type-erased world and the properties to check.
 pub(crate) struct Question<'a> {
     pub(crate) engine: &'a Engine,
     pub(crate) claims: &'a [Claimed],
-    /// Which of the claims' predicates hold in an encoded state: a bit for each.
+    /// Evaluates the predicates in an encoded state: one bit for each.
     pub(crate) marks: &'a dyn Fn(&[u8]) -> u64,
-    /// Whether a refuted property is enough when a limit is hit.
+    /// Whether to report a violated invariant instead of an error when a limit is hit.
     pub(crate) may_end_early: bool,
 }
 
@@ -196,7 +198,7 @@ pub(crate) fn search(
         }
         search.expand()?;
         if let Err(hit) = search.stay_within(limits, watch) {
-            // A counterexample stands, whatever the other states are.
+            // A counterexample is valid even if the search is incomplete.
             let refuted = search.refuted.filter(|_| question.may_end_early);
             return refuted.map_or(Err(hit), |place| search.refutation(place));
         }
@@ -211,11 +213,11 @@ struct Search<'a> {
     graph: Builder,
     /// The next state to expand.
     current: u32,
-    /// The first property with the notion `Always` that was refuted.
+    /// The index of the first violated invariant.
     refuted: Option<usize>,
     bytes: Vec<u8>,
     successors: Successors,
-    /// The numbers of the successors of the current state, as far as they are known to have been met.
+    /// The numbers of the current state's successors, for those known to be visited.
     known: Vec<Option<u32>>,
     entries: Vec<(u32, Entry)>,
 }
@@ -308,7 +310,7 @@ impl<'a> Search<'a> {
         Ok(())
     }
 
-    /// Records the successors where states have classes: outcomes in the same class are one.
+    /// Records the successors in a reduced world, merging outcomes in the same equivalence class.
     fn add_classes(&mut self, successors: &Successors) -> Result<(), ExploreError> {
         let is_symmetric = self.question.engine.is_symmetric();
         let mut outcomes = Vec::new();
@@ -320,7 +322,8 @@ impl<'a> Search<'a> {
             for (target, weight) in outcomes.drain(..) {
                 self.graph.add_transition(target, &weight);
             }
-            // A claim belongs to one machine, and its name changes along a run through classes.
+            // A fairness constraint names a node, and symmetry reduction renames nodes along a
+            // path.
             let claim = choice.action.claim().filter(|_| !is_symmetric);
             self.graph.end_choice(&choice.price, claim);
         }

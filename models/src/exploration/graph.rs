@@ -1,4 +1,4 @@
-//! The reachable states and the transitions between them, and the questions that they answer without numbers.
+//! The state graph, and its qualitative analysis.
 
 pub(crate) mod backward;
 pub(crate) mod components;
@@ -15,30 +15,32 @@ pub(crate) use store::{Entry, StateStore};
 use crate::Weight;
 use crate::world::{Claim, Price};
 
-/// All reachable states of a world, numbered in breadth-first order, and the transitions between them: each
-/// state has choices, and each choice has outcomes with their probabilities.
+/// The state graph of a world, as a Markov decision process.
+///
+/// States are numbered in breadth-first order. Each state has choices, and each choice has outcomes
+/// with probabilities.
 #[derive(Default)]
 pub struct Graph {
     states: StateStore,
     /// A bit for each property, for each state.
     marks: Vec<u64>,
-    /// The state from which each was found first; a first state is its own parent.
+    /// The breadth-first parent of each state; an initial state is its own parent.
     parents: Vec<u32>,
-    /// The states in which a run begins, with their probabilities.
+    /// The initial states, with their probabilities.
     first: Vec<(u32, Weight)>,
     /// Where the choices of each state end.
     choice_ends: Vec<u32>,
     /// Where the outcomes of each choice end.
     outcome_ends: Vec<u32>,
-    /// What each choice costs and how likely its outcomes are, among `label_values`.
+    /// The label of each choice, as an index into `label_values`.
     labels: Vec<u32>,
-    /// The number of the [`Claim`] that each choice serves; [`NO_CLAIM`] if it serves none.
+    /// The number of the [`FairnessConstraint`] that each choice takes, or [`NO_CLAIM`].
     claims: Vec<u32>,
     targets: Vec<u32>,
     label_values: Vec<Label>,
 }
 
-/// What many choices have in common.
+/// The cost and probabilities of a choice, which many choices share.
 struct Label {
     /// The probabilities of the outcomes, in their order.
     weights: Box<[Weight]>,
@@ -48,8 +50,8 @@ struct Label {
 const NO_CLAIM: u32 = u32::MAX;
 
 impl Label {
-    /// Whether it has this price and these weights. Equal fractions have equal parts; to compare the
-    /// fractions themselves takes divisions.
+    /// Whether it has this cost and these weights. Fractions are reduced, so their parts are
+    /// compared, which avoids divisions.
     fn is(&self, price: &Price, weights: &[Weight]) -> bool {
         let same = |one: &Weight, other: &Weight| {
             (one.numer(), one.denom()) == (other.numer(), other.denom())
@@ -81,31 +83,31 @@ impl Graph {
         self.targets.len()
     }
 
-    /// The bytes that stand for a state, for [`World::look`](crate::world::World::look).
+    /// The encoding of a state, for [`World::look`](crate::world::World::look).
     #[must_use]
     pub fn state(&self, number: u32) -> &[u8] {
         self.states.get(number)
     }
 
-    /// The number of the state that these bytes stand for, if it is reachable.
+    /// The number of an encoded state, if it is reachable.
     #[must_use]
     pub fn find(&self, state: &[u8]) -> Option<u32> {
         self.states.find(state)
     }
 
-    /// Whether the property at that place in the list holds in the state.
+    /// Whether the property with this index holds in the state.
     #[must_use]
     pub fn holds(&self, property: usize, state: u32) -> bool {
         self.marks[state as usize] >> property & 1 == 1
     }
 
-    /// Whether a run can begin in the state.
+    /// Whether the state is initial.
     #[must_use]
     pub fn is_first(&self, state: u32) -> bool {
         self.parents[state as usize] == state
     }
 
-    /// The states in which a run begins, with their probabilities.
+    /// The initial states, with their probabilities.
     #[must_use]
     pub fn first(&self) -> &[(u32, Weight)] {
         &self.first
@@ -117,24 +119,24 @@ impl Graph {
         between(&self.choice_ends, state as usize)
     }
 
-    /// The outcomes of a choice: where they lead, and how likely each is.
+    /// The outcomes of a choice: their target states and probabilities.
     pub fn outcomes_of(&self, choice: usize) -> impl Iterator<Item = (u32, &Weight)> {
         self.targets_of(choice).iter().copied().zip(&self.label(choice).weights)
     }
 
-    /// Where the outcomes of a choice lead.
+    /// The target states of a choice.
     #[must_use]
     pub fn targets_of(&self, choice: usize) -> &[u32] {
         &self.targets[between(&self.outcome_ends, choice)]
     }
 
-    /// What a choice costs.
+    /// The cost of a choice.
     #[must_use]
     pub fn price_of(&self, choice: usize) -> &Price {
         &self.label(choice).price
     }
 
-    /// The number of the [`Claim`] that the choice serves, if it serves one.
+    /// The number of the [`FairnessConstraint`] that the choice takes, if any.
     #[must_use]
     pub fn claim_of(&self, choice: usize) -> Option<u32> {
         Some(self.claims[choice]).filter(|&claim| claim != NO_CLAIM)
@@ -144,7 +146,7 @@ impl Graph {
         &self.label_values[self.labels[choice] as usize]
     }
 
-    /// The states that one step can lead to; those of several choices come several times.
+    /// The successors of a state, repeated if several choices lead to them.
     #[must_use]
     pub fn successors(&self, state: u32) -> &[u32] {
         let choices = self.choices_of(state);
@@ -153,17 +155,17 @@ impl Graph {
         &self.targets[start as usize..end as usize]
     }
 
-    /// Where all transitions lead, in the order of their choices.
+    /// The targets of all transitions, in the order of their choices.
     pub(crate) fn targets(&self) -> &[u32] {
         &self.targets
     }
 
-    /// In which states the property at that place in the list holds.
+    /// For each state, whether the property with this index holds.
     pub(crate) fn where_holds(&self, property: usize) -> Vec<bool> {
         (0..self.states()).map(|state| self.holds(property, state)).collect()
     }
 
-    /// A shortest run from a first state to this one, both included.
+    /// A shortest run from an initial state to this one, both included.
     #[must_use]
     pub fn path_to(&self, state: u32) -> Vec<u32> {
         let mut path = vec![state];
@@ -176,7 +178,7 @@ impl Graph {
         path
     }
 
-    /// The bytes that the graph takes in memory, states included, as reserved.
+    /// The memory reserved for the graph and its states, in bytes.
     #[must_use]
     pub fn bytes(&self) -> usize {
         let Self {
@@ -203,17 +205,17 @@ pub(crate) struct Builder {
     graph: Graph,
     /// The probabilities of the current choice.
     weights: Vec<Weight>,
-    /// The number of each claim, by its key.
+    /// The number of each fairness constraint, by its key.
     claim_numbers: HashMap<u64, u32>,
     /// The numbers of all labels, by the hash of their contents.
     label_numbers: HashTable<u32>,
     hasher: DefaultHashBuilder,
-    /// Most choices are like the latest of their kind: with one outcome, or with several.
+    /// The latest label with one outcome, and that with several. Most choices repeat one of them.
     latest: [u32; 2],
 }
 
 impl Builder {
-    /// A run can begin in this state.
+    /// Adds an initial state.
     pub(crate) fn add_first(&mut self, state: u32, weight: Weight) {
         self.graph.first.push((state, weight));
     }
@@ -223,12 +225,12 @@ impl Builder {
         self.graph.transitions()
     }
 
-    /// The bytes that they take in memory, as reserved, without the states.
+    /// The memory reserved so far, in bytes, without the states.
     pub(crate) fn bytes(&self) -> usize {
         self.graph.bytes()
     }
 
-    /// The next state was discovered, from `parent` unless it is a first one.
+    /// Adds the next state, discovered from `parent` unless it is initial.
     pub(crate) fn add_state(&mut self, marks: u64, parent: Option<u32>) {
         let Graph { marks: all_marks, parents, .. } = &mut self.graph;
         parents.push(parent.unwrap_or(parents.len() as u32));
@@ -270,7 +272,7 @@ impl Builder {
         graph
     }
 
-    /// The number of the label with this price and the probabilities of the current choice.
+    /// The number of the label with this cost and the probabilities of the current choice.
     fn label(&mut self, price: &Price) -> u32 {
         let Self { graph: Graph { label_values: values, .. }, weights, hasher, .. } = self;
         let same = |label: &Label| label.is(price, weights);

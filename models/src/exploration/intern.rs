@@ -1,4 +1,4 @@
-//! Numbers for values, so that a state of the world is a short list of numbers.
+//! Interning of values, so that a state of the world is a short list of numbers.
 
 use std::hash::{BuildHasher, Hash};
 

@@ -1,28 +1,30 @@
-//! The peers of a modelled group.
+//! The peers of a modelled cluster.
 //!
-//! On sockets, a machine that restarts is a new peer that supersedes the old one. So it is here: a peer
-//! has a place and a life, and a later life supersedes the earlier ones at its place. A renaming of
-//! machines changes the place and keeps the life, so the relation between lives survives it. First lives
-//! have the numbers of their places.
+//! On sockets, a node that restarts is a new peer with a later epoch, which supersedes the old one.
+//! The model does the same: a peer has a node index and a *life*, and a later life supersedes the
+//! earlier ones with its index. Renaming nodes changes the index and keeps the life, so it
+//! preserves that relation. A first life is encoded as its index.
 
 use std::fmt;
 
 use rumormill_core::Peer;
 use serde::{Deserialize, Serialize};
 
-/// A process of a modelled group: its place in the group, from 0, and its life.
+/// A peer of a modelled cluster: a node index, from 0, and a *life*, which counts its restarts like
+/// the epoch of a real peer.
 ///
-/// `ModelPeer(place)` is the first life. The two highest bits count the lives, so a place has up to four.
+/// `ModelPeer(index)` is the first life. The two highest bits count the lives, so a node has up to
+/// four.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ModelPeer(pub u8);
 
-/// How many bits the place takes.
+/// The number of bits of the node index.
 const PLACE_BITS: u32 = 6;
 
-/// The last of all places. No machine has it: its last number stands for a forgotten sender.
+/// The highest node index. No node has it: it is reserved for anonymous senders.
 pub(crate) const LAST_PLACE: u8 = (1 << PLACE_BITS) - 1;
 
-/// The last life of a place; the first is 0.
+/// The last life of a node; the first is 0.
 const LAST_LIFE: u8 = u8::MAX >> PLACE_BITS;
 
 impl Peer for ModelPeer {
@@ -36,19 +38,19 @@ impl ModelPeer {
         Self(place & LAST_PLACE | life << PLACE_BITS)
     }
 
-    /// Its place in the group, from 0.
+    /// The node index, from 0.
     #[must_use]
     pub fn place(self) -> u8 {
         self.0 & LAST_PLACE
     }
 
-    /// Its place, as an index of lists that have an element for each place.
+    /// The node index as a `usize`.
     #[must_use]
     pub fn index(self) -> usize {
         self.place().into()
     }
 
-    /// Its life, from 0 for the first at its place.
+    /// The number of restarts before this life.
     #[must_use]
     pub fn life(self) -> u8 {
         self.0 >> PLACE_BITS
@@ -60,7 +62,7 @@ impl ModelPeer {
         (self.life() < LAST_LIFE).then(|| Self::new(self.place(), self.life() + 1))
     }
 
-    /// The place, with a stroke for each life before this one.
+    /// The node index, with a prime for each restart.
     fn name(self) -> String {
         let strokes = "'".repeat(self.life().into());
         format!("{}{strokes}", self.place())

@@ -1,4 +1,4 @@
-//! A world with its properties, without the type of its machines: the code that checks it is compiled once.
+//! Type-erased models, so that the code that checks them is compiled once for all protocols.
 
 use std::sync::Arc;
 
@@ -14,20 +14,20 @@ use crate::world::{
     Application, Engine, Predicate, Setting, Tests, Told, Untold, World, WorldError,
 };
 
-/// A world and the properties that are claimed of it.
+/// A world and its properties, with the protocol type erased.
 #[derive(Clone)]
 pub struct Posed {
     engine: Arc<Engine>,
     claims: Arc<[Claimed]>,
-    /// The predicates of the claims, in their order.
+    /// The predicates of the properties, in the same order.
     tests: Tests,
 }
 
 impl Posed {
-    /// Builds the world and claims the properties of it.
+    /// Builds the world and pairs it with the properties.
     ///
     /// # Errors
-    /// When the setting contradicts itself or exceeds a limit.
+    /// When the setting is inconsistent or exceeds a limit.
     pub fn new<X: Protocol<ModelPeer>, A: Application<X>>(
         setting: Setting<X, A>,
         properties: Vec<Property<X, A>>,
@@ -35,7 +35,7 @@ impl Posed {
         Ok(Self::of(&World::new(setting)?, properties))
     }
 
-    /// Claims the properties of a world that is built already.
+    /// Pairs an existing world with the properties.
     #[must_use]
     pub fn of<X: Protocol<ModelPeer>, A: Application<X>>(
         world: &World<X, A>,
@@ -46,7 +46,7 @@ impl Posed {
         Self { engine: world.engine().clone(), claims, tests }
     }
 
-    /// The same for a world and properties that are shared.
+    /// Like [`of`](Self::of), for shared properties.
     pub(crate) fn shared<X: Protocol<ModelPeer>, A: Application<X>>(
         world: &World<X, A>,
         properties: &Arc<Vec<Property<X, A>>>,
@@ -75,13 +75,15 @@ impl Posed {
         &self.claims
     }
 
-    /// Whether the property at that place in the list holds in the encoded state; false where there is none.
+    /// Whether the property with this index holds in the encoded state; false if there is no such
+    /// property.
     #[must_use]
     pub fn holds_in(&self, place: usize, state: &[u8]) -> bool {
         self.engine.passes(state, &self.tests, place)
     }
 
-    /// Explores all of the world and judges the properties; `watch` is called with the progress now and then.
+    /// Explores the world and checks the properties, calling `watch` periodically with the
+    /// progress.
     ///
     /// # Errors
     /// As [`explore`](crate::explore::explore).
@@ -96,7 +98,7 @@ impl Posed {
         search(&question, limits, watch)
     }
 
-    /// The run that shows a verdict, in words; `None` where no single run can.
+    /// The counterexample or witness of a verdict, as text; `None` if no single run can show it.
     ///
     /// # Errors
     /// When the world is not the one that was explored.
@@ -109,14 +111,13 @@ impl Posed {
         exploration.told(&self.engine, verdict, title)
     }
 
-    /// The run as a sequence diagram, in SVG.
+    /// The execution as a sequence diagram, in SVG.
     #[must_use]
     pub fn diagram(&self, told: &Told) -> String {
         drawn(self.engine.size().into(), told.scenes())
     }
 
-    /// How many states and transitions those of the exploration stand for; see
-    /// [`Exploration::stands_for`].
+    /// The numbers of states and transitions before reduction; see [`Exploration::stands_for`].
     ///
     /// # Errors
     /// When the world is not the one that was explored.
@@ -124,7 +125,7 @@ impl Posed {
         exploration.stands_for_in(&self.engine)
     }
 
-    /// Replays the entries of a trace of the world's machines.
+    /// Replays the entries of a trace of the world's nodes.
     ///
     /// # Errors
     /// As [`replay`](rumormill_core::trace::replay).

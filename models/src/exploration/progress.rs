@@ -1,13 +1,13 @@
-//! How far an examination has come, shown in a terminal.
+//! Progress reports on a terminal.
 
 use std::fmt;
 use std::io::{self, IsTerminal, Write};
 use std::time::{Duration, Instant};
 
-/// The first line comes after this time, and so does each of the next.
+/// The time before the first line, and between two lines.
 const INTERVAL: Duration = Duration::from_secs(3);
 
-/// Prints a line now and then; nothing where there is no place for it.
+/// Prints rate-limited progress lines, if it has an output.
 pub(crate) struct Lines<W> {
     out: Option<W>,
     start: Instant,
@@ -15,7 +15,7 @@ pub(crate) struct Lines<W> {
 }
 
 impl Lines<io::Stderr> {
-    /// Lines on the standard error if that is a terminal, else none.
+    /// Prints to standard error if that is a terminal, and otherwise nothing.
     pub(crate) fn on_terminal() -> Self {
         let error = io::stderr();
         Self::new(error.is_terminal().then_some(error))

@@ -1,4 +1,4 @@
-//! Properties: predicates on the states of a world, and in which sense they are claimed.
+//! Properties: state predicates, and how they must hold.
 
 use std::fmt;
 
@@ -7,27 +7,27 @@ use rumormill_core::{Bias, Protocol};
 use crate::ModelPeer;
 use crate::world::{Application, Predicate, Snapshot};
 
-/// In which sense a predicate `p` on the states of a world is claimed.
+/// The kind of a property: how a state predicate `p` must hold.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Notion {
-    /// `p` holds in every reachable state.
+    /// An invariant: `p` holds in every reachable state (AG p).
     Always,
-    /// `p` holds in some reachable state.
+    /// Reachability: `p` holds in some reachable state (EF p).
     Sometimes,
     /// From every reachable state, some run leads to `p` (AG EF p).
     PossibleFromEverywhere,
-    /// Every run that does not stop early reaches `p`, for all choices of the scheduler, all faults and
-    /// all draws (AF p).
+    /// Every maximal run reaches `p`, for all choices of the scheduler, all faults and all draws
+    /// (AF p). No fairness is assumed.
     Surely,
     /// `p` is reached with probability 1, whatever the scheduler and the adversary choose. Draws and
     /// random faults are left to chance.
     AlmostSurely,
-    /// `p` is reached with probability 1 under each strongly fair scheduler: a timer of a machine, a
-    /// message from one sender to it, or a tick that can be served infinitely often is served infinitely
-    /// often.
+    /// `p` is reached with probability 1 under every strongly fair scheduler. Such a scheduler
+    /// takes a node's timer, a message from one sender to a node, or a tick infinitely often if it
+    /// is enabled infinitely often.
     AlmostSurelyIfFair,
-    /// The same from every reachable state on: whenever `p` ceases to hold, it is reached again. In a
-    /// world that stops as soon as `p` holds, this says no more than
+    /// `p` is reached like that from every reachable state: whenever it ceases to hold, it recurs.
+    /// In a world that stops as soon as `p` holds, this says no more than
     /// [`AlmostSurelyIfFair`](Self::AlmostSurelyIfFair).
     AgainIfFair,
     /// `p` is reached with at least this probability, whatever the scheduler and the adversary choose.
@@ -35,7 +35,7 @@ pub enum Notion {
 }
 
 impl Notion {
-    /// The notions that say that a predicate is reached once, the weakest first.
+    /// The kinds that say that a predicate eventually holds, the weakest first.
     pub const OF_WHAT_IS_TO_COME: [Self; 5] = [
         Self::Sometimes,
         Self::PossibleFromEverywhere,
@@ -44,13 +44,14 @@ impl Notion {
         Self::Surely,
     ];
 
-    /// Whether it assumes something about each machine by its name, which classes of states do not keep.
+    /// Whether it assumes fairness for each node by name, which symmetry reduction does not
+    /// preserve.
     #[must_use]
     pub fn names_machines(self) -> bool {
         matches!(self, Self::AlmostSurelyIfFair | Self::AgainIfFair)
     }
 
-    /// Whether a single state decides it.
+    /// Whether it is an invariant or a reachability property, which a single state decides.
     #[must_use]
     pub fn is_safety(self) -> bool {
         matches!(self, Self::Always | Self::Sometimes)
@@ -75,22 +76,22 @@ impl fmt::Display for Notion {
     }
 }
 
-/// A property that is claimed of a world.
+/// A named property of a world.
 pub struct Property<X: Protocol<ModelPeer>, A: Application<X>> {
     /// Its name, as it is printed.
     pub name: &'static str,
-    /// In which sense the predicate is claimed.
+    /// How the predicate must hold.
     pub notion: Notion,
     /// The predicate.
     pub holds: Predicate<X, A>,
 }
 
 impl<X: Protocol<ModelPeer>, A: Application<X>> Property<X, A> {
-    /// The claim that the predicate holds in the sense of the notion.
+    /// Creates a property of the given kind.
     ///
-    /// A closure that calls methods must know the type of its argument. Where the type of the property is not
-    /// written down, as in `vec![Property::new(…)]`, use [`World::property`](crate::world::World::property)
-    /// instead, which knows it.
+    /// A closure that calls methods must know the type of its argument. If the type of the property
+    /// is not written down, as in `vec![Property::new(…)]`, use
+    /// [`World::property`](crate::world::World::property) instead, which infers it.
     pub fn new(
         name: &'static str,
         notion: Notion,
@@ -100,17 +101,17 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Property<X, A> {
     }
 }
 
-/// A property without its predicate.
+/// The name and kind of a property, without its predicate.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Claimed {
     /// The property's name.
     pub name: &'static str,
-    /// In which sense the predicate is claimed.
+    /// How the predicate must hold.
     pub notion: Notion,
 }
 
 impl Claimed {
-    /// The same properties without their predicates, in their order.
+    /// The names and kinds of these properties, in the same order.
     #[must_use]
     pub fn by<X: Protocol<ModelPeer>, A: Application<X>>(
         properties: &[Property<X, A>],

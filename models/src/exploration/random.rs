@@ -1,12 +1,12 @@
-//! Properties in random runs of worlds that are too large to be explored.
+//! Randomised testing of properties, in worlds that are too large to explore.
 //!
 //! A [`RandomCheck`] takes the [`World`]s and [`Property`]s that [`explore`](crate::explore) takes, and
 //! makes one run for each seed. A run has two phases, as in TigerBeetle's simulator:
 //!
-//! 1. **With faults.** The seed switches some of the world's kinds of faults off, and draws a rate for
+//! 1. **With faults.** The seed disables some of the world's kinds of faults, and draws a rate for
 //!    each of the others (swarm testing). All other actions are equally likely.
-//! 2. **Settling.** No more faults occur. Latecomers start, machines that can restart do so, the
-//!    remaining requests are made, and the run goes on until each liveness property has held.
+//! 2. **Settling.** No more faults occur. Late starters start, crashed nodes restart if they can,
+//!    the remaining requests are made, and the run goes on until each liveness property has held.
 //!
 //! | notion | it fails when the predicate |
 //! |---|---|
@@ -42,7 +42,7 @@ use crate::property::{Claimed, Notion, Property};
 use crate::world::{Application, Engine, Scheduler, Tests, World, WorldError};
 use run::Run;
 
-/// How many random runs to make, how large and how long.
+/// A randomised check: the number of runs, their cluster size and their length.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[must_use]
 pub struct RandomCheck {
@@ -54,7 +54,7 @@ pub struct RandomCheck {
 }
 
 impl RandomCheck {
-    /// Runs of the given number of nodes, [`MAX_MACHINES`](crate::world::MAX_MACHINES) at most.
+    /// A check with this number of nodes, at most [`MAX_MACHINES`](crate::world::MAX_MACHINES).
     pub fn new(nodes: u8) -> Self {
         Self { nodes, fewest_nodes: 2, seeds: 0..100, steps: 2_000, settle_within: 10_000 }
     }
@@ -64,12 +64,13 @@ impl RandomCheck {
         Self { seeds, ..self }
     }
 
-    /// The most steps of a run in which faults occur; 2,000 by default.
+    /// The maximum number of steps in the fault phase of a run; 2,000 by default.
     pub fn steps(self, steps: u32) -> Self {
         Self { steps, ..self }
     }
 
-    /// Within how many steps after the faults each liveness property must hold; 10,000 by default.
+    /// The number of steps after the faults within which each liveness property must hold; 10,000
+    /// by default.
     pub fn settle_within(self, steps: u32) -> Self {
         Self { settle_within: steps, ..self }
     }
@@ -79,8 +80,10 @@ impl RandomCheck {
         Self { fewest_nodes, ..self }
     }
 
-    /// Judges the properties in random runs. `world` builds a new world of a given size, the same for
-    /// the same number. Shrinking calls it with smaller numbers, and skips those that it refuses.
+    /// Checks the properties in random runs.
+    ///
+    /// `world` builds a new world with the given number of nodes, and must be deterministic.
+    /// Shrinking calls it with smaller numbers, and skips those for which it fails.
     ///
     /// # Errors
     /// When a property fails, when a kind of fault that the world allows never occurred, or when the
@@ -97,12 +100,12 @@ impl RandomCheck {
     }
 }
 
-/// Worlds and their properties, without the type of the machines.
+/// A type-erased world factory, with the properties to check.
 struct Subject<'a> {
     check: &'a RandomCheck,
     engine: &'a dyn Fn(u8) -> Result<Arc<Engine>, WorldError>,
     claims: Vec<Claimed>,
-    /// The predicates of the claims, in their order.
+    /// The predicates of the properties, in the same order.
     tests: Tests,
 }
 
@@ -147,14 +150,14 @@ impl Subject<'_> {
         if engine.has_random_faults() { Err(Failure::FaultByChance) } else { Ok(engine) }
     }
 
-    /// The claims with such a notion: a bit for each.
+    /// The bit set of the properties whose kind matches.
     fn claims_that(&self, is_meant: impl Fn(Notion) -> bool) -> u64 {
         let claims = self.claims.iter().enumerate();
         claims.fold(0, |bits, (place, claim)| bits | u64::from(is_meant(claim.notion)) << place)
     }
 }
 
-/// The place of the first of these claims.
+/// The lowest index in a bit set of properties.
 fn first(claims: u64) -> Option<usize> {
     (claims != 0).then(|| claims.trailing_zeros() as usize)
 }

@@ -1,9 +1,9 @@
-//! Values in which the machines have other names.
+//! Renaming of the nodes in a value, for symmetry reduction.
 //!
-//! A value is written with the new names and read back. The bytes are postcard's, with two exceptions
-//! that are recognised by the name of a newtype: a [`ModelPeer`](crate::ModelPeer) is written under its
-//! new name, and the elements of a [`SET`] in the order of their bytes. The entries of maps are in that
-//! order, too.
+//! A value is serialised with the new names and deserialised again. The encoding is postcard's,
+//! with two exceptions that are recognised by the name of a newtype: a
+//! [`ModelPeer`](crate::ModelPeer) is written under its new name, and the elements of a [`SET`] are
+//! sorted by their bytes. So are the entries of maps.
 
 use postcard::{Error, to_extend};
 use rumormill_core::SET;
@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::ModelPeer;
 
-/// The value with each machine under its new name: `names[i]` for all lives of the machine at place `i`.
-/// Machines beyond the list keep their names.
+/// The value with each node renamed: all lives of node `i` become node `names[i]`. Nodes beyond the
+/// list keep their names.
 pub(crate) fn renamed<T>(value: &T, names: &[u8]) -> Result<T, Unreadable>
 where
     T: Serialize + DeserializeOwned,
@@ -21,7 +21,7 @@ where
     postcard::from_bytes(&encode(value, names)?).map_err(|_| Unreadable)
 }
 
-/// The bytes of the value with each machine under its new name. If several machines get the same name,
+/// The bytes of the value with each node under its new name. If several nodes get the same name,
 /// the bytes do not depend on which of them is which.
 pub(crate) fn encode<T: Serialize>(value: &T, names: &[u8]) -> Result<Vec<u8>, Unreadable> {
     let mut writer = Writer { names, out: Vec::new(), sorts: false, pair: None };
@@ -29,8 +29,8 @@ pub(crate) fn encode<T: Serialize>(value: &T, names: &[u8]) -> Result<Vec<u8>, U
     Ok(writer.out)
 }
 
-/// The value with its sets in order, except two neighbours in one of them, which are swapped: `pair`
-/// counts the neighbours in all sets. `None` if there are fewer.
+/// The value with its sets sorted, except for one swapped pair of adjacent elements. `pair` indexes
+/// the adjacent pairs of all sets; `None` if it is out of range.
 pub(crate) fn disordered<T>(value: &T, pair: usize) -> Result<Option<T>, Unreadable>
 where
     T: Serialize + DeserializeOwned,
@@ -43,14 +43,14 @@ where
     postcard::from_bytes(&writer.out).map(Some).map_err(|_| Unreadable)
 }
 
-/// A value that cannot be written, or cannot be read back.
+/// A value does not survive serialisation and deserialisation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Unreadable;
 
-/// For `#[serde(deserialize_with)]`: reads a list that is kept in the order of its values.
+/// For `#[serde(deserialize_with)]`: deserialises a list and sorts it.
 ///
 /// # Errors
-/// When the list cannot be read.
+/// When the list cannot be deserialised.
 pub fn sorted<'de, T, D>(deserializer: D) -> Result<Vec<T>, D::Error>
 where
     T: Deserialize<'de> + Ord,
@@ -68,7 +68,7 @@ struct Writer<'a> {
     out: Vec<u8>,
     /// Whether the next list is a set.
     sorts: bool,
-    /// The neighbours to swap, counted from the next set on.
+    /// The adjacent pair to swap, counted from the next set on.
     pair: Option<usize>,
 }
 
@@ -94,7 +94,7 @@ impl<'a> Writer<'a> {
     }
 }
 
-/// The parts of a value that has several.
+/// Serialises the parts of a compound value.
 struct Parts<'w, 'a> {
     writer: &'w mut Writer<'a>,
     /// Where each part begins, if they are to be sorted.
@@ -129,7 +129,7 @@ impl Parts<'_, '_> {
     }
 }
 
-/// Swaps the pair of neighbours, if it is among these.
+/// Swaps the adjacent pair, if it is among these parts.
 fn disorder(parts: &mut [&[u8]], pair: &mut Option<usize>) {
     let pairs = parts.len().saturating_sub(1);
     match *pair {

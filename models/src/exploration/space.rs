@@ -1,4 +1,4 @@
-//! A world as a space of states, without the type of its machines.
+//! A world as a type-erased state space.
 
 use rumormill_core::{Protocol, Randomness};
 
@@ -10,14 +10,14 @@ use crate::world::{
 
 pub use crate::property::Claimed;
 
-/// The methods of a [`World`] that do not name the type of its machines. Methods of the same name are
-/// the same.
+/// The methods of a [`World`] that do not depend on its protocol type. Each behaves like the method
+/// of the same name there.
 pub trait Space: Send + Sync {
     /// The engine of the world.
     #[doc(hidden)]
     fn engine(&self) -> &Engine;
 
-    /// How many machines there are.
+    /// The number of nodes.
     fn size(&self) -> u8 {
         self.engine().size()
     }
@@ -37,46 +37,48 @@ pub trait Space: Send + Sync {
         self.engine().every_fault_struck()
     }
 
-    /// How many different states of single machines there were so far.
+    /// The number of distinct local states so far.
     fn locals(&self) -> usize {
         self.engine().locals()
     }
 
-    /// Whether states that differ only in names are one state.
+    /// Whether symmetry reduction is on.
     fn is_symmetric(&self) -> bool {
         self.engine().is_symmetric()
     }
 
-    /// Whether the explored states are classes of states.
+    /// Whether the explored states are equivalence classes.
     fn has_classes(&self) -> bool {
         self.engine().has_classes()
     }
 
-    /// The first states, with their probabilities.
+    /// The initial states, with their probabilities.
     ///
     /// # Errors
-    /// When a handler is found to be impure.
+    /// When a handler is not deterministic.
     fn first_states(&self) -> Result<Successors, WorldError> {
         self.engine().first_states()
     }
 
-    /// Writes all that can happen in the encoded state into `out`; nothing where the world stops.
+    /// Writes the enabled actions of the encoded state and their outcomes into `out`; none if
+    /// `stop` holds.
     ///
     /// # Errors
-    /// When a handler is impure, or uses a sender that the world forgets.
+    /// When a handler is not deterministic, or depends on an anonymous sender.
     fn expand(&self, state: &[u8], out: &mut Successors) -> Result<(), WorldError> {
         self.engine().expand(state, out)
     }
 
-    /// The class of the encoded state.
+    /// The equivalence class of the encoded state.
     ///
     /// # Errors
-    /// When a machine acted differently under another name or in another order.
+    /// When a node's behaviour depends on names, or on the order of a set.
     fn class_of<'a>(&self, state: &'a [u8]) -> Result<Class<'a>, WorldError> {
         self.engine().class_of(state)
     }
 
-    /// The encoded state after each of the swaps that generate all renamings of interchangeable machines.
+    /// The encoded state after each of the swaps that generate all renamings of interchangeable
+    /// nodes.
     ///
     /// # Errors
     /// When the state cannot be renamed.
@@ -84,23 +86,23 @@ pub trait Space: Send + Sync {
         self.engine().swapped(state)
     }
 
-    /// Whether the world stops in the encoded state.
+    /// Whether the `stop` predicate holds in the encoded state.
     fn stops_at(&self, state: &[u8]) -> bool {
         self.engine().stops_at(state)
     }
 
-    /// Draws one of the first states, encoded.
+    /// Draws one of the initial states, encoded.
     ///
     /// # Errors
-    /// When a machine was found to be impure.
+    /// When a handler is not deterministic.
     fn begin(&self, random: &mut dyn Randomness) -> Result<Vec<u8>, WorldError> {
         self.engine().begin(random)
     }
 
-    /// Takes an action that is possible in the encoded state, and draws one of its outcomes.
+    /// Takes an action that is enabled in the encoded state, and draws one of its outcomes.
     ///
     /// # Errors
-    /// When a machine was found to be impure.
+    /// When a handler is not deterministic.
     fn take(
         &self,
         state: &[u8],
@@ -110,18 +112,18 @@ pub trait Space: Send + Sync {
         self.engine().take(state, action, random)
     }
 
-    /// The events between a state and one of its successors, in a line; `None` when `after` is not a
+    /// Describes the transition between two states in one line; `None` if `after` is not a
     /// successor.
     fn tell_step(&self, before: &[u8], after: &[u8]) -> Option<String> {
         self.engine().tell_step(before, after)
     }
 
-    /// The whole state as text of many lines.
+    /// The whole state as multi-line text.
     fn show(&self, state: &[u8]) -> String {
         self.engine().show(state)
     }
 
-    /// A run through these classes of states as a diagram; `None` when they are not a run.
+    /// A sequence diagram of a run through these equivalence classes; `None` if they are not a run.
     fn draw(&self, classes: &[&[u8]]) -> Option<String> {
         let scenes = self.engine().scenes_through(classes).ok()?;
         Some(diagram::drawn(self.size().into(), &scenes))

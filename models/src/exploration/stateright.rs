@@ -1,7 +1,7 @@
-//! A second opinion on the same worlds by an independent checker, stateright, and its interactive page.
+//! Cross-checking with stateright, an independent model checker, and its web Explorer.
 //!
-//! Both checkers must count the same states and agree on every safety verdict. Liveness is not asked of
-//! stateright: its `eventually` misses violations on cycles and on joins.
+//! Both checkers must count the same states and agree on every safety verdict. Stateright does not
+//! check liveness here: its `eventually` misses violations on cycles and merging paths.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -19,11 +19,11 @@ use crate::progress::Lines;
 use crate::property::Claimed;
 use crate::world::{Application, Kind, Successors, World};
 
-/// A world and its properties.
+/// A world and its properties, shared for cross-checking.
 pub struct Judged<X: Protocol<ModelPeer>, A: Application<X>> {
     /// The world.
     pub world: Arc<World<X, A>>,
-    /// The properties that are claimed of it.
+    /// Its properties.
     pub properties: Arc<Vec<Property<X, A>>>,
 }
 
@@ -41,11 +41,10 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Judged<X, A> {
     }
 }
 
-/// A world and its properties as a model for stateright, without the type of the machines.
+/// The former name of [`ErasedModel`], which implements stateright's `Model`.
 pub use crate::posed::Posed as Asked;
 
-/// A state of the world, as bytes; where the world has classes of states, the state that represents its
-/// class.
+/// An encoded state of the world; in a reduced world, the representative of its class.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Encoded(Arc<[u8]>);
 
@@ -131,7 +130,7 @@ impl Model for Asked {
 
 type Condition = fn(&Asked, &Encoded) -> bool;
 
-/// Stateright's conditions are plain functions, so each place in the list has one of its own.
+/// Stateright's conditions are function pointers, so each property index needs its own.
 fn conditions() -> Vec<Condition> {
     macro_rules! at {
         ($($place:literal)*) => { vec![$(holds::<$place> as Condition),*] };
@@ -139,7 +138,7 @@ fn conditions() -> Vec<Condition> {
     at!(0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15)
 }
 
-/// The most properties that stateright is asked about.
+/// The maximum number of properties that stateright checks.
 pub const MAX_ASKED: usize = 16;
 const _: () = assert!(MAX_ASKED <= MAX_PROPERTIES);
 
@@ -148,7 +147,7 @@ fn holds<const PLACE: usize>(asked: &Asked, state: &Encoded) -> bool {
 }
 
 impl Asked {
-    /// The state that represents the class of this one; `None` where a machine distinguishes them.
+    /// The representative of this state's class; `None` if a node's behaviour breaks the symmetry.
     fn representative(&self, state: &Encoded) -> Option<Encoded> {
         match self.engine().class_of(&state.0).ok()?.representative {
             Cow::Borrowed(_) => Some(state.clone()),
@@ -156,14 +155,14 @@ impl Asked {
         }
     }
 
-    /// Whether the property at that place in the list holds in the state; false where there is none.
+    /// Whether the property with this index holds in the state; false if there is no such property.
     #[must_use]
     pub fn holds(&self, property: usize, state: &Encoded) -> bool {
         self.holds_in(property, &state.0)
     }
 }
 
-/// How stateright searches.
+/// Stateright's search strategy.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Search {
     /// Breadth first.
@@ -172,18 +171,18 @@ pub enum Search {
     Depth,
 }
 
-/// What stateright found.
+/// The result of a check with stateright.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Opinion {
-    /// How many different states it found.
+    /// The number of distinct states.
     pub states: usize,
     /// Whether each safety property holds, by its name.
     pub verdicts: Vec<(&'static str, bool)>,
 }
 
 impl Opinion {
-    /// Whether it found as many states, and judges every safety property as given. With more than
-    /// [`MAX_ASKED`] properties it was not asked about all, and does not agree.
+    /// Whether it has the same number of states and the same safety verdicts. False if a safety
+    /// property lies beyond the first [`MAX_ASKED`] properties, and was not checked.
     #[must_use]
     pub fn agrees(&self, states: usize, verdicts: &[Verdict]) -> bool {
         let same = |(name, holds): &(&'static str, bool)| {
@@ -195,7 +194,8 @@ impl Opinion {
     }
 }
 
-/// Checks the world with stateright. If the standard error is a terminal, the progress is printed there.
+/// Cross-checks the world with stateright. If standard error is a terminal, progress is printed
+/// there.
 pub fn second_opinion<X: Protocol<ModelPeer>, A: Application<X>>(
     judged: &Judged<X, A>,
     search: Search,
@@ -218,7 +218,8 @@ impl Asked {
         self.answered_watched(search, &mut |_| {})
     }
 
-    /// As [`answered`](Self::answered). `watch` gets the number of states that were found, now and then.
+    /// Like [`answered`](Self::answered), calling `watch` periodically with the number of states
+    /// found.
     #[must_use]
     pub fn answered_watched(&self, search: Search, watch: &mut dyn FnMut(usize)) -> Opinion {
         let checker = self.clone().checker();
@@ -234,7 +235,7 @@ impl Asked {
     }
 }
 
-/// Waits until the search has ended. The pauses are a small part of its time.
+/// Waits until the search has ended, polling at a small fraction of the elapsed time.
 fn joined<C: Checker<Asked>>(mut checker: C, watch: &mut dyn FnMut(usize)) -> C {
     let (start, threads) = (Instant::now(), checker.handles());
     while !threads.iter().all(JoinHandle::is_finished) {

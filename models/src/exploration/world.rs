@@ -1,19 +1,19 @@
-//! A group of machines, the network between them, the faults and the application.
+//! The model: a cluster of nodes, the network between them, the faults and the application.
 //!
-//! One step of the world is one event of one machine (in lockstep: one round of all of them). The
-//! messages in flight are a multiset, so they overtake each other freely. A choice of the scheduler or
-//! of an adversary is an [`Action`]. The results of draws and of random faults are its outcomes, with
-//! exact probabilities.
+//! One step of the world is one event of one node (in lockstep: one round of all of them). The
+//! messages in flight are a multiset, so they overtake each other freely. A choice of the scheduler
+//! or of an adversary is an [`Action`]. The results of draws and of random faults are its outcomes,
+//! with exact probabilities.
 //!
-//! An adversary knows all draws that were made. So the messages that a full network drops, and those
-//! that still leave a machine that crashed within its step, are chosen after the draws of the step, one
-//! by one, in states of their own. (If the choice came first, probabilities would be those of a weaker
-//! adversary; if messages to the first destinations had precedence, machines with low numbers would be
-//! preferred.) That a machine crashes within a step is chosen before the draws.
+//! The adversary knows all past draws. So the messages that a full network drops, and those that a
+//! node still sends when it crashes within a step, are chosen after the draws of the step, one by
+//! one, in intermediate states. (Choosing first would give the probabilities of a weaker adversary;
+//! giving the first destinations precedence would favour nodes with low indices.) The crash itself
+//! is chosen before the draws.
 //!
-//! The rules of a world work on numbers that stand for machines, messages and timers (`machines`), so
-//! they are compiled once and not once for each protocol. Only `cast` knows the values: it runs the
-//! handlers, and shows states and runs.
+//! The transition rules work on interned node states, messages and timers (module `machines`), so
+//! they are compiled once and not for each protocol. Only the module `typed` knows the values: it
+//! runs the handlers, and prints states and executions.
 
 mod actions;
 mod application;
@@ -85,10 +85,10 @@ use steps::Stimulus;
 use crate::ModelPeer;
 use crate::property::{Notion, Property};
 
-/// A group of machines and all that can happen to it.
+/// The model to check: a cluster of nodes, a scheduler, the faults and an application.
 pub struct World<X: Protocol<ModelPeer>, A: Application<X>> {
     engine: Arc<Engine>,
-    /// The machines before their start: those of the group, then their later lives.
+    /// The nodes before their start: first lives, then later ones.
     lives: Arc<[Node<ModelPeer, X>]>,
     application: PhantomData<fn() -> A>,
 }
@@ -97,18 +97,18 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> World<X, A> {
     /// Builds a world.
     ///
     /// # Errors
-    /// When the setting contradicts itself or exceeds a limit.
+    /// When the setting is inconsistent or exceeds a limit.
     pub fn new(setting: Setting<X, A>) -> Result<Self, WorldError> {
         Self::builder(setting).build()
     }
 
-    /// Begins to build a world that also has partitions or durable state.
+    /// Returns a builder, for worlds with partitions or durable state.
     pub fn builder(setting: Setting<X, A>) -> WorldBuilder<X, A> {
         WorldBuilder::new(setting)
     }
 
-    /// A property of this world. The world determines the type of the closure's argument, so the closure may
-    /// call its methods without naming the type; see [`Property::new`].
+    /// Creates a property of this world. Unlike [`Property::new`], it infers the type of the
+    /// closure's argument.
     pub fn property(
         &self,
         name: &'static str,
@@ -118,14 +118,14 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> World<X, A> {
         Property::new(name, notion, holds)
     }
 
-    /// How many machines there are.
+    /// The number of nodes.
     #[must_use]
     pub fn size(&self) -> u8 {
         self.engine.size()
     }
 
-    /// The machine of this peer before its start, in any of its lives. With durable restarts, a later life
-    /// has only this view: its protocol is recovered.
+    /// The node of this peer before its start, in any of its lives. With durable restarts, only the
+    /// view of a later life is used: its protocol state is recovered.
     #[must_use]
     pub fn machine(&self, me: ModelPeer) -> Option<&Node<ModelPeer, X>> {
         self.lives.iter().find(|node| node.me() == me)
@@ -137,7 +137,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> World<X, A> {
         self.engine.scheduler()
     }
 
-    /// The machines before their start, in their first lives.
+    /// The nodes before their start, in their first lives.
     #[must_use]
     pub fn nodes(&self) -> &[Node<ModelPeer, X>] {
         &self.lives[..self.engine.rules.group.len()]
@@ -156,64 +156,66 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> World<X, A> {
         self.engine.tally()
     }
 
-    /// How many different states of single machines there were so far; where the world has classes of states,
-    /// including those under other names or in other orders.
+    /// The number of distinct local states so far. In a reduced world, this includes renamed and
+    /// reordered ones.
     #[must_use]
     pub fn locals(&self) -> usize {
         self.engine.locals()
     }
 
-    /// Whether states that differ only in names are one state.
+    /// Whether symmetry reduction is on.
     #[must_use]
     pub fn is_symmetric(&self) -> bool {
         self.engine.is_symmetric()
     }
 
-    /// Whether the explored states are classes of states.
+    /// Whether the explored states are equivalence classes.
     #[must_use]
     pub fn has_classes(&self) -> bool {
         self.engine.has_classes()
     }
 
-    /// The first states, with their probabilities: all machines but the latecomers have started, and the
-    /// first requests have been made.
+    /// The initial states, with their probabilities: all nodes but the late starters have started,
+    /// and the first requests have been made.
     ///
     /// # Errors
-    /// When a handler is found to be impure.
+    /// When a handler is not deterministic.
     pub fn first_states(&self) -> Result<Successors, WorldError> {
         self.engine.first_states()
     }
 
-    /// Writes all that can happen in the encoded state into `out`; nothing where the world stops.
+    /// Writes the enabled actions of the encoded state and their outcomes into `out`; none if
+    /// `stop` holds.
     ///
     /// # Errors
-    /// When a handler is impure, or uses a sender that the world forgets.
+    /// When a handler is not deterministic, or depends on an anonymous sender.
     pub fn expand(&self, state: &[u8], out: &mut Successors) -> Result<(), WorldError> {
         self.engine.expand(state, out)
     }
 
-    /// The class of an encoded state: the states that differ from it only in the names of
-    /// interchangeable machines and the order of sets. In a world without classes, the state alone.
+    /// The equivalence class of an encoded state: the states that differ from it only in the names
+    /// of interchangeable nodes and the order of sets. Without reduction, the state alone.
     ///
     /// # Errors
-    /// When a machine acted differently under another name or in another order.
+    /// When a node's behaviour depends on names, or on the order of a set.
     pub fn class_of<'a>(&self, state: &'a [u8]) -> Result<Class<'a>, WorldError> {
         self.engine.class_of(state)
     }
 
-    /// Lets the machines start and makes the first requests: one of the first states, encoded.
+    /// Draws an initial state by starting the nodes and making the first requests. Returns it
+    /// encoded.
     ///
     /// # Errors
-    /// When a machine was found to be impure.
+    /// When a handler is not deterministic.
     pub fn begin(&self, random: &mut dyn Randomness) -> Result<Vec<u8>, WorldError> {
         self.engine.begin(random)
     }
 
-    /// Takes an action that is possible in the encoded state; returns one of the states that it leads to,
-    /// encoded, and its price.
+    /// Takes an action that is enabled in the encoded state, and draws one of its outcomes. Returns
+    /// the encoded successor and the cost.
     ///
     /// # Errors
-    /// When a machine was found to be impure.
+    /// When a handler is not deterministic.
     pub fn take(
         &self,
         state: &[u8],
@@ -223,19 +225,19 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> World<X, A> {
         self.engine.take(state, action, random)
     }
 
-    /// The events that lead to this first state; `None` when it is not a first state.
+    /// The steps that lead to this initial state; `None` if it is not initial.
     ///
     /// # Errors
-    /// When a handler is found to be impure.
+    /// When a handler is not deterministic.
     pub fn explain_first(&self, first: &[u8]) -> Result<Option<Vec<Scene<X>>>, WorldError> {
         self.scenes(self.engine.explain_first(first)?)
     }
 
-    /// The events between two states, one step of the world apart; `None` when no step leads from one to
-    /// the other. Where several do, the first in the order of [`Successors::choices`].
+    /// The steps of a transition between two states; `None` if there is no such transition. If
+    /// there are several, the first in the order of [`Successors::choices`].
     ///
     /// # Errors
-    /// When a handler is found to be impure.
+    /// When a handler is not deterministic.
     pub fn explain(&self, from: &[u8], to: &[u8]) -> Result<Option<Vec<Scene<X>>>, WorldError> {
         self.scenes(self.engine.explain(from, to)?)
     }
@@ -250,7 +252,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> World<X, A> {
         &self.engine
     }
 
-    /// Predicates on states of such a world, for its engine.
+    /// Erases the types of predicates, for the engine.
     pub(crate) fn tests(predicates: impl Iterator<Item = Predicate<X, A>>) -> Tests {
         Tests(predicates.map(Self::test).collect())
     }
@@ -264,7 +266,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> World<X, A> {
         act(machines.downcast_mut().expect(OWN_MACHINES))
     }
 
-    /// Which of the predicates hold in the encoded state: a bit for each.
+    /// Evaluates the predicates in the encoded state: one bit for each.
     pub fn judge<'a>(
         &self,
         bytes: &[u8],
@@ -279,20 +281,20 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> World<X, A> {
         })
     }
 
-    /// Whether the world stops in the encoded state.
+    /// Whether the `stop` predicate holds in the encoded state.
     #[must_use]
     pub fn stops_at(&self, state: &[u8]) -> bool {
         self.engine.stops_at(state)
     }
 
-    /// Shows an encoded state to `look`.
+    /// Calls `look` with a [`Snapshot`] of the encoded state.
     pub fn look<T>(&self, state: &[u8], look: impl FnOnce(&Snapshot<'_, X, A>) -> T) -> T {
         let state = self.engine.decoded(state);
         look(&Snapshot::of(&self.engine.steps().machines, &state))
     }
 }
 
-/// Why the type of the machines is that of the world.
+/// Why the downcast of the machines cannot fail.
 const OWN_MACHINES: &str = "a world is built with machines of its own type";
 
 /// A state of the world, as properties see it.
@@ -309,14 +311,14 @@ impl<'a, X: Protocol<ModelPeer>, A: Application<X>> Snapshot<'a, X, A> {
 }
 
 impl<X: Protocol<ModelPeer>, A: Application<X>> Snapshot<'_, X, A> {
-    /// The machines with their applications, including those that have crashed.
+    /// The local state of each node, including crashed ones.
     pub fn locals(&self) -> impl Iterator<Item = &Local<X, A::State>> {
         self.state.locals.iter().map(|&local| self.cast.locals.value(local))
     }
 
-    /// The result of `view` for each machine, including those that have crashed. It is called once for
-    /// each state of a machine, however many states of the world contain it; so it must not capture
-    /// anything.
+    /// The result of `view` for each node, including crashed ones.
+    ///
+    /// It is memoised for each local state, so `view` must not capture anything.
     pub fn of_each<T, F>(&self, view: F) -> impl Iterator<Item = Arc<T>>
     where
         T: Send + Sync + 'static,
@@ -331,27 +333,27 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Snapshot<'_, X, A> {
         })
     }
 
-    /// The machines that have started and have not crashed.
+    /// The nodes that have started and have not crashed.
     pub fn alive(&self) -> impl Iterator<Item = &Local<X, A::State>> {
         self.locals().filter(|local| local.alive)
     }
 
-    /// Whether this life of the machine has started and has not crashed.
+    /// Whether this life of the node has started and has not crashed.
     #[must_use]
     pub fn is_alive(&self, peer: ModelPeer) -> bool {
         self.alive().any(|local| local.node.me() == peer)
     }
 
-    /// The messages in flight: the receiver, the sender (unless the world forgets it), and the message.
-    /// After a crash within a step, the messages of the step count as in flight until it is decided that
-    /// they never leave.
+    /// The messages in flight: the receiver, the sender (unless senders are anonymous), and the
+    /// message. After a crash within a step, the messages of the step count as in flight until the
+    /// adversary discards them.
     pub fn in_flight(&self) -> impl Iterator<Item = (ModelPeer, Option<ModelPeer>, &X::Message)> {
         let message = |number| self.cast.messages.value(number);
         let flights = self.state.flights.iter().chain(&self.state.torn);
         flights.map(move |flight| (flight.to, flight.sender(), message(flight.message)))
     }
 
-    /// Whether all requests that can be made at any time have been made: `requests` is their number.
+    /// Whether all of [`Setting::requests`] have been made, given their number.
     #[must_use]
     pub fn all_asked(&self, requests: u32) -> bool {
         self.state.issued.count_ones() == requests

@@ -1,13 +1,13 @@
-//! Experiments: many random runs of the machines, and statistics with confidence intervals.
+//! Experiments: many random runs of a simulation, and statistics with confidence intervals.
 //!
 //! An [`Experiment`] takes a seed and returns an [`Outcome`]: named figures, events, curves and
 //! histograms. A [`Sweep`] runs it with many seeds at each [`Point`] of a [`Grid`] of parameters,
-//! on any number of threads, as a whole or in [`Shard`]s on machines that do not communicate. The
-//! values are kept in a [`Record`]: the figures of each run, and the counted values of curves and
-//! histograms. Records are merged by set union and by addition of whole numbers. So the results are
-//! bit-identical for any number of threads and any division into shards.
+//! on any number of threads, as a whole or in [`Shard`]s on independent hosts. The values are kept
+//! in a [`Record`]: the figures of each run, and the value counts of curves and histograms. Records
+//! are merged by set union and integer addition, so the results are bit-identical for any number of
+//! threads and shards.
 //!
-//! [`Named`] experiments are those of `rumormill simulate`.
+//! The [`BuiltinExperiment`]s are those of `rumormill simulate`.
 
 mod averaging;
 mod broadcast;
@@ -81,12 +81,12 @@ pub use walks::Walks;
 /// The length of a period in the experiments on overlays, in thousandths of a tick.
 pub const OVERLAY_PERIOD: u64 = overlay::SPAN as u64;
 
-/// An experiment: a run for each seed.
+/// An experiment: a deterministic function from a random seed to an [`Outcome`].
 pub trait Experiment: Send + Sync {
     /// What is measured in each run.
     fn measures(&self) -> Vec<Measure>;
 
-    /// One run. The same seed gives the same outcome, on every machine.
+    /// One run. The same seed gives the same outcome on every platform.
     fn run(&self, seed: u64) -> Outcome;
 
     /// The mean of a curve in the first `periods` rounds or periods according to theory; `None` if

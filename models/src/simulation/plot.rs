@@ -9,7 +9,7 @@ mod draw;
 use crate::experiments::Tally;
 pub use axis::Scale;
 
-/// The greatest number of series in a plot.
+/// The maximum number of series in a plot.
 pub const MOST_SERIES: usize = 6;
 
 /// A plot.
@@ -75,9 +75,10 @@ pub struct Series {
 /// The shape of a series.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Shape {
-    /// A line through the middles, and a band between lows and highs.
+    /// A line through the `middle` values, and a band from `low` to `high`.
     Curve(Vec<Spot>),
-    /// Marks at the middles, with bars from lows to highs and a thin line between them.
+    /// Markers at the `middle` values, with error bars from `low` to `high` and a thin connecting
+    /// line.
     Marks(Vec<Spot>),
     /// The bars of a histogram.
     Bars(Vec<Bar>),
@@ -107,7 +108,7 @@ pub struct Bar {
     pub height: f64,
 }
 
-/// The greatest number of bars of a histogram. Our choice: more are too thin on a page.
+/// The maximum number of bars of a histogram. More would be too thin on a page.
 const MOST_BARS: usize = 48;
 
 /// A histogram of values. The height of a bar is its share of all values. Whole numbers within a

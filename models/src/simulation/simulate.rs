@@ -1,18 +1,18 @@
-//! Seeded simulation of up to millions of machines. The same seed gives the same bits on every
-//! platform.
+//! Deterministic discrete-event simulation of up to millions of nodes. The same seed gives the same
+//! bits on every platform.
 //!
-//! The machines are the same [nodes](rumormill_core::Node) that a driver runs; their peers are
-//! small integers. There are two kinds of time ([`Clock`]): unsynchronised periods and latencies,
-//! as on sockets; and lockstep rounds, as in theory. The [network](Network) delays and loses
-//! messages. [Faults](Faults) stop machines, start others and partition the network, at fixed or
-//! random times. [Observers](Observer) see each step.
+//! It runs the same [nodes](rumormill_core::Node) as the socket driver; their peers are small
+//! integers. There are two timing models ([`Clock`]): unsynchronised periods with latencies, as on
+//! sockets; and lockstep rounds, as in theory. The [network](Network) delays and loses messages.
+//! [Faults](Faults) crash nodes, start others and partition the network, at fixed or random times.
+//! [Observers](Observer) see each step.
 //!
 //! # Streams of random numbers
 //!
 //! The seed is that of a xoshiro256++ generator (`seed_from_u64`). From it six others are seeded
-//! (`from_rng`), one for each purpose, in this order: the draws of the machines; the victims and
-//! times of faults; latencies; losses; the sides of partitions; the phases of timers. So more
-//! losses do not change latencies, for example.
+//! (`from_rng`), one for each purpose, in this order: the draws of the nodes; the victims and times
+//! of faults; latencies; losses; the sides of partitions; the phases of timers. So more losses do
+//! not change latencies, for example.
 //!
 //! An experiment that also draws random numbers itself, such as initial views, needs another seed
 //! for them: [`Seeds`](crate::experiments::Seeds) derives any number of seeds from one.
@@ -58,23 +58,23 @@ pub(crate) use {agenda::Agenda, chance::below, shelf::Shelf};
 /// Thousandths in a tick: the unit of simulated time is a thousandth of a tick.
 pub const PER_TICK: u64 = 1000;
 
-/// A group of machines in time.
+/// A cluster of nodes in virtual time.
 pub struct Simulation<X: Protocol<u32>> {
     clock: Clock,
     period: u64,
     group: Group<X>,
-    /// The draws of the machines.
+    /// The draws of the nodes.
     draws: Source,
     effects: Effects<u32, X>,
     driver: Driver<X>,
     faults: Faults,
     newcomer: Option<Newcomer<X>>,
-    /// The victims of faults, and the times.
+    /// The random numbers for the victims and times of faults.
     misfortune: Source,
 }
 
 impl<X: Protocol<u32>> Simulation<X> {
-    /// Starts the machines at time 0. Faults at time 0 happen before this returns.
+    /// Starts the nodes at time 0. Faults at time 0 happen before this returns.
     ///
     /// # Errors
     /// When the setting is invalid.
@@ -104,7 +104,7 @@ impl<X: Protocol<u32>> Simulation<X> {
         Ok(simulation)
     }
 
-    /// The machines as they are now.
+    /// The nodes as they are now.
     #[must_use]
     pub fn group(&self) -> &Group<X> {
         &self.group
@@ -122,8 +122,8 @@ impl<X: Protocol<u32>> Simulation<X> {
         &self.driver.tally
     }
 
-    /// The faults of the setting that have had no effect so far: a crash that stopped no machine, a
-    /// partition or a loss that lost no message.
+    /// The faults of the setting that have had no effect so far: a crash that stopped no node, a
+    /// partition or a loss that dropped no message.
     #[must_use]
     pub fn never_struck(&self) -> Vec<Fault> {
         let loss = self.driver.may_lose().then_some(Fault::Loss);
@@ -131,8 +131,8 @@ impl<X: Protocol<u32>> Simulation<X> {
         asked.filter(|&fault| self.driver.tally.struck(fault) == 0).collect()
     }
 
-    /// Sends a request to a machine now, if it is alive. Returns whether it is.
-    #[must_use = "a machine that has stopped handles no request"]
+    /// Sends a request to a node now, if it is alive. Returns whether it is.
+    #[must_use = "a node that has stopped handles no request"]
     pub fn request(
         &mut self,
         node: u32,
@@ -148,21 +148,21 @@ impl<X: Protocol<u32>> Simulation<X> {
         alive
     }
 
-    /// Starts another machine now. Its peer must be the number of machines that have
+    /// Starts another node now. Its peer must be the number of nodes that have
     /// [started](Group::born) so far.
     ///
     /// # Panics
     /// When it is another peer.
     pub fn admit(&mut self, node: Node<u32, X>, observer: &mut dyn Observer<X>) {
         let peer = self.group.born();
-        assert_eq!(node.me(), peer, "a newcomer is made with the number that it was given");
+        assert_eq!(node.me(), peer, "a new node must have the next peer number");
         self.group.admit(node);
         self.driver.partitions.admit();
         observer.on_start(&self.driver.moment(&self.group), peer);
         self.start(peer, observer);
     }
 
-    /// Stops a machine now without a message, if it is alive. Returns whether it was.
+    /// Crashes a node now, if it is alive. Returns whether it was.
     pub fn stop(&mut self, node: u32, observer: &mut dyn Observer<X>) -> bool {
         let Some(member) = self.group.remove(node) else { return false };
         self.driver.forget(&member.alarms);
@@ -170,7 +170,7 @@ impl<X: Protocol<u32>> Simulation<X> {
         true
     }
 
-    /// Replaces the view of its owner, if that machine is alive.
+    /// Replaces the view of the node that `view` belongs to, if it is alive.
     pub(crate) fn see(&mut self, view: Neighborhood<u32>) {
         if let Some(member) = self.group.member(view.me()) {
             member.node.neighborhood = view;
@@ -201,8 +201,8 @@ impl<X: Protocol<u32>> Simulation<X> {
         }
     }
 
-    /// Runs until no message is under way, no timer is armed and no fault is due. Returns whether
-    /// that is so by the time `limit`, in thousandths of a tick.
+    /// Runs until quiescence: no message is in flight, no timer is armed and no fault is due.
+    /// Returns whether that is so by the time `limit`, in thousandths of a tick.
     pub fn run_to_rest(&mut self, limit: u64, observer: &mut dyn Observer<X>) -> bool {
         match self.clock {
             Clock::Unsynchronised => self.handle_until(limit, observer),
@@ -222,7 +222,7 @@ impl<X: Protocol<u32>> Simulation<X> {
             && (self.clock == Clock::Unsynchronised || rests_in_lockstep())
     }
 
-    /// Handles the events of the agenda.
+    /// Handles the queued events up to the time `end`.
     fn handle_until(&mut self, end: u64, observer: &mut dyn Observer<X>) {
         while let Some((time, due)) = self.driver.agenda.next(end) {
             // In lockstep, an event within a cycle is handled after it.
@@ -269,7 +269,7 @@ impl<X: Protocol<u32>> Simulation<X> {
         }
     }
 
-    /// The first step of a machine.
+    /// The first step of a node.
     fn start(&mut self, node: u32, observer: &mut dyn Observer<X>) {
         self.driver.starting = true;
         self.step(node, Event::Start, observer);

@@ -1,4 +1,4 @@
-//! Estimates from random runs, and their comparison with exact answers.
+//! Monte Carlo estimates, and their comparison with exact answers.
 //!
 //! All functions come from `libm`, so that the same runs give the same bits everywhere.
 
@@ -6,50 +6,50 @@ use serde::Serialize;
 
 use super::Answer;
 
-/// The probability with which an interval misses the number: they are 99.9 % intervals.
+/// The probability that a confidence interval misses the true value: the confidence is 99.9 %.
 const MISSED: f64 = 0.001;
 
-/// A normal variable is farther than this from its mean with the probability [`MISSED`].
+/// The two-sided normal quantile for [`MISSED`].
 const QUANTILE: f64 = 3.290_526_731_491_895;
 
 /// An estimate from random runs.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum Estimate {
-    /// A probability, from the hits in independent runs. Its interval is that of Clopper and Pearson
-    /// (1934), which misses with at most the nominal probability for every true value.
+    /// A probability, from the successes in independent runs. Its Clopper-Pearson interval (1934)
+    /// has at least the nominal coverage for every true value.
     Share {
-        /// Runs that hit.
+        /// The number of successes.
         hits: u64,
-        /// All runs.
+        /// The number of runs.
         runs: u64,
     },
-    /// An expected value, from the mean of independent runs. Its interval assumes that the mean is
-    /// normally distributed with the deviation of the sample (central limit theorem).
+    /// An expected value, from the mean of independent runs. Its interval uses the normal
+    /// approximation with the sample standard deviation (central limit theorem).
     Mean {
-        /// The sample's mean.
+        /// The sample mean.
         mean: f64,
-        /// The deviation of the mean: that of the sample over the root of the number of runs.
+        /// The standard error of the mean.
         error: f64,
     },
 }
 
-/// An estimate beside the exact number.
+/// An estimate, compared with the exact value.
 #[derive(Clone, Copy, PartialEq, Debug, Serialize)]
 pub struct Sampled {
-    /// The estimate itself.
+    /// The point estimate.
     pub mean: f64,
-    /// Where the 99.9 % interval begins.
+    /// The lower bound of the 99.9 % confidence interval.
     pub low: f64,
-    /// Where it ends.
+    /// Its upper bound.
     pub high: f64,
-    /// Whether the exact number is in it.
+    /// Whether the interval contains the exact value.
     pub contains_exact: bool,
-    /// The probability of an estimate that is at least as far from the exact number, on either side.
+    /// The two-sided p-value of the estimate, given the exact value.
     pub p_value: f64,
 }
 
 impl Estimate {
-    /// The share of hits.
+    /// Estimates a probability from `hits` successes in `runs` runs.
     #[must_use]
     pub fn share(hits: usize, runs: usize) -> Self {
         Self::Share { hits: hits as u64, runs: runs as u64 }
@@ -89,7 +89,7 @@ impl Estimate {
         }
     }
 
-    /// The 99.9 % interval.
+    /// The 99.9 % confidence interval.
     #[must_use]
     pub fn interval(&self) -> (f64, f64) {
         match *self {
@@ -100,7 +100,7 @@ impl Estimate {
         }
     }
 
-    /// The probability of an estimate that is at least as far from this number, on either side.
+    /// The two-sided p-value of the estimate if this is the true value.
     fn p_value(&self, number: f64) -> f64 {
         match *self {
             Self::Share { hits, runs } => {
@@ -115,8 +115,8 @@ impl Estimate {
     }
 }
 
-/// The lower end of an interval: the probability for which at least so many hits occur with half the
-/// probability [`MISSED`]. By bisection, from below.
+/// The lower Clopper-Pearson bound: the success probability at which at least `hits` successes have
+/// probability `MISSED / 2`. Found by bisection, from below.
 fn least_share(hits: u64, runs: u64) -> f64 {
     let (mut low, mut high) = (0.0, hits as f64 / runs as f64);
     loop {

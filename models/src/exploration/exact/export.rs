@@ -1,4 +1,4 @@
-//! Graphs for other tools: Storm's explicit format with fractions, and Graphviz.
+//! Export of state graphs: Storm's explicit format with rationals, and Graphviz.
 
 use std::io::{self, Write};
 
@@ -6,25 +6,25 @@ use crate::Weight;
 use crate::graph::Graph;
 use crate::world::Price;
 
-/// The size of a model as it was written.
+/// The size of an exported model.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, serde::Serialize)]
 pub struct Size {
-    /// States, with the one that was added before several first ones.
+    /// States, including the one that is added if there are several initial states.
     pub states: usize,
-    /// Choices, with the loops that were added where the world ends.
+    /// Choices, including the self-loops that are added to terminal states.
     pub choices: usize,
     /// The outcomes of all choices.
     pub transitions: usize,
 }
 
-/// Writes the graph in Storm's explicit format (DRN), with fractions. The properties at these places
-/// become the labels `goal_0`, `goal_1`, … of the states in which they hold.
+/// Writes the graph in Storm's explicit format (DRN), with rationals. The properties with the
+/// indices in `goals` become the state labels `goal_0`, `goal_1`, …
 ///
-/// If a run can begin in several states, one state is added before them, with one choice without cost. A
-/// state in which the world ends gets a loop without cost.
+/// If there are several initial states, a state with one zero-cost choice is added before them. A
+/// terminal state gets a zero-cost self-loop.
 ///
 /// # Errors
-/// When `out` does.
+/// When writing to `out` fails.
 pub fn write_drn(graph: &Graph, goals: &[usize], out: &mut impl Write) -> io::Result<()> {
     let size = Size::of(graph);
     writeln!(out, "@type: MDP\n@value_type: rational\n@parameters\n")?;
@@ -72,13 +72,13 @@ fn write_choice(
     Ok(())
 }
 
-/// Whether a state is added before the first ones.
+/// Whether a state is added before the initial states.
 fn has_beginning(graph: &Graph) -> bool {
     graph.first().len() != 1
 }
 
 impl Size {
-    /// The size of the graph as it is written.
+    /// The size of the graph as it is exported.
     #[must_use]
     pub fn of(graph: &Graph) -> Self {
         let ends = (0..graph.states()).filter(|&state| graph.choices_of(state).is_empty()).count();
@@ -94,12 +94,12 @@ impl Size {
     }
 }
 
-/// Writes the graph for Graphviz. Ellipses are states, with a double line where one of the
-/// properties at these places holds; `name` tells what the choices of a state are. Points are
-/// choices with several outcomes.
+/// Writes the graph for Graphviz. Ellipses are states, with a double line if a property with an
+/// index in `goals` holds. Points are choices with several outcomes. `names` returns the labels of
+/// a state's choices.
 ///
 /// # Errors
-/// When `out` does.
+/// When writing to `out` fails.
 pub fn write_dot(
     graph: &Graph,
     goals: &[usize],

@@ -1,4 +1,4 @@
-//! Equations solved in intervals that certainly contain the solution.
+//! Sound value iteration: intervals that provably contain the solution.
 //!
 //! The unknowns are solved by strongly connected components, those that others depend on first.
 //! Within one, the lower bounds start at 0 and are iterated with arithmetic that rounds down, so
@@ -12,19 +12,19 @@ use super::Optimum;
 use super::number::{Interval, add_down, add_up, times_down, times_up};
 use super::system::System;
 
-/// How often a component is iterated at most, for each of the two bounds.
+/// The maximum number of sweeps over a component, for each of the two bounds.
 const MOST_SWEEPS: usize = 200_000;
 
-/// How often it is iterated at most where no proof is needed.
+/// The maximum number of sweeps where no proof is needed.
 const FEW_SWEEPS: usize = 1000;
 
-/// A change that is less than this part of a value is the noise of rounding.
+/// A relative change below this is rounding noise.
 const NOISE: f64 = 4.0 * f64::EPSILON;
 
-/// The first guess of an upper bound exceeds the lower bound by this part of a value.
+/// The relative margin of the first guess of an upper bound.
 const FIRST_MARGIN: f64 = 1e-12;
 
-/// The last guess that is tried exceeds the lower bound by this part of a value.
+/// The relative margin at which guessing stops.
 const LAST_MARGIN: f64 = 1e-3;
 
 /// The solution, or `None` where no upper bound could be proven.
@@ -47,7 +47,7 @@ pub(super) fn solve(system: &System<Interval>, optimum: Optimum) -> Option<Vec<I
     Some(low.into_iter().zip(high).map(|(low, high)| Interval { low, high }).collect())
 }
 
-/// Lower bounds that are mostly near, as intervals without width. Nothing is proven of them.
+/// Approximate lower bounds, as point intervals. They are usually close, but nothing is proven.
 pub(super) fn from_below(system: &System<Interval>, optimum: Optimum) -> Vec<Interval> {
     let mut low = vec![0.0; system.len()];
     for component in system.components().lists() {
@@ -106,7 +106,7 @@ fn bound<E: End>(system: &System<Interval>, optimum: Optimum, unknown: u32, valu
     }
 }
 
-/// Iterates from below until nothing changes but by rounding.
+/// Iterates from below until only rounding noise remains.
 fn rise<E: End>(
     system: &System<Interval>,
     optimum: Optimum,
@@ -177,7 +177,7 @@ fn falls_below(
     false
 }
 
-/// Iterates proven upper bounds downwards until nothing changes but by rounding.
+/// Iterates proven upper bounds downwards until only rounding noise remains.
 fn fall(system: &System<Interval>, optimum: Optimum, component: &[u32], values: &mut [f64]) {
     for _ in 0..MOST_SWEEPS {
         let mut rests = true;

@@ -1,4 +1,4 @@
-//! The numbers that equations are solved in: fractions, or intervals that certainly contain them.
+//! The number types of the solvers: rationals, or intervals that provably contain them.
 
 use num_bigint::BigInt;
 use num_rational::BigRational;
@@ -8,7 +8,7 @@ use super::Optimum;
 use super::system::System;
 use crate::Weight;
 
-/// A number that is not negative.
+/// A non-negative number.
 pub(super) trait Number: Clone + Sized {
     /// Zero.
     fn nothing() -> Self;
@@ -17,8 +17,8 @@ pub(super) trait Number: Clone + Sized {
 
     fn add_product(&mut self, weight: &Self, value: &Self);
 
-    /// The least or greatest solution of the equations, one number for each unknown; `None` where
-    /// that takes more effort than is allowed.
+    /// The minimising or maximising solution, one value for each unknown; `None` if the solver's
+    /// limits are exceeded.
     fn solve(system: &System<Self>, optimum: Optimum) -> Option<Vec<Self>>;
 }
 
@@ -40,7 +40,7 @@ impl Interval {
         if fraction.is_one() {
             return Self { low: 1.0, high: 1.0 };
         }
-        // The nearest number may be the neighbour of the nearest one.
+        // The conversion may be off by one ulp.
         let near = fraction.to_f64().unwrap_or(f64::INFINITY);
         Self { low: near.next_down().next_down(), high: near.next_up().next_up() }
     }
@@ -90,22 +90,22 @@ impl Number for BigRational {
     }
 }
 
-/// No more than the sum; exact where one of them is nothing.
+/// The sum, rounded down; exact if an operand is 0.
 pub(super) fn add_down(a: f64, b: f64) -> f64 {
     if a == 0.0 || b == 0.0 { a + b } else { (a + b).next_down() }
 }
 
-/// No less than the sum.
+/// The sum, rounded up.
 pub(super) fn add_up(a: f64, b: f64) -> f64 {
     if a == 0.0 || b == 0.0 { a + b } else { (a + b).next_up() }
 }
 
-/// No more than the product; exact where one of them is nothing or 1.
+/// The product, rounded down; exact if an operand is 0 or 1.
 pub(super) fn times_down(a: f64, b: f64) -> f64 {
     if is_simple(a) || is_simple(b) { a * b } else { (a * b).next_down() }
 }
 
-/// No less than the product.
+/// The product, rounded up.
 pub(super) fn times_up(a: f64, b: f64) -> f64 {
     if is_simple(a) || is_simple(b) { a * b } else { (a * b).next_up() }
 }

@@ -1,4 +1,4 @@
-//! Questions as equations: states with a known value, and states that are unknowns.
+//! Translates queries into equations: some states have a known value, the others are unknowns.
 
 use super::number::Number;
 use super::system::{System, Unknowns};
@@ -16,7 +16,7 @@ pub(super) struct Problem<'a> {
     graph: &'a Graph,
     backward: Backward,
     goal: Vec<bool>,
-    /// The states that can be met before the goal.
+    /// The states that are reachable before the goal.
     before: Vec<bool>,
 }
 
@@ -143,12 +143,12 @@ impl<'a> Problem<'a> {
         reward.of(self.graph.price_of(choice))
     }
 
-    /// The states from which no run leads to the goal.
+    /// The states from which the goal is unreachable.
     fn hopeless(&self) -> Vec<bool> {
         can_reach(&self.backward, &self.goal).into_iter().map(|reaches| !reaches).collect()
     }
 
-    /// Where the goal is reached with probability 1 if every choice can be drawn.
+    /// The states that reach the goal with probability 1 under the uniform scheduler.
     fn certain_by_chance(&self) -> Vec<bool> {
         let may_fail =
             can_reach_through(&self.backward, &self.hopeless(), |state| !self.goal[state as usize]);
@@ -160,7 +160,7 @@ impl<'a> Problem<'a> {
         numbered.map(|(state, &is_before)| is_before && also(state)).collect()
     }
 
-    /// The mean value over the first states.
+    /// The mean value over the initial states.
     fn at_first<V: Number>(&self, value: impl Fn(u32) -> V) -> V {
         mean(self.graph.first().iter().map(|(state, weight)| (*state, weight)), value)
     }

@@ -1,9 +1,9 @@
-//! Equations solved in fractions, by policy iteration.
+//! Policy iteration in rationals.
 //!
-//! The first policy is read off lower bounds of the solution, so it is mostly the best one already. Each
-//! policy is a Markov chain, which is solved exactly; then every choice of every unknown is looked at in
-//! fractions, and where none is better the values are the solution: they satisfy the optimality
-//! equations, and those have one solution only, since end components were collapsed.
+//! The first policy comes from lower bounds of the solution, so it is usually optimal already. Each
+//! policy induces a Markov chain, which is solved exactly. Then all choices are compared in
+//! rationals. If none is better, the values satisfy the optimality equations, whose solution is
+//! unique since end components were collapsed.
 
 use std::collections::BTreeMap;
 
@@ -15,10 +15,10 @@ use super::interval::from_below;
 use super::number::{Interval, Number};
 use super::system::System;
 
-/// The largest number of unknowns by which the cycles of a component are cut.
+/// The maximum number of cuts (feedback vertices) in a component.
 const MOST_CUTS: usize = 48;
 
-/// The values of the unknowns; `None` where that takes more effort than is allowed.
+/// The values of the unknowns; `None` if a component cannot be solved within [`MOST_CUTS`] cuts.
 pub(super) fn solve(system: &System<BigRational>, optimum: Optimum) -> Option<Vec<BigRational>> {
     let mut policy = first_policy(system, optimum);
     loop {
@@ -46,7 +46,7 @@ fn first_policy(system: &System<BigRational>, optimum: Optimum) -> Vec<usize> {
     (0..rough.len() as u32).map(best).collect()
 }
 
-/// Turns to better choices; false when there are none.
+/// Switches to better choices; returns false if there are none.
 fn improve(
     system: &System<BigRational>,
     optimum: Optimum,
@@ -83,7 +83,7 @@ fn evaluate(system: &System<BigRational>, policy: &[usize]) -> Option<Vec<BigRat
     Some(values)
 }
 
-/// A number, plus a multiple of the value at each cut.
+/// An affine function of the values at the cuts.
 #[derive(Clone, Default)]
 struct Affine {
     constant: BigRational,
@@ -100,14 +100,14 @@ impl Affine {
     }
 }
 
-/// A strongly connected component of a Markov chain. Some of its unknowns cut all its cycles, so
-/// that the others can be expressed by them one after the other.
+/// A strongly connected component of a Markov chain. Some of its unknowns, the *cuts*, form a
+/// feedback vertex set, so the others can be expressed in terms of them.
 struct Cycle<'a> {
     system: &'a System<BigRational>,
     policy: &'a [usize],
-    /// The members, each after those of its equation, but for the cuts.
+    /// The members, each after those that its equation uses, except for cuts.
     order: Vec<u32>,
-    /// The members by which cycles are cut, with their places among the cuts.
+    /// The cuts, with their indices.
     cuts: BTreeMap<u32, u32>,
 }
 
@@ -121,7 +121,7 @@ impl<'a> Cycle<'a> {
         cycle
     }
 
-    /// Depth first: an unknown that is met again while it is open closes a cycle, and cuts it.
+    /// Depth-first search: the target of each back edge becomes a cut.
     fn search(&mut self, component: &[u32]) {
         #[derive(Clone, Copy, PartialEq)]
         enum Mark {
@@ -155,7 +155,7 @@ impl<'a> Cycle<'a> {
         }
     }
 
-    /// Puts the values of the members among those of the unknowns.
+    /// Writes the values of the members into `values`.
     fn solve(&self, values: &mut [BigRational]) -> Option<()> {
         if self.cuts.len() > MOST_CUTS {
             return None;
@@ -196,7 +196,7 @@ impl<'a> Cycle<'a> {
         expressions
     }
 
-    /// The values at the cuts, by elimination (C. F. Gauss).
+    /// The values at the cuts, by Gaussian elimination.
     fn at_cuts(&self, expressions: &[Affine]) -> Option<Vec<BigRational>> {
         let members = self.order.iter().zip(expressions);
         let mut rows: Vec<(u32, Affine)> = members
@@ -222,7 +222,7 @@ impl<'a> Cycle<'a> {
     }
 }
 
-/// Puts an expression in the place of a cut.
+/// Substitutes an expression for a cut.
 fn replace(row: &mut Affine, cut: u32, by: &Affine) {
     if let Some(factor) = row.factors.remove(&cut) {
         row.add_product(&factor, by);

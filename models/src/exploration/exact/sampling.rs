@@ -1,7 +1,8 @@
-//! Random runs of a world: the machines draw for themselves, and each choice is drawn among the actions
-//! of the state. The runs share the machines, the lists of actions and the set of reachable states with
-//! the exact answers; they do not share the enumeration of draws, the probabilities, the prices or the
-//! equations.
+//! Monte Carlo sampling of a world: the nodes make real random draws, and each action is chosen
+//! uniformly.
+//!
+//! The samples share the nodes, the enabled actions and the reachable states with the exact solver.
+//! They are independent of its enumeration of draws, its probabilities, costs and equations.
 
 use std::collections::HashMap;
 
@@ -17,40 +18,43 @@ use crate::graph::qualitative::can_reach;
 use crate::space::Space;
 use crate::world::{Action, Application, Paid, Successors, World, WorldError};
 
-/// The most actions in one run. Each run ends with probability 1, so a longer one is an error and not a
-/// result.
+/// The maximum number of actions in one run. Each run terminates with probability 1, so a longer
+/// one is an error.
 pub const MAX_ACTIONS: u32 = 10_000_000;
 
 /// Why a random run failed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum SampleError {
-    /// The world itself is at fault.
+    /// The world is invalid.
     #[error(transparent)]
     World(#[from] WorldError),
-    /// The machines reached a state that the enumeration of draws did not find.
-    #[error("a random run reached a state that the exploration did not find")]
+    /// The nodes reached a state that the enumeration of draws did not find.
+    #[error(
+        "a random run reached a state that the exploration did not find; pass the complete graph \
+         of the same world"
+    )]
     Unexplored,
-    /// The run neither reached the goal nor a state from which the goal is out of reach.
+    /// The run reached neither the goal nor a state from which the goal is unreachable.
     #[error("a random run did not end within {MAX_ACTIONS} actions")]
     Endless,
 }
 
-/// The results of random runs. Each ended at the goal, or where the goal was out of reach.
+/// The results of random runs. Each ended at the goal, or where the goal was unreachable.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Sample {
     runs: usize,
-    /// The prices of the runs that reached the goal.
+    /// The costs of the runs that reached the goal.
     reached: Vec<Paid>,
 }
 
-/// A source of randomness for random runs: the same seed, the same draws.
+/// A deterministic random number generator for random runs.
 #[must_use]
 pub fn seeded(seed: u64) -> FromRng<Xoshiro256PlusPlus> {
     FromRng(Xoshiro256PlusPlus::seed_from_u64(seed))
 }
 
-/// Draws random runs of an explored world until the property at that place in the list holds, or until
-/// the graph has no path to such a state any more.
+/// Samples runs of an explored world. Each ends when the property with this index holds, or can no
+/// longer be reached.
 ///
 /// # Errors
 /// When the world is not the one that was explored.
@@ -64,7 +68,7 @@ pub fn sample<X: Protocol<ModelPeer>, A: Application<X>>(
     sample_space(world, graph, property, runs, random)
 }
 
-/// The same without the type of the machines.
+/// Like [`sample`], for a type-erased world.
 ///
 /// # Errors
 /// As [`sample`].
@@ -90,7 +94,7 @@ impl Sample {
         Estimate::share(self.reached.len(), self.runs)
     }
 
-    /// The estimated probability that the goal is reached within so many rounds.
+    /// The estimated probability that the goal is reached within `most` rounds.
     #[must_use]
     pub fn within_rounds(&self, most: u64) -> Estimate {
         let in_time = self.reached.iter().filter(|paid| paid.rounds <= most);
@@ -110,7 +114,7 @@ impl Sample {
 enum Place {
     /// It ends at the goal.
     Goal,
-    /// It ends: the goal is out of reach.
+    /// It ends: the goal is unreachable.
     Hopeless,
     /// It draws one of these actions.
     Open(Vec<Action>),
@@ -120,9 +124,9 @@ struct Sampler<'a> {
     space: &'a dyn Space,
     graph: &'a Graph,
     goal: Vec<bool>,
-    /// The states from which there is a path to the goal.
+    /// The states from which the goal is reachable.
     hopeful: Vec<bool>,
-    /// The states of the runs so far.
+    /// A cache of the states visited so far.
     places: HashMap<Vec<u8>, Place>,
     successors: Successors,
 }
@@ -135,7 +139,7 @@ impl<'a> Sampler<'a> {
         Self { space, graph, goal, hopeful, places, successors }
     }
 
-    /// The price of a run to the goal; `None` where the run missed it.
+    /// The cost of a run to the goal; `None` if the run missed it.
     fn run(&mut self, random: &mut dyn Randomness) -> Result<Option<Paid>, SampleError> {
         let mut state = self.space.begin(random)?;
         let mut paid = Paid::default();
@@ -175,7 +179,7 @@ impl<'a> Sampler<'a> {
     }
 }
 
-/// One of a list, each as likely as any other.
+/// Chooses an action uniformly.
 fn one_of(actions: &[Action], random: &mut dyn Randomness) -> Action {
     match actions {
         [action] => *action,

@@ -1,5 +1,5 @@
-//! Equations for the values of states: the least or greatest, over the choices of a state, of the cost
-//! of the choice plus the expected value of the states that it leads to.
+//! Bellman equations: the value of a state is the minimum or maximum, over its choices, of the
+//! choice's cost plus the expected value of its successors.
 
 use std::collections::HashMap;
 
@@ -25,8 +25,8 @@ impl Unknowns {
         Self::blocks(graph, states, &[], |_| true)
     }
 
-    /// The states of an end component of `free` choices are one unknown, with all other choices of these
-    /// states: to stay longer among them does not change the value.
+    /// Collapses each end component of `free` choices into one unknown, which keeps all other
+    /// choices of its states: staying longer in it does not change the value.
     pub(super) fn collapsed(
         graph: &Graph,
         states: &[bool],
@@ -78,7 +78,7 @@ impl Unknowns {
     }
 }
 
-/// The numbers of weights. Most weights are the same as the one before.
+/// Interns weights. Most weights repeat the previous one.
 #[derive(Default)]
 struct Numbers {
     all: HashMap<Weight, u32>,
@@ -218,7 +218,7 @@ impl<V: Number> System<V> {
         averaged
     }
 
-    /// The same equations in other numbers.
+    /// The same equations in another number type.
     pub(super) fn translated<W>(&self, translate: impl Fn(&V) -> W) -> System<W> {
         System {
             choice_ends: self.choice_ends.clone(),

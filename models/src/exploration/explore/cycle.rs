@@ -1,11 +1,12 @@
-//! Short runs that go round for ever and are strongly fair.
+//! Short, strongly fair lassos.
 //!
-//! A cycle in an end component is strongly fair if each claim that a state of the cycle makes is served by a
-//! step of the cycle. It need not pass the rest of the component. To find the shortest such cycle is hard (it
-//! includes the travelling salesman's problem), but these steps find a short one:
+//! A cycle in an end component is strongly fair if it takes each fairness constraint that is
+//! enabled in one of its states. It need not visit the rest of the component. Finding the shortest
+//! such cycle is hard (it includes the travelling salesman problem), but this heuristic finds a
+//! short one:
 //!
-//! 1. From a start, take shortest paths to steps that serve a claim that is made and not served yet,
-//!    until there is none. Then return to the start.
+//! 1. From a start, follow shortest paths to steps that take an enabled constraint that is not
+//!    taken yet, until none is left. Then return to the start.
 //! 2. Cut out each detour without which the cycle is still fair.
 //! 3. Try several starts, and keep the shortest run.
 
@@ -14,11 +15,11 @@ use std::collections::{HashMap, HashSet, VecDeque};
 
 use super::{Graph, Run};
 
-/// From how many states cycles are tried: those that are nearest to the state in which the run arrives.
+/// The maximum number of starts. Those nearest to the state where the run enters are tried.
 const MOST_STARTS: usize = 64;
 
-/// The number of starts times the size of the component: a search from one start may visit all of it several
-/// times.
+/// The bound on the number of starts times the size of the component: a search from one start may
+/// visit all of it several times.
 const EFFORT: usize = 1 << 22;
 
 /// Continues a run that has arrived in an end component by a short fair cycle in it.
@@ -28,7 +29,7 @@ pub(super) fn go_round_fairly(graph: &Graph, mut run: Run, component: &[u32]) ->
     let ways = component.nearest(arrived).into_iter();
     let rounds = ways.map(|way| {
         let mut cycle = component.cycle_from(way[way.len() - 1]);
-        // The way may meet the cycle before its last state.
+        // The path may meet the cycle before its last state.
         let entry = way.iter().position(|state| cycle.contains(state)).unwrap_or_default();
         let start = cycle.iter().position(|state| *state == way[entry]).unwrap_or_default();
         cycle.rotate_left(start);
@@ -48,7 +49,7 @@ pub(super) fn go_round_fairly(graph: &Graph, mut run: Run, component: &[u32]) ->
 struct Component<'a> {
     graph: &'a Graph,
     members: HashSet<u32>,
-    /// The claims that a story can show as served.
+    /// The fairness constraints that a counterexample can show as taken.
     visible: HashSet<u32>,
 }
 
@@ -76,15 +77,15 @@ impl<'a> Component<'a> {
         self.choices_of(state).flat_map(|choice| self.graph.targets_of(choice)).copied()
     }
 
-    /// The claim that a story shows as served by a step: that of the first choice that leads from the
-    /// one state to the other.
+    /// The constraint that a counterexample shows as taken by a step: that of the first choice from
+    /// `state` to `next`.
     fn shown(&self, state: u32, next: u32) -> Option<u32> {
         let leads_there = |&choice: &usize| self.graph.targets_of(choice).contains(&next);
         self.graph.claim_of(self.graph.choices_of(state).find(leads_there)?)
     }
 
-    /// The claims that a step serves: the one that a story shows, and those that no story can show,
-    /// which take turns with it each time that the run passes.
+    /// The constraints that a step takes: the one that a counterexample shows, and those that none
+    /// can show, which alternate with it on each pass.
     fn served_by(&self, state: u32, next: u32) -> impl Iterator<Item = u32> {
         let shown = self.shown(state, next);
         let leads_there = move |&choice: &usize| self.graph.targets_of(choice).contains(&next);
@@ -93,7 +94,7 @@ impl<'a> Component<'a> {
         claims.filter(|claim| !self.visible.contains(claim)).chain(shown)
     }
 
-    /// The claims that states of the walk make and no step of it serves.
+    /// The constraints that are enabled in a state of the walk, and taken by none of its steps.
     fn unserved(&self, walk: &[u32]) -> HashSet<u32> {
         let choices = walk.iter().flat_map(|&state| self.graph.choices_of(state));
         let mut claims: HashSet<u32> =
@@ -104,7 +105,7 @@ impl<'a> Component<'a> {
         claims
     }
 
-    /// Shortest ways from a state to the states nearest to it, itself first.
+    /// Shortest paths from a state to its nearest states, itself first.
     fn nearest(&self, from: u32) -> Vec<Vec<u32>> {
         let starts = (EFFORT / self.members.len()).clamp(1, MOST_STARTS);
         let (mut ways, mut met) = (vec![vec![from]], HashSet::from([from]));
@@ -141,8 +142,9 @@ impl<'a> Component<'a> {
         walk
     }
 
-    /// The states on a shortest way from a state, without it, up to a step that is wanted. There is one,
-    /// since the component is strongly connected and serves all claims.
+    /// A shortest path from a state, excluding it, through the first step that satisfies
+    /// `is_wanted`. One exists, since the component is strongly connected and takes all its
+    /// constraints.
     fn way(&self, from: u32, is_wanted: impl Fn(u32, u32) -> bool) -> Vec<u32> {
         let mut before = HashMap::from([(from, None)]);
         let mut queue = VecDeque::from([from]);
@@ -162,7 +164,7 @@ impl<'a> Component<'a> {
                 }
             }
         }
-        unreachable!("a fair end component serves all claims and leads back to each state")
+        unreachable!("a fair end component takes all its constraints and leads back to each state")
     }
 
     /// Cuts out of the closed walk the parts between two visits to a state, long ones first, unless the

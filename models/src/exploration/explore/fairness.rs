@@ -1,17 +1,18 @@
-//! The end components in which a strongly fair scheduler can stay for ever.
+//! Strongly fair end components.
 //!
-//! A claim is a timer of a machine, a message to it from one sender, or a tick. A scheduler is strongly
-//! fair if each claim that can be served infinitely often is served infinitely often. It can stay in an
-//! end component if each claim that a state of the component makes is served by a choice that stays in
-//! it (a Streett condition). Otherwise the states with unserved claims are removed and the rest is
-//! decomposed again, since a smaller component within an unfair one can be fair.
+//! A fairness constraint is a timer of a node, a message to it from one sender, or a tick. A
+//! scheduler is strongly fair if each constraint that is enabled infinitely often is taken
+//! infinitely often. It can stay in an end component if each constraint that is enabled there is
+//! taken by a choice that stays in it (a Streett condition). Otherwise the states that enable the
+//! other constraints are removed and the rest is decomposed again, since a smaller component within
+//! an unfair one can be fair.
 
 use std::collections::HashSet;
 
 use super::Graph;
 use crate::graph::components::EndComponents;
 
-/// An end component within the given states in which a strongly fair scheduler can stay for ever.
+/// An end component within the given states in which a strongly fair scheduler can stay forever.
 pub(crate) fn fair_component(graph: &Graph, within: Vec<u32>) -> Option<Vec<u32>> {
     let mut components = EndComponents::new(graph, |_| true);
     let mut pending = components.within(within);
@@ -30,7 +31,7 @@ pub(crate) fn fair_component(graph: &Graph, within: Vec<u32>) -> Option<Vec<u32>
     None
 }
 
-/// The claims that states of the component make and no choice that stays in it serves.
+/// The constraints that are enabled in the component, and taken by no choice that stays in it.
 fn unserved(graph: &Graph, component: &[u32]) -> HashSet<u32> {
     let members: HashSet<u32> = component.iter().copied().collect();
     let (mut made, mut served) = (HashSet::new(), HashSet::new());

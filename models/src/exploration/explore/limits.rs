@@ -1,19 +1,19 @@
-//! How large an exploration may become, how far it has come, and why it ends without verdicts.
+//! The limits, progress and errors of an exploration.
 
 use std::fmt;
 
 use super::{MAX_PROPERTIES, WorldError};
 
-/// When to give up.
+/// Resource limits of an exploration.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Limits {
-    /// The most states to keep.
+    /// The maximum number of states.
     pub states: usize,
-    /// The most bytes of memory to reserve for states and transitions; checked every [`WATCH_EVERY`]
+    /// The maximum memory for states and transitions, in bytes; checked every [`WATCH_EVERY`]
     /// states.
     pub bytes: usize,
-    /// Whether to stop at the first state that refutes a property with the notion
-    /// [`Always`](super::Notion::Always). Then the verdict on it is the only one.
+    /// Whether to stop at the first violation of an [invariant](super::PropertyKind::Always). Its
+    /// verdict is then the only one.
     pub first_refutation: bool,
 }
 
@@ -30,7 +30,7 @@ impl fmt::Display for Limits {
     }
 }
 
-/// How far an exploration has come.
+/// The progress of an exploration.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Progress {
     /// How many states were found.
@@ -55,7 +55,7 @@ impl fmt::Display for Progress {
     }
 }
 
-/// The progress is reported, and the memory checked, after so many expanded states each.
+/// The number of expanded states between two progress reports and memory checks.
 pub const WATCH_EVERY: u32 = 1 << 14;
 
 /// A limit that was hit.
@@ -76,11 +76,11 @@ impl fmt::Display for Limit {
     }
 }
 
-/// Why an exploration has no verdicts. `{:?}` prints the message, too, since a `main` that returns the error
-/// prints that.
+/// Why an exploration failed. `{:?}` prints the message too, so that it shows when `main` returns
+/// the error.
 #[derive(Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ExploreError {
-    /// The world itself is at fault.
+    /// The world is invalid.
     #[error(transparent)]
     World(#[from] WorldError),
     /// A limit was hit, so there is no verdict on any property.
@@ -99,35 +99,40 @@ pub enum ExploreError {
     },
     /// The world has no transition, so each verdict would be vacuous.
     #[error(
-        "nothing can happen in this world, so nothing was checked; let a machine set a timer at its start, \
-         or make a request"
+        "the world has no transitions, so nothing was checked; set a timer when a node starts, or \
+         add a request"
     )]
     Nothing,
-    /// A probability is so near to the claimed one that its interval contains both.
+    /// The interval of a probability contains the property's bound.
     #[error(
-        "whether \"{0}\" is as likely as claimed is undecided: the interval of its probability contains \
-         the claimed one; make the world smaller, or claim less"
+        "the property \"{0}\" is undecided: the computed interval of its probability contains the \
+         bound; make the world smaller, or lower the bound"
     )]
     Undecided(&'static str),
-    /// More properties than a state has marks for.
-    #[error("an exploration judges at most {MAX_PROPERTIES} properties, not {0}")]
-    TooManyProperties(usize),
-    /// A property that differs between the states of a class.
+    /// More than [`MAX_PROPERTIES`] properties.
     #[error(
-        "the property \"{0}\" depends on the names of interchangeable machines, or on the order of a list \
-         that is marked as a set; let it treat them alike, or set `symmetric` and `unordered` to false"
+        "an exploration checks at most {MAX_PROPERTIES} properties, not {0}; split them over \
+         several explorations"
+    )]
+    TooManyProperties(usize),
+    /// A property differs between equivalent states.
+    #[error(
+        "the property \"{0}\" depends on the names of interchangeable nodes, or on the order of a \
+         list that is marked as a set; make it independent of both, or set `symmetric` and \
+         `unordered` to false"
     )]
     Distinguishes(&'static str),
-    /// An end of the world that differs between the states of a class.
+    /// The `stop` predicate differs between equivalent states.
     #[error(
-        "`stop` depends on the names of interchangeable machines, or on the order of a list that is marked \
-         as a set; let it treat them alike, or set `symmetric` and `unordered` to false"
+        "`stop` depends on the names of interchangeable nodes, or on the order of a list that is \
+         marked as a set; make it independent of both, or set `symmetric` and `unordered` to \
+         false"
     )]
     EndDistinguishes,
     /// Strong fairness in a symmetric world.
     #[error(
-        "strong fairness is defined for each machine by its name, which a symmetric world forgets; set \
-         `symmetric` to false, or use another notion"
+        "strong fairness applies to each node by name, which symmetry reduction does not \
+         preserve; set `symmetric` to false, or use a kind of property without fairness"
     )]
     FairnessByName,
 }

@@ -13,8 +13,7 @@ use crate::exact::{Effort, Exact};
 use crate::graph::backward::Backward;
 use crate::graph::qualitative::{can_avoid, can_reach, members, reachable_without};
 
-/// Judges the property at that place among the marks of the graph; `None` where the interval of a
-/// probability contains the claimed one.
+/// Checks the property with this index; `None` if the interval of a probability contains the bound.
 pub(super) fn judge_one(
     graph: &Graph,
     place: usize,
@@ -61,10 +60,10 @@ fn stuck(graph: &Graph, property: usize) -> Option<Run> {
     hopeless.map(|state| run_to(graph, state))
 }
 
-/// A run that never reaches the property: it ends before, or goes round for ever.
+/// A run that never reaches the property: one that terminates, or a lasso.
 ///
-/// The states from which there is such a run are the largest set in which the property does not hold and
-/// each state is an end of the world or has a successor in the set. States are removed until that is so.
+/// Such a run starts from the largest set in which the property does not hold and each state is
+/// terminal or has a successor in the set. That greatest fixed point is found by removing states.
 fn avoided(graph: &Graph, property: usize) -> Option<Run> {
     let backward = Backward::of(graph);
     let mut ways_out: Vec<u32> =
@@ -85,8 +84,8 @@ fn avoided(graph: &Graph, property: usize) -> Option<Run> {
     Some(go_on_within(graph, start, &stays))
 }
 
-/// A run to a state from which an adversary can avoid the property for ever, whatever the draws, and one
-/// of the runs that follow.
+/// A run to a state from which an adversary can avoid the property forever, whatever the draws, and
+/// one of the runs that follow.
 fn avoided_by_chance(graph: &Graph, property: usize) -> Option<Run> {
     let goal = graph.where_holds(property);
     let stays = can_avoid(graph, &Backward::of(graph), &goal);
@@ -100,17 +99,17 @@ fn is_as_likely(graph: &Graph, property: usize, bias: Bias) -> Option<bool> {
     least.is_at_least(&Weight::new(bias.numerator().into(), bias.denominator().into()))
 }
 
-/// For how long a property has not held.
+/// From when on a counterexample avoids the property.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Since {
-    /// Since the start of the world.
+    /// From the initial state.
     Start,
-    /// For ever from some state on; it may have held before.
+    /// From some state on; it may have held before.
     Ever,
 }
 
-/// A run to a state from which a strongly fair scheduler and an adversary can avoid the property for
-/// ever, whatever the draws, and one of the fair runs that follow.
+/// A run to a state from which a strongly fair scheduler and an adversary can avoid the property
+/// forever, whatever the draws, and one of the fair runs that follow.
 fn avoided_fairly(graph: &Graph, property: usize, since: Since) -> Option<Run> {
     let goal = graph.where_holds(property);
     let reachable = match since {

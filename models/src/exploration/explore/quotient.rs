@@ -1,4 +1,4 @@
-//! The exploration of classes of states.
+//! Exploration of the quotient graph, whose states are equivalence classes.
 
 use num_traits::CheckedAdd;
 
@@ -6,14 +6,14 @@ use super::{ExploreError, Graph, Question};
 use crate::Weight;
 use crate::world::{Engine, Successors, WorldError};
 
-/// The predicates that hold in one state of a class; they must hold in the others, too.
+/// The predicates that hold in a class's representative; they must hold in its other states too.
 pub(super) struct Judgement<'a> {
     pub(super) representative: &'a [u8],
     pub(super) marks: u64,
 }
 
 impl Judgement<'_> {
-    /// Compares them with those that hold after two interchangeable machines are swapped, for each
+    /// Compares them with those that hold after two interchangeable nodes are swapped, for each
     /// generating swap.
     pub(super) fn check_swapped(&self, question: &Question<'_>) -> Result<(), ExploreError> {
         let others = question.engine.swapped(self.representative)?;
@@ -37,7 +37,7 @@ impl Judgement<'_> {
     }
 }
 
-/// Outcomes of one choice that lead to the same class are one.
+/// Merges the outcomes of one choice that lead to the same class.
 pub(super) fn merge(outcomes: &mut Vec<(u32, Weight)>) -> Result<(), WorldError> {
     outcomes.sort_unstable_by_key(|(target, _)| *target);
     let mut merged: Vec<(u32, Weight)> = Vec::with_capacity(outcomes.len());
@@ -53,7 +53,7 @@ pub(super) fn merge(outcomes: &mut Vec<(u32, Weight)>) -> Result<(), WorldError>
     Ok(())
 }
 
-/// The numbers of states and transitions that all classes of the graph have together.
+/// The numbers of states and transitions of the unreduced graph.
 pub(super) fn whole(engine: &Engine, graph: &Graph) -> Result<(u128, u128), WorldError> {
     let (mut states, mut transitions) = (0, 0);
     let mut ways = Successors::default();

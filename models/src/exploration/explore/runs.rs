@@ -1,16 +1,16 @@
-//! Runs through a graph, as evidence for verdicts.
+//! Counterexamples and witnesses, as paths in the graph.
 
 use std::collections::{HashMap, VecDeque};
 
 use super::{Graph, Run};
 use crate::graph::components::NONE;
 
-/// A shortest run from a first state to this one.
+/// A shortest run from an initial state to this one.
 pub(super) fn run_to(graph: &Graph, state: u32) -> Run {
     Run { states: graph.path_to(state), back_to: None }
 }
 
-/// A shortest run from a first state to one of the targets, through states that may be passed.
+/// A shortest run from an initial state to a target, through states that satisfy `may_pass`.
 pub(super) fn run_through(
     graph: &Graph,
     may_pass: impl Fn(u32) -> bool,
@@ -21,7 +21,7 @@ pub(super) fn run_through(
     Some(Run { states, back_to: None })
 }
 
-/// Continues, by choices that cannot leave the set, until the world ends or a state repeats.
+/// Continues, by choices that cannot leave the set, until a state is terminal or repeats.
 pub(super) fn go_round(graph: &Graph, run: Run, stays: &[bool]) -> Run {
     let inside = |&target: &u32| stays[target as usize];
     let next = |state| {
@@ -31,7 +31,7 @@ pub(super) fn go_round(graph: &Graph, run: Run, stays: &[bool]) -> Run {
     go_on(run, |state| next(state).copied())
 }
 
-/// Continues within the set until the world ends or a state repeats.
+/// Continues within the set until a state is terminal or repeats.
 pub(super) fn go_on_within(graph: &Graph, run: Run, stays: &[bool]) -> Run {
     go_on(run, |state| {
         graph.successors(state).iter().copied().find(|&target| stays[target as usize])
@@ -54,7 +54,7 @@ fn go_on(mut run: Run, next: impl Fn(u32) -> Option<u32>) -> Run {
     run
 }
 
-/// A shortest way from one of the starts to a target.
+/// A shortest path from one of the starts to a target.
 fn shortest(
     graph: &Graph,
     starts: Vec<u32>,

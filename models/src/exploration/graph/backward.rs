@@ -1,8 +1,8 @@
-//! The transitions of a graph backwards.
+//! The reversed state graph.
 
 use super::Graph;
 
-/// For each state the choices that can lead to it, and the states of these choices.
+/// For each state, the choices that can lead to it and their source states.
 pub(crate) struct Backward {
     ends: Vec<u32>,
     choices: Vec<u32>,
@@ -38,12 +38,12 @@ impl Backward {
         &self.choices[self.ends[state] as usize..self.ends[state + 1] as usize]
     }
 
-    /// The states from which one step can lead to the state; some of them several times.
+    /// The predecessors of the state, possibly repeated.
     pub(crate) fn before(&self, state: u32) -> impl Iterator<Item = u32> {
         self.into(state).iter().map(|&choice| self.source(choice))
     }
 
-    /// The state in which the choice is.
+    /// The state that the choice belongs to.
     pub(crate) fn source(&self, choice: u32) -> u32 {
         self.sources[choice as usize]
     }

@@ -12,7 +12,7 @@ pub(crate) struct EndComponents<'a, F> {
     graph: &'a Graph,
     /// Which choices may be taken at all.
     allowed: F,
-    /// Where each state is in the set at hand; [`NONE`] if it is not in it.
+    /// The index of each state in the current set, or [`NONE`].
     place_of: Vec<u32>,
 }
 
@@ -21,7 +21,7 @@ impl<'a, F: Fn(usize) -> bool> EndComponents<'a, F> {
         Self { graph, allowed, place_of: vec![NONE; graph.states() as usize] }
     }
 
-    /// The largest end components within these states.
+    /// The maximal end components within these states.
     pub(crate) fn within(&mut self, states: Vec<u32>) -> Vec<Vec<u32>> {
         let mut pending = vec![states];
         let mut found = Vec::new();
@@ -55,7 +55,7 @@ impl<'a, F: Fn(usize) -> bool> EndComponents<'a, F> {
         parts.map(|part| part.iter().map(|&place| set[place as usize]).collect()).collect()
     }
 
-    /// Whether the choice may be taken and cannot lead out of the set at hand.
+    /// Whether the choice is allowed and cannot leave the current set.
     fn stays(&self, choice: usize) -> bool {
         let inside = |&target: &u32| self.place_of[target as usize] != NONE;
         (self.allowed)(choice) && self.graph.targets_of(choice).iter().all(inside)

@@ -1,6 +1,7 @@
-//! What is possible and what is certain: questions that no probability but 0 and 1 matters to.
+//! Qualitative reachability: the states where the goal has probability 0 or 1.
 //!
-//! Sets of states are lists of truth values. A state without choices is an end: the run stays there.
+//! Sets of states are vectors of booleans. A state without choices is terminal: the run stays
+//! there.
 
 use super::Graph;
 use super::backward::Backward;
@@ -8,8 +9,7 @@ use super::backward::Backward;
 /// A set of states.
 pub(crate) type States = Vec<bool>;
 
-/// The states from which some run leads to the goal: those where the greatest probability of the
-/// goal is above 0.
+/// The states from which the goal is reachable: its maximum probability is positive.
 pub(crate) fn can_reach(backward: &Backward, goal: &[bool]) -> States {
     can_reach_through(backward, goal, |_| true)
 }
@@ -32,13 +32,13 @@ pub(crate) fn can_reach_through(
     reaches
 }
 
-/// The states from which an adversary can stay away from the goal for ever, however the draws fall:
-/// those where the least probability of the goal is 0.
+/// The states from which an adversary can avoid the goal forever, whatever the draws: its minimum
+/// probability is 0.
 pub(crate) fn can_avoid(graph: &Graph, backward: &Backward, goal: &[bool]) -> States {
     can_avoid_by(graph, backward, goal, |_| true)
 }
 
-/// The states from which an adversary can stay away from the goal for ever by these choices alone.
+/// The states from which an adversary can avoid the goal forever, using only allowed choices.
 pub(crate) fn can_avoid_by(
     graph: &Graph,
     backward: &Backward,
@@ -102,7 +102,7 @@ pub(crate) fn can_be_certain(graph: &Graph, backward: &Backward, goal: &[bool]) 
     }
 }
 
-/// The states that can be met before the goal.
+/// The states that are reachable before the goal.
 pub(crate) fn reachable_without(graph: &Graph, goal: &[bool]) -> States {
     let mut reached = vec![false; goal.len()];
     let mut pending: Vec<u32> = graph.first().iter().map(|&(state, _)| state).collect();

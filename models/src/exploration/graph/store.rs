@@ -1,10 +1,10 @@
-//! The store of all states that were met, as bytes.
+//! The set of visited states, as bytes.
 
 use std::hash::BuildHasher;
 
 use hashbrown::DefaultHashBuilder;
 
-/// Numbers states in the order in which they are met.
+/// Numbers states in the order of their discovery.
 #[derive(Default)]
 pub(crate) struct StateStore {
     bytes: Vec<u8>,
@@ -14,11 +14,11 @@ pub(crate) struct StateStore {
     hasher: DefaultHashBuilder,
 }
 
-/// The numbers of the states by their hashes, with open addressing: a look-up reads one place of memory. Waiting for
-/// memory is most of its work.
+/// An open-addressing hash table of state numbers. A look-up reads one memory location, and the
+/// cache miss is most of its cost.
 #[derive(Default)]
 struct Table {
-    /// Their number is a power of two. At least a quarter of them are empty.
+    /// The length is a power of two. At least a quarter of the entries are empty.
     entries: Vec<Entry>,
     full: usize,
 }
@@ -85,13 +85,13 @@ impl StateStore {
         &self.bytes[start as usize..self.ends[number as usize] as usize]
     }
 
-    /// The number of a state, if it was met.
+    /// The number of a state, if it was visited.
     pub(crate) fn find(&self, state: &[u8]) -> Option<u32> {
         self.numbers.find(self.hash(state), |number| self.get(number) == state)
     }
 
-    /// The numbers of the states that were met. For a few of these it may return `None`. Most of the time is spent waiting
-    /// for memory, so each pass reads all that it needs without a decision in between, and waits once.
+    /// Looks up a batch of states. It may return `None` for a few that were visited. Cache misses
+    /// dominate, so each pass issues all its reads without branching, and they overlap.
     pub(crate) fn find_most<'a>(
         &self,
         states: impl Iterator<Item = &'a [u8]> + Clone,

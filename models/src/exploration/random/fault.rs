@@ -6,19 +6,19 @@ use std::fmt;
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[non_exhaustive]
 pub enum FaultKind {
-    /// A message is lost, and not in a partition.
+    /// A message is lost, other than to a partition.
     Loss,
     /// A message is delivered and stays in flight.
     Duplication,
     /// The network splits in two.
     Partition,
-    /// A machine stops, between two steps or within one.
+    /// A node crashes, between two steps or within one.
     Crash,
-    /// A machine that has crashed starts again.
+    /// A crashed node restarts.
     Restart,
-    /// A latecomer starts.
+    /// A node starts late.
     LateStart,
-    /// A machine receives a forged message.
+    /// A node receives a forged message.
     Forgery,
 }
 

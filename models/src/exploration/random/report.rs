@@ -9,7 +9,7 @@ use crate::explore::MAX_PROPERTIES;
 use crate::property::Notion;
 use crate::world::WorldError;
 
-/// The counts of a check that has passed.
+/// The statistics of a check that passed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Summary {
     nodes: u8,
@@ -63,7 +63,7 @@ impl fmt::Display for Summary {
     }
 }
 
-/// How large a run is. Fewer nodes count before fewer faults, and those before fewer steps.
+/// The size of a run, ordered by nodes, then faults, then steps.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 #[non_exhaustive]
 pub struct Size {
@@ -71,7 +71,7 @@ pub struct Size {
     pub nodes: u8,
     /// Its faults, of all kinds.
     pub faults: usize,
-    /// Its steps after the first state. For a liveness property, those before it settles.
+    /// Its steps after the initial state. For a liveness property, those before it settles.
     pub steps: usize,
 }
 
@@ -88,7 +88,7 @@ impl fmt::Display for Size {
 pub struct Counterexample {
     /// The name of the property.
     pub property: &'static str,
-    /// In which sense it was claimed.
+    /// The kind of property.
     pub notion: Notion,
     /// The seed that failed. The same check with this seed alone returns the same counterexample.
     pub seed: u64,
@@ -119,15 +119,15 @@ impl fmt::Display for Counterexample {
     }
 }
 
-/// Why a random check has not passed. `{:?}` prints the message, too, since a `main` that returns the
-/// error prints that.
+/// Why a random check failed. `{:?}` prints the message too, so that it shows when `main` returns
+/// the error.
 #[derive(Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Failure {
     /// A property fails in a run.
     #[error("{0}")]
     Violated(Box<Counterexample>),
-    /// The `sometimes` of this name held in no run.
+    /// The `Sometimes` property of this name held in no run.
     #[error("`{0}` held in no state of any run; if it is only rare, use more seeds or steps")]
     NeverHeld(&'static str),
     /// The world allows a kind of fault that occurred in no run.
@@ -135,7 +135,7 @@ pub enum Failure {
         "no {0} occurred in any run; use more seeds or steps, or remove this fault from the world"
     )]
     FaultNeverOccurred(FaultKind),
-    /// The same steps had another result when they were taken again.
+    /// A failure did not recur when its steps were replayed.
     #[error(
         "seed {seed} fails, but not when its steps are repeated: the protocol, a property or the function \
          that builds the world depends on hidden state, such as a clock, a global variable or the order \
@@ -145,7 +145,7 @@ pub enum Failure {
         /// The seed that failed.
         seed: u64,
     },
-    /// The world itself is at fault.
+    /// The world is invalid.
     #[error(transparent)]
     World(#[from] WorldError),
     /// The range of seeds is empty.
@@ -154,8 +154,8 @@ pub enum Failure {
     /// No properties, or too many.
     #[error("a check has 1 to {MAX_PROPERTIES} properties, not {0}")]
     Properties(usize),
-    /// The property of this name claims a probability.
-    #[error("`{0}` claims a probability, which no single run refutes; leave it to `explore`")]
+    /// The property of this name bounds a probability.
+    #[error("`{0}` bounds a probability, which no single run can refute; check it with `explore`")]
     Probability(&'static str),
     /// The world is in lockstep.
     #[error("lockstep leaves nothing to choose in a random run; use Scheduler::Rounds")]

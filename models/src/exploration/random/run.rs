@@ -1,4 +1,4 @@
-//! One run, at random or after the steps of another, and its judgement.
+//! One run, random or scripted, and the checking of its properties.
 
 use rumormill_core::rand::Rng;
 
@@ -14,29 +14,29 @@ pub(super) struct Finished {
     pub(super) nodes: u8,
     pub(super) seed: u64,
     pub(super) steps: Vec<Step>,
-    /// The claims whose predicates held in some state: a bit for each.
+    /// The bit set of the properties whose predicates held in some state.
     pub(super) held: u64,
     pub(super) violation: Option<Violation>,
 }
 
-/// A claim that fails in a run.
+/// A property violation in a run.
 #[derive(Clone, Copy)]
 pub(super) struct Violation {
-    /// Its place among the claims.
+    /// The index of the property.
     pub(super) claim: usize,
     pub(super) ending: Ending,
-    /// How many of the first steps cause it. Any others are those of settling.
+    /// The length of the prefix that causes it. Any later steps belong to settling.
     pub(super) cause: usize,
 }
 
 /// How a run that fails ends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Ending {
-    /// In a state where an `always` is false.
+    /// An invariant is violated.
     Unsafe,
-    /// Nothing more happens.
+    /// No action is enabled.
     Stuck,
-    /// It has had this number of steps to settle.
+    /// It did not settle within this number of steps.
     TooLate(u32),
 }
 
@@ -46,8 +46,8 @@ impl Finished {
         &self.steps[..self.violation.map_or(0, |violation| violation.cause)]
     }
 
-    /// The steps that a counterexample shows: all, except the scheduler's last ones in a run that has
-    /// had all its time to settle.
+    /// The steps that a counterexample shows: all, except the trailing scheduler steps of a run
+    /// that did not settle in time.
     pub(super) fn shown(&self) -> &[Step] {
         let Some(Violation { ending: Ending::TooLate(_), cause, .. }) = self.violation else {
             return &self.steps;
@@ -63,7 +63,7 @@ impl Finished {
     }
 }
 
-/// What acts while a run settles: the first of these that can.
+/// The sources of actions while a run settles, by priority.
 const SETTLING: [Source; 4] = [
     Source::Fault(FaultKind::LateStart),
     Source::Fault(FaultKind::Restart),
@@ -71,25 +71,25 @@ const SETTLING: [Source; 4] = [
     Source::Scheduler,
 ];
 
-/// A run in progress. Sets of claims have a bit for each.
+/// A run in progress. Sets of properties are bit sets.
 pub(super) struct Run<'a> {
     subject: &'a Subject<'a>,
     walk: Walk,
     nodes: u8,
     seed: u64,
     steps: Vec<Step>,
-    /// The claims that are judged.
+    /// The properties that are checked.
     judged: u64,
-    /// Those of them that must hold in each state.
+    /// The invariants among them.
     always: u64,
-    /// The claims whose predicates hold now.
+    /// The properties whose predicates hold now.
     holding: u64,
     /// Those whose predicates have held so far.
     held: u64,
 }
 
 impl<'a> Run<'a> {
-    /// Begins a run in a new world. It judges all claims, or only the one at that place.
+    /// Begins a run in a new world. It checks all properties, or only the one with this index.
     pub(super) fn begin(
         subject: &'a Subject<'a>,
         nodes: u8,
@@ -116,7 +116,7 @@ impl<'a> Run<'a> {
         self.settle()
     }
 
-    /// Goes on with those of the steps that are possible, and settles.
+    /// Replays those steps of the script that are enabled, and settles.
     pub(super) fn following(mut self, script: &[Step]) -> Result<Finished, Failure> {
         let check = self.subject.check;
         let most = check.steps as usize + check.settle_within as usize;
@@ -168,7 +168,7 @@ impl<'a> Run<'a> {
         Ok(self.finish(awaited, ending, faults_end))
     }
 
-    /// Ends the run. The first of these claims, if any, is its violation.
+    /// Ends the run. The first of the `failed` properties, if any, is its violation.
     fn finish(self, failed: u64, ending: Ending, cause: usize) -> Finished {
         let Self { nodes, seed, steps, held, .. } = self;
         let violation = first(failed).map(|claim| Violation { claim, ending, cause });
@@ -188,7 +188,8 @@ impl<'a> Run<'a> {
     }
 }
 
-/// A part of a run with its own random numbers, so that it draws the same when another part is shrunk.
+/// A phase of a run. Each has its own random stream, which shrinking another phase leaves
+/// unchanged.
 #[derive(Clone, Copy)]
 enum Phase {
     Start,
@@ -203,7 +204,7 @@ impl Phase {
 }
 
 impl Subject<'_> {
-    /// The first state of the run with this seed, in a new world.
+    /// The initial state of the run with this seed, in a new world.
     pub(super) fn start(&self, nodes: u8, seed: u64) -> Result<Walk, Failure> {
         Ok(Walk::begin(self.world(nodes)?, Phase::Start.seed(seed))?)
     }

@@ -1,9 +1,9 @@
-//! From a run that fails to a small one in which the same property fails.
+//! Shrinks a failing run to a small one that violates the same property.
 //!
-//! In a smaller group all draws fall differently, so the steps of a run mean nothing there: groups are
-//! shrunk by new random runs, with a bisection of their size. Then faults and steps are deleted, in
-//! ever shorter stretches (delta debugging). The effort is counted in steps and not in seconds, so the
-//! same seed gives the same counterexample.
+//! In a smaller cluster all draws differ, so the steps of a run mean nothing there: the size is
+//! shrunk by bisection, with new random runs. Then faults and steps are deleted in ever shorter
+//! ranges (delta debugging). The effort is counted in steps and not in seconds, so the same seed
+//! gives the same counterexample.
 
 use rumormill_core::trace::Title;
 
@@ -13,7 +13,8 @@ use super::{Counterexample, Failure, FaultKind, Subject};
 use crate::property::Claimed;
 use crate::world::Source;
 
-/// The effort for each size of the group that is tried, and for all deletions. Our choice: some seconds.
+/// The step budgets for each cluster size that is tried, and for all deletions. Chosen to take a
+/// few seconds.
 const SEARCH_EFFORT: usize = 50_000;
 const DELETION_EFFORT: usize = 500_000;
 
@@ -45,7 +46,7 @@ impl Subject<'_> {
     }
 }
 
-/// A search for a smaller run in which a claim fails.
+/// A search for a smaller run that violates a property.
 struct Shrinking<'a> {
     subject: &'a Subject<'a>,
     claim: usize,
@@ -69,7 +70,7 @@ impl Shrinking<'_> {
         Ok(())
     }
 
-    /// A random run of this size in which the claim fails.
+    /// A random run of this size that violates the property.
     fn search(&self, nodes: u8) -> Result<Option<Finished>, Failure> {
         if self.subject.world(nodes).is_err() {
             return Ok(None);
@@ -108,7 +109,7 @@ impl Shrinking<'_> {
 
     /// Tries to delete each stretch of this length, from the last to the first.
     fn delete_stretches(&mut self, length: usize) -> Result<(), Failure> {
-        // Short stretches overlap: steps that can only go together begin anywhere.
+        // Short ranges overlap: steps that can only be deleted together may begin anywhere.
         let stride = if length > 4 { length } else { 1 };
         for start in (0..self.best.cause().len()).step_by(stride).rev() {
             self.delete(|place, _| (start..start + length).contains(&place))?;

@@ -1,4 +1,4 @@
-//! A step of a run, in a form that still means something when other steps are deleted.
+//! A recorded step that can still be replayed after other steps are deleted.
 
 use std::mem::discriminant;
 
@@ -11,14 +11,14 @@ pub(super) struct Step {
     pub(super) source: Source,
     /// Its numbers of messages and timers are valid only in its own run.
     pub(super) action: Action,
-    /// The message that it is about.
+    /// The text of its message, if any.
     text: Option<String>,
     /// Each step has its own draws, so that they do not depend on the steps before it.
     pub(super) seed: u64,
 }
 
 impl Step {
-    /// The step for an action that is possible now.
+    /// Records an action that is enabled now.
     pub(super) fn new(walk: &Walk, source: Source, action: Action, seed: u64) -> Self {
         Self { source, action, text: parcel(action.kind).map(|it| walk.text(it)), seed }
     }
@@ -32,7 +32,7 @@ impl Step {
         }
     }
 
-    /// The place of the machine that it happens to, unless it is a request or a forgery.
+    /// The index of the affected node, unless it is a request or a forgery.
     pub(super) fn node(&self) -> Option<u8> {
         match self.action.kind {
             Kind::Start { node } | Kind::Timer { node, .. } | Kind::Crash { node } => Some(node),
@@ -47,8 +47,8 @@ impl Step {
         Some(Self { action: Action { kind, torn: false }, text: None, ..*self })
     }
 
-    /// The action of another run that is most like this one: the same timer or message, or else another
-    /// timer of the machine, or another message between the same machines.
+    /// The action of another run that is most like this one: the same timer or message, or else
+    /// another timer of the node, or another message between the same nodes.
     pub(super) fn counterpart(&self, walk: &Walk) -> Option<Action> {
         let mut similar = walk.possible(self.source);
         similar.retain(|other| are_similar(self.action.kind, other.kind));
@@ -62,8 +62,8 @@ impl Step {
         }
     }
 
-    /// Whether other actions must make this step possible: time passes only when nothing is due, and an
-    /// interrupted run goes on only when the fate of its messages is decided.
+    /// Whether other actions must enable this step first: time passes only when nothing is due, and
+    /// an interrupted run goes on only when the fate of its messages is decided.
     pub(super) fn must_wait(&self, walk: &Walk) -> bool {
         match self.action.kind {
             Kind::NextRound | Kind::Tick => true,

@@ -1,8 +1,8 @@
 //! The faults of one run: which kinds occur, how often, and for how long.
 //!
-//! Kinds of faults hide each other's bugs: where much is lost, no queue fills. So each run switches some
-//! off (swarm testing). Rates are powers of two, from every other step to once in a run, so that a small
-//! budget is not always spent at the beginning.
+//! Kinds of faults mask each other's bugs: with heavy loss, no queue fills. So each run disables
+//! some (swarm testing). Rates are powers of two, from every other step to once in a run, so that a
+//! small budget is not always spent at the beginning.
 
 use rumormill_core::Randomness;
 
@@ -13,7 +13,8 @@ use crate::world::{Action, Kind, Source, Walk};
 pub(super) struct Swarm {
     /// For how many steps faults occur.
     pub(super) steps: u32,
-    /// The sources that are switched on besides the scheduler; each with the mean steps between its actions.
+    /// The enabled sources besides the scheduler, each with the mean number of steps between its
+    /// actions.
     rates: Vec<(Source, u32)>,
     /// On average, one in this number of messages that meet a partition heals it.
     healing: u32,
@@ -57,7 +58,7 @@ impl Swarm {
         })
     }
 
-    /// Nothing happens by itself: one of the sources acts without waiting for its turn, or the faults end.
+    /// The scheduler has no action: another source acts out of turn, or the fault phase ends.
     fn stir(&self, walk: &Walk, random: &mut dyn Randomness) -> Option<(Source, Action)> {
         let mut choices = vec![None];
         for &(source, _) in &self.rates {
@@ -67,7 +68,7 @@ impl Swarm {
     }
 }
 
-/// One of a list, each as likely as any other.
+/// Chooses an element uniformly.
 pub(super) fn one_of<T: Copy>(list: &[T], random: &mut dyn Randomness) -> Option<T> {
     list.get(below(list.len() as u32, random) as usize).copied()
 }

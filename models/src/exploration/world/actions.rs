@@ -10,55 +10,55 @@ use crate::ModelPeer;
 pub struct Action {
     /// What happens.
     pub kind: Kind,
-    /// Whether the machine crashes within it. Which of its messages are still sent is chosen next, by
-    /// [`Kind::Leave`] and [`Kind::LeaveNoMore`]. With [`Kind::Lose`], no machine acts and the network is
-    /// torn instead: a partition begins with this loss.
+    /// Whether the node crashes within the step. [`Kind::Leave`] and [`Kind::LeaveNoMore`] then
+    /// choose which of its messages are still sent. With [`Kind::Lose`] no node acts, and it means
+    /// that a partition begins with this loss.
     pub torn: bool,
 }
 
-/// What happens.
+/// The kind of an [`Action`].
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Kind {
-    /// The application makes the request at that place in the world's list.
+    /// The application makes the request with this index in the setting.
     Request(u8),
-    /// A latecomer starts, or a machine that has crashed starts its next life.
+    /// A node starts late, or a crashed node restarts.
     Start {
-        /// Its place.
+        /// The node index.
         node: u8,
     },
-    /// A timer of a machine fires: the one at that place among those armed.
+    /// A timer fires.
     Timer {
-        /// Which machine.
+        /// The node index.
         node: u8,
-        /// Which of its armed timers.
+        /// The index among the node's armed timers.
         place: u8,
-        /// The number of the timer's key.
+        /// The interned key of the timer.
         timer: u32,
     },
     /// A message arrives.
     Deliver(Parcel),
     /// A message arrives and stays in flight.
     DeliverCopy(Parcel),
-    /// A machine receives the forged message at that place in the world's list.
+    /// A node receives the forged message with this index in the setting.
     Forge(u8),
-    /// A message is lost, by itself or in a partition.
+    /// A message is lost, on its own or to a partition.
     Lose(Parcel),
     /// The network is full and drops a message.
     CrowdOut(Parcel),
-    /// A machine has crashed within its step, but this message of the step is still sent.
+    /// A node has crashed within its step, but this message of the step is still sent.
     Leave(Parcel),
-    /// A machine has crashed within its step, and its remaining messages are never sent.
+    /// A node has crashed within its step, and its remaining messages are never sent.
     LeaveNoMore,
-    /// A machine stops.
+    /// A node crashes between two steps.
     Crash {
-        /// Which machine.
+        /// The node index.
         node: u8,
     },
     /// The round is over and the next begins.
     NextRound,
     /// A tick passes.
     Tick,
-    /// All machines act at once, for one round.
+    /// All nodes act at once, for one round.
     Lockstep,
 }
 
@@ -72,9 +72,9 @@ impl fmt::Display for Kind {
             Self::DeliverCopy(Parcel(flight)) => write!(f, "copy to {}", flight.to),
             Self::Forge(place) => write!(f, "forgery {place}"),
             Self::Lose(Parcel(flight)) => write!(f, "lose to {}", flight.to),
-            Self::CrowdOut(Parcel(flight)) => write!(f, "crowd out to {}", flight.to),
-            Self::Leave(Parcel(flight)) => write!(f, "leaves to {}", flight.to),
-            Self::LeaveNoMore => write!(f, "no more leaves"),
+            Self::CrowdOut(Parcel(flight)) => write!(f, "drop to {}", flight.to),
+            Self::Leave(Parcel(flight)) => write!(f, "still send to {}", flight.to),
+            Self::LeaveNoMore => write!(f, "send no more"),
             Self::Crash { node } => write!(f, "{} crashes", ModelPeer(*node)),
             Self::NextRound => write!(f, "next round"),
             Self::Tick => write!(f, "tick"),
@@ -83,16 +83,17 @@ impl fmt::Display for Kind {
     }
 }
 
-/// An event that a strongly fair scheduler lets happen infinitely often if it is possible infinitely often.
+/// A strong fairness constraint: an event that is taken infinitely often if it is enabled
+/// infinitely often.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Claim {
-    /// The delivery of a message with this text from this sender to this receiver.
+    /// The delivery of this message from this sender to this receiver.
     Message(Parcel),
     /// The expiry of a timer.
     Timer {
-        /// The machine.
+        /// The node index.
         node: u8,
-        /// The number of the timer's key.
+        /// The interned key of the timer.
         timer: u32,
     },
     /// A tick.
@@ -100,7 +101,7 @@ pub enum Claim {
 }
 
 impl Claim {
-    /// A number for each claim, different ones for different claims.
+    /// A unique key for the constraint.
     pub(crate) fn key(self) -> u64 {
         match self {
             Self::Tick => 0,
@@ -113,12 +114,12 @@ impl Claim {
 }
 
 impl Action {
-    /// It happens, and no machine crashes within it.
+    /// The action without a crash within it.
     pub(super) fn whole(kind: Kind) -> Self {
         Self { kind, torn: false }
     }
 
-    /// The claim that this action serves, if it serves one.
+    /// The fairness constraint that this action takes, if any.
     #[must_use]
     pub fn claim(&self) -> Option<Claim> {
         match self.kind {
@@ -132,6 +133,6 @@ impl Action {
     }
 }
 
-/// A message in flight, as an action names it.
+/// An opaque handle to a message in flight.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Parcel(pub(crate) Flight);

@@ -9,9 +9,10 @@ use serde::{Deserialize, Serialize};
 use crate::ModelPeer;
 use crate::renaming::sorted;
 
-/// The application above the machines: it sees each effect of each machine and may make requests.
+/// The application above the nodes: it observes each effect, keeps state for properties, and may
+/// make requests.
 pub trait Application<X: Protocol<ModelPeer>>: Send + Sync + 'static {
-    /// Its state for one machine.
+    /// Its state for one node.
     type State: Clone
         + Eq
         + Hash
@@ -23,7 +24,7 @@ pub trait Application<X: Protocol<ModelPeer>>: Send + Sync + 'static {
         + Sync
         + 'static;
 
-    /// Called with each effect of the machine `me`; returns requests, which the machine handles within
+    /// Called with each effect of the node `me`; returns requests, which the node handles within
     /// the same step.
     fn on_effect(
         &self,
@@ -47,26 +48,26 @@ impl<X: Protocol<ModelPeer>> Application<X> for () {
     }
 }
 
-/// An application for protocols that deliver rumors: it makes no requests and counts deliveries.
+/// An application that records the delivered rumors, and makes no requests.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Witness {
-    /// Whether to count sends. States that are equal otherwise then differ.
+    /// Whether to count sends. This distinguishes otherwise equal states.
     pub counts_sends: bool,
-    /// Whether to count periods. States that are equal otherwise then differ.
+    /// Whether to count periods. This distinguishes otherwise equal states.
     pub counts_periods: bool,
 }
 
-/// The state of a [`Witness`] for one machine.
+/// The state of a [`Witness`] for one node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub struct Seen {
-    /// The delivered rumors, ascending, and how often each was delivered; 2 at most.
+    /// The delivered rumors, ascending, each with its number of deliveries; saturates at 2.
     #[serde(serialize_with = "as_set", deserialize_with = "sorted")]
     pub delivered: Vec<(Rumor<ModelPeer>, u8)>,
-    /// How many sends there were, whatever the number of their destinations; 255 at most.
+    /// The number of sends, whatever their number of destinations; saturates at 255.
     pub sends: u8,
-    /// How many destinations they had together; 255 at most.
+    /// The total number of destinations; saturates at 255.
     pub messages: u8,
-    /// How often a timer was set since the last delivery; 255 at most.
+    /// How often a timer was set since the last delivery; saturates at 255.
     pub periods: u8,
 }
 

@@ -13,7 +13,8 @@ use super::{Application, Engine, Setting, World, WorldError, later_life};
 use crate::ModelPeer;
 use crate::intern::Interner;
 
-/// A [`Setting`], and the faults that it has no fields for. [`World::builder`] makes one.
+/// A builder for worlds with faults that [`Setting`] has no fields for. Created by
+/// [`World::builder`].
 #[must_use]
 pub struct WorldBuilder<X: Protocol<ModelPeer>, A: Application<X>> {
     setting: Setting<X, A>,
@@ -34,13 +35,13 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
         self
     }
 
-    /// Machines that have crashed restart at most this number of times in all, with the state that `recover`
-    /// makes of their state at the crash: what they read from their disk.
+    /// Crashed nodes restart at most this number of times in total. `recover` derives the new state
+    /// from that at the crash, as if read from disk.
     ///
-    /// The state is written ahead: a machine that crashes within a step keeps the state after the step,
-    /// its application sees the step, and only messages of the step may be missing. The next life starts
-    /// with the view of its machine in [`Setting::later_lives`]. If that list is empty, each machine can
-    /// restart, with its first view.
+    /// The state is written ahead: a node that crashes within a step keeps the state after the
+    /// step, its application sees the step, and only messages of the step may be missing. The next
+    /// life starts with the view of its node in [`Setting::later_lives`]. If that list is empty,
+    /// each node can restart, with its first view.
     pub fn durable_restarts(
         mut self,
         at_most: u8,
@@ -61,7 +62,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
     /// Builds the world.
     ///
     /// # Errors
-    /// When the setting contradicts itself or exceeds a limit.
+    /// When the setting is inconsistent or exceeds a limit.
     pub fn build(self) -> Result<World<X, A>, WorldError> {
         let Self { setting, partitions, recover } = self;
         let mut messages = Interner::default();

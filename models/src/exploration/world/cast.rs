@@ -1,4 +1,4 @@
-//! The machines of a world with their type: the values behind the numbers.
+//! The typed side of a world: the values behind the interned numbers.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -27,12 +27,12 @@ use crate::intern::Interner;
 use crate::renaming::{Unreadable, disordered, encode, renamed};
 use crate::{ModelPeer, Weight};
 
-/// Makes the state of a machine after a restart of its state at the crash.
+/// Derives a node's state after a restart from its state at the crash.
 pub(super) type Recover<X> = Box<dyn Fn(&X) -> X + Send>;
 
-/// The machines of a world and its application, with all values that have numbers.
+/// The nodes of a world and its application, with the interners of all values.
 pub(super) struct Cast<X: Protocol<ModelPeer>, A: Application<X>> {
-    /// The machines before their start, those of the group first.
+    /// The nodes before their start: first lives, then later ones.
     lives: Arc<[Node<ModelPeer, X>]>,
     recover: Option<Recover<X>>,
     application: A,
@@ -40,7 +40,7 @@ pub(super) struct Cast<X: Protocol<ModelPeer>, A: Application<X>> {
     first_requests: Vec<X::Request>,
     requests: Vec<X::Request>,
     pub(super) locals: Interner<Local<X, A::State>>,
-    /// The outside of each of `locals`.
+    /// The type-erased summary of each of `locals`.
     outlines: Vec<Outline>,
     pub(super) messages: Interner<X::Message>,
     timers: Interner<X::Timer>,
@@ -127,7 +127,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Cast<X, A> {
         Ok(told.collect())
     }
 
-    /// Applies a stimulus to a machine; returns the event that its handler gets, if there is one.
+    /// Applies a stimulus to a node; returns the event that its handler gets, if there is one.
     fn arrive(
         &self,
         local: &mut Local<X, A::State>,
@@ -314,7 +314,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Machines for Cast<X, A> {
     }
 }
 
-/// The value with two neighbours in one set swapped, for each two; all other sets are in order.
+/// All variants of the value with one adjacent pair of a set swapped, and all other sets sorted.
 fn disorders<T: Serialize + DeserializeOwned>(value: &T) -> Result<Vec<T>, Unreadable> {
     let mut orders = Vec::new();
     while let Some(order) = disordered(value, orders.len())? {

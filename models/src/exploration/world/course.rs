@@ -1,4 +1,4 @@
-//! Runs of a world, in numbers: the events between given states, or classes of states.
+//! Reconstructs the steps of an execution from its states, or their equivalence classes.
 
 use rumormill_core::trace::Title;
 
@@ -7,39 +7,42 @@ use super::explain::Happened;
 use super::plain::{Plain, lines};
 use super::{Successors, WorldError};
 
-/// Why a run cannot be shown.
+/// Why an execution cannot be reconstructed from a list of states.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Untold {
-    /// The world itself is at fault.
+    /// The world is invalid.
     #[error(transparent)]
     World(#[from] WorldError),
-    /// The states are not a run of the world.
-    #[error("no step of the world leads from state {0} of the run to the next")]
+    /// No transition leads from the state with this index to the next.
+    #[error(
+        "no transition leads from state {0} of the run to the next; use the world that was explored"
+    )]
     NoStep(usize),
-    /// A run has at least one state.
-    #[error("the run has no state")]
+    /// The list of states is empty.
+    #[error("the run is empty; it needs at least an initial state")]
     Empty,
 }
 
-/// A run in numbers.
+/// An execution of interned values.
 pub(super) struct Course {
-    /// Each machine before its start and after its last step: first those of the group, then later lives.
+    /// The state of each node before its start and after its last step: first lives, then later
+    /// ones.
     pub(super) lives: Vec<(u32, u32)>,
     pub(super) happened: Vec<Happened>,
-    /// For a run that goes round for ever: after the last event, the one at this place follows again.
+    /// For a lasso, the index of the step that follows the last one.
     pub(super) back_to: Option<usize>,
 }
 
-/// A run in words, with its trace.
+/// A counterexample or witness as text, with its trace.
 pub struct Told {
     scenes: Vec<Plain>,
     back_to: Option<usize>,
-    /// The trace of the run, which replays.
+    /// The replayable trace.
     pub trace: Vec<u8>,
 }
 
 impl Told {
-    /// The run, a numbered line for each event.
+    /// A numbered line for each step.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
         lines(&self.scenes, self.back_to)
@@ -51,7 +54,7 @@ impl Told {
 }
 
 impl Engine {
-    /// Shows a run through these classes, each given by the state that represents it.
+    /// Renders a run through these classes, each given by its representative.
     pub(crate) fn tell(
         &self,
         classes: &[&[u8]],
@@ -61,18 +64,18 @@ impl Engine {
         Ok(self.told(&self.course_through(classes, back_to)?, title)?)
     }
 
-    /// The run in words, with its trace.
+    /// Renders an execution, with its trace.
     pub(super) fn told(&self, course: &Course, title: &Title) -> Result<Told, WorldError> {
         let (scenes, trace) = (self.words(&course.happened)?, self.trace(course, title)?);
         Ok(Told { scenes, back_to: course.back_to, trace })
     }
 
-    /// The events of a run through these classes, in words.
+    /// The rendered steps of a run through these classes.
     pub(crate) fn scenes_through(&self, classes: &[&[u8]]) -> Result<Vec<Plain>, Untold> {
         Ok(self.words(&self.course_through(classes, None)?.happened)?)
     }
 
-    /// The events between a state and one of its successors, in a line.
+    /// Describes the transition between two states in one line.
     pub(crate) fn tell_step(&self, before: &[u8], after: &[u8]) -> Option<String> {
         let scenes = self.words(&self.explain(before, after).ok()??).ok()?;
         Some(scenes.iter().map(Plain::tell).collect::<Vec<_>>().join("; "))
@@ -89,8 +92,8 @@ impl Engine {
         self.course(&states, back_to)
     }
 
-    /// The run through these states, of which the first is a first state; after the last it goes on from the
-    /// one at `back_to`, if any.
+    /// The execution through these states, beginning with an initial one. For a lasso, the state at
+    /// `back_to` follows the last.
     pub(super) fn course(
         &self,
         states: &[&[u8]],
@@ -110,7 +113,7 @@ impl Engine {
         Ok(Course { lives: self.lives(&happened), happened, back_to: goes_on_at })
     }
 
-    /// The machines of a run with these events, each before its start and after its last whole step.
+    /// The state of each node in these steps, before its start and after its last complete step.
     pub(super) fn lives(&self, happened: &[Happened]) -> Vec<(u32, u32)> {
         let steps = &mut *self.steps();
         let group = (0..self.rules.group.len()).map(|life| steps.machines.unborn(life));
@@ -126,11 +129,11 @@ impl Engine {
         lives
     }
 
-    /// A run of the world through these classes, of which the first is that of a first state, and where it
-    /// goes round.
+    /// A concrete run through these classes, beginning with an initial one, and where it loops
+    /// back.
     ///
-    /// A run that goes round through classes comes back with other names, or in another order; it is followed
-    /// until a state comes again, as one must, since a class is finite.
+    /// A cycle through classes returns with other names, or in another order. It is unrolled until
+    /// a state repeats, as one must, since a class is finite.
     fn follow(
         &self,
         classes: &[&[u8]],

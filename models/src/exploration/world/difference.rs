@@ -1,4 +1,4 @@
-//! Where two values or two steps differ, in words for the message of an error.
+//! Describes the difference between two values or two steps, for error messages.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -6,7 +6,7 @@ use std::fmt::Debug;
 use super::machines::{Machines, Value};
 use crate::{ModelPeer, Weight};
 
-/// What can come of a step: the machine, the messages that it sends, and how likely that is.
+/// The outcomes of a step: the local state and the sent messages, with their probability.
 pub(super) type Results = BTreeMap<(u32, Vec<(ModelPeer, u32)>), Weight>;
 
 /// The first part in which two values of one type differ.
@@ -85,7 +85,7 @@ fn type_on(line: &str) -> Option<&str> {
     name.chars().all(is_in_name).then_some(name)
 }
 
-/// What comes of the one step and of the other, where the two differ.
+/// Describes the first difference between the outcomes of two steps, one text for each.
 pub(super) fn results(machines: &dyn Machines, one: &Results, other: &Results) -> [String; 2] {
     let first = |ours: &Results, theirs: &Results| {
         let is_ours = |(result, weight): &(&_, &_)| theirs.get(*result) != Some(*weight);

@@ -1,4 +1,5 @@
-//! The part of a world that is compiled once for all protocols: states, messages and timers are numbers here.
+//! The part of a world that is compiled once for all protocols, since it works on interned states,
+//! messages and timers.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -22,17 +23,17 @@ pub(super) type Test = dyn Fn(&dyn Machines, &State) -> bool + Send + Sync;
 pub(crate) struct Tests(pub(super) Arc<[Box<Test>]>);
 
 impl Tests {
-    /// Which of them hold in the state: a bit for each.
+    /// Evaluates them in the state: one bit for each.
     pub(super) fn marks(&self, machines: &dyn Machines, state: &State) -> u64 {
         let holds = self.0.iter().map(|test| test(machines, state));
         holds.enumerate().fold(0, |marks, (place, holds)| marks | u64::from(holds) << place)
     }
 }
 
-/// A world without the type of its machines. States are passed as bytes.
+/// A type-erased world. States are passed as bytes.
 pub struct Engine {
     pub(super) rules: Rules,
-    /// Where the world ends.
+    /// The predicate of terminal states.
     pub(super) stop: Option<Box<Test>>,
     steps: Box<Mutex<Steps>>,
 }
@@ -167,24 +168,25 @@ impl Engine {
         self.rules.explain(&mut self.steps(), &self.decoded(from), &successors, to)
     }
 
-    /// Whether the world stops in the encoded state.
+    /// Whether the `stop` predicate holds in the encoded state.
     pub(crate) fn stops_at(&self, state: &[u8]) -> bool {
         let Some(stop) = &self.stop else { return false };
         stop(&self.steps().machines, &self.decoded(state))
     }
 
-    /// Which of the predicates hold in the encoded state: a bit for each.
+    /// Evaluates the predicates in the encoded state: one bit for each.
     pub(crate) fn marks(&self, state: &[u8], tests: &Tests) -> u64 {
         tests.marks(&self.steps().machines, &self.decoded(state))
     }
 
-    /// Whether the predicate at that place holds in the encoded state; false where there is none.
+    /// Whether the predicate with this index holds in the encoded state; false if there is no such
+    /// predicate.
     pub(crate) fn passes(&self, state: &[u8], tests: &Tests, place: usize) -> bool {
         let test = tests.0.get(place);
         test.is_some_and(|test| test(&self.steps().machines, &self.decoded(state)))
     }
 
-    /// The events in words.
+    /// Renders the steps.
     pub(super) fn words(&self, happened: &[Happened]) -> Result<Vec<Plain>, WorldError> {
         let machines = &mut self.steps().machines;
         happened.iter().map(|happened| machines.words(happened)).collect()
@@ -195,12 +197,12 @@ impl Engine {
         self.steps().machines.trace(course, title)
     }
 
-    /// Replays the entries of a trace of the machines.
+    /// Replays the entries of a trace of the nodes.
     pub(crate) fn replay(&self, entries: &[u8]) -> Result<Replayed, ReplayError> {
         self.steps().machines.replay(entries)
     }
 
-    /// The whole state as text of many lines.
+    /// The whole state as multi-line text.
     pub(crate) fn show(&self, state: &[u8]) -> String {
         let (state, steps) = (self.decoded(state), self.steps());
         let mut text = String::new();

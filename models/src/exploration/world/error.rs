@@ -1,4 +1,4 @@
-//! Why a world is refused, or why its exploration is.
+//! The errors of building and exploring a world.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -9,89 +9,99 @@ use crate::draws::DrawError;
 use crate::peer::LAST_PLACE;
 use crate::renaming::Unreadable;
 
-/// Why a world cannot be built or examined.
+/// Why a world cannot be built or explored.
 ///
-/// Where two steps of a machine differ that must not, the message names the event, what was different
-/// before it, and both outcomes. It does so on the thread that found the error, until the thread finds
-/// another one: to keep the details for longer, keep the text. `{:?}` prints the message, too, since a `main`
-/// that returns the error prints that.
+/// If two steps of a node differ that must be equal, the message names the event, the difference
+/// before it, and both outcomes. These details are thread-local and last until the thread's next
+/// such error, so format the error to keep them.
+///
+/// `{:?}` prints the message too, so that it shows when `main` returns the error.
 #[derive(Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum WorldError {
-    /// Too few or too many machines.
-    #[error("a world has 1 to {MAX_MACHINES} machines, not {0}")]
+    /// Too few or too many nodes.
+    #[error("a world has 1 to {MAX_MACHINES} nodes, not {0}")]
     Size(usize),
-    /// A machine that is not at its place in the list.
-    #[error("the machine at place {0} must be ModelPeer({0})")]
+    /// The node with this index is not `ModelPeer(index)`.
+    #[error("the node at index {0} of `nodes` must be ModelPeer({0})")]
     Identity(usize),
     /// Too many requests to keep track of.
     #[error("a world makes at most 32 first requests, and 32 others, not {0}")]
     Requests(usize),
-    /// A request to a machine that is not in the group.
-    #[error("a request goes to node {0}, which is not in the group")]
+    /// A request to a node that is not in the cluster.
+    #[error("a request goes to node {0}, which is not in the cluster")]
     Stranger(u8),
-    /// A machine that starts late, but is not in the group, or has first requests.
-    #[error("node {0} starts late: it must be in the group, and without first requests")]
+    /// A late starter that is not in the cluster, or has first requests.
+    #[error("node {0} is in `latecomers`: it must be in the cluster, and have no `first_requests`")]
     Latecomer(u8),
     /// A later life that does not follow an earlier one, or is listed twice.
-    #[error("{0} is not the next life of a machine of the group, or is listed twice")]
-    LaterLife(ModelPeer),
-    /// Restarts without what they need.
     #[error(
-        "restarts need a budget, crashes and, unless they are durable, machines for the later lives: set all or none of them"
+        "{0} in `later_lives` is not the next life of a node, or is listed twice; create it with \
+         `later_life`"
+    )]
+    LaterLife(ModelPeer),
+    /// An incomplete configuration of restarts.
+    #[error(
+        "restarts need `restarts` above 0, `faults.crash` and, unless they are durable, \
+         `later_lives`: set all or none of them"
     )]
     Restarts,
     /// Too many forged messages, or one that cannot be received.
     #[error(
-        "forgery {0} does not go to a place of the group, claims to be from place {LAST_PLACE}, or \
-         exceeds the limit of {MAX_FORGERIES} forgeries"
+        "forgery {0} is not addressed to a node of the cluster, has the reserved sender \
+         {LAST_PLACE}, or exceeds the limit of {MAX_FORGERIES} forgeries"
     )]
     Forgery(usize),
-    /// A probability with a fraction that exceeds 128 bits.
-    #[error("a probability is too fine for an exact fraction of 128 bits; use rounder ones")]
+    /// A probability overflows a 128-bit fraction.
+    #[error(
+        "a probability overflows a 128-bit fraction; use probabilities with smaller denominators"
+    )]
     Probability,
-    /// A budget that is too large to be counted.
+    /// A fault budget above [`MAX_BUDGET`].
     #[error("a budget is at most {MAX_BUDGET} faults, not {0}; use Fault::Unlimited")]
     Budget(u8),
-    /// Crashes without a budget: there is at most one for each life of a machine.
+    /// Crashes without a budget: there is at most one for each life of a node.
     #[error("crashes need a budget: use Fault::AtMost")]
     UnlimitedCrashes,
-    /// A choice in lockstep, which has none.
+    /// Nondeterminism in lockstep, which allows none.
     #[error(
-        "in lockstep the only fault is loss by chance, all machines start at the beginning, and all \
-         requests are first requests"
+        "lockstep allows no late starts, no requests but `first_requests`, and no faults but loss \
+         with Fault::Chance; remove the others, or use Scheduler::Rounds"
     )]
     NotInLockstep,
-    /// A handler that depends on something besides state, event and draws, or that draws without end.
+    /// A handler is not deterministic, or exceeds a limit on its draws.
     #[error("{error}{}", details(WorldError::Draws { node: *node, error: *error }))]
     Draws {
-        /// Which machine.
+        /// The node index.
         node: u8,
-        /// What was found.
+        /// The cause.
         error: DrawError,
     },
-    /// The world forgets senders, but a handler uses them.
+    /// Senders are anonymous, but a handler depends on them.
     #[error(
         "node {node} acts differently for different senders; set `anonymous_senders` to false{}",
         details(WorldError::SenderMatters { node: *node })
     )]
     SenderMatters {
-        /// Which machine.
+        /// The node index.
         node: u8,
     },
-    /// A symmetric world without interchangeable machines.
+    /// A symmetric world without interchangeable nodes.
     #[error(
-        "no two machines are interchangeable: each starts differently, or gets a request; let machines \
-         make their requests at their start, or set `symmetric` to false"
+        "no two nodes are interchangeable: each starts differently, or gets a request; make \
+         common requests in `on_start`, or set `symmetric` to false"
     )]
     NobodyAlike,
-    /// The world forgets senders, but timers wait for messages of their machines, or it has partitions.
+    /// Senders are anonymous, but [`Prompt`](super::Scheduler::Prompt) or partitions need them.
     #[error(
-        "prompt answers and partitions depend on the senders of messages; set `anonymous_senders` to \
-         false"
+        "Scheduler::Prompt and partitions depend on the senders of messages; set \
+         `anonymous_senders` to false"
     )]
     SendersForgotten,
-    /// More renamings than can be counted.
-    #[error("symmetry is used among at most {MAX_SYMMETRIC} machines, not {0}")]
+    /// A symmetric world with more than [`MAX_SYMMETRIC`] nodes.
+    #[error(
+        "symmetry reduction supports at most {MAX_SYMMETRIC} nodes, not {0}; use fewer, or set \
+         `symmetric` to false"
+    )]
     TooManyAlike(usize),
     /// Lockstep with symmetry or unordered sets.
     #[error(
@@ -99,40 +109,40 @@ pub enum WorldError {
          set `symmetric` and `unordered` to false"
     )]
     OrderedWaves,
-    /// Interchangeable machines, but a handler or the application prefers one by its name.
+    /// A handler or the application distinguishes interchangeable nodes by name.
     #[error(
-        "node {node} acts differently when interchangeable machines are renamed; treat them alike, or \
-         set `symmetric` to false{}",
+        "node {node} acts differently when interchangeable nodes are renamed; treat them alike, \
+         or set `symmetric` to false{}",
         details(WorldError::NamesMatter { node: *node })
     )]
     NamesMatter {
-        /// Which machine.
+        /// The node index.
         node: u8,
     },
     /// A handler or the application depends on the order of a list that is marked as a set.
     #[error(
-        "node {node} acts differently when a list that is marked as a set is in another order; ignore \
-         the order, or mark the list that comes of it with `as_set`, too{}",
+        "node {node} acts differently when a list that is marked as a set is in another order; \
+         ignore the order, or also mark the list that is derived from it with `as_set`{}",
         details(WorldError::OrderMatters { node: *node })
     )]
     OrderMatters {
-        /// Which machine.
+        /// The node index.
         node: u8,
     },
-    /// A value that its own bytes do not give back.
+    /// A value does not survive serialisation and deserialisation.
     #[error(
-        "a machine, the state of its application or a message cannot be written and read back under \
-         other names; check its `Serialize` and `Deserialize`"
+        "a node, the state of its application or a message cannot be serialised and deserialised \
+         with nodes renamed; check its `Serialize` and `Deserialize`"
     )]
     Unreadable,
 }
 
 thread_local! {
-    /// The latest error of the thread that has details. The error itself is `Copy` and has no room for them.
+    /// The thread's latest error with details. The error itself is `Copy` and cannot hold them.
     static DETAILS: RefCell<Option<(WorldError, String)>> = const { RefCell::new(None) };
 }
 
-/// What is known about the error, to be put behind its message.
+/// The details of the error, as a suffix for its message.
 fn details(error: WorldError) -> String {
     DETAILS.with_borrow(|latest| match latest {
         Some((known, details)) if *known == error => format!(" ({details})"),

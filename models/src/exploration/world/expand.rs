@@ -1,4 +1,4 @@
-//! The actions that are possible in a state, and their outcomes.
+//! The enabled actions of a state, and their outcomes.
 //!
 //! In a timed world, deadlines are relative and count down in ticks, which are part of the state.
 //! (Absolute time would make no two states equal; clocks with real values would need another engine.) A
@@ -43,7 +43,7 @@ impl Rules {
         Ok(first)
     }
 
-    /// The events before the first state: machines start, and the first requests are made.
+    /// The events before the initial state: nodes start, and the first requests are made.
     pub(super) fn agenda(&self) -> Vec<(u8, Stimulus)> {
         let early = self.group.iter().filter(|me| !self.latecomers.contains(me));
         let starts = early.map(|me| (me.place(), Stimulus::Start));
@@ -52,8 +52,7 @@ impl Rules {
         starts.chain(requests).collect()
     }
 
-    /// The state in which the machine at this place is about to start, for the first time or in its
-    /// next life; `None` where it cannot.
+    /// The state just before this node starts or restarts; `None` if it cannot.
     pub(super) fn about_to_start(
         &self,
         steps: &mut Steps,
@@ -76,7 +75,7 @@ impl Rules {
         Ok(Some(about))
     }
 
-    /// The place among all lives of the one in which a machine that has started can restart now.
+    /// The index, among all lives, of the one in which a crashed node can restart now.
     pub(super) fn next_life(&self, state: &State, machine: &Outline) -> Option<usize> {
         if machine.alive || state.left.restarts == 0 {
             return None;
@@ -85,7 +84,7 @@ impl Rules {
         self.lives().position(|me| me == next)
     }
 
-    /// Whether this life of a machine is running, so that it can receive a message.
+    /// Whether this life of a node is running, so that it can receive a message.
     pub(super) fn is_there(&self, steps: &Steps, state: &State, peer: ModelPeer) -> bool {
         let local = steps.outline(state.locals[peer.index()]);
         local.alive && local.me == peer
@@ -131,7 +130,7 @@ impl Rules {
         Ok(next)
     }
 
-    /// The state without the machine.
+    /// The state after the node has crashed.
     pub(super) fn without(
         &self,
         steps: &mut Steps,
@@ -156,7 +155,7 @@ impl Rules {
         State { locals: unborn.collect(), left, ..State::default() }
     }
 
-    /// Writes all actions that are possible in a state into `out`, which is empty.
+    /// Writes all enabled actions of a state into `out`, which is empty.
     pub(super) fn expand(
         &self,
         steps: &mut Steps,
@@ -189,7 +188,7 @@ impl Rules {
         Ok(())
     }
 
-    /// Whether the timers of a machine wait for messages to arrive.
+    /// Whether the timers of a node wait for messages to arrive.
     pub(super) fn must_wait(&self, steps: &Steps, state: &State, node: u8) -> bool {
         let Scheduler::Prompt { in_flight } = self.scheduler else { return false };
         let me = steps.outline(state.locals[usize::from(node)]).me;
@@ -197,7 +196,7 @@ impl Rules {
             || state.flights.iter().any(|flight| flight.to == me || flight.from == me)
     }
 
-    /// Whether more is in flight than there is room for.
+    /// Whether more messages are in flight than the network's capacity.
     pub(super) fn is_overfull(&self, state: &State) -> bool {
         match self.scheduler {
             Scheduler::Asynchronous { in_flight } => state.flights.len() > in_flight,
@@ -208,7 +207,7 @@ impl Rules {
         }
     }
 
-    /// Puts the outcome of a step into a state; returns how many messages were sent.
+    /// Applies the outcome of a step to a state; returns the number of messages sent.
     pub(super) fn apply(
         &self,
         steps: &mut Steps,
@@ -224,7 +223,7 @@ impl Rules {
         sent
     }
 
-    /// The state after a step, whole or torn, and how many messages were sent in it.
+    /// The state after a step, complete or torn by a crash, and the number of messages sent.
     pub(super) fn after(
         &self,
         steps: &mut Steps,
@@ -241,8 +240,9 @@ impl Rules {
         Ok((after, sent))
     }
 
-    /// The state after a torn step: the machine has crashed, and each of the messages may still leave.
-    /// The step has left no trace in the machine and its application, unless their state is written ahead.
+    /// The state after a *torn* step, in which the node crashes. Each of its messages may still be
+    /// sent. The node and its application keep their state from before the step, unless it is
+    /// durable.
     fn tear(
         &self,
         steps: &mut Steps,
@@ -275,7 +275,7 @@ impl Rules {
         tally.astray += (outcome.sends.len() - sent) as u64;
     }
 
-    /// The messages of an outcome to all lives of machines of the group, ascending.
+    /// The messages of an outcome that go to any life of a node in the cluster, ascending.
     fn flights(&self, me: ModelPeer, outcome: &Outcome) -> impl Iterator<Item = Flight> {
         let (size, from) = (self.size(), if self.anonymous_senders { ANONYMOUS } else { me });
         let within = outcome.sends.iter().filter(move |(to, _)| to.place() < size);
@@ -296,7 +296,7 @@ impl Expansion<'_> {
         self.steps.outline(self.state.locals[usize::from(node)])
     }
 
-    /// One of the torn messages is still sent, or none of them any more.
+    /// One message of a torn step is still sent, or all remaining ones are discarded.
     fn leaving(&mut self) -> Result<(), WorldError> {
         for flight in distinct(&self.state.torn) {
             let mut after = self.state.clone();
@@ -333,7 +333,7 @@ impl Expansion<'_> {
         Ok(())
     }
 
-    /// Latecomers start, and machines that have crashed start again.
+    /// Late starts and restarts.
     fn starts(&mut self) -> Result<(), WorldError> {
         for node in 0..self.rules.size() {
             if !self.local(node).alive
@@ -348,12 +348,12 @@ impl Expansion<'_> {
         Ok(())
     }
 
-    /// A running machine receives a forged message.
+    /// A running node receives a forged message.
     ///
-    /// It is received at once. If it were in flight first, it would multiply the states, and loss would
-    /// make no difference to an adversary that may repeat it. No claim is served: otherwise strong
-    /// fairness would force the adversary to attack, and an event that only an attack causes would seem
-    /// certain.
+    /// It is received at once. If it were in flight first, it would multiply the states, and loss
+    /// would make no difference to an adversary that may repeat it. It is no fairness constraint:
+    /// otherwise strong fairness would force the adversary to attack, and an event that only an
+    /// attack causes would seem certain.
     fn forgeries(&mut self) -> Result<(), WorldError> {
         for (place, &forged) in self.rules.forgeries.iter().enumerate() {
             let to = forged.to.place();
@@ -365,7 +365,7 @@ impl Expansion<'_> {
         Ok(())
     }
 
-    /// Tells whether any timer was due.
+    /// Returns whether any timer was due.
     fn timers(&mut self) -> Result<bool, WorldError> {
         let mut any = false;
         for node in 0..self.rules.size() {
@@ -486,7 +486,7 @@ impl Expansion<'_> {
         self.out.close(Action::whole(kind), start)
     }
 
-    /// A step of a machine, taken wholly or torn by a crash.
+    /// A step of a node, complete or torn by a crash.
     fn step(
         &mut self,
         kind: Kind,
@@ -514,7 +514,7 @@ impl Expansion<'_> {
         Ok(())
     }
 
-    /// A step that no fault can strike. Nearly all are, so the state after it is written without being made.
+    /// The fast path for a step without possible faults: encodes the successor without building it.
     fn whole_step(
         &mut self,
         (kind, stimulus): (Kind, Stimulus),
@@ -617,7 +617,7 @@ pub(super) fn distinct(flights: &[Flight]) -> impl Iterator<Item = Flight> {
     flights.chunk_by(|one, other| one == other).map(|equal| equal[0])
 }
 
-/// The probability of both.
+/// The product of two probabilities.
 pub(super) fn times(one: Weight, other: Weight) -> Result<Weight, WorldError> {
     if one.is_one() {
         return Ok(other);

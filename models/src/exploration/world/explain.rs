@@ -1,4 +1,4 @@
-//! The events between two states, in numbers.
+//! Recovers the steps of a transition from its two states.
 
 use super::actions::{Action, Kind, Parcel};
 use super::lockstep::Micro;
@@ -8,7 +8,7 @@ use super::successors::Choice;
 use super::{Fault, Partition, Rules, Scheduler, State, Stimulus, Successors, WorldError};
 use crate::ModelPeer;
 
-/// One event, as a [`Scene`](super::Scene) shows it with its values.
+/// An [`ExecutionStep`](super::ExecutionStep) of interned values.
 #[derive(Clone, Debug)]
 pub(super) enum Happened {
     Acted(Acted),
@@ -23,14 +23,14 @@ pub(super) enum Happened {
     Tick,
 }
 
-/// A machine acted.
+/// A node acted.
 #[derive(Clone, Debug)]
 pub(super) struct Acted {
     pub(super) node: ModelPeer,
     pub(super) from: Option<ModelPeer>,
     /// Its state before.
     pub(super) local: u32,
-    /// The event that it handled. The sender of a message is a peer even where the world forgets senders.
+    /// The event that it handled. A message has a real sender even if senders are anonymous.
     pub(super) stimulus: Stimulus,
     pub(super) outcome: Outcome,
     /// The seed of its draws in a random run. Elsewhere the draws are found by their outcome.
@@ -40,16 +40,16 @@ pub(super) struct Acted {
     pub(super) forged: bool,
 }
 
-/// What an action is.
+/// An action, resolved in a state.
 pub(super) enum Occasion {
-    /// A step of the machine at this place, caused by the message if there is one.
+    /// A step of the node with this index, and the message that caused it, if any.
     Step((u8, Stimulus, Option<Flight>)),
-    /// Events in which no machine acts.
+    /// Events in which no node acts.
     Other(Vec<Happened>),
 }
 
 impl Rules {
-    /// The events that lead to this first state; `None` when it is not a first state.
+    /// The steps that lead to this initial state; `None` if it is not initial.
     pub(super) fn explain_first(
         &self,
         steps: &mut Steps,
@@ -59,7 +59,7 @@ impl Rules {
         self.explain_agenda(steps, &self.agenda(), &unborn, first)
     }
 
-    /// Searches for outcomes of the events of the agenda that end in the state.
+    /// Searches for outcomes of the initial events that end in the state `goal`.
     fn explain_agenda(
         &self,
         steps: &mut Steps,
@@ -109,7 +109,7 @@ impl Rules {
         }))
     }
 
-    /// What an action is in this state; `partition` is that of the state after it.
+    /// Resolves an action in this state; `partition` is that of the successor.
     pub(super) fn occasion(
         &self,
         steps: &Steps,
@@ -152,7 +152,8 @@ impl Rules {
         }
     }
 
-    /// A step of a machine, caused by the message if there is one; or the random fault that occurred instead.
+    /// A step of a node, caused by the message if there is one; or the random fault that occurred
+    /// instead.
     fn explain_step(
         &self,
         steps: &mut Steps,
@@ -253,7 +254,8 @@ impl Rules {
         Ok(Some(happened))
     }
 
-    /// The step of the machine in this state; `from` is the sender of the message that caused it, if one did.
+    /// The step of the node in this state; `from` is the sender of the message that caused it, if
+    /// one did.
     pub(super) fn acted(
         &self,
         steps: &Steps,

@@ -1,4 +1,4 @@
-//! A machine with its timers and its application.
+//! The local state of a node.
 
 use rumormill_core::{Node, Protocol, as_set};
 use serde::de::DeserializeOwned;
@@ -7,11 +7,11 @@ use serde::{Deserialize, Serialize};
 use crate::ModelPeer;
 use crate::renaming::sorted;
 
-/// A machine of the group with its timers and its application.
+/// The local state of a node: its protocol, timers and application.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound(serialize = "S: Serialize", deserialize = "S: DeserializeOwned"))]
 pub struct Local<X: Protocol<ModelPeer>, S> {
-    /// The machine.
+    /// The node: its view and its protocol.
     pub node: Node<ModelPeer, X>,
     /// Whether it has started, and has not crashed since.
     pub alive: bool,
@@ -28,10 +28,10 @@ pub struct Local<X: Protocol<ModelPeer>, S> {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub(crate) struct Armed<T> {
     pub(crate) timer: T,
-    /// How many rounds or ticks must pass before it may fire. Where time passes in rounds, a timer
-    /// that was armed in a round fires in the next.
+    /// The rounds or ticks that must pass before it may fire. With rounds, a timer that was armed
+    /// in one round fires in the next.
     pub(crate) earliest: u32,
-    /// How many may pass before it must fire.
+    /// The rounds or ticks that may pass before it must fire.
     pub(crate) latest: u32,
 }
 
@@ -41,14 +41,14 @@ impl<T> Armed<T> {
         self.earliest == 0
     }
 
-    /// Another timer that may and must fire when this one does.
+    /// The same deadlines for another timer key.
     pub(super) fn with<U>(&self, timer: U) -> Armed<U> {
         Armed { timer, earliest: self.earliest, latest: self.latest }
     }
 }
 
 impl<X: Protocol<ModelPeer>, S: Default> Local<X, S> {
-    /// A machine that has not started.
+    /// A node that has not started.
     pub(super) fn unborn(node: Node<ModelPeer, X>) -> Self {
         let (application, timers) = (S::default(), Vec::new());
         Self { node, alive: false, started: false, application, timers }
@@ -61,14 +61,14 @@ impl<X: Protocol<ModelPeer>, S> Local<X, S> {
         self.timers.iter().map(|armed| armed.timer)
     }
 
-    /// Time passes.
+    /// Advances the timers by one round or tick.
     pub(super) fn wait(&mut self) {
         for Armed { earliest, latest, .. } in &mut self.timers {
             (*earliest, *latest) = (earliest.saturating_sub(1), latest.saturating_sub(1));
         }
     }
 
-    /// Stops. A machine that crashes within the step of its start counts as started.
+    /// Crashes the node. One that crashes within its start step counts as started.
     pub(super) fn crash(&mut self) {
         (self.alive, self.started) = (false, true);
         self.timers.clear();

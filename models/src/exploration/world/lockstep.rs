@@ -1,4 +1,4 @@
-//! One round of all machines at once: there are no choices, so the world is a Markov chain.
+//! One round of all nodes at once: there are no choices, so the world is a Markov chain.
 
 use num_traits::{One, Zero};
 
@@ -26,7 +26,7 @@ pub(crate) enum Micro {
 }
 
 impl Micro {
-    /// How many steps of machines it is, and how many messages they sent.
+    /// Its numbers of node steps and of sent messages.
     fn cost(&self) -> (usize, usize) {
         match *self {
             Self::Timer { sent, .. } | Self::Delivered { sent, .. } => (1, sent),
@@ -35,7 +35,7 @@ impl Micro {
     }
 }
 
-/// Called with each way through a round: its probability, its last state, and its events.
+/// Called with each path through a round: its probability, its last state, and its events.
 pub(crate) type Visit<'a> = &'a mut dyn FnMut(Weight, &State, &[Micro]) -> Result<(), WorldError>;
 
 impl Rules {
@@ -57,13 +57,13 @@ impl Rules {
         out.close(Action::whole(Kind::Lockstep), 0)
     }
 
-    /// Whether nothing can happen any more.
+    /// Whether no message is in flight and no timer is armed.
     fn is_quiet(&self, steps: &Steps, state: &State) -> bool {
         let mut locals = state.locals.iter().map(|&local| steps.outline(local));
         state.flights.is_empty() && locals.all(|local| local.timers.is_empty())
     }
 
-    /// Visits every way through a round.
+    /// Visits every path through a round.
     pub(crate) fn each_round(
         &self,
         steps: &mut Steps,
@@ -119,7 +119,7 @@ impl Walk<'_> {
         }
     }
 
-    /// Fires the timers of a machine that were due when the round began, one after the other.
+    /// Fires the timers of a node that were due when the round began, one after the other.
     fn timers(
         &mut self,
         weight: Weight,

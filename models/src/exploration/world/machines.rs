@@ -1,5 +1,5 @@
-//! The interface of a world to its machines, without their type: states, messages and timers have
-//! numbers, and equal ones have equal numbers.
+//! The type-erased interface to the nodes of a world. States, messages and timers are interned:
+//! equal values have equal numbers.
 
 use std::any::Any;
 use std::cmp::Ordering;
@@ -18,15 +18,16 @@ use crate::ModelPeer;
 use crate::draws::DrawError;
 use crate::renaming::Unreadable;
 
-/// The machines of a world with their timers and applications. Their only state is the numbering.
+/// The state machines of a world, with their timers and applications. Only the interners are
+/// mutable.
 pub(super) trait Machines: Any + Send {
-    /// The outside of a machine in this state.
+    /// The summary of a local state.
     fn outline(&self, local: u32) -> &Outline;
 
-    /// The state of a machine before its start. The machines of the group come first, then the later lives.
+    /// The state of a node before its start. First lives are indexed before later ones.
     fn unborn(&mut self, life: usize) -> u32;
 
-    /// The outcomes of a stimulus to a machine in this state, one for each sequence of draws; some may
+    /// The outcomes of a stimulus to a node in this state, one for each sequence of draws; some may
     /// be equal.
     fn outcomes(
         &mut self,
@@ -47,19 +48,20 @@ pub(super) trait Machines: Any + Send {
     /// The order of two messages.
     fn compare(&self, message: u32, other: u32) -> Ordering;
 
-    /// The value under other names, with its sets in order; see [`crate::renaming::renamed`].
+    /// The value with nodes renamed and sets sorted; see [`crate::renaming::renamed`].
     fn renamed(&mut self, value: Value, names: &[u8]) -> Result<u32, Unreadable>;
 
     /// A timer under other names.
     fn renamed_timer(&mut self, timer: u32, names: &[u8]) -> Result<u32, Unreadable>;
 
-    /// The value with two neighbours in one set swapped, for each two; all other sets are in order.
+    /// All variants of the value with one adjacent pair of a set swapped, and all other sets
+    /// sorted.
     fn disordered(&mut self, value: Value) -> Result<Vec<u32>, Unreadable>;
 
     /// The bytes of the value under other names; see [`crate::renaming::encode`].
     fn written(&self, value: Value, names: &[u8]) -> Result<Vec<u8>, Unreadable>;
 
-    /// How many states of single machines have numbers.
+    /// The number of interned local states.
     fn locals(&self) -> usize;
 
     /// The value as [`Debug`](std::fmt::Debug) shows it.
@@ -68,28 +70,28 @@ pub(super) trait Machines: Any + Send {
     /// The first part in which two values of the same kind differ; `None` where they print alike.
     fn difference(&self, one: Value, other: Value) -> Option<Difference>;
 
-    /// The event that the stimulus is for a machine in this state, in words.
+    /// Describes the event that the stimulus causes in this local state.
     fn event(&self, local: u32, stimulus: Stimulus) -> String;
 
-    /// The event in words.
+    /// Renders a step.
     fn words(&mut self, happened: &Happened) -> Result<Plain, WorldError>;
 
     /// The trace of a run.
     fn trace(&mut self, course: &Course, title: &Title) -> Result<Vec<u8>, WorldError>;
 
-    /// Replays the entries of a trace of such machines.
+    /// Replays the entries of a trace of such nodes.
     fn replay(&self, entries: &[u8]) -> Result<Replayed, ReplayError>;
 }
 
-/// The number of a value that can contain names of machines.
+/// An interned value that can contain node names.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) enum Value {
-    /// A state of a machine with its timers and its application.
+    /// A state of a node with its timers and its application.
     Local(u32),
     Message(u32),
 }
 
-/// The parts of a machine's state that the rules of the world use.
+/// The parts of a local state that the transition rules use.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Outline {
     pub(super) me: ModelPeer,
@@ -102,7 +104,7 @@ pub(super) struct Outline {
 }
 
 impl Outline {
-    /// The place of the first timer that may fire now.
+    /// The index of the first timer that may fire now.
     pub(super) fn first_due(&self) -> Option<u8> {
         self.timers.iter().position(Armed::is_due).map(|place| place as u8)
     }

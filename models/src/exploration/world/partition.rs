@@ -1,9 +1,9 @@
 //! Partitions of the network.
 //!
-//! Machines notice a partition only by the messages that it drops. So it begins with the first of them,
-//! and heals with the first message that crosses it again. This leaves the same runs as separate actions
-//! would, and fewer states. A strongly fair scheduler delivers a message that is sent again and again, so
-//! it heals the partition.
+//! Nodes notice a partition only by the messages that it drops. So it begins with the first of
+//! them, and heals with the first message that crosses it again. This leaves the same runs as
+//! separate actions would, and fewer states. A strongly fair scheduler delivers a message that is
+//! sent again and again, so it heals the partition.
 
 use std::fmt;
 
@@ -12,14 +12,14 @@ use rumormill_core::{Bias, Randomness};
 use super::state::{Flight, State};
 use crate::ModelPeer;
 
-/// The places that are cut off from place 0, a bit for each; none while the network is whole.
+/// The bit set of the nodes that are cut off from node 0; empty without a partition.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct Partition(pub(super) u64);
 
 impl Partition {
     pub(super) const NONE: Self = Self(0);
 
-    /// The partition of a group of this size between these places and the others.
+    /// The partition between the nodes in `side` and the rest of a cluster of this size.
     fn between(side: u64, size: u8) -> Self {
         Self(if side & 1 == 0 { side } else { !side & ((1 << size) - 1) })
     }
@@ -46,7 +46,7 @@ impl Partition {
         self.has(flight.from.place()) != self.has(flight.to.place())
     }
 
-    /// The same partition after each place has got a new number.
+    /// The same partition with its nodes renamed.
     pub(super) fn renamed(self, size: u8, place: impl Fn(u8) -> u8) -> Self {
         Self::between(self.places().fold(0, |side, old| side | 1 << place(old)), size)
     }
@@ -82,7 +82,7 @@ impl State {
         self.remove(flight);
     }
 
-    /// The message is lost: in the partition, or else at the cost of a loss.
+    /// Loses the message: to the partition, or else from the loss budget.
     pub(super) fn lose(&mut self, flight: Flight) {
         if !self.partition.cuts(flight) {
             self.left.losses = self.left.losses.saturating_sub(1);

@@ -1,5 +1,5 @@
-//! Scenes in words, without the types of their machines: the code that prints and draws them is compiled
-//! once.
+//! Steps with their values rendered as text, so that the code that prints and draws them is
+//! compiled once.
 
 use std::fmt::{Debug, Write as _};
 
@@ -9,7 +9,7 @@ use super::explain::Happened;
 use super::{Handled, Letter, Partition, Scene};
 use crate::ModelPeer;
 
-/// A [`Scene`] in words.
+/// An [`ExecutionStep`] with its values rendered as text.
 pub(crate) enum Plain {
     Acted(Acted),
     Left(Letter<String>),
@@ -23,7 +23,7 @@ pub(crate) enum Plain {
     Tick,
 }
 
-/// A machine acted.
+/// A node acted.
 pub(crate) struct Acted {
     pub(crate) node: ModelPeer,
     pub(crate) from: Option<ModelPeer>,
@@ -73,7 +73,7 @@ impl Plain {
         }
     }
 
-    /// The same with the cause of a loss, which a [`Scene`] does not have.
+    /// Adds the partition that caused a loss, which an [`ExecutionStep`] does not record.
     pub(super) fn knowing(self, happened: &Happened) -> Self {
         match (self, happened) {
             (Self::Lost(letter), &Happened::CutOff(_, partition)) => {
@@ -83,7 +83,7 @@ impl Plain {
         }
     }
 
-    /// In one line.
+    /// Describes the step in one line.
     pub(crate) fn tell(&self) -> String {
         match self {
             Self::NextRound => "the next round begins".into(),
@@ -110,7 +110,7 @@ impl<M: Debug> Letter<M> {
     }
 }
 
-/// The run, a numbered line for each scene; after the last the one at `back_to` happens again, if any.
+/// A numbered line for each step, and for a lasso a line that points to `back_to`.
 pub(super) fn lines(scenes: &[Plain], back_to: Option<usize>) -> Vec<String> {
     let numbered = scenes.iter().enumerate();
     let mut lines: Vec<_> =
@@ -137,7 +137,7 @@ impl Cause {
         }
     }
 
-    /// What happens to the machine; `from` is the sender of a message, if it is known.
+    /// Describes the event; `from` is the sender of a message, if it is known.
     pub(super) fn tell(&self, node: ModelPeer, from: Option<ModelPeer>) -> String {
         match self {
             Self::Start => format!("{node} starts"),

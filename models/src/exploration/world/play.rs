@@ -1,5 +1,5 @@
-//! One action, with draws and random faults from a source of randomness. Nothing here uses probabilities or
-//! remembered steps: the simulation is a check on both.
+//! Samples one outcome of an action, with real draws and random faults. It uses neither
+//! probabilities nor memoised steps, so that simulation cross-checks both.
 
 use std::ops::AddAssign;
 
@@ -12,7 +12,7 @@ use super::steps::Steps;
 use super::{Fault, Partition, Rules, State, Stimulus, WorldError};
 use crate::ModelPeer;
 
-/// The price of one run: counts, where a [`Price`](super::Price) is an average.
+/// The actual cost of one run, where a [`Cost`](super::Cost) is an expected value.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
 pub struct Paid {
     /// Rounds, as in [`Price::rounds`](super::Price::rounds).
@@ -135,8 +135,8 @@ impl Play<'_> {
         }
     }
 
-    /// A message arrives, unless it is lost by chance. By chance, a copy stays in flight. For a machine
-    /// that has crashed, neither makes a difference.
+    /// A message arrives, unless it is lost by chance. By chance, a copy stays in flight. For a
+    /// node that has crashed, neither makes a difference.
     fn deliver(&mut self, flight: Flight, torn: bool) -> Result<(), WorldError> {
         let faults = self.rules.faults;
         if !self.is_there(flight.to) || self.strikes(faults.loss) {
@@ -159,7 +159,7 @@ impl Play<'_> {
         }
     }
 
-    /// A step of a machine, unless it crashes by chance.
+    /// A step of a node, unless it crashes by chance.
     fn attempt(&mut self, node: u8, stimulus: Stimulus, torn: bool) -> Result<(), WorldError> {
         if self.strikes(self.rules.faults.crash) {
             return self.crash(node);
@@ -202,7 +202,7 @@ impl Play<'_> {
         self.next_round()
     }
 
-    /// Fires the timers of a machine that are due, one after the other.
+    /// Fires the timers of a node that are due, one after the other.
     fn fire(&mut self, node: u8) -> Result<(), WorldError> {
         let local = |play: &Self| play.state.locals[usize::from(node)];
         while let Some(place) = self.steps.outline(local(self)).first_due() {

@@ -1,4 +1,4 @@
-//! The prices of actions: rounds, messages and steps.
+//! The costs of actions: rounds, messages and steps.
 
 use std::fmt;
 
@@ -7,33 +7,34 @@ use num_traits::{CheckedAdd, CheckedMul, One, Zero};
 use super::steps::Outcome;
 use crate::Weight;
 
-/// What an action costs, on average over its outcomes.
+/// The expected cost of an action over its outcomes.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default)]
 pub struct Price {
     /// Rounds: 1 for an action that begins a round, is one (in lockstep), or is a tick (in timed worlds).
     pub rounds: Weight,
-    /// Messages that machines of the group send to each other, including lost ones, without forged ones.
+    /// Messages that nodes of the cluster send to each other, including lost ones, without forged
+    /// ones.
     pub messages: Weight,
-    /// Events from outside that machines handle, without those before the first state.
+    /// External events that nodes handle, without those before the initial state.
     pub steps: Weight,
 }
 
 impl fmt::Debug for Price {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { rounds, messages, steps } = self;
-        write!(f, "Price {{ rounds: {rounds}, messages: {messages}, steps: {steps} }}")
+        write!(f, "Cost {{ rounds: {rounds}, messages: {messages}, steps: {steps} }}")
     }
 }
 
 impl Price {
-    /// The price of what happens by itself.
+    /// Zero cost.
     pub const NOTHING: Self =
         Self { rounds: Weight::ZERO, messages: Weight::ZERO, steps: Weight::ZERO };
 
     /// A step that sends nothing.
     pub(super) const STEP: Self = Self { steps: Weight::ONE, ..Self::NOTHING };
 
-    /// The price of a step with these outcomes, in a group of this size; `None` if it exceeds 128 bits.
+    /// The cost of a step with these outcomes, in a cluster of this size; `None` on overflow.
     pub(super) fn of_step(outcomes: &[Outcome], size: u8) -> Option<Self> {
         let mut price = Self::STEP;
         for Outcome { weight, sends, .. } in outcomes {
@@ -47,7 +48,7 @@ impl Price {
         [self.rounds, self.messages, self.steps].iter().all(Weight::is_zero)
     }
 
-    /// Adds a price that is paid with this probability; `None` if the sum exceeds 128 bits.
+    /// Adds a cost that is incurred with this probability; `None` on overflow.
     pub(super) fn add(&mut self, weight: Weight, other: &Self) -> Option<()> {
         if weight.is_one() && self.is_nothing() {
             *self = *other;
@@ -60,7 +61,7 @@ impl Price {
         Some(())
     }
 
-    /// Adds steps and messages that occur with this probability; `None` if the sum exceeds 128 bits.
+    /// Adds steps and messages that occur with this probability; `None` on overflow.
     pub(super) fn add_steps(
         &mut self,
         weight: Weight,

@@ -1,4 +1,5 @@
-//! All of a setting except the machines: the peers, the scheduler, the faults and the receivers of requests.
+//! The type-independent part of a setting: the peers, the scheduler, the faults and the receivers
+//! of requests.
 
 use super::state::{ANONYMOUS, Flight};
 use super::steps::Stimulus;
@@ -9,14 +10,14 @@ use crate::peer::LAST_PLACE;
 
 /// The rules of a world. Fields without a comment are explained at [`Setting`](super::Setting).
 pub(super) struct Rules {
-    /// The machines, in their first lives.
+    /// The nodes, in their first lives.
     pub(super) group: Vec<ModelPeer>,
     pub(super) latecomers: Vec<ModelPeer>,
     pub(super) later_lives: Vec<ModelPeer>,
     pub(super) restarts: u8,
     /// Whether a later life recovers state from the one before.
     pub(super) is_durable: bool,
-    /// The most partitions.
+    /// The maximum number of partitions.
     pub(super) partitions: u8,
     pub(super) scheduler: Scheduler,
     pub(super) faults: Faults,
@@ -26,28 +27,28 @@ pub(super) struct Rules {
     pub(super) requests: Vec<ModelPeer>,
     pub(super) forgeries: Vec<Flight>,
     pub(super) anonymous_senders: bool,
-    /// Present where states that differ only in names are one state.
+    /// Present if symmetry reduction is on.
     pub(super) symmetry: Option<Symmetry>,
     pub(super) unordered: bool,
 }
 
 impl Rules {
-    /// How many machines there are.
+    /// The number of nodes.
     pub(super) fn size(&self) -> u8 {
         self.group.len() as u8
     }
 
-    /// All lives that a machine can have, those of the group first.
+    /// All lives of all nodes, the first lives first.
     pub(super) fn lives(&self) -> impl Iterator<Item = ModelPeer> {
         self.group.iter().chain(&self.later_lives).copied()
     }
 
-    /// All lives of all machines at other places.
+    /// All lives of all other nodes.
     pub(super) fn others(&self, me: ModelPeer) -> impl Iterator<Item = ModelPeer> {
         self.lives().filter(move |peer| peer.place() != me.place())
     }
 
-    /// The stimulus with a sender, where the world forgets senders: any other machine will do.
+    /// Replaces an anonymous sender in the stimulus with any other node.
     pub(super) fn with_sender(&self, me: ModelPeer, stimulus: Stimulus) -> Stimulus {
         match stimulus {
             Stimulus::Message { from: ANONYMOUS, message } => {

@@ -1,4 +1,4 @@
-//! One way through one step of a machine, with the requests that its application makes in the step.
+//! Executes one step of a node, including the requests that its application makes in it.
 
 use rumormill_core::{Draw, Effect, Effects, Event, Protocol, Randomness, Recorder, Ticks};
 
@@ -7,7 +7,7 @@ use super::application::Application;
 use super::local::{Armed, Local};
 use crate::ModelPeer;
 
-/// One event that a machine handled within a step of the world.
+/// One event that a node handled within a step of the world.
 #[derive(Clone, Debug)]
 pub struct Handled<X: Protocol<ModelPeer>> {
     /// The event.
@@ -18,10 +18,11 @@ pub struct Handled<X: Protocol<ModelPeer>> {
     pub effects: Vec<Effect<'static, ModelPeer, X>>,
 }
 
-/// The most events in one step. An application that answers each notice with a request would never end.
+/// The maximum number of events in one step. An application that answers each notice with a request
+/// would otherwise never stop.
 const MAX_REQUESTS: usize = 16;
 
-/// One way through one step: the results of an event and of the requests that followed it.
+/// One execution of a step: the results of an event and of the requests that followed it.
 pub(super) struct Run<X: Protocol<ModelPeer>, S> {
     pub(super) local: Local<X, S>,
     pub(super) sends: Vec<(ModelPeer, X::Message)>,
@@ -33,7 +34,7 @@ pub(super) struct Run<X: Protocol<ModelPeer>, S> {
 }
 
 impl<X: Protocol<ModelPeer>, S> Run<X, S> {
-    /// Lets the machine handle the event, and then all requests until there are none.
+    /// Lets the node handle the event, and then all requests until there are none.
     pub(super) fn of<A: Application<X, State = S>>(
         application: &A,
         scheduler: Scheduler,

@@ -1,4 +1,4 @@
-//! Events with their values and draws, which the memory of steps leaves out.
+//! The steps of an execution, with the values and draws that memoisation leaves out.
 
 use rumormill_core::Protocol;
 
@@ -10,38 +10,39 @@ use super::run::Handled;
 use super::state::Flight;
 use crate::ModelPeer;
 
-/// One event of a run.
+/// One step of an [`Execution`](super::Execution).
 #[derive(Clone, Debug)]
 pub enum Scene<X: Protocol<ModelPeer>> {
-    /// A machine acted.
+    /// A node acted.
     Acted {
-        /// Which machine.
+        /// The node.
         node: ModelPeer,
-        /// The sender of the message that it handled, if it was a message and the world keeps senders.
+        /// The sender, if the node handled a message and senders are not anonymous.
         from: Option<ModelPeer>,
         /// The events that it handled within the step: the first came from outside, the others are
         /// requests of its application.
         handled: Vec<Handled<X>>,
         /// Whether a copy of the message stays in flight.
         copied: bool,
-        /// Whether it crashed within the step. The next scenes say which of its messages were still sent.
+        /// Whether it crashed within the step. The next steps say which of its messages were still
+        /// sent.
         torn: bool,
         /// Whether the message is forged.
         forged: bool,
     },
-    /// A machine crashed within a step, but this message of the step was still sent.
+    /// A node crashed within a step, but this message of the step was still sent.
     Left(Letter<X::Message>),
-    /// A machine crashed within a step, and this message of the step was never sent.
+    /// A node crashed within a step, and this message of the step was never sent.
     NeverLeft(Letter<X::Message>),
-    /// A message was lost, by itself or in a partition.
+    /// A message was lost, on its own or to a partition.
     Lost(Letter<X::Message>),
     /// The network was full and dropped a message.
     CrowdedOut(Letter<X::Message>),
     /// A message arrived, but its receiver was not running.
     InVain(Letter<X::Message>),
-    /// A machine stopped.
+    /// A node crashed.
     Crashed {
-        /// Which machine.
+        /// The node.
         node: ModelPeer,
     },
     /// The next round began.
@@ -50,19 +51,19 @@ pub enum Scene<X: Protocol<ModelPeer>> {
     Tick,
 }
 
-/// A message in a scene.
+/// A message with its sender and receiver.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Letter<M> {
-    /// The sender, if the world keeps senders.
+    /// The sender, unless senders are anonymous.
     pub from: Option<ModelPeer>,
     /// The receiver.
     pub to: ModelPeer,
-    /// Its text.
+    /// The message.
     pub message: M,
 }
 
 impl<X: Protocol<ModelPeer>, A: Application<X>> Cast<X, A> {
-    /// The event with the values that its numbers stand for.
+    /// Resolves the interned values of a step.
     pub(super) fn scene(&mut self, happened: &Happened) -> Result<Scene<X>, WorldError> {
         Ok(match happened {
             Happened::Acted(acted) => {

@@ -1,4 +1,4 @@
-//! The setting of a world: machines, scheduler, faults, requests.
+//! The configuration of a world: nodes, scheduler, faults and requests.
 
 use rumormill_core::{Bias, Neighborhood, Node, Protocol, Randomness};
 use serde::Serialize;
@@ -12,45 +12,47 @@ use crate::peer::LAST_PLACE;
 use crate::renaming::{Unreadable, encode};
 use crate::{ModelPeer, Weight};
 
-/// The order in which machines act and messages arrive.
+/// The order in which nodes act and messages arrive.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Scheduler {
     /// In a round each armed timer fires once and each message is delivered or lost, in any order. The
     /// round ends when no timer is due and no message is in flight.
     Rounds,
-    /// All timers of a round fire on the state at its start. Then the messages arrive in waves, answers
-    /// in the next wave. Within a wave each machine handles its messages in ascending order, so requests
-    /// that sort first are answered from the state before the wave.
+    /// All timers of a round fire on the state at its start. Then the messages arrive in waves,
+    /// answers in the next wave. Within a wave each node handles its messages in ascending order,
+    /// so requests that sort first are answered from the state before the wave.
     Lockstep,
-    /// Any armed timer and any message, in any order, for ever.
+    /// Any armed timer and any message, in any order, forever.
     Asynchronous {
-        /// The most messages in flight. When a step sends more, an adversary that sees all of them
-        /// chooses which the network drops, old or new, before anything else happens.
+        /// The maximum number of messages in flight. When a step exceeds it, an adversary that sees
+        /// all of them chooses which the network drops, old or new, before anything else happens.
         /// [`Tally::crowded_out`](super::Tally::crowded_out) counts them.
         in_flight: usize,
     },
-    /// Any order in which answers come within their period: the timers of a machine wait while a message
-    /// from it or to it is in flight. The network drops nothing.
+    /// Any order in which replies arrive before timeouts: the timers of a node wait while a message
+    /// from or to it is in flight. The network drops nothing.
     ///
-    /// Many protocols conserve something only as long as this is so. In [`Rounds`](Self::Rounds) it is
-    /// so, but all machines keep step; here one machine may have any number of periods while another has
-    /// one. A machine notices a late answer only by its timers, so nothing more needs to be assumed.
+    /// Many protocols keep an invariant only under this assumption. [`Rounds`](Self::Rounds)
+    /// satisfies it too, but keeps all nodes in step; here one node may run any number of periods
+    /// while another runs one. A node notices a late reply only by its timers, so nothing more
+    /// needs to be assumed.
     ///
-    /// A request on its way to a machine cannot be distinguished from an answer, so timers wait for it,
-    /// too: two machines never ask each other at the same time, as they do in rounds. Messages between
-    /// other machines are not waited for, such as a walk that others pass on. With duplication, timers
-    /// wait for the last copy.
+    /// A request cannot be distinguished from a reply, so timers wait for it too: two nodes never
+    /// send each other requests at the same time, as they do in rounds. Timers do not wait for
+    /// messages between other nodes, such as a forwarded walk. With duplication, they wait for the
+    /// last copy.
     Prompt {
         /// A timer fires only while fewer messages than this are in flight. The messages of one step may
         /// exceed it.
         in_flight: usize,
     },
-    /// Time passes in ticks, the same for all machines. A timer that was set for n ticks fires after
-    /// exactly n. One that was set in the step of the start fires after 1 to n, as an adversary chooses,
-    /// since a driver spreads these at random. A message arrives, or is lost, within `delay` ticks; with
-    /// 0, in the tick in which it was sent. Events of the same tick come in any order.
+    /// Time passes in ticks, the same for all nodes. A timer that was set for n ticks fires after
+    /// exactly n. One that was set in the step of the start fires after 1 to n, as an adversary
+    /// chooses, since a driver spreads these at random. A message arrives, or is lost, within
+    /// `delay` ticks; with 0, in the tick in which it was sent. Events of the same tick come in any
+    /// order.
     Timed {
-        /// The most ticks that a message is in flight.
+        /// The maximum delay of a message, in ticks.
         delay: u16,
     },
 }
@@ -61,7 +63,7 @@ pub enum Fault {
     /// Never.
     #[default]
     Never,
-    /// When an adversary chooses, at most so often in all, up to [`MAX_BUDGET`].
+    /// When an adversary chooses, at most this many times in total. The limit is [`MAX_BUDGET`].
     AtMost(u8),
     /// When an adversary chooses, any number of times.
     Unlimited,
@@ -76,10 +78,12 @@ pub struct Faults {
     pub loss: Fault,
     /// A message is delivered and stays in flight.
     pub duplication: Fault,
-    /// A machine stops, and stays stopped unless it is restarted. It may stop between two steps, or
-    /// within a step: then any of the messages of the step are still sent, and the application does not
-    /// learn of the step. The adversary chooses the crash before the draws of the step, and the messages
-    /// after them. A random crash comes instead of the handling of an event.
+    /// A node crashes, and stays down unless it is restarted.
+    ///
+    /// It may crash between two steps, or within one: then any subset of the step's messages is
+    /// still sent, and the application does not see the step. The adversary chooses the crash
+    /// before the draws of the step, and the messages after them. A random crash replaces the
+    /// handling of an event.
     pub crash: Fault,
 }
 
@@ -135,31 +139,33 @@ impl Fault {
     }
 }
 
-/// The most machines in a world: one for each place except the last, which stands for a forgotten sender.
+/// The maximum number of nodes in a world. The highest node index is reserved for anonymous
+/// senders.
 pub const MAX_MACHINES: usize = LAST_PLACE as usize;
 
-/// The most forged messages.
+/// The maximum number of forged messages.
 pub const MAX_FORGERIES: usize = 250;
 
 /// A predicate on the states of a world.
 pub type Predicate<X, A> = Box<dyn Fn(&Snapshot<'_, X, A>) -> bool + Send + Sync>;
 
-/// A world before its first state.
+/// The configuration of a [`World`](super::World).
 pub struct Setting<X: Protocol<ModelPeer>, A: Application<X>> {
-    /// The machines; number `i` is [`ModelPeer`]`(i)`.
+    /// The nodes. Node `i` must be [`ModelPeer`]`(i)`.
     pub nodes: Vec<Node<ModelPeer, X>>,
-    /// Machines that do not start at the beginning but at any later time, once. No fairness assumption
-    /// forces them to start. Messages that arrive before are lost, as at a machine that has crashed.
+    /// Late starters: nodes that start once, at any time after the beginning. No fairness
+    /// assumption forces them to start. Messages that arrive earlier are lost, as at a crashed
+    /// node.
     pub latecomers: Vec<ModelPeer>,
-    /// The machines that start after a crash, each as the next life of a machine at its place;
-    /// [`later_life`] makes one. The application starts again with its default state. For machines that
-    /// keep state on a disk, see [`durable_restarts`](super::WorldBuilder::durable_restarts).
+    /// The nodes that start after a crash, each as the next life of the node with its index;
+    /// [`later_life`] makes one. The application restarts with its default state. For nodes that
+    /// keep state on disk, see [`durable_restarts`](super::WorldBuilder::durable_restarts).
     pub later_lives: Vec<Node<ModelPeer, X>>,
-    /// The most restarts of all machines together, up to [`MAX_BUDGET`].
+    /// The maximum number of restarts of all nodes together, up to [`MAX_BUDGET`].
     pub restarts: u8,
-    /// The application above the machines.
+    /// The application above the nodes.
     pub application: A,
-    /// The order in which machines act and messages arrive.
+    /// The order in which nodes act and messages arrive.
     pub scheduler: Scheduler,
     /// The possible faults.
     pub faults: Faults,
@@ -167,35 +173,37 @@ pub struct Setting<X: Protocol<ModelPeer>, A: Application<X>> {
     pub first_requests: Vec<(ModelPeer, X::Request)>,
     /// Requests that are made at any time, each once.
     pub requests: Vec<(ModelPeer, X::Request)>,
-    /// Forged messages: the claimed sender, which may be a peer outside the group; the receiver; and the
-    /// message. An adversary may deliver each at any time, any number of times, to the running life at
-    /// the receiver's place. All messages of a type would be too many, so list those that matter.
+    /// Forged messages: the claimed sender, which may be outside the cluster; the receiver; and the
+    /// message. An adversary may deliver each at any time, any number of times, to the receiver's
+    /// current life. All messages of a type would be too many, so list those that matter.
     pub forgeries: Vec<(ModelPeer, ModelPeer, X::Message)>,
-    /// Whether to forget the senders of messages in flight. The explorer verifies on every step that the
-    /// handlers ignore them.
+    /// Whether to forget the senders of messages in flight, which merges states. The checker
+    /// verifies on every step that the handlers ignore them.
     pub anonymous_senders: bool,
-    /// Whether states that differ only in the names of interchangeable machines are one state. Two
-    /// machines are interchangeable if swapping them changes no machine, no request, and no name in
-    /// either. The explorer verifies on every step that the handlers treat them alike, and on every
+    /// Symmetry reduction: whether to merge states that differ only in the names of interchangeable
+    /// nodes.
+    ///
+    /// Two nodes are interchangeable if swapping them changes no node, no request, and no name in
+    /// either. The checker verifies on every step that the handlers treat them alike, and on every
     /// state that the predicates do.
     pub symmetric: bool,
-    /// With `symmetric`: whether machines are also interchangeable if they differ only in how they
-    /// start, that is in the machine before its start and in the first requests. A class may then stand
-    /// for states that are not reachable.
+    /// With `symmetric`: whether nodes are also interchangeable if they differ only in their state
+    /// before the start and in the first requests. An equivalence class may then include
+    /// unreachable states.
     pub from_any_start: bool,
-    /// Whether states that differ only in the order of lists that are marked as sets
-    /// ([`as_set`](rumormill_core::as_set)), such as views, are one state. The explorer verifies on
-    /// every step that the handlers ignore this order, and on every state that the predicates do. With
-    /// `symmetric` such states are one state anyway; set both for the steps to be verified in other
-    /// orders, too.
+    /// Whether to merge states that differ only in the order of lists that are marked as sets
+    /// ([`as_set`](rumormill_core::as_set)), such as views.
+    ///
+    /// The checker verifies on every step that the handlers ignore this order, and on every state
+    /// that the predicates do. `symmetric` merges these states too; set both to have the order
+    /// tested.
     pub unordered: bool,
-    /// Where the world ends.
+    /// A predicate for terminal states, which are not expanded.
     pub stop: Option<Predicate<X, A>>,
 }
 
 impl<X: Protocol<ModelPeer>, A: Application<X>> Setting<X, A> {
-    /// A world without faults, requests and end, in which senders are kept. Change the other fields as
-    /// needed.
+    /// A setting without faults, requests, reductions or `stop`. Change the fields as needed.
     #[must_use]
     pub fn new(nodes: Vec<Node<ModelPeer, X>>, application: A, scheduler: Scheduler) -> Self {
         Self {
@@ -217,7 +225,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Setting<X, A> {
         }
     }
 
-    /// All except the machines and their application, without the symmetry. Forged messages get numbers.
+    /// The rules of this setting, without the symmetry. Interns the forged messages.
     pub(super) fn rules(&self, messages: &mut Interner<X::Message>) -> Rules {
         let asked =
             |requests: &[(ModelPeer, X::Request)]| requests.iter().map(|(node, _)| *node).collect();
@@ -243,8 +251,8 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Setting<X, A> {
         }
     }
 
-    /// The setting's bytes where its machines have these names. They are equal for two lists of names if
-    /// the machines that the lists exchange are interchangeable.
+    /// The setting's bytes where its nodes have these names. They are equal for two lists of names
+    /// if the nodes that the lists exchange are interchangeable.
     pub(super) fn described(&self, names: &[u8]) -> Result<Vec<Vec<u8>>, Unreadable> {
         let start_is_a_rule = !self.from_any_start;
         let asked_first = if start_is_a_rule { &self.first_requests[..] } else { &[] };
@@ -267,15 +275,15 @@ fn in_no_order<'a, T: Serialize + 'a>(
     Ok(written)
 }
 
-/// A group of machines that all know each other; each runs a copy of the protocol.
+/// A cluster of `size` nodes with full views, each running a copy of the protocol.
 #[must_use]
 pub fn group<X: Protocol<ModelPeer>>(size: u8, protocol: &X) -> Vec<Node<ModelPeer, X>> {
     let view = |me| Neighborhood::of(ModelPeer(me), (0..size).map(ModelPeer));
     (0..size).map(|me| Node::new(view(me), protocol.clone())).collect()
 }
 
-/// The next life of a machine: it starts with the protocol and the view that `node` has here, as a new
-/// peer at the same place; `None` after the last life.
+/// The next life of a node: a new peer with the same index, and with the protocol and view of
+/// `node`. `None` after the last life.
 #[must_use]
 pub fn later_life<X: Protocol<ModelPeer>>(node: &Node<ModelPeer, X>) -> Option<Node<ModelPeer, X>> {
     let view = &node.neighborhood;

@@ -1,22 +1,22 @@
-//! States of a world as numbers, and as bytes.
+//! The states of a world, and their encoding.
 
 use super::{Partition, Stimulus};
 use crate::ModelPeer;
 
-/// A state of the world: small numbers that stand for machines and messages.
+/// A state of the world, with interned local states and messages.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 pub(crate) struct State {
-    /// The number of each machine's [`Local`](super::local::Local).
+    /// The number of each node's [`Local`](super::local::Local).
     pub(crate) locals: Vec<u32>,
     /// A bit for each of the world's requests: whether it was made.
     pub(crate) issued: u32,
-    /// The faults that the adversary has left.
+    /// The adversary's remaining fault budgets.
     pub(crate) left: Budgets,
     pub(crate) partition: Partition,
     /// The messages in flight: a sorted multiset.
     pub(crate) flights: Vec<Flight>,
-    /// After a crash within a step, the messages of the step that may still leave: a sorted multiset.
-    /// While there are any, nothing else happens.
+    /// After a crash within a step (a *torn* step), its messages that may still be sent: a sorted
+    /// multiset. While there are any, nothing else happens.
     pub(crate) torn: Vec<Flight>,
 }
 
@@ -30,7 +30,7 @@ pub(crate) struct Budgets {
     pub(crate) partitions: u8,
 }
 
-/// The largest budget of faults.
+/// The maximum budget for one kind of fault.
 pub const MAX_BUDGET: u8 = 15;
 
 /// A message in flight.
@@ -38,14 +38,14 @@ pub const MAX_BUDGET: u8 = 15;
 pub(crate) struct Flight {
     /// The receiver, in the life that the message is addressed to.
     pub(crate) to: ModelPeer,
-    /// [`ANONYMOUS`] where senders are forgotten.
+    /// [`ANONYMOUS`] if senders are anonymous.
     pub(crate) from: ModelPeer,
     pub(crate) message: u32,
     /// How many ticks may pass before it arrives; 0 in worlds without ticks.
     pub(crate) ticks: u16,
 }
 
-/// The sender of a message in a world that forgets senders: no machine is at the last place.
+/// The sender of every message with `anonymous_senders`. No node has its index.
 pub(crate) const ANONYMOUS: ModelPeer = ModelPeer(u8::MAX);
 
 /// Separates the torn messages in a state's bytes from those in flight; no receiver has this number.
@@ -71,7 +71,7 @@ impl Flight {
 }
 
 impl State {
-    /// Becomes equal to the other, without an allocation where its memory suffices.
+    /// Copies the other state, reusing the allocations.
     pub(super) fn copy_from(&mut self, other: &Self) {
         (self.issued, self.left, self.partition) = (other.issued, other.left, other.partition);
         self.locals.clone_from(&other.locals);
@@ -102,8 +102,8 @@ impl State {
         self.encode_others(None, std::iter::empty(), out);
     }
 
-    /// Appends the bytes of the state after a step that leads the machine at this place to another state of its own, in
-    /// which a message arrives, and these are sent, ascending.
+    /// Appends the encoding of the successor in which `node` has the state `local`, `arrived` is
+    /// removed, and `sent` (ascending) is added.
     pub(super) fn encode_after(
         &self,
         (node, local): (u8, u32),
@@ -118,7 +118,7 @@ impl State {
         self.encode_others(arrived, sent, out);
     }
 
-    /// What comes after the machines.
+    /// Encodes all but the local states.
     fn encode_others(
         &self,
         arrived: Option<Flight>,
@@ -159,7 +159,7 @@ impl State {
         bytes
     }
 
-    /// Reads a state of `nodes` machines back into `self`.
+    /// Decodes a state with this number of nodes into `self`.
     pub(crate) fn decode(&mut self, nodes: usize, mut bytes: &[u8]) {
         self.locals.clear();
         self.locals.extend((0..nodes).map(|_| read(&mut bytes) as u32));
@@ -181,14 +181,14 @@ impl State {
     }
 }
 
-/// Takes one of a sorted list out of it.
+/// Removes one occurrence from a sorted list.
 fn take(flights: &mut Vec<Flight>, flight: Flight) {
     if let Ok(place) = flights.binary_search(&flight) {
         flights.remove(place);
     }
 }
 
-/// Reads what there is before the torn messages, or before the end.
+/// Reads messages up to the [`TORN`] separator or the end.
 fn read_flights(flights: &mut Vec<Flight>, bytes: &mut &[u8]) {
     flights.clear();
     while let [to, from, rest @ ..] = *bytes
@@ -201,7 +201,7 @@ fn read_flights(flights: &mut Vec<Flight>, bytes: &mut &[u8]) {
     }
 }
 
-/// Seven bits a byte, the lowest first; the last byte has its highest bit clear.
+/// Writes an LEB128 varint.
 fn write(mut number: u64, out: &mut Vec<u8>) {
     while number >= 0x80 {
         out.push(number as u8 | 0x80);

@@ -1,4 +1,4 @@
-//! The steps of single machines: each is taken once, and remembered.
+//! Memoised steps of single nodes.
 
 use std::ops::Deref;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use super::{Rules, WorldError};
 use crate::draws::DrawError;
 use crate::{ModelPeer, Weight};
 
-/// An event for a machine.
+/// An event for a node.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) enum Stimulus {
     Start,
@@ -24,11 +24,11 @@ pub(crate) enum Stimulus {
         from: ModelPeer,
         message: u32,
     },
-    /// The timer at that place in the list of armed ones.
+    /// The armed timer with this index.
     Timer(u8),
-    /// The request at that place in the world's list.
+    /// The request with this index.
     Request(u8),
-    /// The request at that place in the world's list of first ones.
+    /// The first request with this index.
     First(u8),
     /// A new round begins, or a tick has passed.
     Time,
@@ -46,11 +46,11 @@ pub(crate) struct Outcome {
     pub(crate) sends: Vec<(ModelPeer, u32)>,
 }
 
-/// All outcomes of a stimulus to a machine.
+/// All outcomes of a stimulus to a node.
 #[derive(PartialEq, Eq, Debug)]
 pub(crate) struct Outcomes {
     list: Vec<Outcome>,
-    /// The price of the step.
+    /// The cost of the step.
     pub(super) price: Price,
 }
 
@@ -62,10 +62,10 @@ impl Deref for Outcomes {
     }
 }
 
-/// Counts over the expansion of all states.
+/// Counters of handler calls, faults and exceeded limits, over all expanded states.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Tally {
-    /// How often the machine's handler ran.
+    /// How often the node's handler ran.
     pub handled: u64,
     /// How often a step hit one of its limits (`Effects::overflow`).
     pub overflow: u64,
@@ -74,17 +74,17 @@ pub struct Tally {
     pub undone_changes: u64,
     /// How often the full network dropped a message.
     pub crowded_out: u64,
-    /// How many messages were sent to a peer outside the group.
+    /// How many messages were sent to a peer outside the cluster.
     pub astray: u64,
     /// How often a message was lost by a fault.
     pub losses: u64,
     /// How often a message was delivered and stayed in flight.
     pub duplications: u64,
-    /// How often a machine crashed, within a step or between two.
+    /// How often a node crashed, within a step or between two.
     pub crashes: u64,
-    /// How often a machine started late.
+    /// How often a node started late.
     pub late_starts: u64,
-    /// How often a machine that had crashed started again.
+    /// How often a node that had crashed started again.
     pub restarts: u64,
     /// How often a forged message was received.
     pub forgeries: u64,
@@ -97,9 +97,9 @@ impl Outcome {
     }
 }
 
-/// The memory of all steps of single machines so far.
+/// The cache of all steps of single nodes so far.
 pub(super) struct Steps<M: ?Sized = dyn Machines> {
-    /// The place in `known` of what comes of a stimulus to a machine.
+    /// The index in `known` for each local state and stimulus.
     memory: HashMap<(u32, Stimulus), u32>,
     known: Vec<Arc<Outcomes>>,
     pub(super) renamed: Renamed,
@@ -117,12 +117,12 @@ impl<M> Steps<M> {
 }
 
 impl Steps {
-    /// The outside of a machine in this state.
+    /// The summary of a local state.
     pub(super) fn outline(&self, local: u32) -> &Outline {
         self.machines.outline(local)
     }
 
-    /// The outcomes of a stimulus to a machine, with their probabilities.
+    /// The outcomes of a stimulus to a node, with their probabilities.
     pub(super) fn outcomes(
         &mut self,
         rules: &Rules,
@@ -133,7 +133,7 @@ impl Steps {
         Ok(self.known[place].clone())
     }
 
-    /// The same without sharing them, and the tally beside them.
+    /// Like [`outcomes`](Self::outcomes), but borrowed, together with the tally.
     pub(super) fn outcomes_and_tally(
         &mut self,
         rules: &Rules,
@@ -144,7 +144,7 @@ impl Steps {
         Ok((&self.known[place], &mut self.tally))
     }
 
-    /// The place in `known` of what comes of a stimulus to a machine.
+    /// The index of the step's outcomes in `known`, computing them if needed.
     fn place(
         &mut self,
         rules: &Rules,
@@ -155,7 +155,7 @@ impl Steps {
             return Ok(place as usize);
         }
         let outcomes = self.run(rules, local, stimulus)?;
-        // The handler runs twice: the remembered outcomes must not depend on hidden state.
+        // The handler runs twice: memoised outcomes must not depend on hidden state.
         let tally = self.tally;
         let again = self.run(rules, local, stimulus)?;
         self.tally = tally;
@@ -180,9 +180,10 @@ impl Steps {
         Ok(place)
     }
 
-    /// Lets the machine handle the stimulus, once for each sequence of draws.
+    /// Lets the node handle the stimulus, once for each sequence of draws.
     ///
-    /// Where the world forgets senders, the handler must ignore them: it runs once with each possible sender.
+    /// If senders are anonymous, the handler must ignore them: it runs once with each possible
+    /// sender.
     fn run(
         &mut self,
         rules: &Rules,

@@ -1,4 +1,4 @@
-//! Runs as numbered lines, and as traces that a replay accepts.
+//! Counterexamples and witnesses, as numbered lines and as replayable traces.
 
 use std::borrow::Cow;
 
@@ -11,21 +11,21 @@ use super::plain::{Plain, lines};
 use super::{Application, Handled, Scene, World, WorldError};
 use crate::ModelPeer;
 
-/// A run, scene by scene.
+/// A counterexample or witness: an execution of a world, step by step.
 pub struct Story<X: Protocol<ModelPeer>> {
-    /// The machines before their start: first those of the group, then the later lives that started.
+    /// The nodes before their start: first lives, then the later lives that started.
     pub beginning: Vec<Node<ModelPeer, X>>,
-    /// The events, in their order.
+    /// The steps, in order.
     pub scenes: Vec<Scene<X>>,
-    /// The same machines after their last step.
+    /// The same nodes after their last step.
     pub end: Vec<Node<ModelPeer, X>>,
-    /// For a run that goes round for ever: after the last scene, the one at this place follows again.
+    /// For a lasso, the index of the step that follows the last one.
     pub back_to: Option<usize>,
 }
 
 impl<X: Protocol<ModelPeer>> Story<X> {
-    /// The run through these encoded states, from a first state of the world on. If there is a
-    /// `back_to`, the state at that place follows the last one.
+    /// The execution through these encoded states, beginning with an initial state. For a lasso,
+    /// the state with the index `back_to` follows the last one.
     ///
     /// # Errors
     /// When the states are not a run of the world.
@@ -38,7 +38,7 @@ impl<X: Protocol<ModelPeer>> Story<X> {
         Ok(world.with_cast(|cast| cast.story(&course))?)
     }
 
-    /// A run through these classes of states, each given by the state that represents it.
+    /// An execution through these equivalence classes, each given by its representative.
     pub(crate) fn through<A: Application<X>>(
         world: &World<X, A>,
         classes: &[&[u8]],
@@ -48,19 +48,19 @@ impl<X: Protocol<ModelPeer>> Story<X> {
         Ok(world.with_cast(|cast| cast.story(&course))?)
     }
 
-    /// The number of places in the group.
+    /// The number of nodes, not counting restarts.
     #[must_use]
     pub fn places(&self) -> usize {
         self.beginning.iter().filter(|node| node.me().life() == 0).count()
     }
 
-    /// The story, a numbered line for each scene.
+    /// A numbered line for each step.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
         lines(&self.scenes.iter().map(Plain::of).collect::<Vec<_>>(), self.back_to)
     }
 
-    /// The trace of the run: all machines from before their start to its end.
+    /// The replayable trace of all nodes, from before their start to the end of the execution.
     #[must_use]
     pub fn trace(&self, title: &Title) -> Vec<u8> {
         let mut trace = Vec::new();
@@ -69,7 +69,7 @@ impl<X: Protocol<ModelPeer>> Story<X> {
             Record::Begin(Cow::Borrowed(node)).write(&mut trace);
         }
         for scene in &self.scenes {
-            // A machine that crashed within a step has no state after it.
+            // A node that crashed within a step has no state after it.
             let Scene::Acted { node, handled, torn: false, .. } = scene else { continue };
             let number = self.beginning.iter().position(|other| other.me() == *node);
             let Some(node) = number.map(|number| number as u32) else { continue };
@@ -87,7 +87,7 @@ impl<X: Protocol<ModelPeer>> Story<X> {
 }
 
 impl<X: Protocol<ModelPeer>, A: Application<X>> Cast<X, A> {
-    /// The run with the machines, events and messages that its numbers stand for.
+    /// Resolves the interned values of an execution.
     pub(super) fn story(&mut self, course: &Course) -> Result<Story<X>, WorldError> {
         let mut scenes = Vec::with_capacity(course.happened.len());
         for happened in &course.happened {
@@ -102,7 +102,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Cast<X, A> {
     }
 }
 
-/// A scene in one line.
+/// Describes a step in one line.
 #[must_use]
 pub fn tell<X: Protocol<ModelPeer>>(scene: &Scene<X>) -> String {
     Plain::of(scene).tell()

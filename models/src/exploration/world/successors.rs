@@ -1,4 +1,4 @@
-//! The actions that are possible in a state, as a list.
+//! The enabled actions of a state, as a list.
 
 use std::ops::Range;
 
@@ -9,25 +9,25 @@ use super::price::Price;
 use super::{State, WorldError};
 use crate::Weight;
 
-/// One action, and the places of its outcomes.
+/// An enabled action. [`Successors::outcomes`] lists its outcomes.
 #[derive(Clone, Debug)]
 pub struct Choice {
     /// The action.
     pub action: Action,
-    /// Its price, on average over its outcomes.
+    /// Its expected cost.
     pub price: Price,
     outcomes: Range<usize>,
 }
 
-/// All actions that are possible in one state, with their outcomes: a buffer to be used again.
+/// A reusable buffer with the enabled actions of one state, and their outcomes.
 #[derive(Clone, Debug, Default)]
 pub struct Successors {
     choices: Vec<Choice>,
     outcomes: Vec<(Weight, Range<usize>)>,
     bytes: Vec<u8>,
-    /// The price of the current action so far.
+    /// The cost of the current action so far.
     price: Price,
-    /// States in progress, in memory that is used again.
+    /// Reused buffers for states under construction.
     pub(super) scratch: Scratch,
 }
 
@@ -80,7 +80,7 @@ impl Successors {
         }
     }
 
-    /// Adds a price that is paid with this probability.
+    /// Adds a cost that is incurred with this probability.
     pub(super) fn pay(&mut self, weight: Weight, price: &Price) -> Result<(), WorldError> {
         self.price.add(weight, price).ok_or(WorldError::Probability)
     }
@@ -95,7 +95,7 @@ impl Successors {
         self.price.add_steps(weight, steps, messages).ok_or(WorldError::Probability)
     }
 
-    /// The outcomes since `start` are those of `action`; equal ones become one.
+    /// Completes `action` with the outcomes since `start`, merging equal ones.
     pub(super) fn close(&mut self, action: Action, start: usize) -> Result<(), WorldError> {
         let mut price = std::mem::replace(&mut self.price, Price::NOTHING);
         if matches!(action.kind, Kind::NextRound | Kind::Tick | Kind::Lockstep) {
@@ -104,8 +104,8 @@ impl Successors {
         self.close_at(price, action, start)
     }
 
-    /// The same of an action that costs this.
-    // To hand the action over in memory, and not in registers, takes as long as the rest.
+    /// Like [`close`](Self::close), with a given cost.
+    // Passing the action in memory instead of registers would take as long as the rest.
     #[inline(always)]
     pub(super) fn close_at(
         &mut self,
@@ -120,7 +120,7 @@ impl Successors {
         Ok(())
     }
 
-    /// Equal outcomes since `start` become one.
+    /// Merges equal outcomes since `start`.
     fn merge(&mut self, start: usize) -> Result<(), WorldError> {
         let Self { outcomes, bytes, .. } = self;
         let key = |place: &Range<usize>| &bytes[place.clone()];

@@ -1,17 +1,18 @@
-//! Classes of states that differ only in the names of interchangeable machines, or in the order of sets.
+//! Symmetry reduction: equivalence classes of states that differ only in the names of
+//! interchangeable nodes, or in the order of sets.
 //!
-//! Machines are interchangeable if swapping two of them in the setting changes nothing. That the
-//! handlers treat them alike is verified, not assumed: each remembered step is taken again by the
-//! renamed machine, under each renaming that can occur, and must have the renamed outcomes. So a
-//! predicate that names no machine has the same value in all states of a class. For the order of sets,
-//! steps are compared in neighbouring orders.
+//! Nodes are interchangeable if swapping two of them in the setting changes nothing. That the
+//! handlers treat them alike is verified, not assumed: each memoised step is repeated by the
+//! renamed node, under each renaming that can occur, and must have the renamed outcomes. So a
+//! predicate that names no node has the same value in all states of a class. For the order of sets,
+//! steps are repeated with adjacent elements swapped.
 //!
-//! The rules of the world must be the same under other names. The first state need not be: from it,
+//! The rules of the world must be invariant under renaming. The initial state need not be: from it,
 //! classes lead to classes as states lead to states. So with
-//! [`from_any_start`](super::Setting::from_any_start) only the rules are compared: requests at any time,
-//! latecomers, later lives and forgeries. In worlds of overlays this is needed, since no two machines
-//! start with the same view. A class may then stand for unreachable states, and the number of states
-//! that the classes stand for is an upper bound.
+//! [`from_any_start`](super::Setting::from_any_start) only the rules are compared: requests at any
+//! time, late starters, later lives and forgeries. Overlays need this, since no two nodes start
+//! with the same view. A class may then include unreachable states, and the number of represented
+//! states is an upper bound.
 
 mod canonical;
 mod renamed;
@@ -26,10 +27,12 @@ use canonical::{Labelling, arrangements};
 pub(super) use renamed::Renamed;
 use renamed::Swap;
 
-/// The most machines in a symmetric world: the number of their renamings is counted in 128 bits.
+/// The maximum number of nodes in a symmetric world: the number of their permutations must fit in
+/// 128 bits.
 pub const MAX_SYMMETRIC: usize = 34;
 
-/// States that differ only in the names of interchangeable machines and in the order of sets.
+/// An equivalence class of states that differ only in the names of interchangeable nodes and in the
+/// order of sets.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Class<'a> {
     /// The state that represents the class, encoded.
@@ -38,17 +41,17 @@ pub struct Class<'a> {
     pub size: u128,
 }
 
-/// The bytes of a setting in which the machines have these names.
+/// The bytes of a setting in which the nodes have these names.
 pub(super) type Description<'a> = dyn Fn(&[u8]) -> Result<Vec<Vec<u8>>, Unreadable> + 'a;
 
-/// Which machines are interchangeable.
+/// Which nodes are interchangeable.
 pub(super) struct Symmetry {
-    /// For each machine, the first that it is interchangeable with.
+    /// For each node, the first that it is interchangeable with.
     kinds: Vec<u8>,
 }
 
 impl Symmetry {
-    /// Compares the machines of a setting: two are interchangeable if its bytes are the same after the
+    /// Compares the nodes of a setting: two are interchangeable if its bytes are the same after the
     /// two have swapped their names.
     pub(super) fn of(machines: usize, described: &Description<'_>) -> Result<Self, WorldError> {
         if machines > MAX_SYMMETRIC {
@@ -59,14 +62,14 @@ impl Symmetry {
         if arrangements(&kinds) == 1 { Err(WorldError::NobodyAlike) } else { Ok(Self { kinds }) }
     }
 
-    /// Swaps that generate all renamings of interchangeable machines.
+    /// Swaps that generate all renamings of interchangeable nodes.
     fn generators(&self) -> impl Iterator<Item = Swap> {
         let kinds = self.kinds.iter().enumerate();
         kinds.map(|(node, &kind)| Swap(kind, node as u8)).filter(|swap| swap.0 != swap.1)
     }
 }
 
-/// For each machine the first that it may be swapped with.
+/// For each node the first that it may be swapped with.
 fn firsts(
     machines: usize,
     mut may_swap: impl FnMut(Swap) -> Result<bool, WorldError>,
@@ -90,7 +93,7 @@ impl Rules {
         self.symmetry.is_some()
     }
 
-    /// Whether the explored states are classes of states.
+    /// Whether the explored states are equivalence classes.
     pub(super) fn has_classes(&self) -> bool {
         self.is_symmetric() || self.unordered
     }

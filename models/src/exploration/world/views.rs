@@ -1,4 +1,4 @@
-//! The results of [`Snapshot::of_each`](super::Snapshot::of_each), kept for as long as the world.
+//! The cache of [`Snapshot::of_each`](super::Snapshot::of_each), which lives as long as the world.
 
 use std::any::{Any, TypeId};
 use std::cell::RefCell;
@@ -6,15 +6,15 @@ use std::sync::Arc;
 
 use hashbrown::HashMap;
 
-/// The function that makes a view, and the number of the machine's state.
+/// The function that makes a view, and the number of the node's state.
 type Key = (TypeId, u32);
 
-/// Views of machines, by the function that made them.
+/// Views of nodes, by the function that made them.
 #[derive(Default)]
 pub(super) struct Views(RefCell<HashMap<Key, Arc<dyn Any + Send + Sync>>>);
 
 impl Views {
-    /// The view of this key, which is made if there is none.
+    /// The view of this key, computed on first use.
     pub(super) fn get(
         &self,
         key: Key,

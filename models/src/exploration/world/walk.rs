@@ -1,4 +1,4 @@
-//! One run through a world, action by action. No draws are enumerated, so the group can be large.
+//! One run through a world, action by action. No draws are enumerated, so the cluster can be large.
 
 mod possible;
 
@@ -18,12 +18,12 @@ pub(crate) use possible::Source;
 pub(crate) struct Walk {
     engine: Arc<Engine>,
     state: State,
-    /// The events before the first state, and those of the actions that were recorded.
+    /// The events before the initial state, and those of the actions that were recorded.
     happened: Vec<Happened>,
 }
 
 impl Walk {
-    /// Starts the machines and makes the first requests, with draws from the seed.
+    /// Starts the nodes and makes the first requests, with draws from the seed.
     pub(crate) fn begin(engine: Arc<Engine>, seed: u64) -> Result<Self, WorldError> {
         let (rules, mut steps) = (&engine.rules, engine.steps());
         let (mut state, mut happened) = (rules.unborn(&mut steps), Vec::new());
@@ -39,14 +39,14 @@ impl Walk {
         Ok(Self { engine, state, happened })
     }
 
-    /// Takes a possible action, with draws from the seed.
+    /// Takes an enabled action, with draws from the seed.
     pub(crate) fn take(&mut self, action: Action, seed: u64) -> Result<(), WorldError> {
         let (steps, before) = (&mut self.engine.steps(), std::mem::take(&mut self.state));
         (self.state, _) = self.engine.rules.take(steps, before, action, &mut seeded(seed))?;
         Ok(())
     }
 
-    /// The same, and keeps its events for [`told`](Self::told).
+    /// Like [`take`](Self::take), and keeps the steps for [`told`](Self::told).
     pub(crate) fn record(&mut self, action: Action, seed: u64) -> Result<(), WorldError> {
         let before = self.state.clone();
         self.take(action, seed)?;
@@ -78,18 +78,18 @@ impl Walk {
         Ok(vec![Happened::Acted(Acted { seed: Some(seed), copied, torn, forged, ..acted })])
     }
 
-    /// The run in words, with its trace. All of its actions were recorded.
+    /// Renders the run, with its trace. All of its actions must have been recorded.
     pub(crate) fn told(self, title: &Title) -> Result<Told, WorldError> {
         let Self { engine, happened, .. } = self;
         engine.told(&Course { lives: engine.lives(&happened), happened, back_to: None }, title)
     }
 
-    /// Which of the predicates hold now: a bit for each.
+    /// Evaluates the predicates in the current state: one bit for each.
     pub(crate) fn marks(&self, tests: &Tests) -> u64 {
         tests.marks(&self.engine.steps().machines, &self.state)
     }
 
-    /// Whether the world ends here by its `stop`.
+    /// Whether the `stop` predicate holds.
     pub(crate) fn stops(&self) -> bool {
         let stop = self.engine.stop.as_ref();
         stop.is_some_and(|stop| stop(&self.engine.steps().machines, &self.state))

@@ -8,25 +8,25 @@ use rumormill_core::{Neighborhood, Node, Randomness, Ticks};
 use super::{Experiment, Measure, Outcome, Sequential};
 use crate::simulate::seeded;
 
-/// Processes average uniform values with uniformly drawn partners, in sequential exchanges.
+/// Nodes average uniform values with uniformly drawn partners, in sequential exchanges.
 #[derive(Clone, Copy, Debug)]
 pub struct Averaging {
-    /// The number of processes, at least 2; an even number for [`Order::Matchings`].
+    /// The number of nodes, at least 2; an even number for [`Order::Matchings`].
     pub nodes: u32,
-    /// The processes that begin exchanges.
+    /// The nodes that begin exchanges.
     pub order: Order,
     /// The number of cycles, at least 1.
     pub cycles: u32,
 }
 
-/// The processes that begin exchanges in a cycle.
+/// The nodes that begin exchanges in a cycle.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Order {
-    /// Each process once, in a random order.
+    /// Each node once, in a random order.
     Turns,
-    /// As many as there are processes, each drawn uniformly among all.
+    /// As many as there are nodes, each drawn uniformly among all.
     Pairs,
-    /// One process of each pair, in two random divisions into pairs.
+    /// One node of each pair, in two random perfect matchings.
     Matchings,
 }
 
@@ -38,7 +38,7 @@ impl Averaging {
                 let node = group.draw(self.nodes);
                 group.turn(node);
             }),
-            // Two matchings have as many exchanges as there are processes.
+            // Two matchings have as many exchanges as there are nodes.
             Order::Matchings => (0..2).for_each(|_| {
                 for pair in group.order().chunks_exact(2) {
                     group.see(Neighborhood::of(pair[0], [pair[1]]));
@@ -49,7 +49,7 @@ impl Averaging {
     }
 }
 
-/// All processes take part from their first period on, in one epoch that never ends.
+/// All nodes take part from their first period on, in one epoch that never ends.
 fn settings() -> Settings {
     Settings {
         period: Ticks(1),
@@ -95,7 +95,7 @@ impl Experiment for Averaging {
         let machine = |view| Node::new(view, Machine::at_once(settings(), value()));
         let nodes = Neighborhood::complete(0..self.nodes).map(machine).collect();
         let mut group = Sequential::new(nodes, seed);
-        // All processes join the epoch.
+        // All nodes join the epoch.
         group.cycle();
         let (mean_before, mut variances) = (mean(&group), vec![variance(&group)]);
         for _ in 0..self.cycles {
@@ -121,7 +121,7 @@ fn mean(group: &Sequential<Machine<u32>>) -> f64 {
 mod tests {
     use super::*;
 
-    /// The known figures A17 on a smaller group. The factor of a cycle has a deviation of about
+    /// The known figures A17 on a smaller cluster. The factor of a cycle has a deviation of about
     /// 1/sqrt(n), so the mean of eight is off by 0.02 with a probability far below 1e-6. The seed
     /// is fixed.
     #[test]

@@ -15,22 +15,22 @@ pub struct Broadcast {
     machine: RenyiErdos<u32>,
 }
 
-/// The targets of a node.
+/// The fanout of a node.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum Targets {
     /// A fixed number of different nodes, at most [`MAX_FANOUT`].
     Fixed(u8),
-    /// Each of the others independently with the same probability, this many on average. A node has
-    /// no more than [`MAX_FANOUT`] targets.
+    /// Each of the others independently with the same probability; the value is the mean fanout. A
+    /// node has at most [`MAX_FANOUT`] targets.
     Binomial(f64),
 }
 
-/// The views for such targets. A machine forwards once, so it makes no difference whether the
-/// machine draws the targets, or its view was drawn before.
+/// The views for such targets. A node forwards once, so it makes no difference whether the node
+/// draws the targets, or its view was drawn before.
 impl From<Targets> for Views {
     fn from(targets: Targets) -> Self {
         match targets {
-            // One more than the targets, so that the machine draws them.
+            // One more than the targets, so that the node draws them.
             Targets::Fixed(targets) => Self::Fresh((u32::from(targets) + 1).min(MAX_FANOUT as u32)),
             Targets::Binomial(mean) => Self::Each(mean),
         }
@@ -38,7 +38,7 @@ impl From<Targets> for Views {
 }
 
 impl Broadcast {
-    /// A broadcast in a group. The `views` of the members must be those of the targets.
+    /// A broadcast in a cluster. The `views` of the members must be those of the targets.
     #[must_use]
     pub fn new(members: Members, targets: Targets) -> Self {
         let fanout = match targets {

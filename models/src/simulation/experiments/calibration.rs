@@ -1,8 +1,8 @@
-//! Calibration: how often a sample claims too much.
+//! Calibration: how often a sampled confirmation overstates delivery.
 //!
-//! The sender and the asked members are the machines of the core. The message spreads by a push in
-//! rounds, without machines, since only the order matters in which members get it. An answer arrives
-//! at once, so the sender looks after each new member: the hardest case for a claim.
+//! The sender and the sampled members run the real protocol. The message spreads by an idealised
+//! push in rounds, since only the order of deliveries matters. Acknowledgements arrive at once, so
+//! the sender re-evaluates after each delivery: the worst case for the error probability.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use rumormill_core::{Bias, Effect, Effects, Event, Neighborhood, Node, Randomnes
 use super::{Experiment, Measure, Outcome, number};
 use crate::simulate::{Source, seeded};
 
-/// One member sends a message to a group, and samples its reach.
+/// One member broadcasts a message, and confirms its delivery with a random sample.
 #[derive(Clone, Debug)]
 pub struct Calibration {
     view: Neighborhood<u32>,
@@ -27,8 +27,8 @@ pub struct Calibration {
 const ROUNDS: u32 = 100;
 
 impl Calibration {
-    /// A group of so many members, of which some have crashed. The sender wants to know whether this
-    /// share of all has the message, with this doubt.
+    /// A cluster of `nodes` members, of which `crashed` have crashed. The delivery requirement is
+    /// the `share` of all members, with the error probability `doubt`.
     #[must_use]
     pub fn new(nodes: u32, crashed: u32, loss: Bias, (share, doubt): (Bias, Bias)) -> Self {
         let millionths = |bias| Millionths((number(bias) * 1e6).round() as u32);
@@ -49,13 +49,14 @@ struct Run<'a> {
     setting: &'a Calibration,
     chance: Source,
     sender: Node<u32, Prover<u32>>,
-    /// The members that are asked, without crashed ones.
+    /// The sampled members, without crashed ones.
     asked: BTreeMap<u32, Node<u32, Prover<u32>>>,
     effects: Effects<u32, Prover<u32>>,
     has: Vec<bool>,
     informed: Vec<u32>,
     questions: u64,
-    /// How many members had the message at the outcome, and whether it was met.
+    /// The number of members that had the message at the outcome, and whether the requirement was
+    /// met.
     ended: Option<(u32, bool)>,
 }
 
@@ -104,7 +105,7 @@ impl Run<'_> {
         }
     }
 
-    /// An asked member handles an event. Its answer arrives at once, or is lost.
+    /// A sampled member handles an event. Its acknowledgement arrives at once, or is lost.
     fn ask_member(&mut self, at: u32, event: Event<u32, Prover<u32>>) {
         let Some(member) = self.asked.get_mut(&at) else { return };
         let mut effects = Effects::new();
@@ -173,10 +174,14 @@ fn member(me: u32) -> Node<u32, Prover<u32>> {
 impl Experiment for Calibration {
     fn measures(&self) -> Vec<Measure> {
         vec![
-            Measure::event("met", "the sender learns that the wanted share has the message"),
-            Measure::event("false", "it learns so although fewer members have it"),
-            Measure::figure("asked", "nodes", "that are asked, without crashed ones"),
-            Measure::figure("questions", "messages", "with a question, including repeated ones"),
+            Measure::event("met", "the sender confirms that the required share has the message"),
+            Measure::event("false", "it confirms that although fewer members have it"),
+            Measure::figure("asked", "nodes", "in the sample, without crashed ones"),
+            Measure::figure(
+                "questions",
+                "messages",
+                "acknowledgement requests, including repeated ones",
+            ),
             Measure::figure(
                 "reach",
                 "share",
@@ -226,8 +231,8 @@ impl Experiment for Calibration {
 mod tests {
     use super::*;
 
-    /// With 2,000 runs, the number of false claims exceeds 5 % by a third with a probability below
-    /// 0.1 %. The seeds are fixed.
+    /// With 2,000 runs, false confirmations exceed 5 % by a third with a probability below 0.1 %.
+    /// The seeds are fixed.
     #[test]
     fn claims_are_false_about_as_often_as_promised() {
         let of = |numerator| Bias::new(numerator, 100).expect("a probability");

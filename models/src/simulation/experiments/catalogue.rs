@@ -31,7 +31,7 @@ pub struct Named {
 
 type Build = Box<dyn Fn(&Settings<'_>) -> Result<Box<dyn Experiment>, Refused> + Send + Sync>;
 
-/// Why an experiment or its parameters are refused.
+/// Why an experiment or its parameters are invalid.
 #[derive(Clone, PartialEq, Debug, thiserror::Error)]
 pub enum Refused {
     /// There is no experiment of this name.
@@ -56,9 +56,9 @@ pub enum Refused {
         value: f64,
         /// The kind of its values.
         kind: String,
-        /// The least value.
+        /// The minimum.
         least: f64,
-        /// The greatest value.
+        /// The maximum.
         greatest: f64,
     },
     /// All nodes have crashed.
@@ -69,7 +69,7 @@ pub enum Refused {
         /// The number of crashed nodes.
         crashed: u32,
     },
-    /// The losses are too frequent for so short bursts.
+    /// The loss rate is too high for such short bursts.
     #[error(
         "a loss of {loss} is not possible with a mean burst of {burst}; use longer bursts or a smaller loss"
     )]
@@ -79,13 +79,13 @@ pub enum Refused {
         /// The mean length of a burst.
         burst: f64,
     },
-    /// The group cannot be searched.
+    /// The cluster cannot be searched.
     #[error(transparent)]
     Unsearchable(#[from] Unsearchable),
-    /// No search reaches the wanted recall.
+    /// No search reaches the target recall.
     #[error(transparent)]
     Unplanned(#[from] Unplanned),
-    /// The group cannot meet the wish.
+    /// The cluster cannot meet the delivery requirement.
     #[error(transparent)]
     Infeasible(#[from] rumormill_core::analysis::delivery::Refused),
     /// The grid is too large.
@@ -118,8 +118,8 @@ pub fn find(name: &str) -> Result<Named, Refused> {
     named.ok_or_else(|| Refused::Unknown(name.into()))
 }
 
-/// Remarks on parameters that are too large for the group, or for each other. The runs are right all the same, but a
-/// reader of the results must know it.
+/// Warnings about parameters that are too large for the cluster, or for each other, and are
+/// clamped. The runs are still valid.
 #[must_use]
 pub fn notes(point: &Point) -> Vec<String> {
     let Some(nodes) = point.get("nodes") else { return Vec::new() };
@@ -180,7 +180,7 @@ impl Named {
     /// The experiment at a point. Parameters without a value have their defaults.
     ///
     /// # Errors
-    /// When the experiment does not have a parameter, or refuses its value.
+    /// When the experiment does not have a parameter, or its value is invalid.
     pub fn at(&self, point: &Point) -> Result<Box<dyn Experiment>, Refused> {
         for (name, value) in point.iter() {
             self.parameter(name)?.check(value)?;
@@ -192,7 +192,7 @@ impl Named {
     /// defaults.
     ///
     /// # Errors
-    /// When the experiment does not have a parameter, or refuses its value.
+    /// When the experiment does not have a parameter, or its value is invalid.
     pub fn sweep(
         &self,
         asked: &BTreeMap<String, Values>,

@@ -1,4 +1,4 @@
-//! The machine of the complete node, with the default [`Config`].
+//! The `Standard` stack of a real node, with the default [`Config`].
 
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ pub(super) struct Cluster {
     pub(super) latency: f64,
 }
 
-/// The most probe intervals for each of the three phases.
+/// The maximum number of probe intervals for each of the three phases.
 const LIMIT: u32 = 60;
 
 type Machine = Standard<u32>;

@@ -1,5 +1,5 @@
-//! Counting a group by averaging, on networks that lose messages: whether the intervals contain the
-//! size as often as they promise.
+//! Size estimation by averaging on lossy networks: whether the intervals have their nominal
+//! coverage.
 
 use rumormill_core::protocols::system_size;
 use rumormill_core::stacks::census::{Census, Notice, Settings};
@@ -9,17 +9,17 @@ use super::views::others;
 use super::{Experiment, Measure, OVERLAY_PERIOD, Outcome};
 use crate::simulate::{Clock, Moment, Network, Observer, PER_TICK, Setting, Simulation, seeded};
 
-/// Processes with random views start at the same time, in periods that are not synchronised. The
-/// result of their first epoch is measured.
+/// Nodes with random views start at the same time, in periods that are not synchronised. The result
+/// of their first epoch is measured.
 #[derive(Clone, Copy, Debug)]
 pub struct Counting {
-    /// The number of processes, at least 2.
+    /// The number of nodes, at least 2.
     pub nodes: u32,
-    /// The number of neighbours of each process, at least 1.
+    /// The number of neighbours of each node, at least 1.
     pub view: u32,
     /// The network; a period is [`OVERLAY_PERIOD`].
     pub network: Network,
-    /// The greatest number of times that an unanswered question is sent, at least 1.
+    /// The maximum number of times that an unanswered request is sent, at least 1.
     pub tries: u8,
 }
 
@@ -41,7 +41,7 @@ impl Counting {
     }
 }
 
-/// The first estimate of each process.
+/// The first estimate of each node.
 struct Estimates(Vec<Option<Estimate>>);
 
 /// The interval for the size; `None` if the epoch gave no result.
@@ -92,9 +92,9 @@ impl Experiment for Counting {
         setting.network = self.network;
         let mut estimates = Estimates(vec![None; self.nodes as usize]);
         let simulation = Simulation::new(setting, seed, &mut estimates);
-        let mut simulation = simulation.expect("a group in its order");
-        // If no exchange is given up, every process has its result by then, and none has begun
-        // another epoch.
+        let mut simulation = simulation.expect("nodes numbered from 0");
+        // If no exchange is given up, every node has its result by then, and none has begun another
+        // epoch.
         let ready = settings.listens + settings.told_in() + 1;
         let periods = u64::from(ready + settings.rest / 2);
         simulation.run_periods(periods, &mut estimates);
@@ -126,8 +126,8 @@ mod tests {
     use super::*;
     use crate::simulate::Loss;
 
-    /// With so many losses some nodes have no result. It is no interval from 0 to infinity, which
-    /// would contain every size.
+    /// With this much loss some nodes have no result. That must not count as an interval from 0 to
+    /// infinity, which would contain every size.
     #[test]
     fn an_unknown_size_is_no_interval() {
         let loss = Loss::Independent(Bias::new(2, 5).expect("a probability"));
@@ -145,7 +145,7 @@ mod tests {
         assert_eq!((interval(0, u64::MAX), interval(3, 5)), (None, Some((3, 5))));
     }
 
-    /// In a fifth of the groups, the two would ask each other at the same time in every period.
+    /// In a fifth of the clusters, the two would ask each other at the same time in every period.
     #[test]
     fn two_count_each_other_at_any_phases_of_their_periods() {
         let counting = Counting { nodes: 2, view: 1, network: SOUND, tries: 8 };

@@ -1,4 +1,4 @@
-//! Results as tables for spreadsheets and statistics programs.
+//! Results as CSV.
 
 use std::fmt::Write as _;
 
@@ -50,7 +50,7 @@ pub fn summaries(results: &Results) -> String {
     table
 }
 
-/// A row for each place on each curve.
+/// A row for each point of each curve.
 #[must_use]
 pub fn curves(results: &Results) -> String {
     let columns = ["curve", "along", "place"].into_iter().chain(SUMMARY);

@@ -11,48 +11,47 @@ use super::views::{knowing, others};
 use super::{Experiment, Measure, Outcome, shape};
 use crate::simulate::{Clock, Crash, Graph, PER_TICK, Setting, Simulation, Victims, seeded};
 
-/// Machines shuffle their views for some cycles. Then a share of them crashes, and the others go on
-/// until no view contains a crashed machine.
+/// Nodes shuffle their views for some cycles. Then a share of them crashes, and the others go on
+/// until no view contains a crashed node.
 #[derive(Clone, Copy, Debug)]
 pub struct Cyclon {
-    /// The number of machines.
+    /// The number of nodes.
     pub nodes: u32,
     /// The capacity of a view, at least 1.
     pub view: u32,
-    /// The greatest number of entries in a message.
+    /// The maximum number of entries in a message.
     pub length: u8,
-    /// The rule for the partner.
+    /// How the exchange partner is selected.
     pub mode: Mode,
     /// The views at the start.
     pub start: Start,
-    /// The way in which exchanges overlap.
+    /// How exchanges overlap.
     pub turns: Turns,
     /// The number of cycles until the views are measured.
     pub cycles: u32,
-    /// The share of the machines that crashes then.
+    /// The share of the nodes that crashes then.
     pub crash: Bias,
 }
 
 /// The views at the start.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Start {
-    /// Full views of uniformly drawn machines.
+    /// Full views of uniformly drawn nodes.
     Random,
-    /// Each view contains the first machine alone; that of the first machine contains the next
-    /// ones.
+    /// Each view contains the first node alone; that of the first node contains the next ones.
     Star,
-    /// Each view contains the next machines on a ring.
+    /// Each view contains the next nodes on a ring.
     Ring,
 }
 
-/// The way in which exchanges overlap.
+/// How exchanges overlap.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Turns {
     /// An exchange ends before the next one begins.
     Sequential,
     /// All exchanges of a cycle begin at once.
     Lockstep,
-    /// Each machine begins its exchanges at a phase of its own.
+    /// Each node begins its exchanges at a phase of its own.
     Unsynchronised {
         /// The latency of a message in thousandths of a period: less than half a period, so that
         /// the answer arrives within it.
@@ -63,10 +62,10 @@ pub enum Turns {
 /// The length of a period in ticks, for [`Turns::Unsynchronised`].
 const PERIOD: u32 = 10;
 
-/// The greatest number of cycles after a crash.
+/// The maximum number of cycles after a crash.
 const LIMIT: usize = 200;
 
-/// Shares of the machines that are removed from the final graph, in percent.
+/// Shares of the nodes that are removed from the final graph, in percent.
 const REMOVED: [(u32, &str); 4] =
     [(70, "outside-70"), (80, "outside-80"), (90, "outside-90"), (95, "outside-95")];
 
@@ -131,10 +130,10 @@ impl Cyclon {
             setting.faults.crashes.push(Crash { at, who, restart_after: None });
         }
         let simulation = Simulation::new(setting, seed, &mut ());
-        Overlay::Simulated(Box::new(simulation.expect("a group in its order, and a share")))
+        Overlay::Simulated(Box::new(simulation.expect("nodes numbered from 0, and a share")))
     }
 
-    /// Crashes a share of the machines, and runs until no link is dead.
+    /// Crashes a share of the nodes, and runs until no link is dead.
     fn heal(&self, overlay: &mut Overlay) -> Healing {
         overlay.crash(self.crash);
         let mut healing = Healing { dead: Vec::new(), unnoticed: Vec::new() };
@@ -157,8 +156,8 @@ struct Healing {
     /// All of them, after 1, 2, 3, … cycles; after 0 cycles where exchanges are sequential.
     dead: Vec<u64>,
     /// After 0, 1, 2, … cycles, without the links to partners that have not answered in the cycle.
-    /// The machine removes these links when its next period begins. Other programs do so at once,
-    /// and count what is left.
+    /// The node removes these links when its next period begins. Other programs do so at once, and
+    /// count what is left.
     unnoticed: Vec<u64>,
 }
 
@@ -193,7 +192,7 @@ fn unanswered<'a>(nodes: impl Iterator<Item = &'a Node<u32, Machine<u32>>> + Clo
     nodes.filter(awaits_a_dead_neighbor).count() as u64
 }
 
-/// Machines in one of the three kinds of time.
+/// The nodes under one of the three timing models.
 enum Overlay {
     Sequential(Box<Sequential<Machine<u32>>>),
     Simulated(Box<Simulation<Machine<u32>>>),
@@ -234,7 +233,7 @@ impl Experiment for Cyclon {
         let mut measures = shape::measures();
         measures.extend(REMOVED.map(|(percent, name)| {
             let about = format!(
-                "of the nodes left after removing {percent} %, those outside the largest part"
+                "of the nodes left after removing {percent} %, those outside the largest component"
             );
             Measure::figure(name, "share", &about)
         }));
@@ -285,8 +284,8 @@ impl Experiment for Cyclon {
     }
 }
 
-/// Removes a percentage of the machines, and returns the share of the others outside the largest
-/// connected part.
+/// Removes a percentage of the nodes, and returns the share of the others outside the largest
+/// connected component.
 fn outside(graph: &Graph, percent: u32, random: &mut impl Randomness) -> Option<f64> {
     let (size, mut goes) = (graph.size(), vec![false; graph.size() as usize]);
     let mut left = (u64::from(size) * u64::from(percent) / 100) as u32;
@@ -350,8 +349,8 @@ mod tests {
         assert!((found - expected).abs() < 0.2 * expected, "{found} instead of {expected}");
     }
 
-    /// In a cycle of sequential exchanges, a machine removes the partner that was silent in the
-    /// cycle before. So what is unnoticed after a cycle is nearly what is left after the next one.
+    /// In a cycle of sequential exchanges, a node removes the partner that was silent in the cycle
+    /// before. So what is unnoticed after a cycle is nearly what is left after the next one.
     #[test]
     fn unnoticed_links_are_those_that_the_next_cycle_leaves() {
         let outcome = setting(Turns::Sequential).run(1);

@@ -1,4 +1,4 @@
-//! Delivery with proof: the time until the sender knows, and what the proof costs.
+//! Confirmed delivery: the time until the confirmation, and its cost.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::simulate::{
     Clock, Crash, Fate, Loss, Moment, Network, Observer, PER_TICK, Setting, Simulation, Victims,
 };
 
-/// One member of a group sends a message, and follows it until its goal is met.
+/// One member broadcasts a message, and waits until its delivery requirement is met.
 #[derive(Clone, Copy, Debug)]
 pub struct Delivery {
     nodes: u32,
@@ -35,11 +35,12 @@ const WITHIN: u32 = 50;
 const TICK: Duration = Duration::from_millis(1);
 
 impl Delivery {
-    /// A group of so many members, of which some have crashed. The message must reach this share,
-    /// except with this doubt. Messages take `latency` thousandths of a tick.
+    /// A cluster of `nodes` members, of which `crashed` have crashed. The delivery requirement is
+    /// the `share` of all members, with the error probability `doubt`. Messages take `latency`
+    /// thousandths of a tick.
     ///
     /// # Errors
-    /// When the group cannot meet this.
+    /// When the cluster cannot meet the requirement.
     pub fn new(
         nodes: u32,
         crashed: u32,
@@ -94,15 +95,23 @@ impl Delivery {
 impl Experiment for Delivery {
     fn measures(&self) -> Vec<Measure> {
         vec![
-            Measure::event("met", "the sender learns that the wanted share has the message"),
+            Measure::event("met", "the sender confirms that the required share has the message"),
             Measure::figure("time", "periods", "until then"),
             Measure::figure("planned-time", "periods", "the same as planned"),
             Measure::figure("late", "periods", "from when the share has the message until then"),
             Measure::figure("broadcast", "messages", "with the message, and acknowledgements"),
             Measure::figure("planned-broadcast", "messages", "the same as planned"),
-            Measure::figure("proof", "messages", "with questions and answers"),
+            Measure::figure(
+                "proof",
+                "messages",
+                "with acknowledgement requests and acknowledgements",
+            ),
             Measure::figure("planned-proof", "messages", "the same as planned"),
-            Measure::figure("extra", "share", "of the proof in the messages of the broadcast"),
+            Measure::figure(
+                "extra",
+                "share",
+                "confirmation messages, relative to those of the broadcast",
+            ),
         ]
     }
 
@@ -117,7 +126,7 @@ impl Experiment for Delivery {
             setting.faults.crashes = vec![Crash { at: 0, who, restart_after: None }];
         }
         let mut watch = Watch { needed: self.goal.share.of(self.nodes), ..Watch::default() };
-        let mut group = Simulation::new(setting, seed, &mut watch).expect("a group in its order");
+        let mut group = Simulation::new(setting, seed, &mut watch).expect("nodes numbered from 0");
         let request = Request::send(0, Bytes::from_static(b"void"), Among::Members, self.goal);
         let _is_alive = group.request(0, request, &mut watch);
         while watch.ended.is_none() && group.now() < u64::from(WITHIN + 1) * OVERLAY_PERIOD {
@@ -148,7 +157,7 @@ struct Watch {
     delivered: u32,
     /// When enough members had the message.
     reached: Option<u64>,
-    /// When there was an outcome, and whether it was met.
+    /// The time of the outcome, and whether the requirement was met.
     ended: Option<(u64, bool)>,
     broadcast: u64,
     proof: u64,
@@ -164,7 +173,7 @@ impl Observer<Machine<u32>> for Watch {
         _: Fate,
     ) {
         match message {
-            // Neighbours compare their streams in each period anyway.
+            // Neighbours exchange digests in each period anyway.
             Message::Streams(streams::Message::Heads { .. }) => {}
             Message::Streams(_) => self.broadcast += 1,
             Message::Reach(_) => self.proof += 1,

@@ -16,26 +16,26 @@ use super::{Experiment, Measure, Outcome, Tally, Theory, number};
 
 type Machine = PeriodicGossip<u32>;
 
-/// Periodic gossip of one rumor, which stays hot, until all living nodes know it.
+/// Periodic gossip of one rumor, which stays hot, until all live nodes know it.
 pub struct Gossip {
     clocks: Clocks,
     members: Members,
     settings: Settings,
-    /// The greatest number of periods of a run.
+    /// The maximum number of periods of a run.
     limit: u32,
 }
 
-/// The clocks of the machines.
+/// The clocks of the nodes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Clocks {
-    /// All machines act at the same time, on the state at the start of the round.
+    /// All nodes act at the same time, on the state at the start of the round.
     Lockstep,
-    /// Periods have the same length, and begin at a phase of their own on each machine. A message
+    /// Periods have the same length, and begin at a phase of their own on each node. A message
     /// takes a ten-thousandth of a period.
     Unsynchronised,
 }
 
-/// The largest group for which the exact chain is computed. Beyond it, that takes too long for a
+/// The largest cluster for which the exact chain is computed. Beyond it, that takes too long for a
 /// plot.
 const MOST_FOR_CHAIN: u32 = 2000;
 
@@ -172,9 +172,10 @@ mod tests {
     /// An estimate with a smaller p-value is an error.
     const IMPLAUSIBLE: f64 = 6e-5;
 
-    /// The distribution of the round in which the last node learns the rumor, in groups of six with
-    /// losses and a crash, against the exact chain, for complete and for partial views. For the 72
-    /// comparisons together, a false alarm has a probability below 0.5 %. The seeds are fixed.
+    /// The distribution of the round in which the last node learns the rumor, in clusters of six
+    /// with losses and a crash, against the exact chain, for complete and for partial views. For
+    /// the 72 comparisons together, a false alarm has a probability below 0.5 %. The seeds are
+    /// fixed.
     #[test]
     fn rounds_are_those_of_the_exact_chain() {
         let loss = Bias::new(1, 5).expect("a probability");

@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// The greatest number of values of a parameter, and of points of a grid.
+/// The maximum number of values of a parameter, and of points of a grid.
 const MANY: usize = 10_000;
 
 /// Probabilities are multiples of a millionth.
@@ -21,17 +21,16 @@ pub struct Parameter {
     pub about: &'static str,
     /// Its default.
     pub default: f64,
-    /// The least possible value.
+    /// The minimum value.
     pub least: f64,
-    /// The greatest possible value.
+    /// The maximum value.
     pub greatest: f64,
-    /// Its values are multiples of `1 / parts`: 1 for whole numbers. `None` if all numbers are
-    /// allowed.
+    /// Its values are multiples of `1 / parts`: 1 for integers. `None` if all numbers are allowed.
     pub parts: Option<u32>,
 }
 
 impl Parameter {
-    /// A whole number.
+    /// An integer parameter.
     #[must_use]
     pub const fn whole(
         name: &'static str,
@@ -113,11 +112,11 @@ impl fmt::Display for Point {
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Values(Vec<f64>);
 
-/// The error for a text that is no list of values.
+/// The error for a string that is not a list of values.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error(
-    "`{0}` is no list of at most 10000 values; examples are 100, or 1,2,4, or 2..6, or 0..0.5+0.1, or \
-     100..10000x10"
+    "`{0}` is not a list of at most 10000 values; examples are 100, or 1,2,4, or 2..6, or \
+     0..0.5+0.1, or 100..10000x10"
 )]
 pub struct NotValues(String);
 

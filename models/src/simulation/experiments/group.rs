@@ -1,13 +1,13 @@
-//! A common interface for the ways in which experiments drive a group of machines.
+//! A common interface for the ways in which experiments drive a cluster of nodes.
 
 use rumormill_core::{Bias, Node, Protocol};
 
 use crate::simulate::{Clock, Loss, Moment, Observer, PER_TICK, Setting, Simulation};
 
-/// A group of machines that runs period by period. An experiment that needs no more than this works
+/// A cluster of nodes that runs period by period. An experiment that needs no more than this works
 /// in lockstep and with unsynchronised clocks.
 pub trait Group<X: Protocol<u32>> {
-    /// Sends a request to a machine now.
+    /// Sends a request to a node now.
     fn request(&mut self, node: u32, request: X::Request, watch: Watch<'_, X>);
 
     /// Runs for a period.
@@ -18,10 +18,10 @@ pub trait Group<X: Protocol<u32>> {
     fn sent(&self) -> Option<u64>;
 }
 
-/// Called with each notice: the time in periods since the start, the machine, the notice.
+/// A callback for notices: the time in periods since the start, the node, and the notice.
 pub type Watch<'a, X> = &'a mut dyn FnMut(f64, u32, <X as Protocol<u32>>::Notice);
 
-/// Machines with periods of equal length that are not synchronised.
+/// Nodes with periods of equal length that are not synchronised.
 pub struct Unsynchronised<X: Protocol<u32>> {
     simulation: Simulation<X>,
     /// In thousandths of a tick.
@@ -31,8 +31,8 @@ pub struct Unsynchronised<X: Protocol<u32>> {
 }
 
 impl<X: Protocol<u32>> Unsynchronised<X> {
-    /// A group with periods of `period` ticks. A message takes a thousandth of a tick, and is lost
-    /// with the probability `loss`.
+    /// A cluster with periods of `period` ticks. A message takes a thousandth of a tick, and is
+    /// lost with the probability `loss`.
     ///
     /// # Panics
     /// Unless node `i` is the peer `i`, and a period has at least one tick.
@@ -42,7 +42,7 @@ impl<X: Protocol<u32>> Unsynchronised<X> {
         let mut setting = Setting::new(nodes, Clock::Unsynchronised, period, 1);
         setting.network.loss = Loss::Independent(loss);
         let simulation = Simulation::new(setting, seed, &mut ());
-        let simulation = simulation.expect("a group in its order, and a period that takes time");
+        let simulation = simulation.expect("nodes numbered from 0, and a period that takes time");
         Self { simulation, period, periods: 0 }
     }
 }

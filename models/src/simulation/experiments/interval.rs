@@ -6,8 +6,7 @@ use super::Tally;
 /// interval contains the true value.
 pub const LEVEL: f64 = 0.95;
 
-/// A normal variable is within so many standard deviations of its mean with the probability
-/// [`LEVEL`].
+/// The two-sided normal quantile for [`LEVEL`].
 const QUANTILE: f64 = 1.959_963_984_540_054;
 
 /// The interval of Wilson (1927) for a probability, from the number of hits in a number of runs, at
@@ -46,9 +45,9 @@ pub(super) fn is_nearly_normal(values: &Tally) -> bool {
 }
 
 /// The interval for the mean of values between 0 and 1, at the level [`LEVEL`] for any distribution
-/// and any number of independent values. So it also covers values that are too rare to be among
-/// these. The price: for values without such exceptions it is 1.7 times as wide as the normal
-/// interval, or more where they hardly differ.
+/// and any number of independent values. So it also covers values that are too rare to be in the
+/// sample. Without such values it is 1.7 times as wide as the normal interval, or more if the
+/// values hardly differ.
 ///
 /// It is found by betting (I. Waudby-Smith, A. Ramdas, "Estimating means of bounded random
 /// variables by betting", 2024): see [`wealth`].
@@ -58,7 +57,7 @@ pub(super) fn of_shares(values: &Tally) -> Option<(f64, f64)> {
     Some((lower_end(&values)?, 1.0 - lower_end(&complement)?))
 }
 
-/// The greatest number that the true mean of these values exceeds at the level of one side.
+/// The one-sided lower confidence bound for the true mean.
 fn lower_end(values: &[(f64, u64)]) -> Option<f64> {
     let improbable = 2.0 / (1.0 - LEVEL);
     let count: u64 = values.iter().map(|&(_, times)| times).sum();
@@ -105,7 +104,8 @@ mod tests {
         assert!((beyond - (1.0 - LEVEL)).abs() < 1e-12, "{beyond}");
     }
 
-    /// The ends are the probabilities from which the share is just so many deviations away.
+    /// The bounds are the probabilities from which the observed share is exactly `QUANTILE`
+    /// standard deviations away.
     #[test]
     fn wilsons_ends_solve_wilsons_equation() {
         for (hits, runs) in [(0.0, 10), (1.0, 10), (37.0, 100), (100.0, 100), (5.0, 100_000)] {

@@ -1,4 +1,4 @@
-//! Large groups in lockstep rounds, with new random views in each round.
+//! Large clusters in lockstep rounds, with new random views in each round.
 
 use rumormill_core::{Bias, Node, Protocol};
 
@@ -6,7 +6,7 @@ use super::Views;
 use super::group::{Group, Listener, Watch};
 use crate::simulate::{Clock, Setting, Simulation, Source, seeded, source};
 
-/// The members of a group.
+/// The members of a cluster.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Members {
     /// The number of members, at least 1.
@@ -21,14 +21,14 @@ pub struct Members {
 }
 
 impl Members {
-    /// The number of living members.
+    /// The number of live members.
     #[must_use]
     pub fn alive(&self) -> u32 {
         self.nodes - self.crashed
     }
 }
 
-/// Machines in [lockstep](Clock::Lockstep); number `i` is the peer `i`.
+/// Nodes in [lockstep](Clock::Lockstep); number `i` is the peer `i`.
 pub struct Lockstep<X: Protocol<u32>> {
     members: Members,
     simulation: Simulation<X>,
@@ -41,27 +41,27 @@ pub struct Lockstep<X: Protocol<u32>> {
 const ROUND: u64 = 1;
 
 impl<X: Protocol<u32>> Lockstep<X> {
-    /// Starts a copy of the machine for each living member. All draws and losses derive from the
+    /// Starts a copy of the protocol for each live member. All draws and losses derive from the
     /// seed.
     #[must_use]
     pub fn new(members: Members, machine: &X, seed: u64) -> Self {
-        // The simulation uses the first source for the draws of the machines.
+        // The simulation uses the first source for the draws of the nodes.
         let seeds = &mut seeded(seed);
         let [_, mut views, losses] = [(); 3].map(|()| source(seeds));
         let view = |me| members.views.draw(me, members.nodes, &mut views);
         let nodes = (0..members.alive()).map(view).map(|view| Node::new(view, machine.clone()));
         let setting = Setting::new(nodes.collect(), Clock::Lockstep, ROUND, 0);
-        let simulation = Simulation::new(setting, seed, &mut ()).expect("a group in its order");
+        let simulation = Simulation::new(setting, seed, &mut ()).expect("nodes numbered from 0");
         Self { members, simulation, views, losses }
     }
 
-    /// Whether no message is under way.
+    /// Whether no message is in flight.
     #[must_use]
     pub fn is_quiet(&self) -> bool {
         self.simulation.is_quiet()
     }
 
-    /// Delivers or loses all messages that are under way. Each machine handles its messages in
+    /// Delivers or loses all messages that are in flight. Each node handles its messages in
     /// ascending order, so requests that sort first are answered from the state before the wave.
     pub fn wave(&mut self, watch: Watch<'_, X>) {
         let losses = &mut || self.members.loss.happens(&mut self.losses);

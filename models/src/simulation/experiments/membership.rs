@@ -1,5 +1,5 @@
-//! The membership: how long the lists differ after many starts and after a crash, and how often
-//! probes fail.
+//! SWIM-style membership: how long member lists take to converge after joins and crashes, and how
+//! often probes fail.
 
 use std::time::Duration;
 
@@ -18,27 +18,27 @@ use crate::simulate::{
     seeded,
 };
 
-/// Processes join through the first one, and then many crash at once.
+/// Nodes join through the first one, and then many crash at once.
 #[derive(Clone, Copy, Debug)]
 pub struct Membership {
-    /// The number of processes, at least 2.
+    /// The number of nodes, at least 2.
     pub nodes: u32,
     /// The number of periods within which they start.
     pub spread: u32,
     /// The network; a period is [`OVERLAY_PERIOD`](super::OVERLAY_PERIOD).
     pub network: Network,
-    /// The share of the processes that crashes.
+    /// The share of the nodes that crashes.
     pub crash: Bias,
-    /// The greatest number of periods until all lists are equal again.
+    /// The maximum number of periods until all lists are equal again.
     pub limit: u32,
 }
 
 /// Members that probe each other by the rules of SWIM, without Lifeguard's extensions.
 #[derive(Clone, Copy, Debug)]
 pub struct Probes {
-    /// The number of processes, at least 2.
+    /// The number of nodes, at least 2.
     pub nodes: u32,
-    /// The number of helpers of a probe.
+    /// The number of members that probe indirectly.
     pub helpers: u8,
     /// The probability that a message is lost.
     pub loss: Bias,
@@ -49,10 +49,10 @@ pub struct Probes {
 /// The number of quiet periods in which the messages are counted.
 const QUIET: u32 = 10;
 
-/// The number of periods after which all members know each other. Our choice: news take ten.
+/// The number of periods after which all members know each other. Membership updates take ten.
 const ACQUAINTED: u32 = 20;
 
-/// The bytes by which the address of a process exceeds its number here.
+/// The bytes by which the address of a node exceeds its number here.
 const ADDRESS: u64 = 15;
 
 /// The settings of a node, with periods of this length. Messages keep the protocol's default limit,
@@ -88,8 +88,8 @@ impl Membership {
     }
 }
 
-/// Whether the list and the view of each process contain all living processes and no others, with
-/// the same incarnations and profiles.
+/// Whether the list and the view of each node contain all live nodes and no others, with the same
+/// incarnations and profiles.
 fn are_equal(group: &Group<Machine<u32>>) -> bool {
     let others = group.alive() as usize - 1;
     let has_size = |node: &Node<u32, Machine<u32>>| {
@@ -113,10 +113,10 @@ impl Experiment for Membership {
         let joined = "from the last start until all lists are equal";
         vec![
             Measure::figure("joined", "periods", joined),
-            Measure::figure("bytes", "bytes", "that a process sends until then"),
-            Measure::figure("idle", "messages", "that a process then sends in a period"),
+            Measure::figure("bytes", "bytes", "that a node sends until then"),
+            Measure::figure("idle", "messages", "that a node then sends in a period"),
             Measure::figure("healed", "periods", "from the crash until all lists are equal"),
-            Measure::figure("false", "notices", "of the failure of a live process"),
+            Measure::figure("false", "notices", "of the failure of a live node"),
         ]
     }
 
@@ -127,7 +127,7 @@ impl Experiment for Membership {
         let mut setting = Setting::new(founder, Clock::Unsynchronised, OVERLAY_PERIOD, 0);
         setting.network = self.network;
         let group = Simulation::new(setting, chance.0.next_u64(), &mut watch);
-        let mut group = group.expect("a group in its order");
+        let mut group = group.expect("nodes numbered from 0");
         let span = self.spread * OVERLAY_PERIOD as u32;
         let mut starts: Vec<u32> = (1..self.nodes).map(|_| chance.below(span)).collect();
         starts.sort_unstable();
@@ -161,7 +161,11 @@ impl Experiment for Probes {
         vec![
             Measure::figure("alarms", "share", "of the probes that wrongly end with a suspicion"),
             Measure::figure("first", "periods", "until a failed member is probed"),
-            Measure::figure("copies", "messages", "in which a process sends the same news"),
+            Measure::figure(
+                "copies",
+                "messages",
+                "in which a node sends the same membership update",
+            ),
         ]
     }
 
@@ -175,7 +179,7 @@ impl Experiment for Probes {
         setting.network.loss = Loss::Independent(self.loss);
         let mut watch = Counters::default();
         let group = Simulation::new(setting, seed, &mut watch);
-        let mut group = group.expect("a group in its order");
+        let mut group = group.expect("nodes numbered from 0");
         group.run_until(u64::from(ACQUAINTED) * OVERLAY_PERIOD, &mut watch);
         let before = watch.suspicions;
         group.run_until(group.now() + u64::from(self.periods) * OVERLAY_PERIOD, &mut watch);
@@ -183,7 +187,7 @@ impl Experiment for Probes {
         let crash = group.now();
         group.stop(0, &mut watch);
         watch.first_probe = None;
-        // Each process probes each member once in two rounds.
+        // Each node probes each member within two passes of its list.
         let end = crash + 2 * u64::from(self.nodes) * OVERLAY_PERIOD;
         while watch.first_probe.is_none() && group.now() < end {
             group.run_until(group.now() + OVERLAY_PERIOD, &mut watch);
@@ -196,7 +200,7 @@ impl Experiment for Probes {
     }
 }
 
-/// Counters, and the time of the first probe of process 0 since this was reset.
+/// Counters, and the time of the first probe of node 0 since this was reset.
 #[derive(Default)]
 struct Counters {
     messages: u64,

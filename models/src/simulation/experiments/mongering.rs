@@ -1,4 +1,4 @@
-//! Rumor mongering: nodes spread a rumor until their contacts turn out to know it.
+//! Rumor mongering: nodes spread a rumor until their partners turn out to know it.
 
 use rumormill_core::protocols::periodic_gossip::{
     Interest, Message, Mode, Mongering as Variant, PeriodicGossip, Request, Settings,
@@ -18,7 +18,7 @@ pub struct Mongering {
     k: u16,
     loss: Bias,
     settings: Settings,
-    /// The greatest number of cycles of a run.
+    /// The maximum number of cycles of a run.
     limit: u32,
 }
 
@@ -46,7 +46,7 @@ impl Mongering {
         let mut setting = Setting::new(nodes, Clock::Lockstep, PER_TICK, 1);
         setting.network.loss = Loss::Independent(self.loss);
         Simulation::new(setting, seed, &mut ())
-            .expect("a group in its order, and a period that takes time")
+            .expect("nodes numbered from 0, and a period that takes time")
     }
 }
 
@@ -98,7 +98,7 @@ impl Experiment for Mongering {
     }
 }
 
-/// The place at which a list first has its last value.
+/// The index at which a list first has its last value.
 fn first_at_its_end(values: &[u64]) -> usize {
     values.iter().position(|value| Some(value) == values.last()).unwrap_or(0)
 }

@@ -1,4 +1,4 @@
-//! The outcome of one run, and the measures that it consists of.
+//! The outcome of one run, and its metrics.
 
 use std::collections::BTreeMap;
 
@@ -63,7 +63,7 @@ pub(super) fn share(part: u64, whole: u64) -> Option<f64> {
     (whole > 0).then(|| part as f64 / whole as f64)
 }
 
-/// A quantity that is measured in each run.
+/// A metric: a quantity that is measured in each run.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Measure {
     /// Its name in the outcome.

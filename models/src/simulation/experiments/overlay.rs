@@ -1,5 +1,5 @@
-//! Groups of whole overlays: neighbour management, random walks, adoption and CYCLON over one view,
-//! as members of a group run them.
+//! Clusters with the partial-view overlay stack: neighbour management, random walks, adoption and
+//! CYCLON over one view.
 
 mod churn;
 mod farewells;
@@ -33,14 +33,14 @@ pub(super) const SPAN: u32 = PERIOD * PER_TICK as u32;
 #[cfg(test)]
 pub(super) const SOUND: Network = Network::sound(SPAN as u64 / 10);
 
-/// The number of living peers that a process has as contacts, unless it begins with the seed alone.
+/// The number of live peers that a node has as seeds, unless it joins through the first node alone.
 const CONTACTS: u32 = 3;
 
-/// The number of periods in which random views are shuffled before anything is measured. Our
-/// choice: after twenty periods, the spread of the in-degrees no longer changes.
+/// The warm-up: the number of periods in which random views are shuffled before anything is
+/// measured. After twenty, the spread of the in-degrees no longer changes.
 pub(super) const MIXING: u32 = 30;
 
-/// The conditions under which a group runs.
+/// The conditions under which a cluster runs.
 #[derive(Clone, Debug)]
 pub(super) struct Conditions {
     /// The capacity of a view, at least 1.
@@ -58,25 +58,25 @@ impl Conditions {
     }
 }
 
-/// Processes that maintain an overlay, in periods that are not synchronised, and an observer.
+/// Nodes that maintain an overlay, in periods that are not synchronised, and an observer.
 pub(super) struct OverlayGroup<O> {
     view: u32,
     simulation: Simulation<Overlay<u32>>,
-    /// The source of all that the experiment draws, such as the processes that leave.
+    /// The experiment's own random numbers, such as for the nodes that leave.
     pub(super) chance: Source,
     /// The observer.
     pub(super) watch: O,
 }
 
 impl<O: Observer<Overlay<u32>>> OverlayGroup<O> {
-    /// One process, the seed, with an empty view.
+    /// A single seed node with an empty view.
     fn founded(conditions: Conditions, seed: u64, watch: O) -> Self {
         let chance = seeded(seed);
         let seed_node = machine(0, conditions.view, &[], Vec::new());
         Self::begin(vec![seed_node], conditions, chance, watch)
     }
 
-    /// A group with random views and a few random contacts.
+    /// A cluster with random views, and a few random seeds for each node.
     pub(super) fn random(nodes: u32, conditions: Conditions, seed: u64, watch: O) -> Self {
         let mut chance = seeded(seed);
         let mut drawn = |me, many| others(me, many, nodes, &mut chance);
@@ -97,11 +97,11 @@ impl<O: Observer<Overlay<u32>>> OverlayGroup<O> {
         setting.network = network;
         setting.faults.partitions = partitions;
         let simulation = Simulation::new(setting, chance.0.next_u64(), &mut watch);
-        let simulation = simulation.expect("a group in its order, and partitions with two sides");
+        let simulation = simulation.expect("nodes numbered from 0, and partitions with two sides");
         Self { view, simulation, chance, watch }
     }
 
-    /// The processes.
+    /// The nodes.
     pub(super) fn group(&self) -> &Group<Overlay<u32>> {
         self.simulation.group()
     }
@@ -140,37 +140,37 @@ impl<O: Observer<Overlay<u32>>> OverlayGroup<O> {
         self.now() + u64::from(self.chance.below(SPAN))
     }
 
-    /// Sends a request to a process that is alive.
+    /// Sends a request to a node that is alive.
     pub(super) fn request(&mut self, peer: u32, request: Request<u32>) {
         let is_alive = self.simulation.request(peer, request, &mut self.watch);
-        assert!(is_alive, "only living processes get requests");
+        assert!(is_alive, "only live nodes get requests");
     }
 
-    /// Starts a newcomer with these contacts.
+    /// Starts a new node with these seeds.
     fn join(&mut self, contacts: Vec<u32>) {
         let node = machine(self.group().born(), self.view, &[], contacts);
         self.simulation.admit(node, &mut self.watch);
     }
 
-    /// Draws a few living processes.
+    /// Draws a few live nodes.
     fn contacts(&mut self) -> Vec<u32> {
         let alive = self.group().alive();
         let places = subset(CONTACTS.min(alive), alive, &mut self.chance);
         places.into_iter().filter_map(|place| self.group().at(place)).collect()
     }
 
-    /// Stops a process after it has sent its leave messages.
+    /// Stops a node after it has sent its leave messages.
     fn leave(&mut self, peer: u32) {
         self.request(peer, Request::leave());
         self.crash(peer);
     }
 
-    /// Stops a process without a message.
+    /// Stops a node without a message.
     fn crash(&mut self, peer: u32) {
         self.simulation.stop(peer, &mut self.watch);
     }
 
-    /// Stops a share of the living processes without a message, rounded down to a whole number.
+    /// Stops a share of the live nodes without a message, rounded down to a whole number.
     fn crash_share(&mut self, share: Bias) {
         let mut peers: Vec<u32> = self.group().nodes().map(|node| node.me()).collect();
         let many = part(share, peers.len() as u32) as usize;
@@ -182,7 +182,7 @@ impl<O: Observer<Overlay<u32>>> OverlayGroup<O> {
     }
 }
 
-/// A process with a view of this capacity that holds some peers, and with contacts.
+/// A node with a view of this capacity that holds some peers, and with the seeds `contacts`.
 fn machine(me: u32, view: u32, known: &[u32], contacts: Vec<u32>) -> Node<u32, Overlay<u32>> {
     let overlay = Overlay::new(Settings::keeping(view, Ticks(PERIOD)), contacts);
     Node::new(knowing(me, view, known), overlay)

@@ -14,7 +14,7 @@ use super::{Kind, Measure, Outcome, Tally};
 pub struct Record {
     /// The numbers of the runs, ascending.
     runs: Vec<u64>,
-    /// A column for each figure, with a place for each run.
+    /// A column for each figure, with an entry for each run.
     figures: BTreeMap<String, Vec<Option<f64>>>,
     /// For each curve the values at 0, 1, 2, …, over all runs. Where the curve of a run has ended,
     /// its last value counts.
@@ -27,10 +27,10 @@ pub struct Record {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum RecordError {
     /// A run is in both.
-    #[error("run {0} is there twice")]
+    #[error("run {0} occurs twice")]
     Twice(u64),
     /// The length of a column differs from that of the list of runs, or a value is not finite.
-    #[error("a column of figures does not fit the list of runs")]
+    #[error("a column of figures has the wrong length, or a value that is not finite")]
     Column,
     /// The numbers of the runs do not ascend.
     #[error("the numbers of the runs do not ascend")]
@@ -130,13 +130,13 @@ impl Record {
         self.figures.get(name).map_or(&[], Vec::as_slice)
     }
 
-    /// The values of a figure, counted.
+    /// The value counts of a figure.
     #[must_use]
     pub fn values(&self, name: &str) -> Tally {
         self.figure(name).iter().copied().flatten().collect()
     }
 
-    /// The values of a curve at 0, 1, 2, …, counted.
+    /// The value counts of a curve at 0, 1, 2, …
     #[must_use]
     pub fn curve(&self, name: &str) -> &[Tally] {
         self.curves.get(name).map_or(&[], Vec::as_slice)
@@ -162,7 +162,7 @@ fn join(curve: &mut Vec<Tally>, other: &[Tally]) {
     }
 }
 
-/// A record as it stands in a file, before it is checked.
+/// A deserialised record before validation.
 #[derive(Deserialize)]
 struct Unchecked {
     runs: Vec<u64>,

@@ -8,12 +8,11 @@ use super::views::shuffle;
 /// neighbours. `None` if there is no such graph: the degree is too large, or `nodes * degree` is
 /// odd.
 ///
-/// Each node gets `degree` ends of links, and ends are joined at random: the configuration model
-/// (B. Bollobás 1980). Then each loop and each duplicate link exchanges an end with a random link,
-/// until none is left. That takes time in proportion to `nodes * degree`. Not all graphs are
-/// equally likely. But in a large group only about `degree² / 4` of the `nodes * degree / 2` links
-/// are changed. If the degree is more than half of the other nodes, the complement of the graph is
-/// drawn instead.
+/// Each node gets `degree` stubs, which are paired at random: the configuration model (B. Bollobás
+/// 1980). Then each loop and each duplicate link swaps a stub with a random link, until none is
+/// left. That takes time in proportion to `nodes * degree`. Not all graphs are equally likely. But
+/// in a large cluster only about `degree² / 4` of the `nodes * degree / 2` links are changed. If
+/// the degree is more than half of the other nodes, the complement of the graph is drawn instead.
 pub(super) fn regular(
     nodes: u32,
     degree: u32,
@@ -53,7 +52,7 @@ struct Links {
 
 /// The number of attempts to change a link before the whole graph is drawn again. If a tenth of all
 /// links are suitable for the exchange, all attempts fail with a probability of 3e-5. Only in tiny
-/// groups are fewer suitable.
+/// clusters are fewer suitable.
 const TRIALS: u32 = 100;
 
 impl Links {
@@ -174,9 +173,9 @@ mod tests {
 
     /// Six nodes with two neighbours each form a ring of six, in 60 ways, or two rings of three, in
     /// 10 ways. If all were equally likely, each would occur 200 times in 14,000. In so small a
-    /// group, the exchanges make rings of three less frequent. Graphs of the same kind are equally
-    /// likely: 211 and 133 times, within five standard deviations. For all 70 together, a false
-    /// alarm has a probability below 1e-4, and the seed is fixed.
+    /// cluster, the exchanges make rings of three less frequent. Graphs of the same kind are
+    /// equally likely: 211 and 133 times, within five standard deviations. For all 70 together, a
+    /// false alarm has a probability below 1e-4, and the seed is fixed.
     #[test]
     fn all_graphs_occur_and_isomorphic_ones_equally_often() {
         let mut random = seeded(1);

@@ -31,7 +31,7 @@ pub struct Results {
     /// Which sweep it is.
     #[serde(flatten)]
     pub header: Header,
-    /// Which part of the sweep.
+    /// Which shard of the sweep.
     pub shard: Shard,
     /// The points of the grid, in its order.
     pub points: Vec<At>,
@@ -61,7 +61,7 @@ pub enum MergeError {
     #[error("shard {0} is one of {of}, and shard {1} one of {other}", of = .0.of(), other = .1.of())]
     Division(Shard, Shard),
     /// Two are the same.
-    #[error("shard {0} is there twice; name each file once")]
+    #[error("shard {0} is given twice; name each file once")]
     Twice(Shard),
     /// Some are missing.
     #[error("{} of the shards are missing, the first of them {}", .0.len(), .0[0])]
@@ -177,7 +177,7 @@ impl Results {
         self.checked_summary(at, measure).map(|checked| checked.summary)
     }
 
-    /// The same, with the mark of an unreliable interval.
+    /// Like [`summary`](Self::summary), with a flag for an unreliable interval.
     #[must_use]
     pub fn checked_summary(&self, at: &At, measure: &Measure) -> Option<CheckedSummary> {
         let values: Tally = at.record.values(&measure.name);

@@ -14,10 +14,10 @@ use super::overlay::{Conditions, MIXING, OverlayGroup};
 use super::{Experiment, Measure, Outcome};
 use crate::simulate::{Moment, Network, Observer, seeded};
 
-/// A process draws samples of a group until enough of them collide.
+/// A node draws samples of a cluster until enough of them collide.
 #[derive(Clone, Copy, Debug)]
 pub struct Sampling {
-    /// The number of processes, at least 1.
+    /// The number of nodes, at least 1.
     pub nodes: u32,
     /// The number of collisions that end the sampling, at least 1.
     pub collisions: u16,
@@ -30,10 +30,10 @@ pub struct Sampling {
 /// The source of the samples.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum Sampler {
-    /// Uniform draws among all processes.
+    /// Uniform draws among all nodes.
     Ideal,
-    /// The ends of random walks. A process of an overlay begins a few in each period, while views
-    /// are shuffled. It takes at least two processes. If too many walks fail, there is no estimate.
+    /// The endpoints of random walks. A node of an overlay starts a few in each period, while views
+    /// are shuffled. This needs at least two nodes. If too many walks fail, there is no estimate.
     Walks {
         /// The capacity of a view, at least 1.
         view: u32,
@@ -67,7 +67,7 @@ impl Sampling {
             failures: defaults().failures,
         };
         let mut node = Node::new(Neighborhood::of(0, []), Machine::new(settings));
-        // The machine itself draws nothing.
+        // The protocol itself draws nothing.
         let mut random = seeded(0);
         let mut effects = Effects::new();
         node.handle(Event::Request(Request::Estimate), &mut random, &mut effects);
@@ -87,7 +87,7 @@ fn defaults() -> Settings {
     Config::default().census().sampling
 }
 
-/// Walks of the process 0.
+/// The walks of node 0.
 struct Walks(OverlayGroup<Ends>);
 
 /// The ends of the walks that were not used yet; `None` for a walk that failed.
@@ -174,7 +174,7 @@ mod tests {
     use super::super::overlay::SOUND;
     use super::*;
 
-    /// In small groups, where few processes are left that were not drawn yet. The interval contains
+    /// In small clusters, where few nodes are left that were not drawn yet. The interval contains
     /// the size with a probability of 0.9 or more. Fewer than 240 hits in 300 runs are more than
     /// five deviations off: a false alarm has a probability below 1e-6. The seeds are fixed.
     #[test]
@@ -188,7 +188,7 @@ mod tests {
         }
     }
 
-    /// A18 on a smaller group: the mean of 300 estimates has a deviation below 0.02.
+    /// A18 on a smaller cluster: the mean of 300 estimates has a deviation below 0.02.
     #[test]
     fn the_estimate_is_unbiased_and_the_simple_one_is_not() {
         let sampler = Sampler::Ideal;
@@ -209,7 +209,7 @@ mod tests {
         assert_eq!((outcome.get("low"), outcome.get("high")), (Some(1.0), Some(1.0)));
     }
 
-    /// In a small group, walks are far from uniform samples. The estimate has the right order all
+    /// In a small cluster, walks are far from uniform samples. The estimate has the right order all
     /// the same.
     #[test]
     fn walks_give_an_estimate_too() {

@@ -19,7 +19,7 @@ use quest::{MOST_SERVERS, Quest};
 
 pub use planned::{PlannedFlood, Unplanned};
 
-/// One machine of a group searches for an item that a share of the others has. Views do not change
+/// One node of a cluster searches for an item that a share of the others has. Views do not change
 /// meanwhile.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Searches {
@@ -27,23 +27,22 @@ pub struct Searches {
     mode: Mode,
 }
 
-/// The group that is searched.
+/// The cluster that is searched, and how the item is replicated in it.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Surroundings {
-    /// The number of machines, at least 3.
+    /// The number of nodes, at least 3.
     pub nodes: u32,
-    /// The number of neighbours of each machine, at least 1; all others in a smaller group.
+    /// The number of neighbours of each node, at least 1; all others in a smaller cluster.
     pub view: u32,
-    /// The kind of views.
+    /// The topology of the views.
     pub known: Known,
-    /// The share of all machines that has the item, from 0 to 1. The searching machine does not
-    /// have it.
+    /// The share of all nodes that has the item, from 0 to 1. The searching node does not have it.
     pub replicated: f64,
     /// The probability that a message is lost. Losses are independent.
     pub loss: Bias,
 }
 
-/// The kind of views.
+/// The topology of the views in a search experiment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Known {
     /// A random regular graph, with mutual links.
@@ -54,7 +53,7 @@ pub enum Known {
     Shuffled,
 }
 
-/// Why a group cannot be searched.
+/// Why a cluster cannot be searched.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Unsearchable {
     /// `nodes * view` is odd, so there is no regular graph.
@@ -87,12 +86,12 @@ impl Surroundings {
         if holders > MOST_SERVERS { Err(Unsearchable::Holders(holders)) } else { Ok(()) }
     }
 
-    /// The number of neighbours of each machine.
+    /// The number of neighbours of each node.
     fn view(&self) -> u32 {
         self.view.min(self.nodes - 1)
     }
 
-    /// The number of machines that have the item.
+    /// The number of nodes that have the item.
     fn holders(&self) -> u32 {
         recall::holders(self.nodes, self.replicated)
     }
@@ -120,7 +119,7 @@ impl Surroundings {
         }
     }
 
-    /// Runs one search, by the first machine.
+    /// Runs one search, by the first node.
     fn search(&self, mode: Mode, seed: u64) -> Quest {
         let mut random = seeded(seed);
         let views = self.views(&mut random);
@@ -129,7 +128,7 @@ impl Surroundings {
         Quest::carried_out(&views, &holders, mode, self.loss, random.0.next_u64())
     }
 
-    /// The share of the machines with the item that were found; `None` if no machine has it.
+    /// The share of the nodes with the item that were found; `None` if no node has it.
     fn recall(&self, quest: &Quest) -> Option<f64> {
         share(quest.servers.into(), self.holders().into())
     }
@@ -139,7 +138,7 @@ impl Searches {
     /// Searches in this mode.
     ///
     /// # Errors
-    /// When there is no such group, or too many machines have the item.
+    /// When there is no such cluster, or too many nodes have the item.
     pub fn new(among: Surroundings, mode: Mode) -> Result<Self, Unsearchable> {
         among.check()?;
         Ok(Self { among, mode })

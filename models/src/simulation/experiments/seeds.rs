@@ -31,7 +31,7 @@ fn mix(mut bits: u64) -> u64 {
     bits ^ (bits >> 31)
 }
 
-/// FNV-1a, which gives the same values on every machine.
+/// FNV-1a, which gives the same values on every platform.
 fn hash(text: &str) -> u64 {
     let take = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
     mix(text.bytes().fold(0xcbf2_9ce4_8422_2325, take))

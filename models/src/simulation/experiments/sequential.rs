@@ -1,4 +1,4 @@
-//! Cycles of sequential exchanges: the exchange of one machine ends before that of the next one
+//! Cycles of sequential exchanges: the exchange of one node ends before that of the next one
 //! begins. Much of what is published on overlays was measured with cycle-driven simulators, which
 //! work like this.
 
@@ -7,41 +7,42 @@ use rumormill_core::{Bias, Neighborhood, Node, Protocol, Randomness};
 use super::views::shuffle;
 use crate::simulate::{Clock, Graph, Setting, Simulation, Source, part, seeded, source};
 
-/// Machines that take turns; number `i` is the peer `i`. No message is lost, except to machines
-/// that have stopped.
+/// Nodes that take turns; number `i` is the peer `i`. No message is lost, except to nodes that have
+/// stopped.
 pub struct Sequential<X: Protocol<u32>> {
     simulation: Simulation<X>,
-    /// The source of the order of turns, and of the machines that stop.
+    /// The random numbers for the order of turns, and for the nodes that stop.
     order: Source,
 }
 
 impl<X: Protocol<u32>> Sequential<X> {
-    /// Starts the machines one after the other.
+    /// Starts the nodes one after the other.
     ///
     /// # Panics
-    /// Unless machine `i` is the peer `i`.
+    /// Unless node `i` is the peer `i`.
     #[must_use]
     pub fn new(nodes: Vec<Node<u32, X>>, seed: u64) -> Self {
-        // The simulation uses the first source for the draws of the machines.
+        // The simulation uses the first source for the draws of the nodes.
         let seeds = &mut seeded(seed);
         let [_, order] = [(); 2].map(|()| source(seeds));
         let setting = Setting::new(nodes, Clock::Lockstep, 1, 0);
-        let mut simulation = Simulation::new(setting, seed, &mut ()).expect("a group in its order");
+        let mut simulation =
+            Simulation::new(setting, seed, &mut ()).expect("nodes numbered from 0");
         simulation.finish(&mut ());
         Self { simulation, order }
     }
 
-    /// All living machines take a turn, in a random order.
+    /// All live nodes take a turn, in a random order.
     pub fn cycle(&mut self) {
         self.order().into_iter().for_each(|node| self.turn(node));
     }
 
-    /// The timers of the machine fire, and all messages that follow from it arrive.
+    /// The timers of the node fire, and all messages that follow from it arrive.
     pub fn turn(&mut self, node: u32) {
         self.simulation.turn(node, &mut ());
     }
 
-    /// The numbers of all machines in a random order.
+    /// The numbers of all nodes in a random order.
     pub fn order(&mut self) -> Vec<u32> {
         let mut order: Vec<u32> = (0..self.simulation.group().born()).collect();
         shuffle(&mut order, &mut self.order);
@@ -53,17 +54,17 @@ impl<X: Protocol<u32>> Sequential<X> {
         if many > 1 { self.order.below(many) } else { 0 }
     }
 
-    /// Replaces the view of its owner, if that machine is alive.
+    /// Replaces the view of the node that `view` belongs to, if it is alive.
     pub fn see(&mut self, view: Neighborhood<u32>) {
         self.simulation.see(view);
     }
 
-    /// The living machines.
+    /// The live nodes.
     pub fn nodes(&self) -> impl Iterator<Item = &Node<u32, X>> + Clone {
         self.simulation.group().nodes()
     }
 
-    /// Stops a share of the living machines without a message, rounded down to a whole number.
+    /// Stops a share of the live nodes without a message, rounded down to a whole number.
     pub fn crash(&mut self, share: Bias) {
         let many = part(share, self.simulation.group().alive());
         let mut order = self.order();
@@ -73,7 +74,7 @@ impl<X: Protocol<u32>> Sequential<X> {
         }
     }
 
-    /// The graph of the views of all living machines.
+    /// The graph of the views of all live nodes.
     #[must_use]
     pub fn graph(&self) -> Graph {
         Graph::of(self.simulation.group())

@@ -3,7 +3,7 @@
 use super::{Measure, Outcome, Tally};
 use crate::simulate::{Graph, Shape};
 
-/// The number of machines from which shortest paths are measured.
+/// The number of nodes from which shortest paths are measured.
 const STARTS: u32 = 50;
 
 /// The measures.
@@ -21,7 +21,7 @@ pub(super) fn measures() -> Vec<Measure> {
         Measure::figure("within-2", "share", "the same ± 2"),
         Measure::figure("clustering", "", "the clustering coefficient of the undirected graph"),
         Measure::figure("path", "hops", "the mean shortest path in the undirected graph"),
-        Measure::figure("parts", "parts", "that are not connected with each other"),
+        Measure::figure("parts", "parts", "connected components"),
         Measure::histogram("in-degrees", "views", "that contain a node"),
     ]
 }

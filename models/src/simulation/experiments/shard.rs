@@ -1,4 +1,4 @@
-//! Parts of a sweep, for machines that do not communicate.
+//! Shards of a sweep, for independent hosts.
 
 use std::fmt;
 use std::str::FromStr;
@@ -60,7 +60,7 @@ impl Shard {
         jobs.saturating_sub(self.number - 1).div_ceil(self.of)
     }
 
-    /// The job at this place in the list of [`jobs`](Self::jobs).
+    /// The job with this index in [`jobs`](Self::jobs).
     pub(super) fn job(self, place: u64) -> u64 {
         self.number - 1 + place * self.of
     }

@@ -10,10 +10,10 @@ use crate::simulate::{
     Clock, Fate, Moment, Network, Observer, PER_TICK, Partition, Setting, Sides, Simulation,
 };
 
-/// One process sends many messages at once. Another one is cut off for some periods meanwhile.
+/// One node sends many messages at once. Another one is cut off for some periods meanwhile.
 #[derive(Clone, Copy, Debug)]
 pub struct Streams {
-    /// The number of processes, at least 2.
+    /// The number of nodes, at least 2.
     pub nodes: u32,
     /// The number of messages.
     pub messages: u32,
@@ -21,9 +21,9 @@ pub struct Streams {
     pub length: u32,
     /// The network; a period is [`OVERLAY_PERIOD`](super::OVERLAY_PERIOD).
     pub network: Network,
-    /// The number of periods for which the last process is cut off.
+    /// The number of periods for which the last node is cut off.
     pub pause: u32,
-    /// The greatest number of periods of a run.
+    /// The maximum number of periods of a run.
     pub limit: u32,
 }
 
@@ -59,21 +59,21 @@ impl Streams {
             let sides = Sides::Lists(vec![vec![self.nodes - 1]]);
             setting.faults.partitions = vec![Partition { from: 0, until, sides }];
         }
-        Simulation::new(setting, seed, cost).expect("a group in its order")
+        Simulation::new(setting, seed, cost).expect("nodes numbered from 0")
     }
 }
 
 impl Experiment for Streams {
     fn measures(&self) -> Vec<Measure> {
         vec![
-            Measure::event("all", "every process receives every message"),
-            Measure::figure("time", "periods", "until the last process has every message"),
+            Measure::event("all", "every node receives every message"),
+            Measure::figure("time", "periods", "until the last node has every message"),
             Measure::figure(
                 "messages",
                 "messages",
-                "sent between processes, for each part and receiver",
+                "sent between nodes, for each segment and receiver",
             ),
-            Measure::figure("bytes", "bytes", "sent between processes, for each byte and receiver"),
+            Measure::figure("bytes", "bytes", "sent between nodes, for each byte and receiver"),
             Measure::figure("missed", "share", "messages that a receiver reports as missed"),
         ]
     }

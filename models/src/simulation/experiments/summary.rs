@@ -1,14 +1,14 @@
-//! The summary of many values.
+//! Summary statistics.
 
 use serde::{Deserialize, Serialize};
 
 use super::interval::{is_nearly_normal, normal, of_shares, wilson};
 use super::{Kind, Measure, Tally};
 
-/// The fewest runs from which a figure gets an interval. Our choice, and the usual one.
+/// The minimum number of runs for a confidence interval, by the usual rule of thumb.
 const ENOUGH: u64 = 30;
 
-/// A summary of values.
+/// Summary statistics: mean, confidence interval and quantiles.
 #[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Summary {
     /// The number of values.
@@ -21,15 +21,15 @@ pub struct Summary {
     /// The ends of the 95 % interval for the true mean ([`LEVEL`](super::LEVEL)). Figures have one
     /// from 30 values on.
     pub interval: Option<(f64, f64)>,
-    /// The least value.
+    /// The minimum.
     pub least: f64,
-    /// 5 % of the values are no greater.
+    /// The 5th percentile.
     pub low: f64,
-    /// Half of the values are no greater.
+    /// The median.
     pub median: f64,
-    /// 95 % of the values are no greater.
+    /// The 95th percentile.
     pub high: f64,
-    /// The greatest value.
+    /// The maximum.
     pub greatest: f64,
 }
 
@@ -60,11 +60,11 @@ impl Summary {
     }
 }
 
-/// A summary whose interval suits the measure, or is marked.
+/// A summary whose confidence interval suits the measure, or is flagged as unreliable.
 #[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
 pub struct CheckedSummary {
     /// The summary. A figure with the unit `share` has an interval that is valid for all
-    /// distributions between 0 and 1. That takes too long for each place of a curve.
+    /// distributions between 0 and 1. That would take too long for each point of a curve.
     #[serde(flatten)]
     pub summary: Summary,
     /// Whether the interval may miss the true mean more often than in 1 of 20 sweeps: the values

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::{At, Experiment, Grid, Header, Measure, Outcome, Point, Record, Results, Seeds, Shard};
 
-/// An experiment at the points of a grid.
+/// A parameter sweep: an experiment at each point of a grid.
 pub struct Sweep {
     header: Header,
     points: Vec<(Point, Box<dyn Experiment>)>,

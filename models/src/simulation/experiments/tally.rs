@@ -1,12 +1,12 @@
-//! Values, counted.
+//! Frequency tables of values.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// The number of times that each value occurred. All statistics are computed from it, so they do
-/// not depend on the order in which values were added, nor on the machine that did so.
+/// A frequency table: the number of times that each value occurred. All statistics are computed
+/// from it, so they depend neither on the order in which values were added, nor on the host.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[serde(into = "Vec<(f64, u64)>", try_from = "Vec<(f64, u64)>")]
 pub struct Tally {
@@ -58,7 +58,7 @@ impl Tally {
         self.counts.iter().map(|(value, &times)| (value.0, times))
     }
 
-    /// The least and the greatest value; `None` for an empty tally.
+    /// The minimum and the maximum; `None` for an empty tally.
     #[must_use]
     pub fn ends(&self) -> Option<(f64, f64)> {
         let (first, last) = (self.counts.first_key_value()?, self.counts.last_key_value()?);
@@ -109,11 +109,9 @@ impl From<Tally> for Vec<(f64, u64)> {
     }
 }
 
-/// The error for a list that is no tally.
+/// The error for a list that is not a valid tally.
 #[derive(Clone, Copy, PartialEq, Debug, thiserror::Error)]
-#[error(
-    "the values of a tally must ascend, and each must occur at least once; {0} is out of place"
-)]
+#[error("the values of a tally must ascend, and each must occur at least once; {0} does not")]
 pub struct NotATally(f64);
 
 impl TryFrom<Vec<(f64, u64)>> for Tally {

@@ -1,22 +1,22 @@
 //! Random tours (Massoulié, Le Merrer, Kermarrec, Ganesh 2006): a walk adds up the inverse degrees
-//! of the processes on its way until it returns to its origin. The sum gives an unbiased estimate
-//! of the group's size.
+//! of the nodes on its way until it returns to its origin. The sum gives an unbiased estimate of
+//! the cluster's size.
 //!
-//! No machine here uses this method, and the experiment shows why: the length of a single tour
-//! grows with the size of the group, and its error is as large as the size itself.
+//! No protocol here uses this method, and the experiment shows why: the length of a single tour
+//! grows with the size of the cluster, and its error is as large as the size itself.
 
 use rumormill_core::Randomness;
 
 use super::{Experiment, Measure, Outcome};
 use crate::simulate::{Source, seeded};
 
-/// A tour on a random graph. It begins at a process with one link more than the mean; without such
-/// a process, the run has no result.
+/// A tour on a random graph. It begins at a node with one link more than the mean; without such a
+/// node, the run has no result.
 #[derive(Clone, Copy, Debug)]
 pub struct Tours {
-    /// The number of processes, at least 2.
+    /// The number of nodes, at least 2.
     pub nodes: u32,
-    /// The number of links of a process on average, at least 2.
+    /// The number of links of a node on average, at least 2.
     pub links: u32,
 }
 
@@ -88,7 +88,7 @@ impl Experiment for Tours {
 mod tests {
     use super::*;
 
-    /// The known figures A19 on a smaller group. The mean of 1000 tours has a deviation of 0.035;
+    /// The known figures A19 on a smaller cluster. The mean of 1000 tours has a deviation of 0.035;
     /// the seeds are fixed.
     #[test]
     fn a_tour_is_unbiased_and_its_length_and_error_grow_with_the_group() {

@@ -1,18 +1,18 @@
-//! Views for the machines of a large group.
+//! Views for the nodes of a large cluster.
 
 use rumormill_core::{Neighborhood, Randomness};
 
 use crate::simulate::{Source, unit};
 
-/// The views of the machines of a group.
+/// The views of the nodes of a cluster.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum Views {
-    /// All other machines, always. The memory grows with the square of the number of machines.
+    /// All other nodes, always. The memory grows with the square of the number of nodes.
     Everybody,
     /// This number of others, at most [`MAX_FANOUT`](rumormill_core::MAX_FANOUT), drawn uniformly
     /// at the start and in each period: an ideal peer sampling. A uniform subset of such a view is
-    /// a uniform subset of all others. So the targets of a machine are distributed as with a
-    /// complete view.
+    /// a uniform subset of all others. So the targets of a node are distributed as with a complete
+    /// view.
     Fresh(u32),
     /// Each of the others independently with the same probability, this many on average; drawn
     /// again in each period.
@@ -20,7 +20,7 @@ pub enum Views {
 }
 
 impl Views {
-    /// Draws a view for machine `me` of `nodes`.
+    /// Draws a view for `me` in a cluster of size `nodes`.
     pub(super) fn draw(self, me: u32, nodes: u32, random: &mut Source) -> Neighborhood<u32> {
         let others = nodes - 1;
         let places = match self {
@@ -43,14 +43,14 @@ pub(super) fn knowing(me: u32, room: u32, peers: &[u32]) -> Neighborhood<u32> {
     view
 }
 
-/// Draws `many` different machines of `nodes` uniformly, without `me`.
+/// Draws `many` distinct peers from `0..nodes` uniformly, without `me`.
 pub(super) fn others(me: u32, many: u32, nodes: u32, random: &mut impl Randomness) -> Vec<u32> {
     let places = subset(many.min(nodes - 1), nodes - 1, random);
     places.into_iter().map(|place| if place < me { place } else { place + 1 }).collect()
 }
 
 /// Draws `many` different numbers of `0..of` uniformly, by Floyd's algorithm. The subsets that a
-/// machine draws are limited; these are not.
+/// node draws are limited; these are not.
 pub(super) fn subset(many: u32, of: u32, random: &mut impl Randomness) -> Vec<u32> {
     let mut chosen = Vec::with_capacity(many as usize);
     for last in of - many..of {
@@ -60,7 +60,7 @@ pub(super) fn subset(many: u32, of: u32, random: &mut impl Randomness) -> Vec<u3
     chosen
 }
 
-/// Puts a list into a uniformly random order.
+/// Shuffles a list uniformly (Fisher-Yates).
 pub(super) fn shuffle(list: &mut [u32], random: &mut impl Randomness) {
     for place in (1..list.len()).rev() {
         list.swap(place, random.below(place as u32 + 1) as usize);
@@ -96,8 +96,7 @@ mod tests {
 
     const NODES: u32 = 11;
 
-    /// Draws views for machine 3. Counts the views that contain each machine, and the views of each
-    /// size.
+    /// Draws views for node 3. Counts the views that contain each node, and the views of each size.
     fn drawn(views: Views, draws: u32) -> ([u32; NODES as usize], [u32; NODES as usize]) {
         let mut random = seeded(1);
         let (mut known, mut sizes) = ([0; NODES as usize], [0; NODES as usize]);

@@ -1,5 +1,4 @@
-//! Random nodes by random walks: where walks end on the views of an overlay, and how far the ends
-//! are from uniform.
+//! Peer sampling by random walks: where walks end on an overlay, and how far that is from uniform.
 
 mod census;
 mod frozen;
@@ -18,7 +17,7 @@ use frozen::Walkers;
 /// fixed views, and measured while views go on changing.
 #[derive(Clone, Copy, Debug)]
 pub struct Walks {
-    /// The number of processes, at least 2.
+    /// The number of nodes, at least 2.
     pub nodes: u32,
     /// The capacity of a view, at least 1.
     pub view: u32,
@@ -30,14 +29,14 @@ pub struct Walks {
     pub mode: Mode,
     /// The number of periods in which views are shuffled before.
     pub periods: u32,
-    /// The number of walks that each process begins in a period.
+    /// The number of walks that each node begins in a period.
     pub walks: u32,
 }
 
 /// The number of periods with walks.
 const WALKING: u32 = 10;
 
-/// The number of processes for which the walks of a single origin are computed.
+/// The number of nodes for which the walks of a single origin are computed.
 const ORIGINS: u32 = 50;
 
 impl Walks {

@@ -1,4 +1,4 @@
-//! The scales of axes, and their marks.
+//! The scales of axes, and their ticks.
 
 /// The scale of an axis.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -16,11 +16,11 @@ pub(super) struct Ruler {
     from: f64,
     to: f64,
     places: (f64, f64),
-    /// The values with a mark, and their texts.
+    /// The tick values and their labels.
     ticks: Vec<(f64, String)>,
 }
 
-/// The approximate number of marks of an axis.
+/// The approximate number of ticks of an axis.
 const MARKS: f64 = 6.0;
 
 impl Ruler {
@@ -37,7 +37,7 @@ impl Ruler {
             Some(ends.map_or((value, value), |(from, to)| (from.min(value), to.max(value))))
         });
         let (from, to) = ends.unwrap_or((1.0, 2.0));
-        // No marks between whole numbers.
+        // No ticks between integers.
         let are_whole = to > from && values.iter().all(|value| value.fract() == 0.0);
         match scale {
             Scale::Linear => Self::linear(from, to, if are_whole { 1.0 } else { 0.0 }, places),
@@ -48,7 +48,7 @@ impl Ruler {
     fn linear(from: f64, to: f64, least_step: f64, places: (f64, f64)) -> Self {
         let (from, to) = if to > from { (from, to) } else { (from - 0.5, to + 0.5) };
         let step = round_step((to - from) / MARKS).max(least_step);
-        // Rounding errors must not add a mark.
+        // Rounding errors must not add a tick.
         let (first, last) = ((from / step + 1e-9).floor() as i64, (to / step - 1e-9).ceil() as i64);
         let digits = (-libm::log10(step) - 1e-9).ceil().max(0.0) as usize;
         let ticks = (first..=last).map(|number| {
@@ -89,7 +89,7 @@ impl Ruler {
         share.is_finite().then(|| (place * 10.0).round() / 10.0)
     }
 
-    /// The coordinates of the marks, and their texts.
+    /// The coordinates of the ticks, and their labels.
     pub(super) fn marks(&self) -> impl Iterator<Item = (f64, &str)> {
         self.ticks.iter().filter_map(|(value, text)| Some((self.place(*value)?, &text[..])))
     }

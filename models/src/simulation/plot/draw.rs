@@ -1,4 +1,4 @@
-//! A plot, drawn.
+//! Renders a plot as SVG.
 
 use std::fmt::Write as _;
 
@@ -25,7 +25,7 @@ const LINE: f64 = 20.0;
 struct Style {
     colour: &'static str,
     dashes: &'static str,
-    /// A mark around the place `0 0`.
+    /// A marker around the origin.
     mark: &'static str,
 }
 
@@ -165,7 +165,7 @@ impl Drawing {
         self.svg.push('\n');
     }
 
-    /// Thin lines at the marks, behind all else.
+    /// Grid lines at the ticks, behind all else.
     fn grid(&mut self) {
         let (right, bottom) = (LEFT + WIDTH, TOP + HEIGHT);
         for (x, _) in self.x.marks() {
@@ -177,7 +177,7 @@ impl Drawing {
         self.svg.push('\n');
     }
 
-    /// The frame, the marks with their numbers, and the labels of the axes.
+    /// The frame, the ticks with their numbers, and the labels of the axes.
     fn frame(&mut self, x_axis: &Axis, y_axis: &Axis) {
         let bottom = TOP + HEIGHT;
         let _ = write!(

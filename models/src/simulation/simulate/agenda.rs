@@ -1,4 +1,4 @@
-//! The queue of events, sorted by time.
+//! The event queue, ordered by time.
 
 use std::{array, mem};
 
@@ -177,7 +177,7 @@ mod tests {
     use proptest::collection::vec;
     use proptest::prelude::*;
 
-    /// An operation on an agenda.
+    /// An operation on the queue.
     #[derive(Clone, Copy, Debug)]
     enum Act {
         /// Add an entry this long after the current time.

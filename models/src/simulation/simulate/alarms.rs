@@ -1,4 +1,4 @@
-//! The armed timers of one machine.
+//! The armed timers of one node.
 
 /// An armed timer, with a mark that identifies its deadline or its cycle.
 #[derive(Clone, Copy, Debug)]

@@ -1,4 +1,4 @@
-//! Random numbers outside the machines. The same seed gives the same numbers on every platform.
+//! The simulator's own random numbers. The same seed gives the same numbers on every platform.
 //!
 //! Decisions use integers. Distributions that need a logarithm use that of `libm`, since those of
 //! platforms differ in the last digit.

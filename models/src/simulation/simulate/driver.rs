@@ -1,4 +1,4 @@
-//! Handles the effects of the machines, as the driver on sockets does.
+//! Handles the effects of the nodes, as the driver on sockets does.
 
 use std::cmp::Ordering;
 
@@ -14,20 +14,20 @@ use super::partitions::Partitions;
 use super::shelf::Shelf;
 use super::{Clock, Fate, Fault, Group, Latency, Moment, Network, Observer, PER_TICK, Tally};
 
-/// The time, messages under way and scheduled events.
+/// The time, messages in flight and scheduled events.
 #[derive(Debug)]
 pub(crate) struct Driver<X: Protocol<u32>> {
     clock: Clock,
     pub(crate) now: u64,
     /// The number of the cycle in lockstep; it wraps around.
     pub(crate) cycle: u32,
-    /// Whether the current step is the start of a machine.
+    /// Whether the current step is the start of a node.
     pub(crate) starting: bool,
     pub(crate) agenda: Agenda<Due>,
     /// In lockstep, the messages of the next wave.
     pub(crate) wave: Vec<Flight>,
     pub(crate) letters: Letters<X::Message>,
-    /// The timers of the agenda; `None` if the timer was disarmed or armed again since.
+    /// The timers in the event queue; `None` if the timer was disarmed or armed again since.
     deadlines: Shelf<Option<X::Timer>>,
     latency: Latency,
     latencies: Source,
@@ -38,7 +38,7 @@ pub(crate) struct Driver<X: Protocol<u32>> {
     pub(crate) tally: Tally,
 }
 
-/// An event of the agenda.
+/// An entry of the event queue.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Due {
     Message { to: u32, letter: u32 },
@@ -46,14 +46,14 @@ pub(crate) enum Due {
     Incident(Incident),
 }
 
-/// A message under way in lockstep.
+/// A message in flight in lockstep.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Flight {
     pub(crate) to: u32,
     pub(crate) letter: u32,
 }
 
-/// Sorts by destination, then by letter. It is compiled once for all protocols.
+/// Sorts by destination, then by message and sender. It is compiled once for all protocols.
 fn put_in_order(wave: &mut [Flight], letters: &dyn Fn(u32, u32) -> Ordering) {
     wave.sort_unstable_by_key(|flight| flight.to);
     for to_one in wave.chunk_by_mut(|one, next| one.to == next.to) {
@@ -109,7 +109,7 @@ impl<X: Protocol<u32>> Driver<X> {
         self.deadlines.take(deadline).flatten()
     }
 
-    /// Disarms the timers of a machine that has stopped.
+    /// Disarms the timers of a node that has stopped.
     pub(crate) fn forget(&mut self, alarms: &Alarms<X::Timer>) {
         if self.clock == Clock::Unsynchronised {
             alarms.marks().for_each(|deadline| self.void(deadline));

@@ -8,38 +8,38 @@ use super::Refused;
 /// tick. In lockstep, a fault within a cycle happens at the beginning of the next one.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Faults {
-    /// Machines that stop without a message.
+    /// Nodes that crash.
     pub crashes: Vec<Crash>,
-    /// Machines that stop and start continuously.
+    /// Nodes that stop and start continuously.
     pub churn: Vec<Churn>,
     /// Times in which the network is partitioned.
     pub partitions: Vec<Partition>,
 }
 
-/// Some machines stop without a message.
+/// A crash of some nodes, which stop without notice.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Crash {
     /// The time.
     pub at: u64,
-    /// The machines that stop.
+    /// The nodes that stop.
     pub who: Victims,
-    /// The time after which a newcomer starts for each machine that stops. A restarted machine is a
-    /// new peer.
+    /// The delay after which a new node starts for each one that crashed. A restarted node is a new
+    /// peer.
     pub restart_after: Option<u64>,
 }
 
-/// The machines that stop.
+/// The nodes that crash.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Victims {
-    /// These machines, if they are alive then.
+    /// These nodes, if they are alive then.
     These(Vec<u32>),
-    /// A random share of the living machines, rounded down to a whole number.
+    /// A random share of the live nodes, rounded down to a whole number.
     Share(Bias),
 }
 
-/// Machines stop without a message, and newcomers start, continuously. At the beginning of each
-/// period, the machines that stop in it and all times are drawn. So a newcomer does not stop in the
-/// period of its start.
+/// Churn: nodes crash and new ones start, continuously. At the beginning of each period, the nodes
+/// that crash in it and all times are drawn. So a new node does not crash in the period of its
+/// start.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Churn {
     /// The time at which it begins.
@@ -48,15 +48,15 @@ pub struct Churn {
     pub until: u64,
     /// The length of a period.
     pub period: u64,
-    /// The probability that a machine stops in a period.
+    /// The probability that a node stops in a period.
     pub stops: Bias,
-    /// The probability, for each living machine, that a newcomer starts in a period. If it equals
-    /// `stops`, the group keeps its size on average.
+    /// The probability, for each live node, that a new node starts in a period. If it equals
+    /// `stops`, the cluster keeps its size on average.
     pub starts: Bias,
 }
 
-/// For some time, messages from one side to another are lost when they are sent. Messages that are
-/// under way at the beginning still arrive.
+/// A network partition: for some time, messages between the sides are dropped when they are sent.
+/// Messages that are in flight at its beginning still arrive.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Partition {
     /// The time at which it begins.
@@ -70,9 +70,9 @@ pub struct Partition {
 /// The sides of a partition.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Sides {
-    /// Each list is a side. All other machines, newcomers included, are one more side.
+    /// Each list is a side. All other nodes, including those that start later, are one more side.
     Lists(Vec<Vec<u32>>),
-    /// This number of sides, at least two. For each machine, one of them is drawn uniformly.
+    /// This number of sides, at least two. For each node, one of them is drawn uniformly.
     Drawn(u16),
 }
 
@@ -81,15 +81,15 @@ pub enum Sides {
 pub enum Fault {
     /// The network loses messages.
     Loss,
-    /// The crash at this place in the list stops machines.
+    /// The crash with this index stops nodes.
     Crash(u32),
-    /// Newcomers start after the crash at this place in the list.
+    /// New nodes start after the crash with this index.
     Restart(u32),
-    /// The churn at this place in the list stops machines.
+    /// The churn with this index stops nodes.
     ChurnStop(u32),
-    /// The churn at this place in the list starts newcomers.
+    /// The churn with this index starts new nodes.
     ChurnStart(u32),
-    /// The partition at this place in the list loses messages.
+    /// The partition with this index drops messages.
     Partition(u32),
 }
 
@@ -100,12 +100,12 @@ pub(crate) enum Incident {
     Separation(u32),
     Healing(u32),
     ChurnPeriod(u32),
-    /// This machine stops because of the churn at that place in the list.
+    /// This node stops because of the churn with that index.
     Stop {
         churn: u32,
         node: u32,
     },
-    /// A newcomer starts because of this fault.
+    /// A new node starts because of this fault.
     Start(Fault),
 }
 

@@ -1,8 +1,8 @@
 //! The graph of all views, and its measures.
 //!
-//! Pure functions of a snapshot. The processes of a graph are numbered from 0 without gaps. An
-//! arrow leads from each process to each peer in its view. For measures that ignore the direction,
-//! use the [undirected](Graph::undirected) graph.
+//! Pure functions of a snapshot. The nodes of a graph are numbered from 0 without gaps. An edge
+//! leads from each node to each peer in its view. For measures that ignore the direction, use the
+//! [undirected](Graph::undirected) graph.
 
 mod clustering;
 mod components;
@@ -15,7 +15,7 @@ use crate::arrows::Arrows;
 
 pub use paths::Paths;
 
-/// A snapshot of all views. It holds fewer than 2^32 arrows.
+/// The overlay graph: a snapshot of all views. It holds fewer than 2^32 edges.
 #[derive(Clone)]
 pub struct Graph {
     arrows: Arrows,
@@ -23,7 +23,7 @@ pub struct Graph {
 }
 
 impl Graph {
-    /// The views of the living machines.
+    /// The views of the live nodes.
     #[must_use]
     pub fn of<X: Protocol<u32>>(group: &Group<X>) -> Self {
         Self::of_nodes(group.nodes(), group.born())
@@ -50,8 +50,8 @@ impl Graph {
         Self { arrows, dead }
     }
 
-    /// The graph in which process `i` has arrows to the processes in list `i`. Targets without a
-    /// list are left out.
+    /// The graph in which node `i` has edges to the nodes in list `i`. Targets without a list are
+    /// left out.
     #[must_use]
     pub fn from_lists(lists: &[Vec<u32>]) -> Self {
         let mut arrows = Arrows::default();
@@ -61,7 +61,7 @@ impl Graph {
         Self { arrows, dead: 0 }
     }
 
-    /// The graph without the processes whose entry is true. The others keep their order.
+    /// The graph without the nodes whose entry is true. The others keep their order.
     #[must_use]
     pub fn without(&self, goes: &[bool]) -> Self {
         let goes = |at: u32| goes.get(at as usize).copied().unwrap_or(false);
@@ -78,31 +78,31 @@ impl Graph {
         Self { arrows, dead }
     }
 
-    /// The number of processes.
+    /// The number of nodes.
     #[must_use]
     pub fn size(&self) -> u32 {
         self.arrows.len() as u32
     }
 
-    /// The targets of the arrows of a process.
+    /// The out-neighbours of a node.
     #[must_use]
     pub fn targets(&self, from: u32) -> &[u32] {
         self.arrows.of(from)
     }
 
-    /// The number of arrows among living processes.
+    /// The number of edges among live nodes.
     #[must_use]
     pub fn arrows(&self) -> u64 {
         self.arrows.lists().map(|list| list.len() as u64).sum()
     }
 
-    /// The number of arrows to processes that are not alive. They are not part of the graph.
+    /// The number of edges to nodes that are not alive. They are not part of the graph.
     #[must_use]
     pub fn dead_links(&self) -> u64 {
         self.dead
     }
 
-    /// The number of arrows that lead to each process.
+    /// The in-degree of each node.
     #[must_use]
     pub fn in_degrees(&self) -> Vec<u32> {
         let mut degrees = vec![0; self.arrows.len()];
@@ -123,7 +123,7 @@ impl Graph {
         self.arrows.lists().map(|list| list.len() as u32).collect()
     }
 
-    /// The graph with each arrow in both directions, without duplicates and loops. Targets are
+    /// The graph with each edge in both directions, without duplicates and loops. Targets are
     /// ascending.
     #[must_use]
     pub fn undirected(&self) -> Self {

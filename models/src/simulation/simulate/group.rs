@@ -1,17 +1,17 @@
-//! The machines of a simulation.
+//! The nodes of a simulation.
 
 use rumormill_core::{Node, Protocol};
 
 use super::alarms::Alarms;
 
-/// The machines of a simulation. Number `i` is the peer `i`. Numbers are given in the order of the
-/// starts, and never used again.
+/// The cluster of a simulation. Node `i` is the peer `i`. Nodes are numbered in the order of their
+/// starts, and numbers are never reused.
 #[derive(Debug)]
 pub struct Group<X: Protocol<u32>> {
     members: Vec<Option<Member<X>>>,
-    /// The living machines, in no particular order.
+    /// The live nodes, in no particular order.
     alive: Vec<u32>,
-    /// The place of each machine in `alive`.
+    /// The index of each node in `alive`.
     places: Vec<u32>,
 }
 
@@ -26,38 +26,38 @@ impl<X: Protocol<u32>> Group<X> {
         Self { members: Vec::new(), alive: Vec::new(), places: Vec::new() }
     }
 
-    /// The number of machines that have started so far. All peers are smaller.
+    /// The number of nodes that have started so far. All peers are smaller.
     #[must_use]
     pub fn born(&self) -> u32 {
         self.members.len() as u32
     }
 
-    /// The number of living machines.
+    /// The number of live nodes.
     #[must_use]
     pub fn alive(&self) -> u32 {
         self.alive.len() as u32
     }
 
-    /// The machine at a place from 0 to [`alive`](Self::alive) - 1, for drawing a living machine.
-    /// The order of the places has no meaning, and changes when a machine stops.
+    /// The live node with an index from 0 to [`alive`](Self::alive) - 1, for drawing one at random.
+    /// The order is arbitrary, and changes when a node stops.
     #[must_use]
     pub fn at(&self, place: u32) -> Option<u32> {
         self.alive.get(place as usize).copied()
     }
 
-    /// Whether this machine is alive.
+    /// Whether this node is alive.
     #[must_use]
     pub fn is_alive(&self, peer: u32) -> bool {
         self.node(peer).is_some()
     }
 
-    /// The machine, if it is alive.
+    /// The node, if it is alive.
     #[must_use]
     pub fn node(&self, peer: u32) -> Option<&Node<u32, X>> {
         self.members.get(peer as usize)?.as_ref().map(|member| &member.node)
     }
 
-    /// The living machines, in the order of their starts.
+    /// The live nodes, in the order of their starts.
     pub fn nodes(&self) -> impl Iterator<Item = &Node<u32, X>> + Clone {
         self.members.iter().flatten().map(|member| &member.node)
     }

@@ -40,13 +40,13 @@ impl<X: Protocol<u32>> Simulation<X> {
         }
     }
 
-    /// Draws a share of the living machines.
+    /// Draws a share of the live nodes.
     fn drawn(&mut self, share: Bias) -> Vec<u32> {
         let alive = self.group.nodes().map(|node| node.me()).collect();
         some_of(alive, part(share, self.group.alive()), &mut self.misfortune)
     }
 
-    /// Draws the machines that stop in the period that begins at `time`, the number that start, and
+    /// Draws the nodes that stop in the period that begins at `time`, the number that start, and
     /// the times.
     fn churn(&mut self, time: u64, number: u32) {
         let Churn { until, period, stops, starts, .. } = self.faults.churn[number as usize];
@@ -71,7 +71,7 @@ impl<X: Protocol<u32>> Simulation<X> {
         self.driver.agenda.enter(time, Due::Incident(incident));
     }
 
-    /// Stops a machine because of a fault. Returns whether it was alive.
+    /// Stops a node because of a fault. Returns whether it was alive.
     fn stop_by(&mut self, node: u32, fault: Fault, observer: &mut dyn Observer<X>) -> bool {
         let was_alive = self.stop(node, observer);
         if was_alive {

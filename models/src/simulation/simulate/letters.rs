@@ -1,4 +1,4 @@
-//! The messages under way. A message to several destinations is stored once.
+//! The messages in flight. A message to several destinations is stored once.
 
 use super::shelf::Shelf;
 
@@ -18,7 +18,7 @@ impl<M: Clone> Letters<M> {
         Self(Shelf::new())
     }
 
-    /// The number of the next letter.
+    /// The key of the next message.
     pub(crate) fn next(&self) -> u32 {
         self.0.next()
     }
@@ -28,7 +28,7 @@ impl<M: Clone> Letters<M> {
         self.0.put(Letter { from, message, copies });
     }
 
-    /// The message of a letter, and its sender.
+    /// The message with this key, and its sender.
     pub(crate) fn read(&self, letter: u32) -> (&M, u32) {
         let Letter { message, from, .. } = self.0.get(letter).expect(UNDER_WAY);
         (message, *from)
@@ -47,7 +47,7 @@ impl<M: Clone> Letters<M> {
     }
 }
 
-const UNDER_WAY: &str = "a letter is kept until its last copy has arrived";
+const UNDER_WAY: &str = "a message is kept until its last copy has arrived";
 
 #[cfg(test)]
 mod tests {

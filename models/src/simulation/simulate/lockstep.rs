@@ -1,10 +1,10 @@
 //! Cycles in lockstep.
 //!
-//! In the theory of rounds, all processes act on the state at the start of the round. But a machine
+//! In the theory of rounds, all nodes act on the state at the start of the round. But a node
 //! handles one message at a time, so its messages need an order. Here it is fixed: ascending by
-//! message, then by sender. So a round has no choices but the draws of the machines, as a Markov
-//! chain. (All orders are possible with the scheduler [`Rounds`](crate::world::Scheduler::Rounds)
-//! of the explorer.)
+//! message, then by sender. So a round depends only on the draws of the nodes, as in a Markov
+//! chain. (The model checker's scheduler [`Rounds`](crate::world::Scheduler::Rounds) allows all
+//! orders.)
 //!
 //! For one rumor this agrees exactly with the theory, since the messages of periodic gossip are
 //! ordered for it. A pull sorts before a push, and the exchange of an uninformed node before that
@@ -23,7 +23,7 @@ use super::{Observer, Simulation};
 pub(crate) type Losses<'a> = &'a mut dyn FnMut() -> bool;
 
 impl<X: Protocol<u32>> Simulation<X> {
-    /// One cycle of all machines. Messages that were sent before it, because of requests, arrive
+    /// One cycle of all nodes. Messages that were sent before it, because of requests, arrive
     /// first.
     pub(crate) fn cycle(&mut self, losses: Losses<'_>, observer: &mut dyn Observer<X>) {
         self.handle_until(self.driver.now, observer);
@@ -43,8 +43,8 @@ impl<X: Protocol<u32>> Simulation<X> {
         }
     }
 
-    /// Fires the timers of one machine. All messages that follow from a timer arrive before the
-    /// next one fires.
+    /// Fires the timers of one node. All messages that follow from a timer arrive before the next
+    /// one fires.
     pub(crate) fn turn(&mut self, node: u32, observer: &mut dyn Observer<X>) {
         self.driver.begin_cycle();
         while let Some(timer) = self.due(node) {
@@ -53,7 +53,7 @@ impl<X: Protocol<u32>> Simulation<X> {
         }
     }
 
-    /// Delivers messages in the order in which they were sent, until none is under way.
+    /// Delivers messages in the order in which they were sent, until none is in flight.
     pub(crate) fn finish(&mut self, observer: &mut dyn Observer<X>) {
         let mut arrived = 0;
         while let Some(&Flight { to, letter }) = self.driver.wave.get(arrived) {
@@ -64,12 +64,12 @@ impl<X: Protocol<u32>> Simulation<X> {
         self.driver.wave.clear();
     }
 
-    /// Whether no message is under way.
+    /// Whether no message is in flight.
     pub(crate) fn is_quiet(&self) -> bool {
         self.driver.wave.is_empty()
     }
 
-    /// Delivers the messages that are under way. Their answers are under way afterwards.
+    /// Delivers the messages that are in flight. Their answers are in flight afterwards.
     pub(crate) fn wave(&mut self, losses: Losses<'_>, observer: &mut dyn Observer<X>) {
         for (to, (message, from)) in self.driver.next_wave() {
             if losses() {

@@ -5,7 +5,7 @@ use rumormill_core::Bias;
 use super::chance::Source;
 use super::{Latency, Refused};
 
-/// The network between the machines.
+/// The network between the nodes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Network {
     /// The latency of messages. It has no effect in lockstep, where answers arrive within the
@@ -24,13 +24,13 @@ pub enum Loss {
     Bursty(Bursts),
 }
 
-/// Losses in bursts (E. Gilbert 1960, E. Elliott 1963): each process sends through a link that is
-/// good or bad. Before each message the link may change its state. The state determines the
-/// probability that the message is lost. So many copies of a message that are sent in one step can
-/// be lost together.
+/// Burst loss in the Gilbert-Elliott model (E. Gilbert 1960, E. Elliott 1963): each node sends
+/// through a link that is good or bad. Before each message the link may change its state. The state
+/// determines the probability that the message is lost. Thus several copies of a message that are
+/// sent in one step can be lost together.
 ///
 /// In the long run the link is bad for `turns_bad / (turns_bad + turns_good)` of the messages, and
-/// for `1 / turns_good` messages in a row. Our choice: one link for each sender, and all links are
+/// for `1 / turns_good` messages in a row. There is one link for each sender, and all links are
 /// good at the start.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Bursts {

@@ -4,19 +4,19 @@ use rumormill_core::Protocol;
 
 use super::Group;
 
-/// The time and the group at an event.
+/// The context of an observed event: the time and the state of the cluster.
 #[derive(Debug)]
 pub struct Moment<'a, X: Protocol<u32>> {
     /// The time, in thousandths of a tick. In lockstep all of a cycle happens at its end.
     pub time: u64,
-    /// The machines. For the effects of a step, the state after it.
+    /// The nodes. For the effects of a step, the state after it.
     pub group: &'a Group<X>,
 }
 
 /// The fate of a message to one destination.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Fate {
-    /// It is under way. It is handled if its destination is alive when it arrives.
+    /// It is in flight. It is handled if its destination is alive when it arrives.
     UnderWay,
     /// The network loses it.
     Lost,
@@ -28,22 +28,22 @@ pub enum Fate {
 ///
 /// Pairs and triples of observers are observers, too.
 pub trait Observer<X: Protocol<u32>> {
-    /// A message arrives. The machine handles it next.
+    /// A message arrives. The node handles it next.
     fn on_message(&mut self, at: &Moment<'_, X>, from: u32, to: u32, message: &X::Message) {
         let _ = (at, from, to, message);
     }
 
-    /// A timer fires. The machine handles it next.
+    /// A timer fires. The node handles it next.
     fn on_timer(&mut self, at: &Moment<'_, X>, node: u32, timer: X::Timer) {
         let _ = (at, node, timer);
     }
 
-    /// A machine gets a request. It handles it next.
+    /// A node gets a request. It handles it next.
     fn on_request(&mut self, at: &Moment<'_, X>, node: u32, request: &X::Request) {
         let _ = (at, node, request);
     }
 
-    /// A machine sends a message. Called once for each destination.
+    /// A node sends a message. Called once for each destination.
     fn on_send(
         &mut self,
         at: &Moment<'_, X>,
@@ -55,17 +55,17 @@ pub trait Observer<X: Protocol<u32>> {
         let _ = (at, from, to, message, fate);
     }
 
-    /// A machine gives a notice to its application.
+    /// A node gives a notice to its application.
     fn on_notice(&mut self, at: &Moment<'_, X>, node: u32, notice: &X::Notice) {
         let _ = (at, node, notice);
     }
 
-    /// A newcomer starts. The effects of its start follow.
+    /// A new node starts. The effects of its start follow.
     fn on_start(&mut self, at: &Moment<'_, X>, node: u32) {
         let _ = (at, node);
     }
 
-    /// A machine has stopped.
+    /// A node has stopped.
     fn on_stop(&mut self, at: &Moment<'_, X>, node: u32) {
         let _ = (at, node);
     }

@@ -3,7 +3,7 @@
 use super::chance::{Source, below};
 use super::faults::Sides;
 
-/// The active partitions, with the side of each machine.
+/// The active partitions, with the side of each node.
 #[derive(Debug)]
 pub(crate) struct Partitions {
     active: Vec<Active>,
@@ -13,9 +13,9 @@ pub(crate) struct Partitions {
 #[derive(Debug)]
 struct Active {
     number: u32,
-    /// Newcomers are at the end.
+    /// New nodes are at the end.
     sides: Vec<u16>,
-    /// The side of newcomers: one of this number of sides is drawn, or it is fixed.
+    /// The side of new nodes: one of this number of sides is drawn, or it is fixed.
     newcomers: Newcomers,
 }
 
@@ -30,7 +30,7 @@ impl Partitions {
         Self { active: Vec::new(), source }
     }
 
-    /// Begins a partition, in a group in which `born` machines have started.
+    /// Begins a partition, in a cluster in which `born` nodes have started.
     pub(crate) fn begin(&mut self, number: u32, sides: &Sides, born: u32) {
         let newcomers = match sides {
             Sides::Drawn(count) => Newcomers::Drawn(*count),
@@ -51,14 +51,14 @@ impl Partitions {
         self.active.retain(|active| active.number != number);
     }
 
-    /// A newcomer starts.
+    /// A new node starts.
     pub(crate) fn admit(&mut self) {
         for active in &mut self.active {
             active.sides.push(active.newcomers.side(&mut self.source));
         }
     }
 
-    /// The number of a partition that separates the two machines, if there is one.
+    /// The number of a partition that separates the two nodes, if there is one.
     #[inline]
     pub(crate) fn between(&self, one: u32, other: u32) -> Option<u32> {
         let (one, other) = (one as usize, other as usize);

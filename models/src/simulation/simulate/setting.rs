@@ -1,62 +1,62 @@
-//! The setting of a simulation.
+//! The configuration of a simulation.
 
 use rumormill_core::{Node, Protocol, Randomness};
 
 use super::{Faults, Group, Network};
 
-/// The clocks of the machines.
+/// The timing model of a simulation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Clock {
     /// Timers are exact, and messages have the latency of the network. A timer that is armed in the
-    /// first step of a machine fires after a uniformly drawn part of its delay, as in the driver on
-    /// sockets. So the periods of different machines are not synchronised.
+    /// first step of a node fires after a uniformly drawn part of its delay, as in the driver on
+    /// sockets. So the periods of different nodes are not synchronised.
     Unsynchronised,
     /// A cycle is one period. All timers that are armed at its beginning fire on the state at that
-    /// time, in the order of the machines; their delays make no difference. Then messages arrive in
-    /// waves, answers in the next wave, until none is under way. In a wave, each machine handles
-    /// its messages in ascending order, and equal messages in the order of their senders. So
-    /// nothing is left to choice, and a cycle is a step of a Markov chain, as in theory.
+    /// time, in the order of the nodes; their delays make no difference. Then messages arrive in
+    /// waves, answers in the next wave, until none is in flight. In a wave, each node handles its
+    /// messages in ascending order, and equal messages in the order of their senders. So nothing is
+    /// left to choice, and a cycle is a step of a Markov chain, as in theory.
     ///
-    /// The scheduler [`Lockstep`](crate::world::Scheduler::Lockstep) of the explorer has the same
+    /// The model checker's scheduler [`Lockstep`](crate::world::Scheduler::Lockstep) has the same
     /// rules.
     Lockstep,
 }
 
-/// Makes the machine of a newcomer from its peer, the group so far and a source of random numbers.
-/// The simulation panics if the machine has another peer.
+/// A factory for new nodes. It gets the peer, the cluster so far and a source of random numbers.
+/// The simulation panics if the node has another peer.
 pub type Newcomer<X> = Box<dyn FnMut(u32, &Group<X>, &mut dyn Randomness) -> Node<u32, X> + Send>;
 
-/// A simulation before its start.
+/// The configuration of a [`Simulation`](super::Simulation).
 pub struct Setting<X: Protocol<u32>> {
-    /// The machines; number `i` is the peer `i`.
+    /// The nodes. Node `i` must be the peer `i`.
     pub nodes: Vec<Node<u32, X>>,
     /// The clocks.
     pub clock: Clock,
     /// The length of a period in thousandths of a tick. Observers are called at the end of each
     /// period.
     pub period: u64,
-    /// The network between the machines.
+    /// The network between the nodes.
     pub network: Network,
     /// The other faults.
     pub faults: Faults,
-    /// Makes newcomers, if faults start them.
+    /// The factory for new nodes, if faults start them.
     pub newcomer: Option<Newcomer<X>>,
 }
 
-/// Why a setting is refused.
+/// Why a setting is invalid.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Refused {
-    /// A machine is not at its place in the list.
-    #[error("the machine at place {0} is another peer; number the peers from 0")]
+    /// The node with this index is not the peer of that number.
+    #[error("the node at index {0} of `nodes` is not the peer {0}; number the peers from 0")]
     Identity(u32),
-    /// A fault names an unknown machine.
-    #[error("a fault names node {0}, which is not in the group at the start")]
+    /// A fault names an unknown node.
+    #[error("a fault names node {0}, which is not in the cluster at the start")]
     Stranger(u32),
     /// A period has the length 0.
     #[error("a period has the length 0; it must be at least a thousandth of a tick")]
     NoPeriod,
     /// The shortest latency is above the longest.
-    #[error("no latency lies between {least} and {most}; exchange them")]
+    #[error("the minimum latency {least} exceeds the maximum {most}; swap them")]
     Latency {
         /// The shortest latency.
         least: u64,
@@ -64,7 +64,7 @@ pub enum Refused {
         most: u64,
     },
     /// A fault ends before it begins.
-    #[error("a fault lasts from {from} until {until}, which is not later")]
+    #[error("a fault lasts from {from} until {until}; `until` must be later than `from`")]
     Ended {
         /// The time at which it begins.
         from: u64,
@@ -74,8 +74,8 @@ pub enum Refused {
     /// A partition has fewer than two sides.
     #[error("a partition needs at least two sides")]
     OneSide,
-    /// Faults start newcomers, but the setting cannot make them.
-    #[error("faults start newcomers; set `newcomer` to make them")]
+    /// Faults start new nodes, but the setting has no factory for them.
+    #[error("restarts or churn start new nodes; set `newcomer` to create them")]
     NoNewcomers,
 }
 

@@ -1,6 +1,6 @@
-//! A store in which each item has a small number.
+//! A slab: a store in which each item has a small integer key.
 
-/// The numbers of removed items are used again.
+/// The keys of removed items are reused.
 #[derive(Debug)]
 pub(crate) struct Shelf<T> {
     places: Vec<Option<T>>,
@@ -12,7 +12,7 @@ impl<T> Shelf<T> {
         Self { places: Vec::new(), free: Vec::new() }
     }
 
-    /// The number of the next item.
+    /// The key of the next item.
     pub(crate) fn next(&self) -> u32 {
         self.free.last().copied().unwrap_or(self.places.len() as u32)
     }

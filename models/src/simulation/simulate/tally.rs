@@ -17,7 +17,7 @@ pub struct Tally {
     pub sent: u64,
     /// Messages that the network lost.
     pub lost: u64,
-    /// Messages that arrived at a machine that had stopped.
+    /// Messages that arrived at a node that had stopped.
     pub fell_flat: u64,
     /// The number of times that a step reached one of its limits and left something undone
     /// ([`Effects::overflow`](rumormill_core::Effects::overflow)).
@@ -31,13 +31,13 @@ pub struct Tally {
 }
 
 impl Tally {
-    /// The number of steps of the machines, without their starts.
+    /// The number of steps of the nodes, without their starts.
     #[must_use]
     pub fn steps(&self) -> u64 {
         self.messages + self.timers + self.requests
     }
 
-    /// The number of messages that the fault lost, or of machines that it stopped or started.
+    /// The number of messages that the fault lost, or of nodes that it stopped or started.
     #[must_use]
     pub fn struck(&self, fault: Fault) -> u64 {
         match fault {

@@ -1,12 +1,12 @@
-//! The state that represents a class of states up to names: canonical labelling.
+//! Canonical labelling: finds the representative of an equivalence class.
 //!
-//! 1. Machines get colours by their states, then by the colours of the machines that they exchange
+//! 1. Nodes get colours by their states, then by the colours of the nodes that they exchange
 //!    messages with, until the colours do not change any more.
-//! 2. Twins are machines of one colour that can be swapped without changing the state. If a colour has machines
-//!    that are not twins, each group of twins is tried as the first of its colour, and the colours are
-//!    refined again.
-//! 3. When only twins share a colour, the colours put the machines in an order. They are renamed by it,
-//!    and the least of the resulting states represents the class.
+//! 2. Twins are nodes of one colour that can be swapped without changing the state. If a colour has
+//!    nodes that are not twins, each set of twins is tried as the first of its colour, and the
+//!    colours are refined again.
+//! 3. When only twins share a colour, the colours put the nodes in an order. They are renamed by
+//!    it, and the least of the resulting states represents the class.
 
 use super::renamed::Swap;
 use super::{Class, Steps, firsts};
@@ -19,16 +19,15 @@ pub(super) struct Labelling<'a> {
     kinds: &'a [u8],
     steps: &'a mut Steps,
     state: State,
-    /// The first machine that each is a twin of.
+    /// The first node that each is a twin of.
     twins: Vec<u8>,
     least: Vec<u8>,
-    /// In how many ways the least was found.
+    /// The number of labellings that give `least`.
     ways: u128,
 }
 
-/// What distinguishes a machine: its colour, its shape, and for each message its direction, the life of
-/// the machine that it belongs to, its shape, its ticks, and the other machine, with its colour instead
-/// of its place.
+/// What distinguishes a node: its colour and shape, and for each message its direction, the node's
+/// life, its shape, its ticks, and the other node, with its colour instead of its index.
 type Look = (u8, u32, Vec<(End, u8, u32, u16, Option<ModelPeer>)>);
 
 /// The direction of a message.
@@ -36,7 +35,7 @@ type Look = (u8, u32, Vec<(End, u8, u32, u16, Option<ModelPeer>)>);
 enum End {
     To,
     From,
-    /// A message of a step within which a machine crashed, which may still be sent.
+    /// A message of a step within which a node crashed, which may still be sent.
     TornTo,
     TornFrom,
 }
@@ -53,13 +52,14 @@ impl<'a> Labelling<'a> {
         let colours = search.refined(ranks(kinds))?;
         search.twins = firsts(kinds.len(), |swap| search.are_twins(swap, &colours))?;
         search.go(&colours)?;
-        // Each way to the least state is an automorphism, and so is each swap of twins.
+        // Each labelling that gives the least state is an automorphism, and so is each swap of
+        // twins.
         let automorphisms = search.ways * arrangements(&search.twins);
         let size = arrangements(kinds) / automorphisms;
         Ok(Class { representative: search.least.into(), size })
     }
 
-    /// Splits colours until machines of the same colour look the same.
+    /// Splits colours until nodes of the same colour have the same signature.
     fn refined(&mut self, mut colours: Vec<u8>) -> Result<Vec<u8>, WorldError> {
         loop {
             let finer = ranks(&self.looks(&colours)?);
@@ -117,7 +117,7 @@ impl<'a> Labelling<'a> {
         Ok(())
     }
 
-    /// The first colour of machines that are not all twins.
+    /// The first colour of nodes that are not all twins.
     fn first_mixed(&self, colours: &[u8]) -> Option<u8> {
         let nodes = || colours.iter().zip(&self.twins);
         let is_mixed =
@@ -125,8 +125,8 @@ impl<'a> Labelling<'a> {
         nodes().filter(is_mixed).map(|(&colour, _)| colour).min()
     }
 
-    /// Only twins share a colour: the machines of each kind take the places of the kind in the order of
-    /// colours.
+    /// Only twins share a colour: the nodes of each kind take that kind's indices in the order of
+    /// their colours.
     fn arrive(&mut self, colours: &[u8]) -> Result<(), WorldError> {
         let in_order_of = |colours: &[u8]| {
             let mut nodes: Vec<u8> = (0..colours.len() as u8).collect();

@@ -1,4 +1,4 @@
-//! Machines, messages and states under other names.
+//! Nodes, messages and states under other names.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use crate::ModelPeer;
 use crate::intern::Interner;
 use crate::peer::LAST_PLACE;
 
-/// A renaming: two machines swap their names.
+/// A renaming: two nodes swap their names.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(super) struct Swap(pub(super) u8, pub(super) u8);
 
@@ -19,7 +19,7 @@ impl Swap {
     /// No names change, but sets are put in order.
     pub(super) const NONE: Self = Self(0, 0);
 
-    /// The new place of the machine at this one.
+    /// The new index of the node with this one.
     pub(super) fn place(self, place: u8) -> u8 {
         match place {
             _ if place == self.0 => self.1,
@@ -28,7 +28,7 @@ impl Swap {
         }
     }
 
-    /// The new name of a machine, in the same of its lives.
+    /// The new name of a node, in the same of its lives.
     pub(super) fn peer(self, peer: ModelPeer) -> ModelPeer {
         ModelPeer::new(self.place(peer.place()), peer.life())
     }
@@ -38,12 +38,12 @@ impl Swap {
     }
 }
 
-/// The memory of renamed values, and the steps that are not verified yet.
+/// The cache of renamed values, and the steps that are not verified yet.
 #[derive(Default)]
 pub(in crate::exploration::world) struct Renamed {
     numbers: HashMap<(Value, Swap), u32>,
     disordered: HashMap<Value, Arc<[u32]>>,
-    /// The bytes of values in which machines are replaced by their colours.
+    /// The bytes of values in which nodes are replaced by their colours.
     shapes: Interner<Vec<u8>>,
     colourings: Interner<Vec<u8>>,
     shaped: HashMap<(Value, u32), u32>,
@@ -57,11 +57,11 @@ impl Renamed {
     }
 }
 
-/// The colour of a machine in its own state.
+/// The colour of a node in its own state.
 const ONESELF: u8 = LAST_PLACE;
 
 impl Steps {
-    /// The number of the value after two machines have swapped their names.
+    /// The number of the value after two nodes have swapped their names.
     pub(super) fn under(&mut self, value: Value, swap: Swap) -> Result<u32, WorldError> {
         if let Some(&known) = self.renamed.numbers.get(&(value, swap)) {
             return Ok(known);
@@ -71,7 +71,8 @@ impl Steps {
         Ok(number)
     }
 
-    /// The value with two neighbours in one set swapped, for each two; all other sets are in order.
+    /// All variants of the value with one adjacent pair of a set swapped, and all other sets
+    /// sorted.
     pub(super) fn disordered(&mut self, value: Value) -> Result<Arc<[u32]>, WorldError> {
         if let Some(known) = self.renamed.disordered.get(&value) {
             return Ok(known.clone());
@@ -81,7 +82,7 @@ impl Steps {
         Ok(numbers)
     }
 
-    /// The state after two machines have swapped their names.
+    /// The state after two nodes have swapped their names.
     pub(super) fn swapped(&mut self, state: &State, swap: Swap) -> Result<State, WorldError> {
         let mut other = state.clone();
         for (node, &local) in state.locals.iter().enumerate() {
@@ -100,8 +101,8 @@ impl Steps {
         Ok(other)
     }
 
-    /// The number of the value's bytes in which machines are replaced by their colours. In its own state
-    /// a machine has a colour of its own.
+    /// The number of the value's bytes in which nodes are replaced by their colours. In its own
+    /// state a node has a colour of its own.
     pub(super) fn shape(&mut self, value: Value, colouring: u32) -> Result<u32, WorldError> {
         if let Some(&known) = self.renamed.shaped.get(&(value, colouring)) {
             return Ok(known);

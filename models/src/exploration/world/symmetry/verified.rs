@@ -1,4 +1,4 @@
-//! Whether machines act under other names, and with their sets in other orders, as they do in their own.
+//! Verifies that the behaviour of nodes depends neither on names nor on the order of sets.
 
 use super::renamed::Swap;
 use super::{Steps, Symmetry};
@@ -8,11 +8,11 @@ use crate::world::machines::Value;
 use crate::world::steps::Outcome;
 use crate::world::{Rules, Stimulus, WorldError};
 
-/// A machine in some state, and what happens to it.
+/// A local state and a stimulus.
 type Step = (u32, Stimulus);
 
 impl Rules {
-    /// Verifies all steps that are remembered, including those that are taken for this.
+    /// Verifies all memoised steps, including those that the verification adds.
     ///
     /// A step is compared with the same step under each of the generating swaps; these are compared in
     /// turn, and so, step by step, all renamings are.
@@ -34,9 +34,9 @@ impl Rules {
         Ok(())
     }
 
-    /// Whether the step is the same wherever two neighbours in a set are swapped, in the machine or in the
-    /// message. To try all orders would take too long. A handler that prefers a position is found all the
-    /// same, since a swap puts another element there.
+    /// Whether the step is the same for each swap of adjacent elements of a set, in the node or in
+    /// the message. Trying all orders would take too long. A handler that prefers a position is
+    /// still found, since a swap puts another element there.
     fn is_indifferent(&self, steps: &mut Steps, step: Step) -> Result<bool, WorldError> {
         let others = steps.in_other_orders(step)?;
         let expected = self.results(steps, step, Swap::NONE)?;
@@ -56,7 +56,7 @@ impl Rules {
         Ok(ours == self.results(steps, other, Swap::NONE)?)
     }
 
-    /// What comes of a step, under other names and with all sets in order.
+    /// The outcomes of a step, renamed and with all sets sorted.
     fn results(&self, steps: &mut Steps, step: Step, swap: Swap) -> Result<Results, WorldError> {
         let outcomes = steps.outcomes(self, step.0, step.1)?;
         steps.results_under(&outcomes, swap)
@@ -85,8 +85,8 @@ impl Rules {
 
     /// The error of a step that depends on the order of a set, with the event, the list and both outcomes.
     ///
-    /// The step is compared with its sets in order, first with two neighbours swapped: that tells which list
-    /// it is.
+    /// The step is compared with its sorted form, first with one adjacent pair swapped, which
+    /// identifies the list.
     fn order_matters(&self, steps: &mut Steps, step: Step) -> Result<WorldError, WorldError> {
         let error = WorldError::OrderMatters { node: steps.outline(step.0).me.place() };
         let Some(usual) = steps.step_under(step, Swap::NONE)? else { return Ok(error) };
@@ -112,7 +112,7 @@ impl Rules {
 }
 
 impl Steps {
-    /// The same step with two neighbours in one set swapped, for each two, and all other sets in order.
+    /// All variants of the step with one adjacent pair of a set swapped, and all other sets sorted.
     fn in_other_orders(&mut self, (local, stimulus): Step) -> Result<Vec<Step>, WorldError> {
         let mut others = Vec::new();
         for &local in &*self.disordered(Value::Local(local))? {
@@ -126,7 +126,7 @@ impl Steps {
         Ok(others)
     }
 
-    /// The step of the renamed machine; `None` when it has no such timer.
+    /// The step of the renamed node; `None` when it has no such timer.
     fn step_under(
         &mut self,
         (local, stimulus): Step,
@@ -171,7 +171,7 @@ impl Steps {
         Ok(renamed)
     }
 
-    /// Where two steps differ before anything comes of them: in the machine, or else in the message.
+    /// Where the inputs of two steps differ: in the local state, or else in the message.
     fn difference(&self, one: Step, other: Step) -> Option<Difference> {
         if one.0 != other.0 {
             return self.machines.difference(Value::Local(one.0), Value::Local(other.0));

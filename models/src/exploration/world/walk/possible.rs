@@ -1,4 +1,4 @@
-//! The actions that are possible in a state, without their outcomes.
+//! The enabled actions of a state, without their outcomes.
 //!
 //! They lead to the states that `expand` finds. A crash within a step that sends nothing is listed only
 //! here, since it takes the outcomes to know that it equals a crash between steps.
@@ -59,7 +59,7 @@ impl Walk {
     }
 }
 
-/// A state with what its numbers stand for.
+/// A state with the context that resolves its interned values.
 #[derive(Clone, Copy)]
 struct Now<'a> {
     rules: &'a Rules,

@@ -43,7 +43,7 @@ fn cyclon(
         VIEW,
         Parameter::whole(
             "length",
-            "the greatest number of entries in a message",
+            "the maximum number of entries in a message",
             8,
             (1, MAX_LENGTH as u32),
         ),

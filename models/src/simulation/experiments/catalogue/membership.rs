@@ -1,4 +1,4 @@
-//! Experiments on the membership.
+//! Experiments on membership.
 
 use super::overlays::{network, with_network};
 use super::{LOSS, Named, in_millionths, latency, nodes, some};
@@ -22,7 +22,7 @@ fn membership() -> Named {
         some("crash", "the share of the nodes that crashes in the end, from 0 to 1", 0.3),
         Parameter::whole(
             "periods",
-            "the greatest number of periods until all lists are equal",
+            "the maximum number of periods until all lists are equal",
             200,
             (1, 10_000),
         ),
@@ -43,7 +43,7 @@ fn membership() -> Named {
 fn probes() -> Named {
     let parameters = vec![
         nodes(5000),
-        Parameter::whole("helpers", "the number of helpers of a probe", 3, (0, 16)),
+        Parameter::whole("helpers", "the number of members that probe indirectly", 3, (0, 16)),
         LOSS,
         Parameter::whole(
             "periods",

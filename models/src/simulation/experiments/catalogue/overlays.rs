@@ -72,7 +72,7 @@ fn join() -> Named {
         ),
         periods("the number of periods after the last possible start", 50),
     ]);
-    let about = "an overlay forms: the first node is the only contact of all others";
+    let about = "an overlay forms: the first node is the only seed of all others";
     Named::new("overlay-join", about, parameters, |settings| {
         Ok(Box::new(OverlayJoin {
             nodes: settings.whole("nodes"),

@@ -1,4 +1,4 @@
-//! The experiments on the proof of delivery.
+//! Experiments on delivery confirmation.
 
 use rumormill_core::Bias;
 
@@ -14,7 +14,7 @@ const CRASHED: Parameter =
 const SHARE: Parameter =
     Parameter::probability("share", "the share of the nodes that must have the message", 0.5);
 const DOUBT: Parameter =
-    some("doubt", "the greatest probability that the sender claims too much", 0.05);
+    some("doubt", "the error probability: how often a confirmation may overstate delivery", 0.05);
 
 fn crashed(settings: &Settings<'_>) -> u32 {
     (settings.number("crashed") * settings.number("nodes")) as u32
@@ -26,7 +26,7 @@ fn wish(settings: &Settings<'_>) -> (Bias, Bias) {
 
 fn calibration() -> Named {
     let parameters = vec![nodes(1_000_000), LOSS, CRASHED, SHARE, DOUBT];
-    let about = "the sender of a message asks a sample of the nodes, and looks after each new one that has it";
+    let about = "how often a confirmation by a random sample overstates delivery";
     Named::new("calibration", about, parameters, |settings| {
         let (nodes, loss) = (settings.whole("nodes"), settings.loss());
         Ok(Box::new(Calibration::new(nodes, crashed(settings), loss, wish(settings))))
@@ -38,8 +38,7 @@ fn delivery() -> Named {
     let share = Parameter { default: 1.0, ..SHARE };
     let doubt = Parameter { default: 0.0, ..DOUBT };
     let parameters = vec![nodes(1_000_000), LOSS, latency, CRASHED, share, doubt];
-    let about =
-        "a node sends a message by streams, and proves how many have it; planned and measured cost";
+    let about = "a node broadcasts a message and confirms its delivery; planned and measured cost";
     Named::new("delivery", about, parameters, |settings| {
         let time = (settings.number("latency") * OVERLAY_PERIOD as f64).round() as u64;
         let network = (settings.loss(), time);

@@ -56,7 +56,7 @@ const CRASHED: Parameter = Parameter::whole(
 );
 const PERIODS: Parameter = Parameter::whole(
     "periods",
-    "the greatest number of rounds or periods of a run",
+    "the maximum number of rounds or periods of a run",
     1000,
     (1, 100_000),
 );
@@ -102,7 +102,7 @@ fn mongering() -> Named {
         LOSS,
         PERIODS,
     ];
-    let about = "nodes spread a rumor until their contacts turn out to know it";
+    let about = "nodes spread a rumor until their partners turn out to know it";
     Named::new("mongering", about, parameters, |settings| {
         let is = |name: &str| settings.whole(name) == 1;
         let k = NonZeroU16::new(settings.whole("k") as u16).unwrap_or(NonZeroU16::MIN);

@@ -20,13 +20,13 @@ const DEGREE: Parameter = Parameter::whole(
 
 const RECALL: Parameter = Parameter::probability(
     "recall",
-    "the wanted share of the nodes with the item that are found, from 0 to 1",
+    "the target share of the nodes with the item that are found, from 0 to 1",
     0.9,
 );
 
 const PROBABILITY: Parameter = Parameter::probability(
     "probability",
-    "the wanted probability of this recall, from 0 to 1",
+    "the target probability of this recall, from 0 to 1",
     0.95,
 );
 
@@ -34,7 +34,8 @@ fn hops(name: &'static str, about: &'static str, default: u32) -> Parameter {
     Parameter::whole(name, about, default, (1, u8::MAX.into()))
 }
 
-/// The parameters of the group. `links` is the least kind of views that is allowed.
+/// The parameters of the cluster. `links` is the default and the minimum of the parameter of that
+/// name.
 fn surroundings(view: u32, replicated: f64, links: u32) -> [Parameter; 5] {
     [
         Parameter { least: 3.0, ..nodes(1_000_000) },
@@ -123,15 +124,12 @@ fn walkers() -> Named {
 }
 
 fn planned() -> Named {
-    let degree = Parameter {
-        default: MAX_FANOUT as f64,
-        about: "the greatest degree of the plan",
-        ..DEGREE
-    };
+    let degree =
+        Parameter { default: MAX_FANOUT as f64, about: "the maximum degree of the plan", ..DEGREE };
     let further =
-        [RECALL, PROBABILITY, degree, hops("ttl", "the greatest number of hops of the plan", 10)];
+        [RECALL, PROBABILITY, degree, hops("ttl", "the maximum number of hops of the plan", 10)];
     let parameters = [&surroundings(20, 0.1, 1)[..], &further].concat();
-    let about = "a search by flooding that is planned for a wanted recall";
+    let about = "a search by flooding that is planned for a target recall";
     Named::new("flood-planned", about, parameters, |settings| {
         let (ttl, degree) = (settings.whole("ttl") as u8, settings.whole("degree") as u8);
         let wanted = (settings.number("recall"), settings.number("probability"));

@@ -1,4 +1,4 @@
-//! Experiments on the size of a group.
+//! Experiments on size estimation.
 
 use super::overlays::{network, with_network};
 use super::{Named, VIEW, nodes};
@@ -39,12 +39,13 @@ fn counting() -> Named {
         VIEW,
         Parameter::whole(
             "tries",
-            "the greatest number of times that an unanswered question is sent",
+            "the maximum number of times that an unanswered request is sent",
             8,
             (1, 100),
         ),
     ]);
-    let about = "a group counts itself by averaging; each node gets an interval for the size";
+    let about =
+        "a cluster estimates its size by averaging; each node gets an interval for the size";
     Named::new("counting", about, parameters, |settings| {
         Ok(Box::new(Counting {
             nodes: settings.whole("nodes"),

@@ -15,9 +15,9 @@ pub(super) fn all() -> Vec<Named> {
             0,
             (0, 1000),
         ),
-        Parameter::whole("periods", "the greatest number of periods of a run", 1000, (1, 100_000)),
+        Parameter::whole("periods", "the maximum number of periods of a run", 1000, (1, 100_000)),
     ]);
-    let about = "one node broadcasts many messages at once by streams";
+    let about = "one node broadcasts a burst of messages with the stream protocol";
     vec![Named::new("streams", about, parameters, |settings| {
         Ok(Box::new(Streams {
             nodes: settings.whole("nodes"),

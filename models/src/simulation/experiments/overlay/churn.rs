@@ -1,4 +1,4 @@
-//! An overlay under churn, and then a crash of many processes at once.
+//! An overlay under churn, and then a crash of many nodes at once.
 
 use rumormill_core::Bias;
 
@@ -8,20 +8,20 @@ use super::{Conditions, MIXING, OverlayGroup, SPAN};
 use crate::experiments::{Experiment, Measure, Outcome};
 use crate::simulate::Network;
 
-/// Processes leave and join for some periods. Then a share of them crashes at once, and the others
-/// go on until all views are full again and no link is dead.
+/// Nodes leave and join for some periods. Then a share of them crashes at once, and the others go
+/// on until all views are full again and no link is dead.
 #[derive(Clone, Copy, Debug)]
 pub struct OverlayChurn {
-    /// The number of processes at the start, at least 2.
+    /// The number of nodes at the start, at least 2.
     pub nodes: u32,
     /// The capacity of a view, at least 1.
     pub view: u32,
     /// The network; a period is [`OVERLAY_PERIOD`](crate::experiments::OVERLAY_PERIOD).
     pub network: Network,
-    /// For each process, the probability that it stops within a period, and the probability that a
-    /// newcomer starts.
+    /// For each node, the probability that it stops within a period, and the probability that a new
+    /// node starts.
     pub churn: Bias,
-    /// The probability that a process sends leave messages before it stops.
+    /// The probability that a node sends leave messages before it stops.
     pub graceful: Bias,
     /// The number of periods with churn.
     pub periods: u32,
@@ -29,20 +29,20 @@ pub struct OverlayChurn {
     pub crash: Bias,
 }
 
-/// The greatest number of periods after the crash. If the overlay is not sound by then, the run
+/// The maximum number of periods after the crash. If the overlay has not healed by then, the run
 /// ends.
 const LIMIT: usize = 100;
 
-/// A change of the group.
+/// A membership change.
 enum Turn {
-    /// This process stops.
+    /// This node stops.
     Stop(u32),
-    /// A newcomer starts.
+    /// A new node starts.
     Start,
 }
 
 impl OverlayChurn {
-    /// Draws the changes of the period that begins now. The newcomers of a period do not stop in
+    /// Draws the changes of the period that begins now. The new nodes of a period do not stop in
     /// it.
     fn turns(&self, group: &mut OverlayGroup<Farewells>) -> Vec<(u64, Turn)> {
         let alive: Vec<u32> = group.group().nodes().map(|node| node.me()).collect();
@@ -82,7 +82,7 @@ impl OverlayChurn {
         }
     }
 
-    /// Runs until the overlay is sound again after the crash.
+    /// Runs until the overlay has healed after the crash.
     fn heal(group: &mut OverlayGroup<Farewells>) -> Vec<Look> {
         let mut looks = vec![group.look()];
         while !looks.last().is_some_and(Look::is_sound) && looks.len() <= LIMIT {
@@ -97,30 +97,38 @@ impl Experiment for OverlayChurn {
     fn measures(&self) -> Vec<Measure> {
         vec![
             Measure::figure("dead-links", "share", "dead links, in the second half of the churn"),
-            Measure::figure("empty-places", "share", "empty places in views, in that time"),
-            Measure::figure("outside-most", "share", "nodes outside the largest part, at most"),
+            Measure::figure("empty-places", "share", "empty slots in views, in that time"),
+            Measure::figure(
+                "outside-most",
+                "share",
+                "nodes outside the largest component, at most",
+            ),
             Measure::figure(
                 "told",
                 "share",
-                "of the nodes with a leaver in view, those that get its leave message",
+                "of the nodes with a leaving node in view, those that get its leave message",
             ),
-            Measure::figure("unremembered", "share", "pings whose senders find no room"),
+            Measure::figure("unremembered", "share", "pings whose senders are not remembered"),
             Measure::figure("alive", "nodes", "alive before the crash"),
             Measure::figure("forgotten", "periods", "from the crash until no link is dead"),
             Measure::figure("sound", "periods", "until all views are full again as well"),
-            Measure::figure("outside-end", "share", "nodes outside the largest part in the end"),
+            Measure::figure(
+                "outside-end",
+                "share",
+                "nodes outside the largest component in the end",
+            ),
             Measure::event("whole", "all nodes are connected in the end"),
             Measure::curve("dead", "periods", "share", "dead links during the churn"),
-            Measure::curve("missing", "periods", "share", "empty places in views during the churn"),
-            Measure::curve("outside", "periods", "share", "nodes outside the largest part"),
+            Measure::curve("missing", "periods", "share", "empty slots in views during the churn"),
+            Measure::curve("outside", "periods", "share", "nodes outside the largest component"),
             Measure::curve("uneven", "periods", "views", "the deviation of the in-degrees"),
             Measure::curve("dead-after", "periods", "share", "dead links after the crash"),
-            Measure::curve("missing-after", "periods", "share", "empty places after the crash"),
+            Measure::curve("missing-after", "periods", "share", "empty slots after the crash"),
             Measure::curve(
                 "outside-after",
                 "periods",
                 "share",
-                "nodes outside the largest part after the crash",
+                "nodes outside the largest component after the crash",
             ),
         ]
     }
@@ -199,9 +207,9 @@ mod tests {
         assert_eq!((figure("alive"), figure("outside-end"), figure("whole")), (200.0, 0.0, 1.0));
     }
 
-    /// In such a group views cannot be filled, so the search for neighbours never ends, and answers
-    /// contain dead links as if they were new. But a node does not add a neighbour again that it
-    /// has found dead.
+    /// In such a cluster views cannot be filled, so the search for neighbours never ends, and
+    /// answers contain dead links as if they were new. But a node does not add a neighbour again
+    /// that it has found dead.
     #[test]
     fn a_group_smaller_than_its_views_removes_all_dead_links() {
         let small = OverlayChurn { nodes: 15, crash: share(1, 5), periods: 1, ..setting() };

@@ -1,4 +1,4 @@
-//! The reach of leave messages: which of the processes with a leaver in view receive one.
+//! The reach of leave messages: which of the nodes with a leaving node in view receive one.
 
 use rumormill_core::protocols::neighbor_management::{self as neighbors, Refusal};
 use rumormill_core::stacks::overlay::{Message, Notice, Overlay, Request};
@@ -6,21 +6,22 @@ use rumormill_core::stacks::overlay::{Message, Notice, Overlay, Request};
 use crate::experiments::outcome::share;
 use crate::simulate::{Fate, Moment, Observer};
 
-/// Counts leave messages and pings. A process sends its leave messages to its neighbours, and to
-/// the senders of the pings that it remembers.
+/// Counts leave messages and pings. A node sends its leave messages to its neighbours, and to the
+/// senders of the pings that it remembers.
 #[derive(Default)]
 pub(super) struct Farewells {
-    /// The processes that had a leaver in view, and those of them to which it sent a leave message.
+    /// The nodes that had a leaving node in view, and those of them to which it sent a leave
+    /// message.
     holders: u64,
     informed: u64,
     pings: u64,
-    /// The pings for whose senders there was no room.
+    /// The pings whose senders were not remembered, for lack of capacity.
     forgotten: u64,
 }
 
 impl Farewells {
-    /// The share of the processes with a leaver in view to which it sent a leave message; `None` if
-    /// no process left.
+    /// The share of the nodes with a leaving node in view to which it sent a leave message; `None`
+    /// if no node left.
     pub(super) fn informed(&self) -> Option<f64> {
         share(self.informed, self.holders)
     }
@@ -71,7 +72,7 @@ mod tests {
     use super::super::{Conditions, OverlayGroup, SOUND};
     use super::*;
 
-    /// Four processes that know each other all ping each other in each period.
+    /// Four nodes that know each other all ping each other in each period.
     #[test]
     fn in_stable_views_a_leave_message_reaches_all_holders() {
         let conditions = Conditions::whole(3, SOUND);
@@ -84,7 +85,7 @@ mod tests {
         assert_eq!(group.watch.forgotten(), Some(0.0));
     }
 
-    /// Before the first pings, a process knows only its own neighbours.
+    /// Before the first pings, a node knows only its own neighbours.
     #[test]
     fn holders_that_have_not_pinged_are_not_informed() {
         let conditions = Conditions::whole(3, SOUND);

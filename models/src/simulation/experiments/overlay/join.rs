@@ -1,4 +1,4 @@
-//! A group forms: the first process is the only contact of all others.
+//! A cluster forms: the first node is the only seed of all others.
 
 use rumormill_core::Randomness;
 use rumormill_core::protocols::random_walk::{self, Refusal};
@@ -9,11 +9,11 @@ use super::{Conditions, OverlayGroup, SPAN};
 use crate::experiments::{Experiment, Measure, Outcome, shape};
 use crate::simulate::{Load, Moment, Network, Observer};
 
-/// Processes start at uniform times. Their only contact is the first process, the *seed*. The run
-/// ends some periods after the latest possible start.
+/// Nodes start at uniformly random times, and join through the first node, the *seed*. The run ends
+/// some periods after the latest possible start.
 #[derive(Clone, Copy, Debug)]
 pub struct OverlayJoin {
-    /// The number of processes, at least 2.
+    /// The number of nodes, at least 2.
     pub nodes: u32,
     /// The capacity of a view, at least 1.
     pub view: u32,
@@ -25,7 +25,7 @@ pub struct OverlayJoin {
     pub periods: u32,
 }
 
-/// The first process, the contact of all others.
+/// The first node, the seed of all others.
 const SEED: u32 = 0;
 
 impl OverlayJoin {
@@ -38,7 +38,7 @@ impl OverlayJoin {
     }
 }
 
-/// The number of walk messages that found no room.
+/// The number of walk messages that were rejected for lack of capacity.
 #[derive(Default)]
 struct Crowded(u64);
 
@@ -99,7 +99,11 @@ impl Experiment for OverlayJoin {
             Measure::figure("seed-most", "views", "that contain the seed, at most"),
             Measure::figure("seed-load", "messages", "received by the seed in a period, at most"),
             Measure::figure("messages", "messages", "sent by each node in the last period"),
-            Measure::figure("crowded", "messages", "of walks that found no room, for each node"),
+            Measure::figure(
+                "crowded",
+                "messages",
+                "of walks rejected for lack of capacity, for each node",
+            ),
         ];
         measures.extend(shape::measures());
         measures.extend([
@@ -108,7 +112,7 @@ impl Experiment for OverlayJoin {
                 "largest",
                 "periods",
                 "share",
-                "of these nodes, those in the largest part",
+                "of these nodes, those in the largest component",
             ),
             Measure::curve("uneven", "periods", "views", "the deviation of the in-degrees"),
             Measure::curve("seed-known", "periods", "views", "that contain the seed"),
@@ -188,7 +192,7 @@ mod tests {
         assert!(receives[0] == 0.0 && receives[5] > receives[45]);
     }
 
-    /// All walks of newcomers begin at the seed.
+    /// All walks of new nodes begin at the seed.
     #[test]
     fn with_many_starts_at_once_some_walks_find_no_room() {
         let few = OverlayJoin { nodes: 5, ..SETTING };

@@ -1,29 +1,29 @@
-//! The state of an overlay at the end of a period.
+//! Statistics of an overlay at the end of a period.
 
 use rumormill_core::stacks::overlay::Overlay;
 
 use crate::experiments::outcome::share;
 use crate::simulate::{Graph, Group};
 
-/// The state of an overlay at some time. A share of nothing is `None`.
+/// Statistics of an overlay at one time. A share with a zero denominator is `None`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Look {
-    /// The number of links to processes that are not alive.
+    /// The number of links to nodes that are not alive.
     pub(super) dead_links: u64,
     /// Their share of all links.
     pub(super) dead: Option<f64>,
-    /// The share of the places in views that are empty, of those that could be filled.
+    /// The share of the view slots that are empty, of those that could be filled.
     pub(super) missing: Option<f64>,
     /// The share of the views that are as full as they can be.
     pub(super) full: Option<f64>,
-    /// The share of the living processes that are outside of the largest connected part.
+    /// The share of the live nodes outside the largest connected component.
     pub(super) outside: Option<f64>,
     /// The standard deviation of the in-degrees.
     pub(super) deviation: Option<f64>,
 }
 
 impl Look {
-    /// The state of a group whose views have this capacity.
+    /// The statistics of a cluster whose views have this capacity.
     pub(super) fn at(group: &Group<Overlay<u32>>, view: u32) -> Self {
         let (graph, alive) = (Graph::of(group), u64::from(group.alive()));
         let possible = u64::from(view).min(alive.saturating_sub(1));
@@ -46,14 +46,13 @@ impl Look {
         self.dead_links == 0 && self.full == Some(1.0)
     }
 
-    /// Whether all living processes are connected.
+    /// Whether all live nodes are connected.
     pub(super) fn is_connected(&self) -> bool {
         self.outside == Some(0.0)
     }
 }
 
-/// The number of periods until the first look that satisfies the condition, with one look for each
-/// period.
+/// The number of periods until the condition first holds, given one entry for each period.
 pub(super) fn until(looks: &[Look], is_wanted: impl Fn(&Look) -> bool) -> Option<f64> {
     looks.iter().position(is_wanted).map(|periods| periods as f64)
 }

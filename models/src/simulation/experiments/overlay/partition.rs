@@ -6,13 +6,13 @@ use crate::experiments::outcome::share;
 use crate::experiments::{Experiment, Measure, Outcome};
 use crate::simulate::{Graph, Network, Partition, Sides};
 
-/// For some periods, no message crosses from one side of the network to the other. Then the network
-/// is whole again, and the experiment measures whether the overlay becomes one again.
+/// The network is partitioned for some periods. The experiment measures whether the overlay merges
+/// again after it heals.
 #[derive(Clone, Copy, Debug)]
 pub struct OverlayPartition {
-    /// The number of processes.
+    /// The number of nodes.
     pub nodes: u32,
-    /// The number of processes on the first side, from 1 to `nodes - 1`.
+    /// The number of nodes on the first side, from 1 to `nodes - 1`.
     pub side: u32,
     /// The capacity of a view, at least 1.
     pub view: u32,
@@ -24,7 +24,7 @@ pub struct OverlayPartition {
     pub periods: u32,
 }
 
-/// The overlay counts as mixed if this part of the links crosses that crosses in a random graph.
+/// The overlay counts as mixed when it has this fraction of the crossing links of a random graph.
 const NEARLY: f64 = 0.9;
 
 impl OverlayPartition {
@@ -66,8 +66,8 @@ impl Experiment for OverlayPartition {
                 "from the end of the partition until 90 % as many links cross as in a random graph",
             ),
             Measure::curve("crossing", "periods", "share", "links that cross"),
-            Measure::curve("outside", "periods", "share", "nodes outside the largest part"),
-            Measure::curve("missing", "periods", "share", "empty places in views"),
+            Measure::curve("outside", "periods", "share", "nodes outside the largest component"),
+            Measure::curve("missing", "periods", "share", "empty slots in views"),
         ]
     }
 
@@ -118,8 +118,7 @@ mod tests {
         assert_eq!(outcome.curves["crossing"].len(), 22);
     }
 
-    /// No view contains a process of the other side any more. But processes try failed neighbours
-    /// again.
+    /// No view contains a node of the other side any more. But nodes try failed neighbours again.
     #[test]
     fn after_a_long_partition_the_halves_reconnect() {
         let outcome = setting(100, 40).run(1);
@@ -128,7 +127,7 @@ mod tests {
         assert!(outcome.get("mixed").is_some());
     }
 
-    /// A process that is cut off loses all neighbours, and asks its contacts again and again.
+    /// A node that is cut off loses all neighbours, and keeps retrying its seeds.
     #[test]
     fn a_single_process_that_was_cut_off_reconnects() {
         let outcome = setting(1, 40).run(1);
@@ -136,8 +135,8 @@ mod tests {
         assert!(outcome.get("rejoined").is_some_and(|periods| periods > 0.0));
     }
 
-    /// Four processes are cut off. Those without neighbours ask their contacts at once, the others
-    /// after a search without result.
+    /// Four nodes are cut off. Those without neighbours ask their seeds at once, the others after a
+    /// search without result.
     #[test]
     fn a_few_processes_that_were_cut_off_reconnect() {
         for seed in 0..10 {

@@ -1,4 +1,4 @@
-//! Floods that are planned for a wanted recall: whether they reach it.
+//! Floods that are planned for a target recall: whether they reach it.
 
 use rumormill_core::analysis::recall::{Infeasible, Limits, Overlay, Plan, Wanted, needed, plan};
 use rumormill_core::protocols::search::Mode;
@@ -17,7 +17,7 @@ pub struct PlannedFlood {
 /// Why a flood cannot be planned.
 #[derive(Clone, Copy, PartialEq, Debug, thiserror::Error)]
 pub enum Unplanned {
-    /// The group cannot be searched.
+    /// The cluster cannot be searched.
     #[error(transparent)]
     Unsearchable(#[from] Unsearchable),
     /// No plan reaches the recall.
@@ -26,11 +26,11 @@ pub enum Unplanned {
 }
 
 impl PlannedFlood {
-    /// A flood that finds the share `recall` with this probability, in a group with the given
+    /// A flood that finds the share `recall` with this probability, in a cluster with the given
     /// replication.
     ///
     /// # Errors
-    /// When there is no such group, or no such plan.
+    /// When there is no such cluster, or no such plan.
     pub fn new(
         among: Surroundings,
         (recall, probability): (f64, f64),
@@ -61,8 +61,8 @@ impl Experiment for PlannedFlood {
             ),
             Measure::figure("planned-messages", "messages", "that the plan expects"),
             Measure::figure("planned-recall", "share", "the recall that the plan expects"),
-            Measure::figure("promised", "", "the probability of the wanted recall, in the plan"),
-            Measure::event("kept", "the recall is at least the wanted one"),
+            Measure::figure("promised", "", "the probability of the target recall, in the plan"),
+            Measure::event("kept", "the recall reaches the target"),
             Measure::figure(
                 "recall",
                 "share",

@@ -1,4 +1,4 @@
-//! One search by machines with fixed views.
+//! One search by nodes with fixed views.
 
 use bytes::Bytes;
 use rumormill_core::protocols::search::{Message, Mode, Notice, Request, Search, Settings};
@@ -12,10 +12,10 @@ use crate::simulate::{Clock, Fate, Loss, Moment, Observer, PER_TICK, Setting, Si
 /// one period.
 const HOP: u64 = 1;
 
-/// The greatest number of servers that a search can find.
+/// The maximum number of servers that a search can find.
 pub(super) const MOST_SERVERS: u32 = u16::MAX as u32;
 
-/// Nothing is refused, and a search ends two periods after its last ring.
+/// Nothing is rejected, and a search ends two periods after its last ring.
 const SETTINGS: Settings = Settings {
     period: Ticks(1),
     patience: 2,
@@ -33,13 +33,13 @@ const SETTINGS: Settings = Settings {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Quest {
     mode: Mode,
-    /// For each machine, whether it has the item.
+    /// For each node, whether it has the item.
     has_it: Vec<bool>,
-    /// The number of machines that received the query first after 0, 1, 2, … hops.
+    /// The number of nodes that received the query first after 0, 1, 2, … hops.
     pub(super) asked: Vec<u64>,
     /// The number of queries that were sent, lost ones included.
     pub(super) queries: u64,
-    /// The number of queries that arrived at a machine that had received one before.
+    /// The number of queries that arrived at a node that had received one before.
     pub(super) duplicates: u64,
     /// The number of hits that were sent, counted at each hop.
     pub(super) hits: u64,
@@ -47,16 +47,16 @@ pub(super) struct Quest {
     pub(super) servers: u32,
     /// The number of hops of the query that arrives.
     hop: usize,
-    /// The machines that have to answer.
+    /// The nodes that have to answer.
     answering: Vec<(u32, Id<u32>)>,
     is_over: bool,
 }
 
 impl Quest {
-    /// Runs a search of the first machine, in a group with these views.
+    /// Runs a search of the first node, in a cluster with these views.
     ///
     /// # Panics
-    /// When a view contains a machine that is not in the group.
+    /// When a view contains a node that is not in the cluster.
     pub(super) fn carried_out(
         views: &[Vec<u32>],
         holders: &[u32],
@@ -69,7 +69,7 @@ impl Quest {
         let mut setting = Setting::new(nodes, Clock::Unsynchronised, PER_TICK, HOP);
         setting.network.loss = Loss::Independent(loss);
         let group = Simulation::new(setting, seed, &mut quest);
-        let mut group = group.expect("a group in its order");
+        let mut group = group.expect("nodes numbered from 0");
         let search = Request::Search { tag: 0, text: title(), mode };
         let mut is_alive = group.request(0, search, &mut quest);
         while is_alive && !quest.is_over {
@@ -99,7 +99,7 @@ impl Quest {
         }
     }
 
-    /// The number of machines that received the query.
+    /// The number of nodes that received the query.
     pub(super) fn reached(&self) -> u64 {
         self.asked.iter().sum()
     }
@@ -112,7 +112,7 @@ impl Quest {
     }
 }
 
-/// The application of each machine answers before the next message arrives.
+/// The application of each node answers before the next message arrives.
 impl Observer<Search<u32>> for Quest {
     fn on_send(
         &mut self,

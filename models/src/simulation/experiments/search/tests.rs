@@ -21,7 +21,7 @@ fn figure(outcome: &Outcome, name: &str) -> f64 {
     outcome.get(name).expect("a figure")
 }
 
-/// The number of queries follows from the graph: `d` in the first hop, and `d - 1` for each machine
+/// The number of queries follows from the graph: `d` in the first hop, and `d - 1` for each node
 /// that was reached before the last one.
 #[test]
 fn a_flood_reaches_all_within_its_hops_and_finds_the_item() {
@@ -136,7 +136,7 @@ fn kept(among: Surroundings, mode: Mode, enough: u32, runs: u64) -> u32 {
     (0..runs).map(|seed| u32::from(keeps(seed))).sum()
 }
 
-/// A planned flood reaches the wanted recall with a probability of 0.9 or more. So fewer than 74 of
+/// A planned flood reaches the target recall with a probability of 0.9 or more. So fewer than 74 of
 /// 100 runs reach it with a probability below 2e-6; for the six cases together, a false alarm has
 /// one below 1e-5. Plans have a reserve of one hop: with two hops less the test fails.
 #[test]

@@ -10,10 +10,9 @@ use crate::simulate::{Moment, Observer};
 /// Counts the ends of walks.
 #[derive(Default)]
 pub(super) struct Census {
-    /// The number of ends at each process in this period.
+    /// The number of ends at each node in this period.
     ends: BTreeMap<u32, u64>,
-    /// Pairs of walks that ended in the same period, and those of them that ended at the same
-    /// process.
+    /// Pairs of walks that ended in the same period, and those of them that ended at the same node.
     pairs: u64,
     coincide: u64,
     ended: u64,
@@ -77,7 +76,7 @@ mod tests {
     use super::*;
 
     /// Pairs of the same walk do not count, nor do pairs of different periods. So four ends at two
-    /// processes coincide as often as uniform ends on average.
+    /// nodes coincide as often as uniform ends on average.
     #[test]
     fn equal_ends_are_counted_within_a_period() {
         let mut census = Census::default();

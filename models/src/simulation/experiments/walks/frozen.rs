@@ -4,16 +4,16 @@ use rumormill_core::protocols::random_walk::Mode;
 
 use crate::simulate::Graph;
 
-/// Walks on a graph, with the hops of the machine: to a uniformly drawn neighbour. With Metropolis
-/// and Hastings, the neighbour may reject the walk; then it stays for this hop. A process without
-/// neighbours keeps the walk.
+/// Walks on a graph, with the protocol's hops: to a uniformly drawn neighbour. With
+/// Metropolis-Hastings, the neighbour may reject the walk; then it stays for this hop. A node
+/// without neighbours keeps the walk.
 #[derive(Clone, Copy)]
 pub(super) struct Walkers<'a> {
     pub(super) graph: &'a Graph,
     pub(super) mode: Mode,
 }
 
-/// For each process, the probability that the walk is there.
+/// For each node, the probability that the walk is there.
 #[derive(Clone, Debug)]
 pub(super) struct Places(Vec<f64>);
 
@@ -96,7 +96,7 @@ impl Places {
     }
 
     /// The total variation distance from uniform, from 0 to 1: the greatest error in the
-    /// probability of a set of processes.
+    /// probability of a set of nodes.
     pub(super) fn variation(&self) -> f64 {
         let off = self.0.iter().map(|probability| (probability - self.uniform()).abs());
         off.sum::<f64>() / 2.0
@@ -109,7 +109,7 @@ impl Places {
         squares.sum::<f64>() / self.uniform() - 1.0
     }
 
-    /// The greatest probability divided by the least; infinite if a process is never an end.
+    /// The greatest probability divided by the least; infinite if a node is never an end.
     pub(super) fn ratio(&self) -> f64 {
         let fold =
             |first: f64, choose: fn(f64, f64) -> f64| self.0.iter().copied().fold(first, choose);
@@ -163,7 +163,7 @@ mod tests {
         walk.nth(hops).map(|Places(ends)| ends).unwrap_or_default()
     }
 
-    /// The number of walks of machines that ended at each process.
+    /// The number of simulated walks that ended at each node.
     struct Ended(Vec<u64>);
 
     impl Observer<RandomWalk<u32>> for Ended {
@@ -173,7 +173,7 @@ mod tests {
         }
     }
 
-    /// The ends of walks of the first machine on fixed views.
+    /// The ends of walks of the first node on fixed views.
     fn of_machines(views: &[Vec<u32>], mode: Mode, distance: u8, walks: u32) -> Vec<u64> {
         let settings = Settings {
             distance,
@@ -235,7 +235,7 @@ mod tests {
     }
 
     /// On a star, the centre has three times the degree of the others, and the walk alternates
-    /// between centre and rim for ever. Metropolis and Hastings make all ends equally likely.
+    /// between centre and rim forever. Metropolis and Hastings make all ends equally likely.
     #[test]
     fn on_symmetric_links_plain_walks_prefer_high_degrees_and_metropolis_does_not() {
         let star = Graph::from_lists(&[vec![1, 2, 3], vec![0], vec![0], vec![0]]);

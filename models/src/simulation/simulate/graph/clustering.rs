@@ -4,9 +4,9 @@ use super::Graph;
 
 impl Graph {
     /// The clustering coefficient of an [undirected](Graph::undirected) graph: the mean, over all
-    /// processes, of the share of the pairs of its neighbours that are neighbours of each other (D.
-    /// Watts, S. Strogatz 1998). A process without a pair of neighbours counts as 0. `None` for a
-    /// graph without processes.
+    /// nodes, of the share of the pairs of its neighbours that are neighbours of each other (D.
+    /// Watts, S. Strogatz 1998). A node without a pair of neighbours counts as 0. `None` for a
+    /// graph without nodes.
     #[must_use]
     pub fn clustering(&self) -> Option<f64> {
         let mut is_neighbor = vec![false; self.arrows.len()];

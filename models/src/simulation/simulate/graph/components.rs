@@ -27,7 +27,7 @@ impl Graph {
     }
 }
 
-/// The representative of the component of a process. Shortens the path to it.
+/// The representative of a node's component, with path halving.
 fn root(parents: &mut [u32], mut at: u32) -> u32 {
     while parents[at as usize] != at {
         let parent = parents[at as usize];

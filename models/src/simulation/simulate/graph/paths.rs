@@ -3,10 +3,10 @@
 use super::Graph;
 use crate::simulate::chance::{seeded, some_of, source};
 
-/// The lengths of the shortest paths from some processes to all others.
+/// The lengths of the shortest paths from some nodes to all others.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Paths {
-    /// The number of pairs of a start and another process that it reaches.
+    /// The number of pairs of a start and another node that it reaches.
     pub pairs: u64,
     /// The sum of the lengths of their paths.
     pub sum: u64,
@@ -25,8 +25,8 @@ impl Paths {
 }
 
 impl Graph {
-    /// The shortest paths along arrows from `samples` different processes to all others. The seed
-    /// draws these processes; in a smaller graph they are all processes.
+    /// The shortest directed paths from `samples` different nodes to all others. The seed draws
+    /// these nodes; in a smaller graph all nodes are used.
     #[must_use]
     pub fn paths(&self, samples: u32, seed: u64) -> Paths {
         let many = samples.min(self.size());

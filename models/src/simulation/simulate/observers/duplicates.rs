@@ -4,8 +4,8 @@ use crate::simulate::{Moment, Observer};
 
 /// Counts the messages that bring something new, and those that do not.
 ///
-/// `is_new` recognises the notices of a machine that has received something new. Several notices
-/// after one message count once.
+/// `is_new` recognises the notices of a node that has received something new. Several notices after
+/// one message count once.
 #[derive(Clone, Debug)]
 pub struct Duplicates<F> {
     is_new: F,

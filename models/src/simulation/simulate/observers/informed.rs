@@ -2,10 +2,10 @@ use rumormill_core::Protocol;
 
 use crate::simulate::{Moment, Observer};
 
-/// Records the machines that learn something, and the times: the informed curve.
+/// Records the nodes that learn something, and the times: the informed curve.
 ///
-/// `has_learned` recognises the notice of a machine that has learned it. Only the first such notice
-/// of a machine counts. Machines that stop later count as well.
+/// `has_learned` recognises the notice of a node that has learned it. Only the first such notice of
+/// a node counts. Nodes that stop later count as well.
 #[derive(Clone, Debug)]
 pub struct Informed<F> {
     has_learned: F,
@@ -20,32 +20,32 @@ impl<F> Informed<F> {
         Self { has_learned, knows: Vec::new(), times: Vec::new() }
     }
 
-    /// The number of informed machines.
+    /// The number of informed nodes.
     #[must_use]
     pub fn count(&self) -> usize {
         self.times.len()
     }
 
-    /// Whether this machine is informed.
+    /// Whether this node is informed.
     #[must_use]
     pub fn knows(&self, node: u32) -> bool {
         self.knows.get(node as usize).copied().unwrap_or(false)
     }
 
-    /// The times at which machines learned it, in thousandths of a tick, ascending.
+    /// The times at which nodes learned it, in thousandths of a tick, ascending.
     #[must_use]
     pub fn times(&self) -> &[u64] {
         &self.times
     }
 
-    /// The time at which this number of machines was informed, in thousandths of a tick. `None` for
-    /// 0, and if fewer are informed.
+    /// The time at which this number of nodes was informed, in thousandths of a tick. `None` for 0,
+    /// and if fewer are informed.
     #[must_use]
     pub fn time_until(&self, informed: usize) -> Option<u64> {
         self.times.get(informed.checked_sub(1)?).copied()
     }
 
-    /// The number of informed machines after 1, 2, 3, … periods of this length, until the last one
+    /// The number of informed nodes after 1, 2, 3, … periods of this length, until the last one
     /// learned it.
     pub fn curve(&self, period: u64) -> impl Iterator<Item = usize> {
         let period = period.max(1);

@@ -2,7 +2,7 @@ use rumormill_core::Protocol;
 
 use crate::simulate::{Distribution, Fate, Moment, Observer};
 
-/// Counts the messages that each machine sends, with one for each destination, and receives.
+/// Counts the messages that each node sends, with one for each destination, and receives.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Load {
     sent: Vec<u32>,
@@ -10,25 +10,25 @@ pub struct Load {
 }
 
 impl Load {
-    /// The number of messages that a machine has sent.
+    /// The number of messages that a node has sent.
     #[must_use]
     pub fn sent_by(&self, node: u32) -> u32 {
         self.sent.get(node as usize).copied().unwrap_or(0)
     }
 
-    /// The number of messages that a machine has received.
+    /// The number of messages that a node has received.
     #[must_use]
     pub fn received_by(&self, node: u32) -> u32 {
         self.received.get(node as usize).copied().unwrap_or(0)
     }
 
-    /// The distribution of the sent messages over the first `nodes` machines.
+    /// The distribution of the sent messages over the nodes `0..nodes`.
     #[must_use]
     pub fn sent(&self, nodes: u32) -> Distribution {
         (0..nodes).map(|node| self.sent_by(node)).collect()
     }
 
-    /// The distribution of the received messages over the first `nodes` machines.
+    /// The distribution of the received messages over the nodes `0..nodes`.
     #[must_use]
     pub fn received(&self, nodes: u32) -> Distribution {
         (0..nodes).map(|node| self.received_by(node)).collect()

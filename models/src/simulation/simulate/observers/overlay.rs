@@ -16,11 +16,11 @@ pub struct Overlay {
 pub struct Shape {
     /// The number of periods since the observer began.
     pub periods: u64,
-    /// The number of living machines.
+    /// The number of live nodes.
     pub alive: u32,
-    /// The number of links to machines that are not alive.
+    /// The number of links to nodes that are not alive.
     pub dead_links: u64,
-    /// For each machine, the number of views that contain it.
+    /// For each node, the number of views that contain it.
     pub in_degree: Distribution,
     /// The sizes of the connected components of the undirected graph, the greatest first.
     pub components: Vec<u32>,
@@ -33,7 +33,7 @@ pub struct Shape {
 }
 
 impl Overlay {
-    /// Measures the graph after each `every` periods. Shortest paths begin at `samples` machines.
+    /// Measures the graph after each `every` periods. Shortest paths begin at `samples` nodes.
     #[must_use]
     pub fn new(every: u64, samples: u32) -> Self {
         Self { every: every.max(1), samples, periods: 0, shapes: Vec::new() }
@@ -57,8 +57,8 @@ impl<X: Protocol<u32>> Observer<X> for Overlay {
 }
 
 impl Shape {
-    /// The measures of a graph. Shortest paths begin at `samples` machines, which the number of the
-    /// period draws.
+    /// The measures of a graph. Shortest paths begin at `samples` nodes, drawn with `periods` as
+    /// the seed.
     #[must_use]
     pub fn of(graph: &Graph, samples: u32, periods: u64) -> Self {
         let undirected = graph.undirected();
