@@ -15,7 +15,7 @@
 //! check of another protocol does not compile them.
 #![forbid(unsafe_code)]
 
-mod arrows;
+mod adjacency;
 mod exploration;
 mod markup;
 mod simulation;
@@ -31,7 +31,11 @@ pub use simulation::{experiments, plot, simulate};
 
 /// Counterexamples and witnesses, as numbered lines and as replayable traces.
 pub mod story {
-    pub use crate::world::{Story, Untold, tell};
+    pub use crate::world::{Execution, ExecutionError, tell};
+
+    // The released names of renamed types.
+    #[doc(hidden)]
+    pub use crate::world::{Story, Untold};
 }
 
 /// An exact probability. Print it with `{}`: `2/3`.

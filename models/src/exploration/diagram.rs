@@ -6,7 +6,7 @@ use rumormill_core::Protocol;
 
 use crate::ModelPeer;
 use crate::markup::escape;
-use crate::world::{Acted, Cause, Deed, Letter, Plain, Scene};
+use crate::world::{Acted, Cause, Envelope, ExecutionStep, RenderedEffect, RenderedStep};
 
 const COLUMN: usize = 150;
 const ROW: usize = 30;
@@ -32,11 +32,14 @@ const CAPTION_WIDTH: usize = 760;
 /// The captions are to the right of the view box. To hide them, a page sets the width of the
 /// picture to its style property `--drawing`.
 #[must_use]
-pub fn sequence_diagram<X: Protocol<ModelPeer>>(nodes: usize, scenes: &[Scene<X>]) -> String {
-    drawn(nodes, &scenes.iter().map(Plain::of).collect::<Vec<_>>())
+pub fn sequence_diagram<X: Protocol<ModelPeer>>(
+    nodes: usize,
+    scenes: &[ExecutionStep<X>],
+) -> String {
+    drawn(nodes, &scenes.iter().map(RenderedStep::of).collect::<Vec<_>>())
 }
 
-pub(crate) fn drawn(nodes: usize, scenes: &[Plain]) -> String {
+pub(crate) fn drawn(nodes: usize, scenes: &[RenderedStep]) -> String {
     let numbers = column(nodes.saturating_sub(1)) + ASIDE;
     let mut diagram = Diagram { svg: String::new(), numbers, sent: vec![] };
     let bottom = TOP + (scenes.len() + 1) * ROW;
@@ -94,7 +97,7 @@ impl Diagram {
         );
     }
 
-    fn row(&mut self, place: usize, scene: &Plain) {
+    fn row(&mut self, place: usize, scene: &RenderedStep) {
         let (whole, number, y) = (scene.tell(), place + 1, TOP + (place + 1) * ROW);
         let _ = write!(self.svg, "<g><title>{number}. {}</title>", escape(&whole));
         self.draw(scene, y);
@@ -107,37 +110,39 @@ impl Diagram {
         );
     }
 
-    fn draw(&mut self, scene: &Plain, y: usize) {
+    fn draw(&mut self, scene: &RenderedStep, y: usize) {
         match scene {
-            Plain::NextRound | Plain::Tick => {
+            RenderedStep::NextRound | RenderedStep::Tick => {
                 let _ = write!(
                     self.svg,
                     "<line x1='0' y1='{y}' x2='{}' y2='{y}' stroke='#36c' stroke-dasharray='2 4'/>",
                     self.numbers - 10,
                 );
             }
-            Plain::Crashed { node } => self.cross(at(*node), y),
-            Plain::InVain(Letter { from, to, message }) => {
+            RenderedStep::Crashed { node } => self.cross(at(*node), y),
+            RenderedStep::InVain(Envelope { from, to, message }) => {
                 self.arrow(*from, *to, message, y, true, false);
             }
-            Plain::Lost(letter) | Plain::CutOff(letter, _) | Plain::CrowdedOut(letter) => {
-                let Letter { from, to, message } = letter;
+            RenderedStep::Lost(letter)
+            | RenderedStep::CutOff(letter, _)
+            | RenderedStep::CrowdedOut(letter) => {
+                let Envelope { from, to, message } = letter;
                 self.arrow(*from, *to, message, y, true, false);
                 self.cross(at(*to), y);
             }
-            Plain::Left(letter) => {
+            RenderedStep::Left(letter) => {
                 if let Some(sent) = self.latest(letter) {
                     self.sent[sent].y = y;
                     self.circle(at(self.sent[sent].from), y, "r='3' fill='#222'");
                 }
             }
-            Plain::NeverLeft(letter) => {
+            RenderedStep::NeverLeft(letter) => {
                 if let Some(sent) = self.latest(letter) {
                     let Sent { from, .. } = self.sent.remove(sent);
                     self.cross(at(from), y);
                 }
             }
-            Plain::Acted(acted) => self.act(acted, y),
+            RenderedStep::Acted(acted) => self.act(acted, y),
         }
     }
 
@@ -149,18 +154,18 @@ impl Diagram {
             }
             _ => self.circle(at(*node), y, "r='5' fill='#36c'"),
         }
-        let deeds = || steps.iter().flat_map(|step| &step.deeds);
-        if deeds().any(|deed| matches!(deed, Deed::Notify(_))) {
+        let effects = || steps.iter().flat_map(|step| &step.effects);
+        if effects().any(|effect| matches!(effect, RenderedEffect::Notify(_))) {
             self.circle(at(*node), y, "r='8' fill='none' stroke='#293' stroke-width='2'");
         }
-        deeds().for_each(|deed| self.send(*node, deed, y));
+        effects().for_each(|effect| self.send(*node, effect, y));
         if *torn {
             self.cross(at(*node), y);
         }
     }
 
-    fn send(&mut self, from: ModelPeer, deed: &Deed, y: usize) {
-        if let Deed::Send { to, message } = deed {
+    fn send(&mut self, from: ModelPeer, effect: &RenderedEffect, y: usize) {
+        if let RenderedEffect::Send { to, message } = effect {
             for &to in to {
                 self.sent.push(Sent { from, to, message: message.clone(), y });
             }
@@ -169,7 +174,7 @@ impl Diagram {
 
     /// The index of the message among those in flight. It must have been sent in the current step,
     /// so that no equal one was sent later.
-    fn latest(&self, letter: &Letter<String>) -> Option<usize> {
+    fn latest(&self, letter: &Envelope<String>) -> Option<usize> {
         self.sent.iter().rposition(|sent| sent.is(letter.from, letter.to, &letter.message))
     }
 

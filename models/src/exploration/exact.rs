@@ -38,7 +38,7 @@ use serde::{Serialize, Serializer};
 
 use crate::Weight;
 use crate::graph::Graph;
-use crate::world::{Paid, Price};
+use crate::world::{Cost, RunCost};
 use number::{Interval, Number};
 use problem::Problem;
 
@@ -80,7 +80,7 @@ impl Reward {
 
     /// This component of an action's cost.
     #[must_use]
-    pub fn of(self, price: &Price) -> Weight {
+    pub fn of(self, price: &Cost) -> Weight {
         match self {
             Self::Rounds => price.rounds,
             Self::Messages => price.messages,
@@ -90,7 +90,7 @@ impl Reward {
 
     /// This component of a run's cost.
     #[must_use]
-    pub fn in_all(self, paid: &Paid) -> u64 {
+    pub fn in_all(self, paid: &RunCost) -> u64 {
         match self {
             Self::Rounds => paid.rounds,
             Self::Messages => paid.messages,

@@ -19,15 +19,22 @@ use rumormill_core::Protocol;
 use rumormill_core::trace::Title;
 
 pub use crate::graph::Graph;
-pub use crate::property::{Notion, Property};
+pub use crate::property::{Property, PropertyKind};
 pub use limits::{ExploreError, Limit, Limits, Progress, WATCH_EVERY};
+
+// The released name.
+#[doc(hidden)]
+pub use self::PropertyKind as Notion;
 
 use crate::ModelPeer;
 use crate::graph::{Builder, Entry, StateStore};
-use crate::progress::Lines;
-use crate::property::Claimed;
-use crate::world::{Application, Engine, Story, Successors, Told, Untold, World, WorldError};
-use quotient::Judgement;
+use crate::progress::ProgressPrinter;
+use crate::property::PropertyInfo;
+use crate::world::{
+    Application, Engine, Execution, ExecutionError, RenderedExecution, Successors, World,
+    WorldError,
+};
+use quotient::ClassMarks;
 
 /// The maximum number of properties in one exploration.
 pub const MAX_PROPERTIES: usize = 64;
@@ -38,7 +45,7 @@ pub struct Verdict {
     /// The property's name.
     pub property: &'static str,
     /// The kind of property.
-    pub notion: Notion,
+    pub notion: PropertyKind,
     /// Whether it holds.
     pub holds: bool,
     /// A counterexample to a property that fails, or a witness of a [`PropertyKind::Sometimes`]
@@ -76,7 +83,7 @@ impl Exploration {
     /// Returns `None` if that is undecided: for fairness in a symmetric world, or if the interval
     /// of a probability contains the bound.
     #[must_use]
-    pub fn judge(&self, property: usize, notion: Notion) -> Option<Verdict> {
+    pub fn judge(&self, property: usize, notion: PropertyKind) -> Option<Verdict> {
         if self.by_class && notion.names_machines() {
             return None;
         }
@@ -88,13 +95,14 @@ impl Exploration {
     ///
     /// # Errors
     /// When the world is not the one that was explored.
+    #[doc(alias("counterexample", "witness"))]
     pub fn story<X: Protocol<ModelPeer>, A: Application<X>>(
         &self,
         world: &World<X, A>,
         verdict: &Verdict,
-    ) -> Result<Option<Story<X>>, Untold> {
+    ) -> Result<Option<Execution<X>>, ExecutionError> {
         let Some(run) = &verdict.evidence else { return Ok(None) };
-        Story::through(world, &self.classes(run), run.back_to).map(Some)
+        Execution::through(world, &self.classes(run), run.back_to).map(Some)
     }
 
     /// Like [`story`](Self::story), for a type-erased world.
@@ -103,7 +111,7 @@ impl Exploration {
         engine: &Engine,
         verdict: &Verdict,
         title: &Title,
-    ) -> Result<Option<Told>, Untold> {
+    ) -> Result<Option<RenderedExecution>, ExecutionError> {
         let Some(run) = &verdict.evidence else { return Ok(None) };
         engine.tell(&self.classes(run), run.back_to, title).map(Some)
     }
@@ -146,7 +154,7 @@ pub fn explore<X: Protocol<ModelPeer>, A: Application<X>>(
     properties: &[Property<X, A>],
     limits: Limits,
 ) -> Result<Exploration, ExploreError> {
-    let mut lines = Lines::on_terminal();
+    let mut lines = ProgressPrinter::on_terminal();
     explore_watched(world, properties, limits, &mut |progress| {
         lines.see(&format_args!("{progress}; the limits are {limits}"));
     })
@@ -164,15 +172,15 @@ pub fn explore_watched<X: Protocol<ModelPeer>, A: Application<X>>(
 ) -> Result<Exploration, ExploreError> {
     let marks =
         |state: &[u8]| world.judge(state, properties.iter().map(|property| &property.holds));
-    let (engine, claims) = (world.engine(), &Claimed::by(properties)[..]);
-    let question = Question { engine, claims, marks: &marks, may_end_early: true };
-    search(&question, limits, watch)
+    let (engine, claims) = (world.engine(), &PropertyInfo::by(properties)[..]);
+    let query = Query { engine, claims, marks: &marks, may_end_early: true };
+    search(&query, limits, watch)
 }
 
 /// A type-erased world and the properties to check.
-pub(crate) struct Question<'a> {
+pub(crate) struct Query<'a> {
     pub(crate) engine: &'a Engine,
-    pub(crate) claims: &'a [Claimed],
+    pub(crate) claims: &'a [PropertyInfo],
     /// Evaluates the predicates in an encoded state: one bit for each.
     pub(crate) marks: &'a dyn Fn(&[u8]) -> u64,
     /// Whether to report a violated invariant instead of an error when a limit is hit.
@@ -180,18 +188,18 @@ pub(crate) struct Question<'a> {
 }
 
 pub(crate) fn search(
-    question: &Question<'_>,
+    query: &Query<'_>,
     limits: Limits,
     watch: &mut dyn FnMut(Progress),
 ) -> Result<Exploration, ExploreError> {
-    if question.claims.len() > MAX_PROPERTIES {
-        return Err(ExploreError::TooManyProperties(question.claims.len()));
+    if query.claims.len() > MAX_PROPERTIES {
+        return Err(ExploreError::TooManyProperties(query.claims.len()));
     }
-    let needs_names = question.claims.iter().any(|claim| claim.notion.names_machines());
-    if question.engine.is_symmetric() && needs_names {
+    let needs_names = query.claims.iter().any(|claim| claim.notion.names_machines());
+    if query.engine.is_symmetric() && needs_names {
         return Err(ExploreError::FairnessByName);
     }
-    let mut search = Search::new(question).begin()?;
+    let mut search = Search::new(query).begin()?;
     while search.current < search.states.len() {
         if let Some(place) = search.refuted.filter(|_| limits.first_refutation) {
             return search.refutation(place);
@@ -199,7 +207,7 @@ pub(crate) fn search(
         search.expand()?;
         if let Err(hit) = search.stay_within(limits, watch) {
             // A counterexample is valid even if the search is incomplete.
-            let refuted = search.refuted.filter(|_| question.may_end_early);
+            let refuted = search.refuted.filter(|_| query.may_end_early);
             return refuted.map_or(Err(hit), |place| search.refutation(place));
         }
     }
@@ -208,7 +216,7 @@ pub(crate) fn search(
 
 /// A breadth-first search in progress.
 struct Search<'a> {
-    question: &'a Question<'a>,
+    query: &'a Query<'a>,
     states: StateStore,
     graph: Builder,
     /// The next state to expand.
@@ -223,9 +231,9 @@ struct Search<'a> {
 }
 
 impl<'a> Search<'a> {
-    fn new(question: &'a Question<'a>) -> Self {
+    fn new(query: &'a Query<'a>) -> Self {
         Self {
-            question,
+            query,
             states: StateStore::default(),
             graph: Builder::default(),
             current: 0,
@@ -238,7 +246,7 @@ impl<'a> Search<'a> {
     }
 
     fn begin(mut self) -> Result<Self, ExploreError> {
-        let first = self.question.engine.first_states()?;
+        let first = self.query.engine.first_states()?;
         for choice in first.choices() {
             let mut outcomes = Vec::new();
             for (&weight, state) in first.outcomes(choice) {
@@ -252,25 +260,24 @@ impl<'a> Search<'a> {
 
     /// Records a state if it is new; returns its number.
     fn visit(&mut self, state: &[u8], parent: Option<u32>) -> Result<u32, ExploreError> {
-        let question = self.question;
-        let has_classes = question.engine.has_classes();
-        let class = has_classes.then(|| question.engine.class_of(state)).transpose()?;
+        let query = self.query;
+        let has_classes = query.engine.has_classes();
+        let class = has_classes.then(|| query.engine.class_of(state)).transpose()?;
         let representative = class.as_ref().map_or(state, |class| &class.representative);
         let (number, new) = self.states.insert(representative);
         if new {
-            let marks =
-                if question.claims.is_empty() { 0 } else { (question.marks)(representative) };
-            Judgement { representative, marks }.check_swapped(question)?;
+            let marks = if query.claims.is_empty() { 0 } else { (query.marks)(representative) };
+            ClassMarks { representative, marks }.check_swapped(query)?;
             self.graph.add_state(marks, parent);
-            let is_wrong = |(place, claim): (usize, &Claimed)| {
-                (claim.notion == Notion::Always && marks >> place & 1 == 0).then_some(place)
+            let is_wrong = |(place, claim): (usize, &PropertyInfo)| {
+                (claim.notion == PropertyKind::Always && marks >> place & 1 == 0).then_some(place)
             };
             self.refuted =
-                self.refuted.or_else(|| question.claims.iter().enumerate().find_map(is_wrong));
+                self.refuted.or_else(|| query.claims.iter().enumerate().find_map(is_wrong));
         }
         if has_classes {
             let marks = self.graph.marks_of(number);
-            Judgement { representative, marks }.check(question, state)?;
+            ClassMarks { representative, marks }.check(query, state)?;
         }
         Ok(number)
     }
@@ -279,8 +286,8 @@ impl<'a> Search<'a> {
         self.bytes.clear();
         self.bytes.extend_from_slice(self.states.get(self.current));
         let mut successors = std::mem::take(&mut self.successors);
-        self.question.engine.expand(&self.bytes, &mut successors)?;
-        if self.question.engine.has_classes() {
+        self.query.engine.expand(&self.bytes, &mut successors)?;
+        if self.query.engine.has_classes() {
             self.add_classes(&successors)?;
         } else {
             self.add_successors(&successors)?;
@@ -312,7 +319,7 @@ impl<'a> Search<'a> {
 
     /// Records the successors in a reduced world, merging outcomes in the same equivalence class.
     fn add_classes(&mut self, successors: &Successors) -> Result<(), ExploreError> {
-        let is_symmetric = self.question.engine.is_symmetric();
+        let is_symmetric = self.query.engine.is_symmetric();
         let mut outcomes = Vec::new();
         for choice in successors.choices() {
             for (&weight, state) in successors.outcomes(choice) {
@@ -351,9 +358,9 @@ impl<'a> Search<'a> {
     }
 
     fn refutation(self, place: usize) -> Result<Exploration, ExploreError> {
-        let by_class = self.question.engine.is_symmetric();
+        let by_class = self.query.engine.is_symmetric();
         let graph = self.graph.finish(self.states);
-        let verdicts = vec![judge(&graph, place, self.question.claims[place])?];
+        let verdicts = vec![judge(&graph, place, self.query.claims[place])?];
         Ok(Exploration { graph, verdicts, by_class })
     }
 
@@ -362,14 +369,14 @@ impl<'a> Search<'a> {
         if graph.transitions() == 0 {
             return Err(ExploreError::Nothing);
         }
-        let claims = self.question.claims.iter().enumerate();
+        let claims = self.query.claims.iter().enumerate();
         let verdicts = claims.map(|(place, &claim)| judge(&graph, place, claim));
         let verdicts = verdicts.collect::<Result<_, _>>()?;
-        Ok(Exploration { graph, verdicts, by_class: self.question.engine.is_symmetric() })
+        Ok(Exploration { graph, verdicts, by_class: self.query.engine.is_symmetric() })
     }
 }
 
-fn judge(graph: &Graph, place: usize, claim: Claimed) -> Result<Verdict, ExploreError> {
-    let Claimed { name, notion } = claim;
+fn judge(graph: &Graph, place: usize, claim: PropertyInfo) -> Result<Verdict, ExploreError> {
+    let PropertyInfo { name, notion } = claim;
     liveness::judge_one(graph, place, name, notion).ok_or(ExploreError::Undecided(name))
 }

@@ -13,7 +13,7 @@ use hashbrown::{DefaultHashBuilder, HashMap, HashTable};
 pub(crate) use store::{Entry, StateStore};
 
 use crate::Weight;
-use crate::world::{Claim, Price};
+use crate::world::{Cost, FairnessConstraint};
 
 /// The state graph of a world, as a Markov decision process.
 ///
@@ -44,7 +44,7 @@ pub struct Graph {
 struct Label {
     /// The probabilities of the outcomes, in their order.
     weights: Box<[Weight]>,
-    price: Price,
+    price: Cost,
 }
 
 const NO_CLAIM: u32 = u32::MAX;
@@ -52,7 +52,7 @@ const NO_CLAIM: u32 = u32::MAX;
 impl Label {
     /// Whether it has this cost and these weights. Fractions are reduced, so their parts are
     /// compared, which avoids divisions.
-    fn is(&self, price: &Price, weights: &[Weight]) -> bool {
+    fn is(&self, price: &Cost, weights: &[Weight]) -> bool {
         let same = |one: &Weight, other: &Weight| {
             (one.numer(), one.denom()) == (other.numer(), other.denom())
         };
@@ -132,7 +132,7 @@ impl Graph {
 
     /// The cost of a choice.
     #[must_use]
-    pub fn price_of(&self, choice: usize) -> &Price {
+    pub fn price_of(&self, choice: usize) -> &Cost {
         &self.label(choice).price
     }
 
@@ -248,7 +248,7 @@ impl Builder {
     }
 
     /// The current choice is complete.
-    pub(crate) fn end_choice(&mut self, price: &Price, claim: Option<Claim>) {
+    pub(crate) fn end_choice(&mut self, price: &Cost, claim: Option<FairnessConstraint>) {
         let claim = claim.map(|claim| {
             let next = self.claim_numbers.len() as u32;
             *self.claim_numbers.entry(claim.key()).or_insert(next)
@@ -273,7 +273,7 @@ impl Builder {
     }
 
     /// The number of the label with this cost and the probabilities of the current choice.
-    fn label(&mut self, price: &Price) -> u32 {
+    fn label(&mut self, price: &Cost) -> u32 {
         let Self { graph: Graph { label_values: values, .. }, weights, hasher, .. } = self;
         let same = |label: &Label| label.is(price, weights);
         let latest = &mut self.latest[usize::from(weights.len() > 1)];
@@ -282,7 +282,7 @@ impl Builder {
         }
         // The hash covers only the parts in which most labels differ: to hash all fractions takes longer
         // than to compare some labels.
-        let hash_of = |weights: &[Weight], price: &Price| {
+        let hash_of = |weights: &[Weight], price: &Cost| {
             let first = weights.first().map(|weight| (*weight.numer(), *weight.denom()));
             hasher.hash_one((
                 weights.len(),

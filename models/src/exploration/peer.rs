@@ -52,6 +52,7 @@ impl ModelPeer {
 
     /// The number of restarts before this life.
     #[must_use]
+    #[doc(alias = "epoch")]
     pub fn life(self) -> u8 {
         self.0 >> PLACE_BITS
     }
@@ -86,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_later_life_of_the_same_place_supersedes_the_earlier_ones() {
+    fn a_later_life_of_the_same_node_supersedes_the_earlier_ones() {
         let first = ModelPeer(5);
         let lives: Vec<_> = std::iter::successors(Some(first), |peer| peer.next_life()).collect();
         assert_eq!(format!("{lives:?}"), "[n5, n5', n5'', n5''']");

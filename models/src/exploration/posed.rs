@@ -7,23 +7,28 @@ use rumormill_core::trace::{ReplayError, Replayed, Title};
 
 use crate::ModelPeer;
 use crate::diagram::drawn;
-use crate::explore::{Exploration, ExploreError, Limits, Progress, Question, Verdict, search};
-use crate::property::{Claimed, Property};
+use crate::explore::{Exploration, ExploreError, Limits, Progress, Query, Verdict, search};
+use crate::property::{Property, PropertyInfo};
 use crate::space::Space;
 use crate::world::{
-    Application, Engine, Predicate, Setting, Tests, Told, Untold, World, WorldError,
+    Application, Engine, ExecutionError, Predicate, RenderedExecution, Setting, Tests, World,
+    WorldError,
 };
+
+// The released name.
+#[doc(hidden)]
+pub use self::ErasedModel as Posed;
 
 /// A world and its properties, with the protocol type erased.
 #[derive(Clone)]
-pub struct Posed {
+pub struct ErasedModel {
     engine: Arc<Engine>,
-    claims: Arc<[Claimed]>,
+    claims: Arc<[PropertyInfo]>,
     /// The predicates of the properties, in the same order.
     tests: Tests,
 }
 
-impl Posed {
+impl ErasedModel {
     /// Builds the world and pairs it with the properties.
     ///
     /// # Errors
@@ -41,7 +46,7 @@ impl Posed {
         world: &World<X, A>,
         properties: Vec<Property<X, A>>,
     ) -> Self {
-        let claims = Claimed::by(&properties).into();
+        let claims = PropertyInfo::by(&properties).into();
         let tests = World::tests(properties.into_iter().map(|property| property.holds));
         Self { engine: world.engine().clone(), claims, tests }
     }
@@ -56,7 +61,7 @@ impl Posed {
             Box::new(move |at| (properties[place].holds)(at))
         };
         let tests = World::tests((0..properties.len()).map(holds));
-        Self { engine: world.engine().clone(), claims: Claimed::by(properties).into(), tests }
+        Self { engine: world.engine().clone(), claims: PropertyInfo::by(properties).into(), tests }
     }
 
     /// The world.
@@ -71,7 +76,7 @@ impl Posed {
 
     /// The properties, without their predicates.
     #[must_use]
-    pub fn claims(&self) -> &[Claimed] {
+    pub fn claims(&self) -> &[PropertyInfo] {
         &self.claims
     }
 
@@ -94,8 +99,8 @@ impl Posed {
     ) -> Result<Exploration, ExploreError> {
         let marks = |state: &[u8]| self.engine.marks(state, &self.tests);
         let (engine, claims) = (&self.engine, &self.claims[..]);
-        let question = Question { engine, claims, marks: &marks, may_end_early: false };
-        search(&question, limits, watch)
+        let query = Query { engine, claims, marks: &marks, may_end_early: false };
+        search(&query, limits, watch)
     }
 
     /// The counterexample or witness of a verdict, as text; `None` if no single run can show it.
@@ -107,13 +112,13 @@ impl Posed {
         exploration: &Exploration,
         verdict: &Verdict,
         title: &Title,
-    ) -> Result<Option<Told>, Untold> {
+    ) -> Result<Option<RenderedExecution>, ExecutionError> {
         exploration.told(&self.engine, verdict, title)
     }
 
     /// The execution as a sequence diagram, in SVG.
     #[must_use]
-    pub fn diagram(&self, told: &Told) -> String {
+    pub fn diagram(&self, told: &RenderedExecution) -> String {
         drawn(self.engine.size().into(), told.scenes())
     }
 

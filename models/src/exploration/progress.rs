@@ -8,13 +8,13 @@ use std::time::{Duration, Instant};
 const INTERVAL: Duration = Duration::from_secs(3);
 
 /// Prints rate-limited progress lines, if it has an output.
-pub(crate) struct Lines<W> {
+pub(crate) struct ProgressPrinter<W> {
     out: Option<W>,
     start: Instant,
     next: Duration,
 }
 
-impl Lines<io::Stderr> {
+impl ProgressPrinter<io::Stderr> {
     /// Prints to standard error if that is a terminal, and otherwise nothing.
     pub(crate) fn on_terminal() -> Self {
         let error = io::stderr();
@@ -27,7 +27,7 @@ impl Lines<io::Stderr> {
     }
 }
 
-impl<W: Write> Lines<W> {
+impl<W: Write> ProgressPrinter<W> {
     fn new(out: Option<W>) -> Self {
         Self { out, start: Instant::now(), next: INTERVAL }
     }
@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     fn printed(out: Option<&mut Vec<u8>>) {
-        let mut lines = Lines::new(out);
+        let mut lines = ProgressPrinter::new(out);
         for second in [0, 2, 3, 4, 5, 7, 9, 12] {
             lines.see_after(Duration::from_secs(second), &"some states");
         }
@@ -61,6 +61,6 @@ mod tests {
     #[test]
     fn without_a_terminal_nothing_is_printed() {
         printed(None);
-        assert!(Lines::on_terminal().out.is_none() || io::stderr().is_terminal());
+        assert!(ProgressPrinter::on_terminal().out.is_none() || io::stderr().is_terminal());
     }
 }

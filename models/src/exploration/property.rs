@@ -9,7 +9,8 @@ use crate::world::{Application, Predicate, Snapshot};
 
 /// The kind of a property: how a state predicate `p` must hold.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum Notion {
+#[doc(alias("Notion", "invariant", "safety", "liveness"))]
+pub enum PropertyKind {
     /// An invariant: `p` holds in every reachable state (AG p).
     Always,
     /// Reachability: `p` holds in some reachable state (EF p).
@@ -34,7 +35,7 @@ pub enum Notion {
     AtLeast(Bias),
 }
 
-impl Notion {
+impl PropertyKind {
     /// The kinds that say that a predicate eventually holds, the weakest first.
     pub const OF_WHAT_IS_TO_COME: [Self; 5] = [
         Self::Sometimes,
@@ -58,7 +59,7 @@ impl Notion {
     }
 }
 
-impl fmt::Display for Notion {
+impl fmt::Display for PropertyKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
             Self::AtLeast(bias) => {
@@ -81,7 +82,7 @@ pub struct Property<X: Protocol<ModelPeer>, A: Application<X>> {
     /// Its name, as it is printed.
     pub name: &'static str,
     /// How the predicate must hold.
-    pub notion: Notion,
+    pub notion: PropertyKind,
     /// The predicate.
     pub holds: Predicate<X, A>,
 }
@@ -94,7 +95,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Property<X, A> {
     /// [`World::property`](crate::world::World::property) instead, which infers it.
     pub fn new(
         name: &'static str,
-        notion: Notion,
+        notion: PropertyKind,
         holds: impl Fn(&Snapshot<'_, X, A>) -> bool + Send + Sync + 'static,
     ) -> Self {
         Self { name, notion, holds: Box::new(holds) }
@@ -103,14 +104,14 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Property<X, A> {
 
 /// The name and kind of a property, without its predicate.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Claimed {
+pub struct PropertyInfo {
     /// The property's name.
     pub name: &'static str,
     /// How the predicate must hold.
-    pub notion: Notion,
+    pub notion: PropertyKind,
 }
 
-impl Claimed {
+impl PropertyInfo {
     /// The names and kinds of these properties, in the same order.
     #[must_use]
     pub fn by<X: Protocol<ModelPeer>, A: Application<X>>(

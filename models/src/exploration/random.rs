@@ -8,7 +8,7 @@
 //! 2. **Settling.** No more faults occur. Late starters start, crashed nodes restart if they can,
 //!    the remaining requests are made, and the run goes on until each liveness property has held.
 //!
-//! | notion | it fails when the predicate |
+//! | kind | it fails when the predicate |
 //! |---|---|
 //! | `Always` | is false in a state of a run |
 //! | `Sometimes` | is true in no state of any run |
@@ -38,7 +38,7 @@ pub use report::{Counterexample, Failure, Size, Summary};
 
 use crate::ModelPeer;
 use crate::explore::MAX_PROPERTIES;
-use crate::property::{Claimed, Notion, Property};
+use crate::property::{Property, PropertyInfo, PropertyKind};
 use crate::world::{Application, Engine, Scheduler, Tests, World, WorldError};
 use run::Run;
 
@@ -93,7 +93,7 @@ impl RandomCheck {
         world: impl Fn(u8) -> Result<World<X, A>, WorldError>,
         properties: Vec<Property<X, A>>,
     ) -> Result<Summary, Failure> {
-        let claims = Claimed::by(&properties);
+        let claims = PropertyInfo::by(&properties);
         let tests = World::tests(properties.into_iter().map(|property| property.holds));
         let engine = &|nodes| Ok(world(nodes)?.engine().clone());
         Subject { check: self, engine, claims, tests }.judge()
@@ -104,7 +104,7 @@ impl RandomCheck {
 struct Subject<'a> {
     check: &'a RandomCheck,
     engine: &'a dyn Fn(u8) -> Result<Arc<Engine>, WorldError>,
-    claims: Vec<Claimed>,
+    claims: Vec<PropertyInfo>,
     /// The predicates of the properties, in the same order.
     tests: Tests,
 }
@@ -126,7 +126,7 @@ impl Subject<'_> {
         if summary.runs() == 0 {
             return Err(Failure::NoSeeds);
         }
-        if let Some(place) = first(self.claims_that(|it| it == Notion::Sometimes) & !held) {
+        if let Some(place) = first(self.claims_that(|it| it == PropertyKind::Sometimes) & !held) {
             return Err(Failure::NeverHeld(self.claims[place].name));
         }
         let missing = summary.faults().find(|&(_, times)| times == 0);
@@ -137,7 +137,7 @@ impl Subject<'_> {
         if !(1..=MAX_PROPERTIES).contains(&self.claims.len()) {
             return Err(Failure::Properties(self.claims.len()));
         }
-        let bounded = first(self.claims_that(|it| matches!(it, Notion::AtLeast(_))));
+        let bounded = first(self.claims_that(|it| matches!(it, PropertyKind::AtLeast(_))));
         bounded.map_or(Ok(()), |place| Err(Failure::Probability(self.claims[place].name)))
     }
 
@@ -151,7 +151,7 @@ impl Subject<'_> {
     }
 
     /// The bit set of the properties whose kind matches.
-    fn claims_that(&self, is_meant: impl Fn(Notion) -> bool) -> u64 {
+    fn claims_that(&self, is_meant: impl Fn(PropertyKind) -> bool) -> u64 {
         let claims = self.claims.iter().enumerate();
         claims.fold(0, |bits, (place, claim)| bits | u64::from(is_meant(claim.notion)) << place)
     }

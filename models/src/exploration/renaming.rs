@@ -381,7 +381,7 @@ mod tests {
     }
 
     #[test]
-    fn a_later_life_takes_the_new_name_of_its_place() {
+    fn a_later_life_is_renamed_with_its_node() {
         let later = |place| ModelPeer(place).next_life().expect("a second life");
         assert_eq!(renamed(&[later(0), later(9)], &[1, 0]), Ok([later(1), later(9)]));
     }
@@ -409,7 +409,7 @@ mod tests {
     }
 
     #[test]
-    fn machines_with_the_same_new_name_cannot_be_distinguished() {
+    fn nodes_with_the_same_new_name_cannot_be_distinguished() {
         let other = renamed(&everything(), &[1, 0]).expect("a value");
         assert_ne!(encode(&everything(), &[0, 1]), encode(&other, &[0, 1]));
         let either = |swapped: bool| {

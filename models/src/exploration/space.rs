@@ -5,10 +5,14 @@ use rumormill_core::{Protocol, Randomness};
 use crate::ModelPeer;
 use crate::diagram;
 use crate::world::{
-    Action, Application, Class, Engine, Paid, Scheduler, Successors, Tally, World, WorldError,
+    Action, Application, Class, Engine, RunCost, Scheduler, Successors, Tally, World, WorldError,
 };
 
-pub use crate::property::Claimed;
+pub use crate::property::PropertyInfo;
+
+// The released name.
+#[doc(hidden)]
+pub use self::PropertyInfo as Claimed;
 
 /// The methods of a [`World`] that do not depend on its protocol type. Each behaves like the method
 /// of the same name there.
@@ -108,7 +112,7 @@ pub trait Space: Send + Sync {
         state: &[u8],
         action: Action,
         random: &mut dyn Randomness,
-    ) -> Result<(Vec<u8>, Paid), WorldError> {
+    ) -> Result<(Vec<u8>, RunCost), WorldError> {
         self.engine().take(state, action, random)
     }
 

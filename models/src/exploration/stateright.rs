@@ -14,35 +14,38 @@ use rumormill_core::Protocol;
 use stateright::{Checker, Expectation, Model, Path};
 
 use crate::ModelPeer;
-use crate::explore::{MAX_PROPERTIES, Notion, Property, Verdict};
-use crate::progress::Lines;
-use crate::property::Claimed;
+use crate::explore::{MAX_PROPERTIES, Property, PropertyKind, Verdict};
+use crate::progress::ProgressPrinter;
+use crate::property::PropertyInfo;
 use crate::world::{Application, Kind, Successors, World};
 
+pub use crate::posed::ErasedModel;
+
+// The released names of renamed types.
+#[doc(hidden)]
+pub use self::{CrossCheck as Opinion, ErasedModel as Asked, SharedModel as Judged};
+
 /// A world and its properties, shared for cross-checking.
-pub struct Judged<X: Protocol<ModelPeer>, A: Application<X>> {
+pub struct SharedModel<X: Protocol<ModelPeer>, A: Application<X>> {
     /// The world.
     pub world: Arc<World<X, A>>,
     /// Its properties.
     pub properties: Arc<Vec<Property<X, A>>>,
 }
 
-impl<X: Protocol<ModelPeer>, A: Application<X>> Clone for Judged<X, A> {
+impl<X: Protocol<ModelPeer>, A: Application<X>> Clone for SharedModel<X, A> {
     fn clone(&self) -> Self {
         Self { world: self.world.clone(), properties: self.properties.clone() }
     }
 }
 
-impl<X: Protocol<ModelPeer>, A: Application<X>> Judged<X, A> {
+impl<X: Protocol<ModelPeer>, A: Application<X>> SharedModel<X, A> {
     /// The model that stateright checks.
     #[must_use]
-    pub fn asked(&self) -> Asked {
-        Asked::shared(&self.world, &self.properties)
+    pub fn asked(&self) -> ErasedModel {
+        ErasedModel::shared(&self.world, &self.properties)
     }
 }
-
-/// The former name of [`ErasedModel`], which implements stateright's `Model`.
-pub use crate::posed::Posed as Asked;
 
 /// An encoded state of the world; in a reduced world, the representative of its class.
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -72,7 +75,7 @@ impl PartialEq for Step {
 /// decided last, so that all states are counted.
 const COMPLETE: &str = "every state was visited";
 
-impl Model for Asked {
+impl Model for ErasedModel {
     type State = Encoded;
     type Action = Step;
 
@@ -103,8 +106,8 @@ impl Model for Asked {
         let complete = stateright::Property::always(COMPLETE, |_: &Self, _: &Encoded| true);
         let safety = self.claims().iter().zip(conditions()).filter_map(|(claim, condition)| {
             let expectation = match claim.notion {
-                Notion::Always => Expectation::Always,
-                Notion::Sometimes => Expectation::Sometimes,
+                PropertyKind::Always => Expectation::Always,
+                PropertyKind::Sometimes => Expectation::Sometimes,
                 _ => return None,
             };
             Some(stateright::Property { expectation, name: claim.name, condition })
@@ -128,7 +131,7 @@ impl Model for Asked {
     }
 }
 
-type Condition = fn(&Asked, &Encoded) -> bool;
+type Condition = fn(&ErasedModel, &Encoded) -> bool;
 
 /// Stateright's conditions are function pointers, so each property index needs its own.
 fn conditions() -> Vec<Condition> {
@@ -142,11 +145,11 @@ fn conditions() -> Vec<Condition> {
 pub const MAX_ASKED: usize = 16;
 const _: () = assert!(MAX_ASKED <= MAX_PROPERTIES);
 
-fn holds<const PLACE: usize>(asked: &Asked, state: &Encoded) -> bool {
+fn holds<const PLACE: usize>(asked: &ErasedModel, state: &Encoded) -> bool {
     asked.holds(PLACE, state)
 }
 
-impl Asked {
+impl ErasedModel {
     /// The representative of this state's class; `None` if a node's behaviour breaks the symmetry.
     fn representative(&self, state: &Encoded) -> Option<Encoded> {
         match self.engine().class_of(&state.0).ok()?.representative {
@@ -173,14 +176,14 @@ pub enum Search {
 
 /// The result of a check with stateright.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Opinion {
+pub struct CrossCheck {
     /// The number of distinct states.
     pub states: usize,
     /// Whether each safety property holds, by its name.
     pub verdicts: Vec<(&'static str, bool)>,
 }
 
-impl Opinion {
+impl CrossCheck {
     /// Whether it has the same number of states and the same safety verdicts. False if a safety
     /// property lies beyond the first [`MAX_ASKED`] properties, and was not checked.
     #[must_use]
@@ -196,32 +199,36 @@ impl Opinion {
 
 /// Cross-checks the world with stateright. If standard error is a terminal, progress is printed
 /// there.
+#[doc(alias = "cross_check")]
 pub fn second_opinion<X: Protocol<ModelPeer>, A: Application<X>>(
-    judged: &Judged<X, A>,
+    judged: &SharedModel<X, A>,
     search: Search,
-) -> Opinion {
-    let mut lines = Lines::on_terminal();
+) -> CrossCheck {
+    let mut lines = ProgressPrinter::on_terminal();
     judged.asked().answered_watched(search, &mut |states| {
         lines.see(&format_args!("stateright found {states} states"));
     })
 }
 
 /// Serves stateright's Explorer at the address, for as long as the process runs.
-pub fn serve<X: Protocol<ModelPeer>, A: Application<X>>(judged: &Judged<X, A>, at: SocketAddr) {
+pub fn serve<X: Protocol<ModelPeer>, A: Application<X>>(
+    judged: &SharedModel<X, A>,
+    at: SocketAddr,
+) {
     judged.asked().served(at);
 }
 
-impl Asked {
+impl ErasedModel {
     /// Checks the world with stateright.
     #[must_use]
-    pub fn answered(&self, search: Search) -> Opinion {
+    pub fn answered(&self, search: Search) -> CrossCheck {
         self.answered_watched(search, &mut |_| {})
     }
 
     /// Like [`answered`](Self::answered), calling `watch` periodically with the number of states
     /// found.
     #[must_use]
-    pub fn answered_watched(&self, search: Search, watch: &mut dyn FnMut(usize)) -> Opinion {
+    pub fn answered_watched(&self, search: Search, watch: &mut dyn FnMut(usize)) -> CrossCheck {
         let checker = self.clone().checker();
         match search {
             Search::Breadth => opinion(self.claims(), &joined(checker.spawn_bfs(), watch)),
@@ -236,7 +243,7 @@ impl Asked {
 }
 
 /// Waits until the search has ended, polling at a small fraction of the elapsed time.
-fn joined<C: Checker<Asked>>(mut checker: C, watch: &mut dyn FnMut(usize)) -> C {
+fn joined<C: Checker<ErasedModel>>(mut checker: C, watch: &mut dyn FnMut(usize)) -> C {
     let (start, threads) = (Instant::now(), checker.handles());
     while !threads.iter().all(JoinHandle::is_finished) {
         watch(checker.unique_state_count());
@@ -247,16 +254,16 @@ fn joined<C: Checker<Asked>>(mut checker: C, watch: &mut dyn FnMut(usize)) -> C 
     checker
 }
 
-fn opinion(claims: &[Claimed], checker: &impl Checker<Asked>) -> Opinion {
+fn opinion(claims: &[PropertyInfo], checker: &impl Checker<ErasedModel>) -> CrossCheck {
     let discoveries = checker.discoveries();
-    let verdict = |claim: &Claimed| {
+    let verdict = |claim: &PropertyInfo| {
         let discovered = discoveries.contains_key(claim.name);
         match claim.notion {
-            Notion::Always => Some((claim.name, !discovered)),
-            Notion::Sometimes => Some((claim.name, discovered)),
+            PropertyKind::Always => Some((claim.name, !discovered)),
+            PropertyKind::Sometimes => Some((claim.name, discovered)),
             _ => None,
         }
     };
     let verdicts = claims.iter().take(MAX_ASKED).filter_map(verdict).collect();
-    Opinion { states: checker.unique_state_count(), verdicts }
+    CrossCheck { states: checker.unique_state_count(), verdicts }
 }

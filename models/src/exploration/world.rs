@@ -18,29 +18,29 @@
 mod actions;
 mod application;
 mod builder;
-mod cast;
-mod course;
+mod cost;
 mod difference;
 mod engine;
 mod error;
+mod execution;
+mod execution_step;
 mod expand;
 mod explain;
 mod local;
 mod lockstep;
 mod machines;
 mod partition;
-mod plain;
-mod play;
-mod price;
+mod reconstruct;
+mod render;
 mod rules;
 mod run;
-mod scene;
+mod sample;
 mod setting;
 mod state;
 mod steps;
-mod story;
 mod successors;
 mod symmetry;
+mod typed;
 mod views;
 mod walk;
 
@@ -50,42 +50,51 @@ use std::sync::Arc;
 
 use rumormill_core::{Node, Protocol, Randomness};
 
-pub use actions::{Action, Claim, Kind, Parcel};
+pub use actions::{Action, FairnessConstraint, Kind, MessageHandle};
 pub use application::{Application, Seen, Witness};
 pub use builder::WorldBuilder;
-pub use course::{Told, Untold};
+pub use cost::Cost;
 pub use engine::Engine;
 pub(crate) use engine::Tests;
 pub use error::WorldError;
+pub use execution::{Execution, tell};
+pub use execution_step::{Envelope, ExecutionStep};
 pub use local::Local;
 pub(crate) use partition::Partition;
-pub(crate) use plain::{Acted, Cause, Deed, Plain};
-pub use play::Paid;
-pub use price::Price;
+pub use reconstruct::{ExecutionError, RenderedExecution};
+pub(crate) use render::{Acted, Cause, RenderedEffect, RenderedStep};
 pub use run::Handled;
-pub use scene::{Letter, Scene};
+pub use sample::RunCost;
 pub use setting::{
     Fault, Faults, MAX_FORGERIES, MAX_MACHINES, Predicate, Scheduler, Setting, group, later_life,
 };
 pub use state::MAX_BUDGET;
 pub use steps::Tally;
-pub use story::{Story, tell};
 pub use successors::{Choice, Successors};
 pub use symmetry::{Class, MAX_SYMMETRIC};
 pub(crate) use walk::{Source, Walk};
 
-use cast::Cast;
+// The released names of renamed types.
+#[doc(hidden)]
+pub use self::{
+    Cost as Price, Envelope as Letter, Execution as Story, ExecutionError as Untold,
+    ExecutionStep as Scene, FairnessConstraint as Claim, MessageHandle as Parcel,
+    RenderedExecution as Told, RunCost as Paid,
+};
+
 use engine::Test;
-use explain::Happened;
+use explain::InternedStep;
 use machines::Machines;
 use rules::Rules;
 use state::State;
 use steps::Stimulus;
+use typed::TypedMachines;
 
 use crate::ModelPeer;
-use crate::property::{Notion, Property};
+use crate::property::{Property, PropertyKind};
 
 /// The model to check: a cluster of nodes, a scheduler, the faults and an application.
+#[doc(alias = "model")]
 pub struct World<X: Protocol<ModelPeer>, A: Application<X>> {
     engine: Arc<Engine>,
     /// The nodes before their start: first lives, then later ones.
@@ -112,7 +121,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> World<X, A> {
     pub fn property(
         &self,
         name: &'static str,
-        notion: Notion,
+        notion: PropertyKind,
         holds: impl Fn(&Snapshot<'_, X, A>) -> bool + Send + Sync + 'static,
     ) -> Property<X, A> {
         Property::new(name, notion, holds)
@@ -180,6 +189,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> World<X, A> {
     ///
     /// # Errors
     /// When a handler is not deterministic.
+    #[doc(alias = "initial_states")]
     pub fn first_states(&self) -> Result<Successors, WorldError> {
         self.engine.first_states()
     }
@@ -221,7 +231,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> World<X, A> {
         state: &[u8],
         action: Action,
         random: &mut dyn Randomness,
-    ) -> Result<(Vec<u8>, Paid), WorldError> {
+    ) -> Result<(Vec<u8>, RunCost), WorldError> {
         self.engine.take(state, action, random)
     }
 
@@ -229,7 +239,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> World<X, A> {
     ///
     /// # Errors
     /// When a handler is not deterministic.
-    pub fn explain_first(&self, first: &[u8]) -> Result<Option<Vec<Scene<X>>>, WorldError> {
+    pub fn explain_first(&self, first: &[u8]) -> Result<Option<Vec<ExecutionStep<X>>>, WorldError> {
         self.scenes(self.engine.explain_first(first)?)
     }
 
@@ -238,14 +248,23 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> World<X, A> {
     ///
     /// # Errors
     /// When a handler is not deterministic.
-    pub fn explain(&self, from: &[u8], to: &[u8]) -> Result<Option<Vec<Scene<X>>>, WorldError> {
+    pub fn explain(
+        &self,
+        from: &[u8],
+        to: &[u8],
+    ) -> Result<Option<Vec<ExecutionStep<X>>>, WorldError> {
         self.scenes(self.engine.explain(from, to)?)
     }
 
-    fn scenes(&self, happened: Option<Vec<Happened>>) -> Result<Option<Vec<Scene<X>>>, WorldError> {
+    fn scenes(
+        &self,
+        happened: Option<Vec<InternedStep>>,
+    ) -> Result<Option<Vec<ExecutionStep<X>>>, WorldError> {
         let Some(happened) = happened else { return Ok(None) };
-        self.with_cast(|cast| happened.iter().map(|one| cast.scene(one)).collect::<Result<_, _>>())
-            .map(Some)
+        self.with_typed(|typed| {
+            happened.iter().map(|one| typed.scene(one)).collect::<Result<_, _>>()
+        })
+        .map(Some)
     }
 
     pub(crate) fn engine(&self) -> &Arc<Engine> {
@@ -261,7 +280,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> World<X, A> {
         Box::new(move |machines, state| holds(&Snapshot::of(machines, state)))
     }
 
-    fn with_cast<T>(&self, act: impl FnOnce(&mut Cast<X, A>) -> T) -> T {
+    fn with_typed<T>(&self, act: impl FnOnce(&mut TypedMachines<X, A>) -> T) -> T {
         let machines: &mut dyn Any = &mut self.engine.steps().machines;
         act(machines.downcast_mut().expect(OWN_MACHINES))
     }
@@ -299,21 +318,21 @@ const OWN_MACHINES: &str = "a world is built with machines of its own type";
 
 /// A state of the world, as properties see it.
 pub struct Snapshot<'a, X: Protocol<ModelPeer>, A: Application<X>> {
-    cast: &'a Cast<X, A>,
+    typed: &'a TypedMachines<X, A>,
     state: &'a State,
 }
 
 impl<'a, X: Protocol<ModelPeer>, A: Application<X>> Snapshot<'a, X, A> {
     fn of(machines: &'a dyn Machines, state: &'a State) -> Self {
         let machines: &dyn Any = machines;
-        Self { cast: machines.downcast_ref().expect(OWN_MACHINES), state }
+        Self { typed: machines.downcast_ref().expect(OWN_MACHINES), state }
     }
 }
 
 impl<X: Protocol<ModelPeer>, A: Application<X>> Snapshot<'_, X, A> {
     /// The local state of each node, including crashed ones.
     pub fn locals(&self) -> impl Iterator<Item = &Local<X, A::State>> {
-        self.state.locals.iter().map(|&local| self.cast.locals.value(local))
+        self.state.locals.iter().map(|&local| self.typed.locals.value(local))
     }
 
     /// The result of `view` for each node, including crashed ones.
@@ -327,9 +346,9 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Snapshot<'_, X, A> {
         const { assert!(size_of::<F>() == 0, "the view captures something") };
         self.state.locals.iter().map(move |&local| {
             let make =
-                || -> Arc<dyn Any + Send + Sync> { Arc::new(view(self.cast.locals.value(local))) };
-            let made = self.cast.views.get((TypeId::of::<F>(), local), &make);
-            made.downcast().unwrap_or_else(|_| Arc::new(view(self.cast.locals.value(local))))
+                || -> Arc<dyn Any + Send + Sync> { Arc::new(view(self.typed.locals.value(local))) };
+            let made = self.typed.views.get((TypeId::of::<F>(), local), &make);
+            made.downcast().unwrap_or_else(|_| Arc::new(view(self.typed.locals.value(local))))
         })
     }
 
@@ -348,7 +367,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Snapshot<'_, X, A> {
     /// message. After a crash within a step, the messages of the step count as in flight until the
     /// adversary discards them.
     pub fn in_flight(&self) -> impl Iterator<Item = (ModelPeer, Option<ModelPeer>, &X::Message)> {
-        let message = |number| self.cast.messages.value(number);
+        let message = |number| self.typed.messages.value(number);
         let flights = self.state.flights.iter().chain(&self.state.torn);
         flights.map(move |flight| (flight.to, flight.sender(), message(flight.message)))
     }

@@ -50,7 +50,7 @@ use rumormill_core::Bias;
 pub use averaging::{Averaging, Order};
 pub use broadcast::{Broadcast, Targets};
 pub use calibration::Calibration;
-pub use catalogue::{Named, Refused, catalogue, find, notes};
+pub use catalogue::{BuiltinExperiment, Refused, catalogue, find, notes};
 pub use counting::Counting;
 pub use cyclon::{Cyclon, Start, Turns};
 pub use delivery::Delivery;
@@ -64,9 +64,9 @@ pub use mongering::Mongering;
 pub use outcome::{Kind, Measure, Outcome};
 pub use overlay::{OverlayChurn, OverlayJoin, OverlayPartition};
 pub use record::{Record, RecordError};
-pub use results::{At, Header, MergeError, Results};
+pub use results::{Header, MergeError, PointResults, Results};
 pub use sampling::{Sampler, Sampling};
-pub use search::{Known, PlannedFlood, Searches, Surroundings, Unplanned, Unsearchable};
+pub use search::{PlannedFlood, SearchSetting, Searches, Topology, Unplanned, Unsearchable};
 pub use seeds::Seeds;
 pub use sequential::Sequential;
 pub use shard::{NotAShard, Shard};
@@ -77,6 +77,13 @@ pub use tally::{NotATally, Tally};
 pub use tours::Tours;
 pub use views::Views;
 pub use walks::Walks;
+
+// The released names of renamed types.
+#[doc(hidden)]
+pub use self::{
+    BuiltinExperiment as Named, PointResults as At, SearchSetting as Surroundings,
+    Topology as Known,
+};
 
 /// The length of a period in the experiments on overlays, in thousandths of a tick.
 pub const OVERLAY_PERIOD: u64 = overlay::SPAN as u64;

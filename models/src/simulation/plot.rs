@@ -9,6 +9,10 @@ mod draw;
 use crate::experiments::Tally;
 pub use axis::Scale;
 
+// The released name.
+#[doc(hidden)]
+pub use self::DataPoint as Spot;
+
 /// The maximum number of series in a plot.
 pub const MOST_SERIES: usize = 6;
 
@@ -76,17 +80,17 @@ pub struct Series {
 #[derive(Clone, PartialEq, Debug)]
 pub enum Shape {
     /// A line through the `middle` values, and a band from `low` to `high`.
-    Curve(Vec<Spot>),
+    Curve(Vec<DataPoint>),
     /// Markers at the `middle` values, with error bars from `low` to `high` and a thin connecting
     /// line.
-    Marks(Vec<Spot>),
+    Marks(Vec<DataPoint>),
     /// The bars of a histogram.
     Bars(Vec<Bar>),
 }
 
 /// A point in a plot, with its uncertainty.
 #[derive(Clone, Copy, PartialEq, Debug)]
-pub struct Spot {
+pub struct DataPoint {
     /// Its value on the horizontal axis.
     pub x: f64,
     /// Its value on the vertical axis.

@@ -17,25 +17,25 @@
 //! An experiment that also draws random numbers itself, such as initial views, needs another seed
 //! for them: [`Seeds`](crate::experiments::Seeds) derives any number of seeds from one.
 
-mod agenda;
-mod alarms;
-mod chance;
 mod distribution;
 mod driver;
+mod event_queue;
 mod faults;
 mod graph;
 mod group;
-mod incidents;
+mod in_flight;
+mod injection;
 mod latency;
-mod letters;
 mod lockstep;
 mod network;
 mod observer;
 mod observers;
 mod partitions;
+mod rng;
 mod setting;
-mod shelf;
+mod slab;
 mod tally;
+mod timers;
 
 use rumormill_core::{Effects, Event, Neighborhood, Node, Protocol};
 
@@ -50,10 +50,10 @@ pub use observers::{Duplicates, Informed, Load, Overlay, Shape};
 pub use setting::{Clock, Newcomer, Refused, Setting};
 pub use tally::Tally;
 
-pub(crate) use chance::{Source, part, seeded, source, unit};
 use driver::{Driver, Due};
+pub(crate) use rng::{Source, part, seeded, source, unit};
 #[cfg(feature = "stress")]
-pub(crate) use {agenda::Agenda, chance::below, shelf::Shelf};
+pub(crate) use {event_queue::EventQueue, rng::below, slab::Slab};
 
 /// Thousandths in a tick: the unit of simulated time is a thousandth of a tick.
 pub const PER_TICK: u64 = 1000;
@@ -70,7 +70,7 @@ pub struct Simulation<X: Protocol<u32>> {
     faults: Faults,
     newcomer: Option<Newcomer<X>>,
     /// The random numbers for the victims and times of faults.
-    misfortune: Source,
+    fault_draws: Source,
 }
 
 impl<X: Protocol<u32>> Simulation<X> {
@@ -87,16 +87,16 @@ impl<X: Protocol<u32>> Simulation<X> {
         let Setting { nodes, clock, period, network, faults, newcomer } = setting;
         let seeds = &mut seeded(seed);
         let draws = source(seeds);
-        let misfortune = source(seeds);
+        let fault_draws = source(seeds);
         let mut driver = Driver::new(clock, network, seeds);
-        for (time, incident) in faults.incidents() {
-            driver.agenda.enter(time, Due::Incident(incident));
+        for (time, fault_event) in faults.events() {
+            driver.queue.enter(time, Due::FaultEvent(fault_event));
         }
         let mut group = Group::new();
         nodes.into_iter().for_each(|node| group.admit(node));
         let effects = Effects::new();
         let mut simulation =
-            Self { clock, period, group, draws, effects, driver, faults, newcomer, misfortune };
+            Self { clock, period, group, draws, effects, driver, faults, newcomer, fault_draws };
         for node in 0..simulation.group.born() {
             simulation.start(node, observer);
         }
@@ -165,7 +165,7 @@ impl<X: Protocol<u32>> Simulation<X> {
     /// Crashes a node now, if it is alive. Returns whether it was.
     pub fn stop(&mut self, node: u32, observer: &mut dyn Observer<X>) -> bool {
         let Some(member) = self.group.remove(node) else { return false };
-        self.driver.forget(&member.alarms);
+        self.driver.forget(&member.timers);
         observer.on_stop(&self.driver.moment(&self.group), node);
         true
     }
@@ -218,30 +218,29 @@ impl<X: Protocol<u32>> Simulation<X> {
     /// Whether no event is left.
     fn is_at_rest(&self) -> bool {
         let rests_in_lockstep = || self.is_quiet() && !self.group.has_armed_timers();
-        self.driver.agenda.is_empty()
-            && (self.clock == Clock::Unsynchronised || rests_in_lockstep())
+        self.driver.queue.is_empty() && (self.clock == Clock::Unsynchronised || rests_in_lockstep())
     }
 
     /// Handles the queued events up to the time `end`.
     fn handle_until(&mut self, end: u64, observer: &mut dyn Observer<X>) {
-        while let Some((time, due)) = self.driver.agenda.next(end) {
+        while let Some((time, due)) = self.driver.queue.next(end) {
             // In lockstep, an event within a cycle is handled after it.
             self.driver.now = self.driver.now.max(time);
             match due {
-                Due::Message { to, letter } => {
-                    let (message, from) = self.driver.letters.arrive(letter);
+                Due::Message { to, key } => {
+                    let (message, from) = self.driver.in_flight.arrive(key);
                     self.deliver(to, from, message, observer);
                 }
                 Due::Timer { node, deadline } => {
                     // `None` if the timer was armed again or disarmed since.
                     if let Some(timer) = self.driver.expire(deadline) {
                         if let Some(member) = self.group.member(node) {
-                            member.alarms.disarm(timer);
+                            member.timers.disarm(timer);
                         }
                         self.fire(node, timer, observer);
                     }
                 }
-                Due::Incident(incident) => self.inject(time, incident, observer),
+                Due::FaultEvent(fault_event) => self.inject(time, fault_event, observer),
             }
         }
     }

@@ -4,7 +4,7 @@ use std::io::{self, Write};
 
 use crate::Weight;
 use crate::graph::Graph;
-use crate::world::Price;
+use crate::world::Cost;
 
 /// The size of an exported model.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, serde::Serialize)]
@@ -34,7 +34,7 @@ pub fn write_drn(graph: &Graph, goals: &[usize], out: &mut impl Write) -> io::Re
     if offset == 1 {
         writeln!(out, "state 0 [0, 0, 0] init")?;
         let outcomes = graph.first().iter().map(|(state, weight)| (*state, weight));
-        write_choice(out, 0, &Price::NOTHING, outcomes.collect(), offset)?;
+        write_choice(out, 0, &Cost::NOTHING, outcomes.collect(), offset)?;
     }
     for state in 0..graph.states() {
         write!(out, "state {} [0, 0, 0]", state as usize + offset)?;
@@ -50,7 +50,7 @@ pub fn write_drn(graph: &Graph, goals: &[usize], out: &mut impl Write) -> io::Re
             write_choice(out, number, graph.price_of(choice), outcomes, offset)?;
         }
         if graph.choices_of(state).is_empty() {
-            write_choice(out, 0, &Price::NOTHING, vec![(state, &Weight::ONE)], offset)?;
+            write_choice(out, 0, &Cost::NOTHING, vec![(state, &Weight::ONE)], offset)?;
         }
     }
     Ok(())
@@ -59,11 +59,11 @@ pub fn write_drn(graph: &Graph, goals: &[usize], out: &mut impl Write) -> io::Re
 fn write_choice(
     out: &mut impl Write,
     number: usize,
-    price: &Price,
+    price: &Cost,
     mut outcomes: Vec<(u32, &Weight)>,
     offset: usize,
 ) -> io::Result<()> {
-    let Price { rounds, messages, steps } = price;
+    let Cost { rounds, messages, steps } = price;
     writeln!(out, "\taction {number} [{rounds}, {messages}, {steps}]")?;
     outcomes.sort_unstable_by_key(|(target, _)| *target);
     for (target, weight) in outcomes {

@@ -5,7 +5,7 @@ use super::system::{System, Unknowns};
 use super::{Chooser, Optimum, Reward};
 use crate::Weight;
 use crate::graph::Graph;
-use crate::graph::backward::Backward;
+use crate::graph::backward::Predecessors;
 use crate::graph::qualitative::{
     can_avoid, can_avoid_by, can_be_certain, can_reach, can_reach_through, certain, members,
     reachable_without,
@@ -14,7 +14,7 @@ use crate::graph::qualitative::{
 /// A goal in a graph.
 pub(super) struct Problem<'a> {
     graph: &'a Graph,
-    backward: Backward,
+    backward: Predecessors,
     goal: Vec<bool>,
     /// The states that are reachable before the goal.
     before: Vec<bool>,
@@ -23,7 +23,7 @@ pub(super) struct Problem<'a> {
 impl<'a> Problem<'a> {
     pub(super) fn new(graph: &'a Graph, goal: Vec<bool>) -> Self {
         let before = reachable_without(graph, &goal);
-        Self { graph, backward: Backward::of(graph), goal, before }
+        Self { graph, backward: Predecessors::of(graph), goal, before }
     }
 
     /// How many transitions there are before the goal.

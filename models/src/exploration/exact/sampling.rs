@@ -13,10 +13,10 @@ use rumormill_core::{FromRng, Protocol, Randomness};
 use super::{Estimate, Reward};
 use crate::ModelPeer;
 use crate::graph::Graph;
-use crate::graph::backward::Backward;
+use crate::graph::backward::Predecessors;
 use crate::graph::qualitative::can_reach;
 use crate::space::Space;
-use crate::world::{Action, Application, Paid, Successors, World, WorldError};
+use crate::world::{Action, Application, RunCost, Successors, World, WorldError};
 
 /// The maximum number of actions in one run. Each run terminates with probability 1, so a longer
 /// one is an error.
@@ -44,7 +44,7 @@ pub enum SampleError {
 pub struct Sample {
     runs: usize,
     /// The costs of the runs that reached the goal.
-    reached: Vec<Paid>,
+    reached: Vec<RunCost>,
 }
 
 /// A deterministic random number generator for random runs.
@@ -111,7 +111,7 @@ impl Sample {
 }
 
 /// How a run continues in a state.
-enum Place {
+enum Continuation {
     /// It ends at the goal.
     Goal,
     /// It ends: the goal is unreachable.
@@ -127,27 +127,27 @@ struct Sampler<'a> {
     /// The states from which the goal is reachable.
     hopeful: Vec<bool>,
     /// A cache of the states visited so far.
-    places: HashMap<Vec<u8>, Place>,
+    places: HashMap<Vec<u8>, Continuation>,
     successors: Successors,
 }
 
 impl<'a> Sampler<'a> {
     fn new(space: &'a dyn Space, graph: &'a Graph, property: usize) -> Self {
         let goal = graph.where_holds(property);
-        let hopeful = can_reach(&Backward::of(graph), &goal);
+        let hopeful = can_reach(&Predecessors::of(graph), &goal);
         let (places, successors) = (HashMap::new(), Successors::default());
         Self { space, graph, goal, hopeful, places, successors }
     }
 
     /// The cost of a run to the goal; `None` if the run missed it.
-    fn run(&mut self, random: &mut dyn Randomness) -> Result<Option<Paid>, SampleError> {
+    fn run(&mut self, random: &mut dyn Randomness) -> Result<Option<RunCost>, SampleError> {
         let mut state = self.space.begin(random)?;
-        let mut paid = Paid::default();
+        let mut paid = RunCost::default();
         for _ in 0..MAX_ACTIONS {
             let actions = match self.place(&state)? {
-                Place::Goal => return Ok(Some(paid)),
-                Place::Hopeless => return Ok(None),
-                Place::Open(actions) => actions,
+                Continuation::Goal => return Ok(Some(paid)),
+                Continuation::Hopeless => return Ok(None),
+                Continuation::Open(actions) => actions,
             };
             let action = one_of(actions, random);
             let (next, price) = self.space.take(&state, action, random)?;
@@ -157,7 +157,7 @@ impl<'a> Sampler<'a> {
         Err(SampleError::Endless)
     }
 
-    fn place(&mut self, state: &[u8]) -> Result<&Place, SampleError> {
+    fn place(&mut self, state: &[u8]) -> Result<&Continuation, SampleError> {
         if !self.places.contains_key(state) {
             let place = self.find(state)?;
             self.places.insert(state.to_vec(), place);
@@ -165,17 +165,17 @@ impl<'a> Sampler<'a> {
         Ok(&self.places[state])
     }
 
-    fn find(&mut self, state: &[u8]) -> Result<Place, SampleError> {
+    fn find(&mut self, state: &[u8]) -> Result<Continuation, SampleError> {
         let class = self.space.class_of(state)?;
         let number = self.graph.find(&class.representative).ok_or(SampleError::Unexplored)?;
         if self.goal[number as usize] {
-            return Ok(Place::Goal);
+            return Ok(Continuation::Goal);
         }
         if !self.hopeful[number as usize] {
-            return Ok(Place::Hopeless);
+            return Ok(Continuation::Hopeless);
         }
         self.space.expand(state, &mut self.successors)?;
-        Ok(Place::Open(self.successors.choices().map(|choice| choice.action).collect()))
+        Ok(Continuation::Open(self.successors.choices().map(|choice| choice.action).collect()))
     }
 }
 

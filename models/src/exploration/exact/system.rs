@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use super::Optimum;
 use super::number::Number;
 use crate::Weight;
-use crate::arrows::Arrows;
+use crate::adjacency::AdjacencyList;
 use crate::graph::Graph;
 use crate::graph::components::{EndComponents, NONE};
 use crate::graph::qualitative::members;
@@ -16,7 +16,7 @@ pub(super) struct Unknowns {
     /// The unknown that stands for each state; [`NONE`] where the value is known.
     place_of: Vec<u32>,
     /// The choices of each unknown.
-    choices: Arrows,
+    choices: AdjacencyList,
 }
 
 impl Unknowns {
@@ -57,7 +57,7 @@ impl Unknowns {
         allowed: impl Fn(usize) -> bool,
     ) -> Self {
         let mut place_of = vec![NONE; states.len()];
-        let mut choices = Arrows::default();
+        let mut choices = AdjacencyList::default();
         let mut add = |block: &[u32]| {
             let place = choices.len() as u32;
             block.iter().for_each(|&state| place_of[state as usize] = place);
@@ -101,7 +101,7 @@ pub(super) struct System<V> {
     constants: Vec<V>,
     weights: Vec<V>,
     /// The strongly connected components of the unknowns, those that others depend on first.
-    components: Arrows,
+    components: AdjacencyList,
 }
 
 impl<V: Number> System<V> {
@@ -147,7 +147,7 @@ impl<V: Number> System<V> {
             terms: Vec::new(),
             constants: Vec::new(),
             weights: Vec::new(),
-            components: Arrows::default(),
+            components: AdjacencyList::default(),
         }
     }
 
@@ -180,7 +180,7 @@ impl<V: Number> System<V> {
     }
 
     /// The strongly connected components of the unknowns, those that others depend on first.
-    pub(super) fn components(&self) -> &Arrows {
+    pub(super) fn components(&self) -> &AdjacencyList {
         &self.components
     }
 
@@ -267,8 +267,8 @@ impl<V: Number> System<V> {
     }
 
     /// The unknowns in the equation of each unknown, for those choices that count.
-    pub(super) fn arrows(&self, counts: impl Fn(u32, usize) -> bool) -> Arrows {
-        let mut arrows = Arrows::default();
+    pub(super) fn arrows(&self, counts: impl Fn(u32, usize) -> bool) -> AdjacencyList {
+        let mut arrows = AdjacencyList::default();
         for unknown in 0..self.len() as u32 {
             let choices = self.choices_of(unknown).filter(|&choice| counts(unknown, choice));
             let terms = choices.flat_map(|choice| self.terms_of(choice));

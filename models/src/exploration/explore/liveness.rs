@@ -7,10 +7,10 @@ use rumormill_core::Bias;
 use super::cycle::go_round_fairly;
 use super::fairness::fair_component;
 use super::runs::{go_on_within, go_round, run_through, run_to};
-use super::{Graph, Notion, Run, Verdict};
+use super::{Graph, PropertyKind, Run, Verdict};
 use crate::Weight;
 use crate::exact::{Effort, Exact};
-use crate::graph::backward::Backward;
+use crate::graph::backward::Predecessors;
 use crate::graph::qualitative::{can_avoid, can_reach, members, reachable_without};
 
 /// Checks the property with this index; `None` if the interval of a probability contains the bound.
@@ -18,17 +18,17 @@ pub(super) fn judge_one(
     graph: &Graph,
     place: usize,
     property: &'static str,
-    notion: Notion,
+    notion: PropertyKind,
 ) -> Option<Verdict> {
     let (holds, evidence) = match notion {
-        Notion::Always => refuted(always(graph, place)),
-        Notion::Sometimes => shown(sometimes(graph, place)),
-        Notion::PossibleFromEverywhere => refuted(stuck(graph, place)),
-        Notion::Surely => refuted(avoided(graph, place)),
-        Notion::AlmostSurely => refuted(avoided_by_chance(graph, place)),
-        Notion::AlmostSurelyIfFair => refuted(avoided_fairly(graph, place, Since::Start)),
-        Notion::AgainIfFair => refuted(avoided_fairly(graph, place, Since::Ever)),
-        Notion::AtLeast(bias) => (is_as_likely(graph, place, bias)?, None),
+        PropertyKind::Always => refuted(always(graph, place)),
+        PropertyKind::Sometimes => shown(sometimes(graph, place)),
+        PropertyKind::PossibleFromEverywhere => refuted(stuck(graph, place)),
+        PropertyKind::Surely => refuted(avoided(graph, place)),
+        PropertyKind::AlmostSurely => refuted(avoided_by_chance(graph, place)),
+        PropertyKind::AlmostSurelyIfFair => refuted(avoided_fairly(graph, place, Since::Start)),
+        PropertyKind::AgainIfFair => refuted(avoided_fairly(graph, place, Since::Ever)),
+        PropertyKind::AtLeast(bias) => (is_as_likely(graph, place, bias)?, None),
     };
     Some(Verdict { property, notion, holds, evidence })
 }
@@ -55,7 +55,7 @@ fn sometimes(graph: &Graph, property: usize) -> Option<Run> {
 
 /// A shortest run to a state from which no run leads to the property.
 fn stuck(graph: &Graph, property: usize) -> Option<Run> {
-    let reaches = can_reach(&Backward::of(graph), &graph.where_holds(property));
+    let reaches = can_reach(&Predecessors::of(graph), &graph.where_holds(property));
     let hopeless = (0..graph.states()).find(|&state| !reaches[state as usize]);
     hopeless.map(|state| run_to(graph, state))
 }
@@ -65,7 +65,7 @@ fn stuck(graph: &Graph, property: usize) -> Option<Run> {
 /// Such a run starts from the largest set in which the property does not hold and each state is
 /// terminal or has a successor in the set. That greatest fixed point is found by removing states.
 fn avoided(graph: &Graph, property: usize) -> Option<Run> {
-    let backward = Backward::of(graph);
+    let backward = Predecessors::of(graph);
     let mut ways_out: Vec<u32> =
         (0..graph.states()).map(|state| graph.successors(state).len() as u32).collect();
     let goal = graph.where_holds(property);
@@ -88,7 +88,7 @@ fn avoided(graph: &Graph, property: usize) -> Option<Run> {
 /// one of the runs that follow.
 fn avoided_by_chance(graph: &Graph, property: usize) -> Option<Run> {
     let goal = graph.where_holds(property);
-    let stays = can_avoid(graph, &Backward::of(graph), &goal);
+    let stays = can_avoid(graph, &Predecessors::of(graph), &goal);
     let run = run_through(graph, |state| !goal[state as usize], |state| stays[state as usize])?;
     Some(go_round(graph, run, &stays))
 }

@@ -2,35 +2,35 @@
 
 use num_traits::CheckedAdd;
 
-use super::{ExploreError, Graph, Question};
+use super::{ExploreError, Graph, Query};
 use crate::Weight;
 use crate::world::{Engine, Successors, WorldError};
 
 /// The predicates that hold in a class's representative; they must hold in its other states too.
-pub(super) struct Judgement<'a> {
+pub(super) struct ClassMarks<'a> {
     pub(super) representative: &'a [u8],
     pub(super) marks: u64,
 }
 
-impl Judgement<'_> {
+impl ClassMarks<'_> {
     /// Compares them with those that hold after two interchangeable nodes are swapped, for each
     /// generating swap.
-    pub(super) fn check_swapped(&self, question: &Question<'_>) -> Result<(), ExploreError> {
-        let others = question.engine.swapped(self.representative)?;
-        others.iter().try_for_each(|other| self.check(question, other))
+    pub(super) fn check_swapped(&self, query: &Query<'_>) -> Result<(), ExploreError> {
+        let others = query.engine.swapped(self.representative)?;
+        others.iter().try_for_each(|other| self.check(query, other))
     }
 
     /// Compares them with those that hold in another state of the class.
-    pub(super) fn check(&self, question: &Question<'_>, other: &[u8]) -> Result<(), ExploreError> {
+    pub(super) fn check(&self, query: &Query<'_>, other: &[u8]) -> Result<(), ExploreError> {
         if other == self.representative {
             return Ok(());
         }
-        let marks = (question.marks)(other);
+        let marks = (query.marks)(other);
         if marks != self.marks {
             let place = (marks ^ self.marks).trailing_zeros() as usize;
-            return Err(ExploreError::Distinguishes(question.claims[place].name));
+            return Err(ExploreError::Distinguishes(query.claims[place].name));
         }
-        if question.engine.stops_at(other) != question.engine.stops_at(self.representative) {
+        if query.engine.stops_at(other) != query.engine.stops_at(self.representative) {
             return Err(ExploreError::EndDistinguishes);
         }
         Ok(())

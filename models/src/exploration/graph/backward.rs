@@ -3,13 +3,13 @@
 use super::Graph;
 
 /// For each state, the choices that can lead to it and their source states.
-pub(crate) struct Backward {
+pub(crate) struct Predecessors {
     ends: Vec<u32>,
     choices: Vec<u32>,
     sources: Vec<u32>,
 }
 
-impl Backward {
+impl Predecessors {
     pub(crate) fn of(graph: &Graph) -> Self {
         let mut ends = vec![0_u32; graph.states() as usize + 1];
         graph.targets().iter().for_each(|&target| ends[target as usize + 1] += 1);

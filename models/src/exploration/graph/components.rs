@@ -1,7 +1,7 @@
 //! End components.
 
 use super::Graph;
-use crate::arrows::Arrows;
+use crate::adjacency::AdjacencyList;
 
 /// No component.
 pub(crate) const NONE: u32 = u32::MAX;
@@ -43,7 +43,7 @@ impl<'a, F: Fn(usize) -> bool> EndComponents<'a, F> {
     /// The parts of a set that are strongly connected by choices that stay in it; states that have
     /// none are left out.
     fn connected_parts(&self, set: &[u32]) -> Vec<Vec<u32>> {
-        let mut arrows = Arrows::default();
+        let mut arrows = AdjacencyList::default();
         for &state in set {
             let choices = self.graph.choices_of(state).filter(|&choice| self.stays(choice));
             let targets = choices.flat_map(|choice| self.graph.targets_of(choice));

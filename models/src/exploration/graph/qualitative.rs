@@ -4,19 +4,19 @@
 //! there.
 
 use super::Graph;
-use super::backward::Backward;
+use super::backward::Predecessors;
 
 /// A set of states.
 pub(crate) type States = Vec<bool>;
 
 /// The states from which the goal is reachable: its maximum probability is positive.
-pub(crate) fn can_reach(backward: &Backward, goal: &[bool]) -> States {
+pub(crate) fn can_reach(backward: &Predecessors, goal: &[bool]) -> States {
     can_reach_through(backward, goal, |_| true)
 }
 
 /// The states from which some run leads to the goal through states that all pass the test.
 pub(crate) fn can_reach_through(
-    backward: &Backward,
+    backward: &Predecessors,
     goal: &[bool],
     pass: impl Fn(u32) -> bool,
 ) -> States {
@@ -34,14 +34,14 @@ pub(crate) fn can_reach_through(
 
 /// The states from which an adversary can avoid the goal forever, whatever the draws: its minimum
 /// probability is 0.
-pub(crate) fn can_avoid(graph: &Graph, backward: &Backward, goal: &[bool]) -> States {
+pub(crate) fn can_avoid(graph: &Graph, backward: &Predecessors, goal: &[bool]) -> States {
     can_avoid_by(graph, backward, goal, |_| true)
 }
 
 /// The states from which an adversary can avoid the goal forever, using only allowed choices.
 pub(crate) fn can_avoid_by(
     graph: &Graph,
-    backward: &Backward,
+    backward: &Predecessors,
     goal: &[bool],
     allowed: impl Fn(usize) -> bool,
 ) -> States {
@@ -69,7 +69,7 @@ pub(crate) fn can_avoid_by(
 }
 
 /// The states from which the goal is reached with probability 1 for every sequence of choices.
-pub(crate) fn certain(graph: &Graph, backward: &Backward, goal: &[bool]) -> States {
+pub(crate) fn certain(graph: &Graph, backward: &Predecessors, goal: &[bool]) -> States {
     let avoids = can_avoid(graph, backward, goal);
     let may_fail = can_reach_through(backward, &avoids, |state| !goal[state as usize]);
     may_fail.into_iter().map(|fails| !fails).collect()
@@ -78,7 +78,7 @@ pub(crate) fn certain(graph: &Graph, backward: &Backward, goal: &[bool]) -> Stat
 /// The states from which the best choices reach the goal with probability 1.
 ///
 /// The largest set in which each state has a path to the goal by choices that cannot leave the set.
-pub(crate) fn can_be_certain(graph: &Graph, backward: &Backward, goal: &[bool]) -> States {
+pub(crate) fn can_be_certain(graph: &Graph, backward: &Predecessors, goal: &[bool]) -> States {
     let mut all = vec![true; goal.len()];
     loop {
         let safe = |choice: u32| {

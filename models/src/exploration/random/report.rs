@@ -6,7 +6,7 @@ use super::FaultKind;
 use super::run::Ending;
 use super::step::Step;
 use crate::explore::MAX_PROPERTIES;
-use crate::property::Notion;
+use crate::property::PropertyKind;
 use crate::world::WorldError;
 
 /// The statistics of a check that passed.
@@ -89,7 +89,7 @@ pub struct Counterexample {
     /// The name of the property.
     pub property: &'static str,
     /// The kind of property.
-    pub notion: Notion,
+    pub notion: PropertyKind,
     /// The seed that failed. The same check with this seed alone returns the same counterexample.
     pub seed: u64,
     /// The size of the run of that seed.

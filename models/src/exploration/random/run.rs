@@ -6,7 +6,7 @@ use super::step::Step;
 use super::swarm::{Swarm, one_of};
 use super::{Failure, FaultKind, Size, Subject, first};
 use crate::exact::seeded;
-use crate::property::Notion;
+use crate::property::PropertyKind;
 use crate::world::{Action, Source, Walk};
 
 /// A run that is over.
@@ -98,7 +98,7 @@ impl<'a> Run<'a> {
     ) -> Result<Self, Failure> {
         let walk = subject.start(nodes, seed)?;
         let judged = only.map_or(u64::MAX, |claim| 1 << claim);
-        let always = judged & subject.claims_that(|notion| notion == Notion::Always);
+        let always = judged & subject.claims_that(|notion| notion == PropertyKind::Always);
         let (holding, steps) = (walk.marks(&subject.tests), Vec::new());
         Ok(Self { subject, walk, nodes, seed, steps, judged, always, holding, held: holding })
     }
@@ -140,7 +140,7 @@ impl<'a> Run<'a> {
 
     /// Goes on without faults until each liveness property has held.
     fn settle(mut self) -> Result<Finished, Failure> {
-        use Notion::{AgainIfFair, PossibleFromEverywhere};
+        use PropertyKind::{AgainIfFair, PossibleFromEverywhere};
         let (subject, faults_end) = (self.subject, self.steps.len());
         let live = self.judged & subject.claims_that(|notion| !notion.is_safety());
         let again =

@@ -10,7 +10,7 @@ use rumormill_core::trace::Title;
 use super::run::{Finished, Run, Violation};
 use super::step::Step;
 use super::{Counterexample, Failure, FaultKind, Subject};
-use crate::property::Claimed;
+use crate::property::PropertyInfo;
 use crate::world::Source;
 
 /// The step budgets for each cluster size that is tried, and for all deletions. Chosen to take a
@@ -38,7 +38,7 @@ impl Subject<'_> {
             let action = step.counterpart(&walk).ok_or(Failure::NotReproducible { seed })?;
             walk.record(action, step.seed)?;
         }
-        let Claimed { name: property, notion } = self.claims[claim];
+        let PropertyInfo { name: property, notion } = self.claims[claim];
         let title = Title { machine: format!("seed {seed}"), about: property.into() };
         let told = walk.told(&title)?;
         let (size, lines, trace) = (again.size(), told.lines(), told.trace);

@@ -3,7 +3,7 @@
 use std::mem::discriminant;
 
 use super::FaultKind;
-use crate::world::{Action, Kind, Parcel, Source, Walk};
+use crate::world::{Action, Kind, MessageHandle, Source, Walk};
 
 /// An action that was taken.
 #[derive(Clone)]
@@ -36,7 +36,7 @@ impl Step {
     pub(super) fn node(&self) -> Option<u8> {
         match self.action.kind {
             Kind::Start { node } | Kind::Timer { node, .. } | Kind::Crash { node } => Some(node),
-            kind => parcel(kind).map(|Parcel(flight)| flight.to.place()),
+            kind => parcel(kind).map(|MessageHandle(flight)| flight.to.place()),
         }
     }
 
@@ -74,7 +74,7 @@ impl Step {
 }
 
 fn are_similar(one: Kind, other: Kind) -> bool {
-    let ends = |kind| parcel(kind).map(|Parcel(flight)| (flight.from, flight.to));
+    let ends = |kind| parcel(kind).map(|MessageHandle(flight)| (flight.from, flight.to));
     match (one, other) {
         (Kind::Timer { node, .. }, Kind::Timer { node: theirs, .. }) => node == theirs,
         _ if ends(one).is_some() => {
@@ -85,7 +85,7 @@ fn are_similar(one: Kind, other: Kind) -> bool {
 }
 
 /// The message in flight that an action is about.
-fn parcel(kind: Kind) -> Option<Parcel> {
+fn parcel(kind: Kind) -> Option<MessageHandle> {
     match kind {
         Kind::Deliver(parcel)
         | Kind::DeliverCopy(parcel)

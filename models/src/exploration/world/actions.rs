@@ -36,17 +36,17 @@ pub enum Kind {
         timer: u32,
     },
     /// A message arrives.
-    Deliver(Parcel),
+    Deliver(MessageHandle),
     /// A message arrives and stays in flight.
-    DeliverCopy(Parcel),
+    DeliverCopy(MessageHandle),
     /// A node receives the forged message with this index in the setting.
     Forge(u8),
     /// A message is lost, on its own or to a partition.
-    Lose(Parcel),
+    Lose(MessageHandle),
     /// The network is full and drops a message.
-    CrowdOut(Parcel),
+    CrowdOut(MessageHandle),
     /// A node has crashed within its step, but this message of the step is still sent.
-    Leave(Parcel),
+    Leave(MessageHandle),
     /// A node has crashed within its step, and its remaining messages are never sent.
     LeaveNoMore,
     /// A node crashes between two steps.
@@ -68,12 +68,12 @@ impl fmt::Display for Kind {
             Self::Request(place) => write!(f, "request {place}"),
             Self::Timer { node, .. } => write!(f, "timer of {}", ModelPeer(*node)),
             Self::Start { node } => write!(f, "{} starts", ModelPeer(*node)),
-            Self::Deliver(Parcel(flight)) => write!(f, "to {}", flight.to),
-            Self::DeliverCopy(Parcel(flight)) => write!(f, "copy to {}", flight.to),
+            Self::Deliver(MessageHandle(flight)) => write!(f, "to {}", flight.to),
+            Self::DeliverCopy(MessageHandle(flight)) => write!(f, "copy to {}", flight.to),
             Self::Forge(place) => write!(f, "forgery {place}"),
-            Self::Lose(Parcel(flight)) => write!(f, "lose to {}", flight.to),
-            Self::CrowdOut(Parcel(flight)) => write!(f, "drop to {}", flight.to),
-            Self::Leave(Parcel(flight)) => write!(f, "still send to {}", flight.to),
+            Self::Lose(MessageHandle(flight)) => write!(f, "lose to {}", flight.to),
+            Self::CrowdOut(MessageHandle(flight)) => write!(f, "drop to {}", flight.to),
+            Self::Leave(MessageHandle(flight)) => write!(f, "still send to {}", flight.to),
             Self::LeaveNoMore => write!(f, "send no more"),
             Self::Crash { node } => write!(f, "{} crashes", ModelPeer(*node)),
             Self::NextRound => write!(f, "next round"),
@@ -86,9 +86,9 @@ impl fmt::Display for Kind {
 /// A strong fairness constraint: an event that is taken infinitely often if it is enabled
 /// infinitely often.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum Claim {
+pub enum FairnessConstraint {
     /// The delivery of this message from this sender to this receiver.
-    Message(Parcel),
+    Message(MessageHandle),
     /// The expiry of a timer.
     Timer {
         /// The node index.
@@ -100,13 +100,13 @@ pub enum Claim {
     Tick,
 }
 
-impl Claim {
+impl FairnessConstraint {
     /// A unique key for the constraint.
     pub(crate) fn key(self) -> u64 {
         match self {
             Self::Tick => 0,
             Self::Timer { node, timer } => 1 << 48 | u64::from(node) << 32 | u64::from(timer),
-            Self::Message(Parcel(Flight { to, from, message, .. })) => {
+            Self::Message(MessageHandle(Flight { to, from, message, .. })) => {
                 2 << 48 | u64::from(to.0) << 40 | u64::from(from.0) << 32 | u64::from(message)
             }
         }
@@ -121,13 +121,13 @@ impl Action {
 
     /// The fairness constraint that this action takes, if any.
     #[must_use]
-    pub fn claim(&self) -> Option<Claim> {
+    pub fn claim(&self) -> Option<FairnessConstraint> {
         match self.kind {
-            Kind::Deliver(Parcel(flight)) | Kind::DeliverCopy(Parcel(flight)) => {
-                Some(Claim::Message(Parcel(Flight { ticks: 0, ..flight })))
+            Kind::Deliver(MessageHandle(flight)) | Kind::DeliverCopy(MessageHandle(flight)) => {
+                Some(FairnessConstraint::Message(MessageHandle(Flight { ticks: 0, ..flight })))
             }
-            Kind::Timer { node, timer, .. } => Some(Claim::Timer { node, timer }),
-            Kind::Tick => Some(Claim::Tick),
+            Kind::Timer { node, timer, .. } => Some(FairnessConstraint::Timer { node, timer }),
+            Kind::Tick => Some(FairnessConstraint::Tick),
             _ => None,
         }
     }
@@ -135,4 +135,4 @@ impl Action {
 
 /// An opaque handle to a message in flight.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub struct Parcel(pub(crate) Flight);
+pub struct MessageHandle(pub(crate) Flight);

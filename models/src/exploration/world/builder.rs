@@ -5,10 +5,10 @@ use std::sync::{Arc, Mutex};
 
 use rumormill_core::Protocol;
 
-use super::cast::{Cast, Recover};
 use super::rules::Rules;
 use super::steps::Steps;
 use super::symmetry::Symmetry;
+use super::typed::{Recover, TypedMachines};
 use super::{Application, Engine, Setting, World, WorldError, later_life};
 use crate::ModelPeer;
 use crate::intern::Interner;
@@ -77,8 +77,9 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
         let lives: Arc<[_]> = nodes.into_iter().chain(later_lives).collect();
         let asked = [setting.first_requests, setting.requests];
         let asked = asked.map(|list| list.into_iter().map(|(_, request)| request).collect());
-        let cast = Cast::new(lives.clone(), recover, application, scheduler, asked, messages);
-        let steps: Box<Mutex<Steps>> = Box::new(Mutex::new(Steps::new(cast)));
+        let typed =
+            TypedMachines::new(lives.clone(), recover, application, scheduler, asked, messages);
+        let steps: Box<Mutex<Steps>> = Box::new(Mutex::new(Steps::new(typed)));
         let engine = Arc::new(Engine::new(rules, stop.map(World::test), steps));
         Ok(World { engine, lives, application: PhantomData })
     }

@@ -6,14 +6,14 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use rumormill_core::Randomness;
 use rumormill_core::trace::{ReplayError, Replayed, Title};
 
-use super::course::Course;
-use super::explain::Happened;
+use super::explain::InternedStep;
 use super::machines::{Machines, Value};
-use super::plain::Plain;
+use super::reconstruct::InternedExecution;
+use super::render::RenderedStep;
 use super::rules::Rules;
 use super::state::State;
 use super::steps::Steps;
-use super::{Action, Class, Fault, Paid, Partition, Scheduler, Successors, Tally, WorldError};
+use super::{Action, Class, Fault, Partition, RunCost, Scheduler, Successors, Tally, WorldError};
 
 /// A predicate on states.
 pub(super) type Test = dyn Fn(&dyn Machines, &State) -> bool + Send + Sync;
@@ -146,14 +146,17 @@ impl Engine {
         state: &[u8],
         action: Action,
         random: &mut dyn Randomness,
-    ) -> Result<(Vec<u8>, Paid), WorldError> {
+    ) -> Result<(Vec<u8>, RunCost), WorldError> {
         let (after, paid) =
             self.rules.take(&mut self.steps(), self.decoded(state), action, random)?;
         Ok((after.encoded(), paid))
     }
 
     /// See [`World::explain_first`](super::World::explain_first).
-    pub(super) fn explain_first(&self, first: &[u8]) -> Result<Option<Vec<Happened>>, WorldError> {
+    pub(super) fn explain_first(
+        &self,
+        first: &[u8],
+    ) -> Result<Option<Vec<InternedStep>>, WorldError> {
         self.rules.explain_first(&mut self.steps(), first)
     }
 
@@ -162,7 +165,7 @@ impl Engine {
         &self,
         from: &[u8],
         to: &[u8],
-    ) -> Result<Option<Vec<Happened>>, WorldError> {
+    ) -> Result<Option<Vec<InternedStep>>, WorldError> {
         let mut successors = Successors::default();
         self.expand(from, &mut successors)?;
         self.rules.explain(&mut self.steps(), &self.decoded(from), &successors, to)
@@ -187,14 +190,18 @@ impl Engine {
     }
 
     /// Renders the steps.
-    pub(super) fn words(&self, happened: &[Happened]) -> Result<Vec<Plain>, WorldError> {
+    pub(super) fn words(&self, happened: &[InternedStep]) -> Result<Vec<RenderedStep>, WorldError> {
         let machines = &mut self.steps().machines;
         happened.iter().map(|happened| machines.words(happened)).collect()
     }
 
     /// The trace of a run.
-    pub(super) fn trace(&self, course: &Course, title: &Title) -> Result<Vec<u8>, WorldError> {
-        self.steps().machines.trace(course, title)
+    pub(super) fn trace(
+        &self,
+        execution: &InternedExecution,
+        title: &Title,
+    ) -> Result<Vec<u8>, WorldError> {
+        self.steps().machines.trace(execution, title)
     }
 
     /// Replays the entries of a trace of the nodes.

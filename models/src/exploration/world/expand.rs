@@ -9,9 +9,9 @@
 
 use num_traits::{CheckedMul, One, Zero};
 
-use super::actions::{Action, Kind, Parcel};
-use super::machines::Outline;
-use super::price::Price;
+use super::actions::{Action, Kind, MessageHandle};
+use super::cost::Cost;
+use super::machines::LocalSummary;
 use super::state::{ANONYMOUS, Budgets, Flight};
 use super::steps::{Outcome, Outcomes, Steps};
 use super::successors::Successors;
@@ -22,8 +22,8 @@ use crate::{ModelPeer, Weight};
 impl Rules {
     /// See [`World::first_states`](super::World::first_states).
     pub(super) fn first_states(&self, steps: &mut Steps) -> Result<Successors, WorldError> {
-        let mut states = vec![(Weight::one(), self.unborn(steps))];
-        for (node, stimulus) in self.agenda() {
+        let mut states = vec![(Weight::one(), self.unstarted(steps))];
+        for (node, stimulus) in self.initial_events() {
             let mut next = Vec::new();
             for (weight, state) in states {
                 let local = state.locals[usize::from(node)];
@@ -44,7 +44,7 @@ impl Rules {
     }
 
     /// The events before the initial state: nodes start, and the first requests are made.
-    pub(super) fn agenda(&self) -> Vec<(u8, Stimulus)> {
+    pub(super) fn initial_events(&self) -> Vec<(u8, Stimulus)> {
         let early = self.group.iter().filter(|me| !self.latecomers.contains(me));
         let starts = early.map(|me| (me.place(), Stimulus::Start));
         let places = self.first_requests.iter().enumerate();
@@ -60,23 +60,23 @@ impl Rules {
         node: u8,
     ) -> Result<Option<State>, WorldError> {
         let local = state.locals[usize::from(node)];
-        let outline = steps.outline(local);
-        if !outline.started {
+        let summary = steps.summary(local);
+        if !summary.started {
             return Ok(Some(state.clone()));
         }
-        let Some(life) = self.next_life(state, outline) else { return Ok(None) };
+        let Some(life) = self.next_life(state, summary) else { return Ok(None) };
         let mut about = state.clone();
         about.left.restarts -= 1;
         about.locals[usize::from(node)] = if self.is_durable {
             steps.outcomes(self, local, Stimulus::Recover)?[0].local
         } else {
-            steps.machines.unborn(life)
+            steps.machines.unstarted(life)
         };
         Ok(Some(about))
     }
 
     /// The index, among all lives, of the one in which a crashed node can restart now.
-    pub(super) fn next_life(&self, state: &State, machine: &Outline) -> Option<usize> {
+    pub(super) fn next_life(&self, state: &State, machine: &LocalSummary) -> Option<usize> {
         if machine.alive || state.left.restarts == 0 {
             return None;
         }
@@ -86,7 +86,7 @@ impl Rules {
 
     /// Whether this life of a node is running, so that it can receive a message.
     pub(super) fn is_there(&self, steps: &Steps, state: &State, peer: ModelPeer) -> bool {
-        let local = steps.outline(state.locals[peer.index()]);
+        let local = steps.summary(state.locals[peer.index()]);
         local.alive && local.me == peer
     }
 
@@ -111,7 +111,7 @@ impl Rules {
         steps: &mut Steps,
         state: &State,
     ) -> Result<Option<State>, WorldError> {
-        let must_act = |&local: &u32| steps.outline(local).must_act();
+        let must_act = |&local: &u32| steps.summary(local).must_act();
         let must_arrive = |flight: &Flight| flight.ticks == 0;
         if state.locals.iter().any(must_act) || state.flights.iter().any(must_arrive) {
             return Ok(None);
@@ -143,8 +143,8 @@ impl Rules {
         Ok(crashed)
     }
 
-    pub(super) fn unborn(&self, steps: &mut Steps) -> State {
-        let unborn = (0..self.group.len()).map(|life| steps.machines.unborn(life));
+    pub(super) fn unstarted(&self, steps: &mut Steps) -> State {
+        let unstarted = (0..self.group.len()).map(|life| steps.machines.unstarted(life));
         let left = Budgets {
             losses: self.faults.loss.budget(),
             duplications: self.faults.duplication.budget(),
@@ -152,7 +152,7 @@ impl Rules {
             restarts: self.restarts,
             partitions: self.partitions,
         };
-        State { locals: unborn.collect(), left, ..State::default() }
+        State { locals: unstarted.collect(), left, ..State::default() }
     }
 
     /// Writes all enabled actions of a state into `out`, which is empty.
@@ -191,7 +191,7 @@ impl Rules {
     /// Whether the timers of a node wait for messages to arrive.
     pub(super) fn must_wait(&self, steps: &Steps, state: &State, node: u8) -> bool {
         let Scheduler::Prompt { in_flight } = self.scheduler else { return false };
-        let me = steps.outline(state.locals[usize::from(node)]).me;
+        let me = steps.summary(state.locals[usize::from(node)]).me;
         state.flights.len() >= in_flight
             || state.flights.iter().any(|flight| flight.to == me || flight.from == me)
     }
@@ -216,7 +216,7 @@ impl Rules {
         outcome: &Outcome,
     ) -> usize {
         state.locals[usize::from(node)] = outcome.local;
-        let (before, me) = (state.flights.len(), steps.outline(outcome.local).me);
+        let (before, me) = (state.flights.len(), steps.summary(outcome.local).me);
         self.flights(me, outcome).for_each(|flight| state.send(flight));
         let sent = state.flights.len() - before;
         steps.tally.astray += (outcome.sends.len() - sent) as u64;
@@ -255,7 +255,7 @@ impl Rules {
         let kept = if self.is_durable { outcome.local } else { *local };
         *local = steps.outcomes(self, kept, Stimulus::Crash)?[0].local;
         after.left.crashes -= 1;
-        let me = steps.outline(outcome.local).me;
+        let me = steps.summary(outcome.local).me;
         after.torn.extend(self.flights(me, outcome));
         steps.tally.astray += (outcome.sends.len() - after.torn.len()) as u64;
         Ok(after)
@@ -292,8 +292,8 @@ struct Expansion<'a> {
 }
 
 impl Expansion<'_> {
-    fn local(&self, node: u8) -> &Outline {
-        self.steps.outline(self.state.locals[usize::from(node)])
+    fn local(&self, node: u8) -> &LocalSummary {
+        self.steps.summary(self.state.locals[usize::from(node)])
     }
 
     /// One message of a torn step is still sent, or all remaining ones are discarded.
@@ -302,7 +302,7 @@ impl Expansion<'_> {
             let mut after = self.state.clone();
             after.leave(flight);
             self.out.charge(Weight::ONE, 0, 1)?;
-            self.certain(Kind::Leave(Parcel(flight)), &after)?;
+            self.certain(Kind::Leave(MessageHandle(flight)), &after)?;
         }
         let mut after = self.state.clone();
         after.torn.clear();
@@ -316,7 +316,7 @@ impl Expansion<'_> {
             let mut after = self.state.clone();
             after.remove(flight);
             self.steps.tally.crowded_out += 1;
-            self.certain(Kind::CrowdOut(Parcel(flight)), &after)?;
+            self.certain(Kind::CrowdOut(MessageHandle(flight)), &after)?;
         }
         Ok(())
     }
@@ -394,7 +394,7 @@ impl Expansion<'_> {
             && !faults.duplication.may_strike(left.duplications);
         for flight in distinct(&self.state.flights) {
             if is_sure && self.rules.is_there(self.steps, self.state, flight.to) {
-                let arrives = (Kind::Deliver(Parcel(flight)), flight.stimulus());
+                let arrives = (Kind::Deliver(MessageHandle(flight)), flight.stimulus());
                 let local = self.state.locals[flight.to.index()];
                 self.whole_step(arrives, local, self.state, Some(flight))?;
                 continue;
@@ -403,14 +403,14 @@ impl Expansion<'_> {
             arrived.copy_from(self.state);
             arrived.remove(flight);
             arrived.let_through(flight);
-            self.deliver(Kind::Deliver(Parcel(flight)), flight, &arrived)?;
+            self.deliver(Kind::Deliver(MessageHandle(flight)), flight, &arrived)?;
             if self.state.partition.cuts(flight) {
                 arrived.partition = self.state.partition;
-                self.certain(Kind::Lose(Parcel(flight)), &arrived)?;
+                self.certain(Kind::Lose(MessageHandle(flight)), &arrived)?;
             } else if faults.loss.may_strike(left.losses) {
                 arrived.left.losses = left.losses.saturating_sub(1);
                 self.steps.tally.losses += 1;
-                self.certain(Kind::Lose(Parcel(flight)), &arrived)?;
+                self.certain(Kind::Lose(MessageHandle(flight)), &arrived)?;
             }
             self.out.scratch.arrived = arrived;
             if faults.duplication.may_strike(left.duplications) {
@@ -418,7 +418,7 @@ impl Expansion<'_> {
                 copied.left.duplications = left.duplications.saturating_sub(1);
                 copied.let_through(flight);
                 self.steps.tally.duplications += 1;
-                self.deliver(Kind::DeliverCopy(Parcel(flight)), flight, &copied)?;
+                self.deliver(Kind::DeliverCopy(MessageHandle(flight)), flight, &copied)?;
             }
             if self.state.may_split_at(flight) {
                 self.split(flight)?;
@@ -438,7 +438,7 @@ impl Expansion<'_> {
             self.out.emit(weight, &after);
         }
         self.steps.partitions += 1;
-        self.out.close(Action { kind: Kind::Lose(Parcel(flight)), torn: true }, start)
+        self.out.close(Action { kind: Kind::Lose(MessageHandle(flight)), torn: true }, start)
     }
 
     fn deliver(&mut self, kind: Kind, flight: Flight, base: &State) -> Result<(), WorldError> {
@@ -522,7 +522,7 @@ impl Expansion<'_> {
         base: &State,
         arrived: Option<Flight>,
     ) -> Result<(), WorldError> {
-        let (start, me) = (self.out.len(), self.steps.outline(local).me);
+        let (start, me) = (self.out.len(), self.steps.summary(local).me);
         let (outcomes, tally) = self.steps.outcomes_and_tally(self.rules, local, stimulus)?;
         for outcome in outcomes.iter() {
             self.rules.write((me, outcome), (outcome.weight, base, arrived), tally, self.out);
@@ -573,7 +573,7 @@ impl Expansion<'_> {
         let acts = Weight::one() - loss - crash;
         let once = times(acts, Weight::one() - duplication)?;
         self.act(action, node, outcomes, base, once)?;
-        if let Kind::Deliver(Parcel(flight)) = action.kind
+        if let Kind::Deliver(MessageHandle(flight)) = action.kind
             && !duplication.is_zero()
         {
             self.steps.tally.duplications += 1;
@@ -603,11 +603,11 @@ impl Expansion<'_> {
                 self.out.emit(weight, &torn);
                 continue;
             }
-            let me = self.steps.outline(outcome.local).me;
+            let me = self.steps.summary(outcome.local).me;
             self.rules.write((me, outcome), (weight, base, None), &mut self.steps.tally, self.out);
         }
         // The messages of a torn step are counted when they are sent.
-        let price = if action.torn { &Price::STEP } else { &outcomes.price };
+        let price = if action.torn { &Cost::STEP } else { &outcomes.price };
         self.out.pay(weight, price)
     }
 }

@@ -1,7 +1,7 @@
 //! Recovers the steps of a transition from its two states.
 
-use super::actions::{Action, Kind, Parcel};
-use super::lockstep::Micro;
+use super::actions::{Action, Kind, MessageHandle};
+use super::lockstep::RoundEvent;
 use super::state::Flight;
 use super::steps::{Outcome, Steps};
 use super::successors::Choice;
@@ -10,7 +10,7 @@ use crate::ModelPeer;
 
 /// An [`ExecutionStep`](super::ExecutionStep) of interned values.
 #[derive(Clone, Debug)]
-pub(super) enum Happened {
+pub(super) enum InternedStep {
     Acted(Acted),
     Left(Flight),
     NeverLeft(Flight),
@@ -41,11 +41,11 @@ pub(super) struct Acted {
 }
 
 /// An action, resolved in a state.
-pub(super) enum Occasion {
+pub(super) enum ResolvedAction {
     /// A step of the node with this index, and the message that caused it, if any.
     Step((u8, Stimulus, Option<Flight>)),
     /// Events in which no node acts.
-    Other(Vec<Happened>),
+    Other(Vec<InternedStep>),
 }
 
 impl Rules {
@@ -54,20 +54,20 @@ impl Rules {
         &self,
         steps: &mut Steps,
         first: &[u8],
-    ) -> Result<Option<Vec<Happened>>, WorldError> {
-        let unborn = self.unborn(steps);
-        self.explain_agenda(steps, &self.agenda(), &unborn, first)
+    ) -> Result<Option<Vec<InternedStep>>, WorldError> {
+        let unstarted = self.unstarted(steps);
+        self.explain_initial_events(steps, &self.initial_events(), &unstarted, first)
     }
 
     /// Searches for outcomes of the initial events that end in the state `goal`.
-    fn explain_agenda(
+    fn explain_initial_events(
         &self,
         steps: &mut Steps,
-        agenda: &[(u8, Stimulus)],
+        initial_events: &[(u8, Stimulus)],
         state: &State,
         goal: &[u8],
-    ) -> Result<Option<Vec<Happened>>, WorldError> {
-        let Some((&(node, stimulus), rest)) = agenda.split_first() else {
+    ) -> Result<Option<Vec<InternedStep>>, WorldError> {
+        let Some((&(node, stimulus), rest)) = initial_events.split_first() else {
             let first = self.at_beginning(steps, state)?;
             return Ok((first.encoded() == goal).then(Vec::new));
         };
@@ -75,9 +75,9 @@ impl Rules {
         for outcome in steps.outcomes(self, local, stimulus)?.iter() {
             let mut after = state.clone();
             self.apply(steps, &mut after, node, outcome);
-            if let Some(mut happened) = self.explain_agenda(steps, rest, &after, goal)? {
+            if let Some(mut happened) = self.explain_initial_events(steps, rest, &after, goal)? {
                 let acted = self.acted(steps, (local, None), stimulus, outcome);
-                happened.insert(0, Happened::Acted(acted));
+                happened.insert(0, InternedStep::Acted(acted));
                 return Ok(Some(happened));
             }
         }
@@ -91,7 +91,7 @@ impl Rules {
         state: &State,
         successors: &Successors,
         to: &[u8],
-    ) -> Result<Option<Vec<Happened>>, WorldError> {
+    ) -> Result<Option<Vec<InternedStep>>, WorldError> {
         if self.scheduler == Scheduler::Lockstep {
             return self.explain_round(steps, state, to);
         }
@@ -100,9 +100,9 @@ impl Rules {
         let Some(choice) = successors.choices().find(leads_there) else { return Ok(None) };
         let (action, mut after) = (choice.action, State::default());
         after.decode(self.group.len(), to);
-        Ok(Some(match self.occasion(steps, state, action.kind, after.partition) {
-            Occasion::Other(happened) => happened,
-            Occasion::Step(step) => {
+        Ok(Some(match self.resolve(steps, state, action.kind, after.partition) {
+            ResolvedAction::Other(happened) => happened,
+            ResolvedAction::Step(step) => {
                 let base = self.before_step(steps, state, action.kind)?;
                 vec![self.explain_step(steps, &base, action, step, to)?]
             }
@@ -110,44 +110,46 @@ impl Rules {
     }
 
     /// Resolves an action in this state; `partition` is that of the successor.
-    pub(super) fn occasion(
+    pub(super) fn resolve(
         &self,
         steps: &Steps,
         state: &State,
         kind: Kind,
         partition: Partition,
-    ) -> Occasion {
-        let only = |happened| Occasion::Other(vec![happened]);
+    ) -> ResolvedAction {
+        let only = |happened| ResolvedAction::Other(vec![happened]);
         match kind {
-            Kind::NextRound | Kind::Lockstep => only(Happened::NextRound),
-            Kind::Tick => only(Happened::Tick),
-            Kind::Crash { node } => {
-                only(Happened::Crashed { node: steps.outline(state.locals[usize::from(node)]).me })
+            Kind::NextRound | Kind::Lockstep => only(InternedStep::NextRound),
+            Kind::Tick => only(InternedStep::Tick),
+            Kind::Crash { node } => only(InternedStep::Crashed {
+                node: steps.summary(state.locals[usize::from(node)]).me,
+            }),
+            Kind::Lose(MessageHandle(flight)) if partition.cuts(flight) => {
+                only(InternedStep::CutOff(flight, partition))
             }
-            Kind::Lose(Parcel(flight)) if partition.cuts(flight) => {
-                only(Happened::CutOff(flight, partition))
-            }
-            Kind::Lose(Parcel(flight)) => only(Happened::Lost(flight)),
-            Kind::CrowdOut(Parcel(flight)) => only(Happened::CrowdedOut(flight)),
-            Kind::Leave(Parcel(flight)) => only(Happened::Left(flight)),
-            Kind::LeaveNoMore => {
-                Occasion::Other(state.torn.iter().copied().map(Happened::NeverLeft).collect())
-            }
+            Kind::Lose(MessageHandle(flight)) => only(InternedStep::Lost(flight)),
+            Kind::CrowdOut(MessageHandle(flight)) => only(InternedStep::CrowdedOut(flight)),
+            Kind::Leave(MessageHandle(flight)) => only(InternedStep::Left(flight)),
+            Kind::LeaveNoMore => ResolvedAction::Other(
+                state.torn.iter().copied().map(InternedStep::NeverLeft).collect(),
+            ),
             Kind::Request(place) => {
                 let node = self.requests[usize::from(place)].place();
-                Occasion::Step((node, Stimulus::Request(place), None))
+                ResolvedAction::Step((node, Stimulus::Request(place), None))
             }
-            Kind::Start { node } => Occasion::Step((node, Stimulus::Start, None)),
-            Kind::Timer { node, place, .. } => Occasion::Step((node, Stimulus::Timer(place), None)),
-            Kind::Deliver(Parcel(flight)) | Kind::DeliverCopy(Parcel(flight)) => {
+            Kind::Start { node } => ResolvedAction::Step((node, Stimulus::Start, None)),
+            Kind::Timer { node, place, .. } => {
+                ResolvedAction::Step((node, Stimulus::Timer(place), None))
+            }
+            Kind::Deliver(MessageHandle(flight)) | Kind::DeliverCopy(MessageHandle(flight)) => {
                 if !self.is_there(steps, state, flight.to) {
-                    return only(Happened::InVain(flight));
+                    return only(InternedStep::InVain(flight));
                 }
-                Occasion::Step((flight.to.place(), flight.stimulus(), Some(flight)))
+                ResolvedAction::Step((flight.to.place(), flight.stimulus(), Some(flight)))
             }
             Kind::Forge(place) => {
                 let forged = self.forgeries[usize::from(place)];
-                Occasion::Step((forged.to.place(), forged.stimulus(), Some(forged)))
+                ResolvedAction::Step((forged.to.place(), forged.stimulus(), Some(forged)))
             }
         }
     }
@@ -161,10 +163,10 @@ impl Rules {
         action: Action,
         (node, stimulus, flight): (u8, Stimulus, Option<Flight>),
         goal: &[u8],
-    ) -> Result<Happened, WorldError> {
+    ) -> Result<InternedStep, WorldError> {
         // With random duplication, a copy may have stayed in flight.
         let mut bases = vec![(base.clone(), matches!(action.kind, Kind::DeliverCopy(_)))];
-        if let (Kind::Deliver(Parcel(flight)), Fault::Chance(_)) =
+        if let (Kind::Deliver(MessageHandle(flight)), Fault::Chance(_)) =
             (action.kind, self.faults.duplication)
         {
             let mut copied = base.clone();
@@ -180,13 +182,18 @@ impl Rules {
                     let acted = self.acted(steps, (local, from), stimulus, outcome);
                     let forged = matches!(action.kind, Kind::Forge(_));
                     let torn = action.torn;
-                    return Ok(Happened::Acted(Acted { copied: *copied, torn, forged, ..acted }));
+                    return Ok(InternedStep::Acted(Acted {
+                        copied: *copied,
+                        torn,
+                        forged,
+                        ..acted
+                    }));
                 }
             }
         }
         Ok(match flight {
-            Some(flight) if base.encoded() == goal => Happened::Lost(flight),
-            _ => Happened::Crashed { node: steps.outline(local).me },
+            Some(flight) if base.encoded() == goal => InternedStep::Lost(flight),
+            _ => InternedStep::Crashed { node: steps.summary(local).me },
         })
     }
 
@@ -203,11 +210,11 @@ impl Rules {
                 base = self.about_to_start(steps, state, node)?.unwrap_or(base);
             }
             Kind::Request(place) => base.issued |= 1 << place,
-            Kind::Deliver(Parcel(flight)) => {
+            Kind::Deliver(MessageHandle(flight)) => {
                 base.remove(flight);
                 base.let_through(flight);
             }
-            Kind::DeliverCopy(Parcel(flight)) => {
+            Kind::DeliverCopy(MessageHandle(flight)) => {
                 base.let_through(flight);
                 base.left.duplications = base.left.duplications.saturating_sub(1);
             }
@@ -221,36 +228,41 @@ impl Rules {
         steps: &mut Steps,
         state: &State,
         goal: &[u8],
-    ) -> Result<Option<Vec<Happened>>, WorldError> {
-        let mut way: Option<Vec<Micro>> = None;
-        self.each_round(steps, state, &mut |_, end, micros| {
+    ) -> Result<Option<Vec<InternedStep>>, WorldError> {
+        let mut way: Option<Vec<RoundEvent>> = None;
+        self.each_round(steps, state, &mut |_, end, events| {
             if way.is_none() && end.encoded() == goal {
-                way = Some(micros.to_vec());
+                way = Some(events.to_vec());
             }
             Ok(())
         })?;
         let Some(way) = way else { return Ok(None) };
         let (mut happened, mut locals) = (Vec::new(), state.locals.clone());
-        for micro in way {
-            let (node, stimulus, from, number) = match micro {
-                Micro::Lost { flight } => {
-                    happened.push(Happened::Lost(flight));
+        for event in way {
+            let (node, stimulus, from, number) = match event {
+                RoundEvent::Lost { flight } => {
+                    happened.push(InternedStep::Lost(flight));
                     continue;
                 }
-                Micro::Timer { node, place, outcome, .. } => {
+                RoundEvent::Timer { node, place, outcome, .. } => {
                     (node, Stimulus::Timer(place), None, outcome)
                 }
-                Micro::Delivered { flight, outcome, .. } => {
+                RoundEvent::Delivered { flight, outcome, .. } => {
                     (flight.to.place(), flight.stimulus(), flight.sender(), outcome)
                 }
             };
             let local = &mut locals[usize::from(node)];
             let outcomes = steps.outcomes(self, *local, stimulus)?;
             let outcome = &outcomes[number];
-            happened.push(Happened::Acted(self.acted(steps, (*local, from), stimulus, outcome)));
+            happened.push(InternedStep::Acted(self.acted(
+                steps,
+                (*local, from),
+                stimulus,
+                outcome,
+            )));
             *local = outcome.local;
         }
-        happened.push(Happened::NextRound);
+        happened.push(InternedStep::NextRound);
         Ok(Some(happened))
     }
 
@@ -263,7 +275,7 @@ impl Rules {
         stimulus: Stimulus,
         outcome: &Outcome,
     ) -> Acted {
-        let node = steps.outline(local).me;
+        let node = steps.summary(local).me;
         let (stimulus, outcome) = (self.with_sender(node, stimulus), outcome.clone());
         let (copied, torn, forged) = (false, false, false);
         Acted { node, from, local, stimulus, outcome, seed: None, copied, torn, forged }

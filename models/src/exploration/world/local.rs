@@ -49,7 +49,7 @@ impl<T> Armed<T> {
 
 impl<X: Protocol<ModelPeer>, S: Default> Local<X, S> {
     /// A node that has not started.
-    pub(super) fn unborn(node: Node<ModelPeer, X>) -> Self {
+    pub(super) fn unstarted(node: Node<ModelPeer, X>) -> Self {
         let (application, timers) = (S::default(), Vec::new());
         Self { node, alive: false, started: false, application, timers }
     }

@@ -19,13 +19,13 @@ pub(crate) enum Due {
 
 /// One event within a round.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Micro {
+pub(crate) enum RoundEvent {
     Timer { node: u8, place: u8, outcome: usize, sent: usize },
     Delivered { flight: Flight, outcome: usize, sent: usize },
     Lost { flight: Flight },
 }
 
-impl Micro {
+impl RoundEvent {
     /// Its numbers of node steps and of sent messages.
     fn cost(&self) -> (usize, usize) {
         match *self {
@@ -36,7 +36,8 @@ impl Micro {
 }
 
 /// Called with each path through a round: its probability, its last state, and its events.
-pub(crate) type Visit<'a> = &'a mut dyn FnMut(Weight, &State, &[Micro]) -> Result<(), WorldError>;
+pub(crate) type Visit<'a> =
+    &'a mut dyn FnMut(Weight, &State, &[RoundEvent]) -> Result<(), WorldError>;
 
 impl Rules {
     pub(super) fn round(
@@ -49,7 +50,7 @@ impl Rules {
             return Ok(());
         }
         self.each_round(steps, state, &mut |weight, end, done| {
-            let costs = done.iter().map(Micro::cost);
+            let costs = done.iter().map(RoundEvent::cost);
             let (taken, sent) = costs.fold((0, 0), |sum, cost| (sum.0 + cost.0, sum.1 + cost.1));
             out.emit(weight, end);
             out.charge(weight, taken, sent)
@@ -59,7 +60,7 @@ impl Rules {
 
     /// Whether no message is in flight and no timer is armed.
     fn is_quiet(&self, steps: &Steps, state: &State) -> bool {
-        let mut locals = state.locals.iter().map(|&local| steps.outline(local));
+        let mut locals = state.locals.iter().map(|&local| steps.summary(local));
         state.flights.is_empty() && locals.all(|local| local.timers.is_empty())
     }
 
@@ -100,7 +101,7 @@ struct Walk<'a> {
     rules: &'a Rules,
     steps: &'a mut Steps,
     visit: Visit<'a>,
-    done: Vec<Micro>,
+    done: Vec<RoundEvent>,
 }
 
 impl Walk<'_> {
@@ -128,13 +129,13 @@ impl Walk<'_> {
         rest: &[Due],
     ) -> Result<(), WorldError> {
         let local = state.locals[usize::from(node)];
-        let Some(place) = self.steps.outline(local).first_due() else {
+        let Some(place) = self.steps.summary(local).first_due() else {
             return self.go(weight, state, rest);
         };
         let outcomes = self.steps.outcomes(self.rules, local, Stimulus::Timer(place))?;
         for (number, outcome) in outcomes.iter().enumerate() {
             let (after, sent) = self.after(state, node, outcome);
-            self.done.push(Micro::Timer { node, place, outcome: number, sent });
+            self.done.push(RoundEvent::Timer { node, place, outcome: number, sent });
             self.timers(times(weight, outcome.weight)?, &after, node, rest)?;
             self.done.pop();
         }
@@ -153,7 +154,7 @@ impl Walk<'_> {
         let local = state.locals[to.index()];
         if !loss.is_zero() {
             self.steps.tally.losses += 1;
-            self.done.push(Micro::Lost { flight });
+            self.done.push(RoundEvent::Lost { flight });
             self.go(times(weight, loss)?, state, rest)?;
             self.done.pop();
         }
@@ -163,7 +164,7 @@ impl Walk<'_> {
         let outcomes = self.steps.outcomes(self.rules, local, flight.stimulus())?;
         for (number, outcome) in outcomes.iter().enumerate() {
             let (after, sent) = self.after(state, to.place(), outcome);
-            self.done.push(Micro::Delivered { flight, outcome: number, sent });
+            self.done.push(RoundEvent::Delivered { flight, outcome: number, sent });
             let weight = times(times(weight, Weight::one() - loss)?, outcome.weight)?;
             self.go(weight, &after, rest)?;
             self.done.pop();

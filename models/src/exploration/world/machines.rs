@@ -8,11 +8,11 @@ use rumormill_core::Randomness;
 use rumormill_core::trace::{ReplayError, Replayed, Title};
 
 use super::WorldError;
-use super::course::Course;
 use super::difference::Difference;
-use super::explain::Happened;
+use super::explain::InternedStep;
 use super::local::Armed;
-use super::plain::Plain;
+use super::reconstruct::InternedExecution;
+use super::render::RenderedStep;
 use super::steps::{Outcome, Stimulus, Tally};
 use crate::ModelPeer;
 use crate::draws::DrawError;
@@ -22,10 +22,10 @@ use crate::renaming::Unreadable;
 /// mutable.
 pub(super) trait Machines: Any + Send {
     /// The summary of a local state.
-    fn outline(&self, local: u32) -> &Outline;
+    fn summary(&self, local: u32) -> &LocalSummary;
 
     /// The state of a node before its start. First lives are indexed before later ones.
-    fn unborn(&mut self, life: usize) -> u32;
+    fn unstarted(&mut self, life: usize) -> u32;
 
     /// The outcomes of a stimulus to a node in this state, one for each sequence of draws; some may
     /// be equal.
@@ -74,10 +74,14 @@ pub(super) trait Machines: Any + Send {
     fn event(&self, local: u32, stimulus: Stimulus) -> String;
 
     /// Renders a step.
-    fn words(&mut self, happened: &Happened) -> Result<Plain, WorldError>;
+    fn words(&mut self, happened: &InternedStep) -> Result<RenderedStep, WorldError>;
 
     /// The trace of a run.
-    fn trace(&mut self, course: &Course, title: &Title) -> Result<Vec<u8>, WorldError>;
+    fn trace(
+        &mut self,
+        execution: &InternedExecution,
+        title: &Title,
+    ) -> Result<Vec<u8>, WorldError>;
 
     /// Replays the entries of a trace of such nodes.
     fn replay(&self, entries: &[u8]) -> Result<Replayed, ReplayError>;
@@ -93,7 +97,7 @@ pub(super) enum Value {
 
 /// The parts of a local state that the transition rules use.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Outline {
+pub(super) struct LocalSummary {
     pub(super) me: ModelPeer,
     /// Whether it has started, and has not crashed since.
     pub(super) alive: bool,
@@ -103,7 +107,7 @@ pub(super) struct Outline {
     pub(super) timers: Vec<Armed<u32>>,
 }
 
-impl Outline {
+impl LocalSummary {
     /// The index of the first timer that may fire now.
     pub(super) fn first_due(&self) -> Option<u8> {
         self.timers.iter().position(Armed::is_due).map(|place| place as u8)

@@ -277,6 +277,7 @@ fn in_no_order<'a, T: Serialize + 'a>(
 
 /// A cluster of `size` nodes with full views, each running a copy of the protocol.
 #[must_use]
+#[doc(alias = "cluster")]
 pub fn group<X: Protocol<ModelPeer>>(size: u8, protocol: &X) -> Vec<Node<ModelPeer, X>> {
     let view = |me| Neighborhood::of(ModelPeer(me), (0..size).map(ModelPeer));
     (0..size).map(|me| Node::new(view(me), protocol.clone())).collect()

@@ -7,9 +7,9 @@ use hashbrown::HashMap;
 use num_traits::CheckedAdd;
 use rumormill_core::Randomness;
 
+use super::cost::Cost;
 use super::difference::{Results, results};
-use super::machines::{Machines, Outline};
-use super::price::Price;
+use super::machines::{LocalSummary, Machines};
 use super::state::ANONYMOUS;
 use super::symmetry::Renamed;
 use super::{Rules, WorldError};
@@ -51,7 +51,7 @@ pub(crate) struct Outcome {
 pub(crate) struct Outcomes {
     list: Vec<Outcome>,
     /// The cost of the step.
-    pub(super) price: Price,
+    pub(super) price: Cost,
 }
 
 impl Deref for Outcomes {
@@ -118,8 +118,8 @@ impl<M> Steps<M> {
 
 impl Steps {
     /// The summary of a local state.
-    pub(super) fn outline(&self, local: u32) -> &Outline {
-        self.machines.outline(local)
+    pub(super) fn summary(&self, local: u32) -> &LocalSummary {
+        self.machines.summary(local)
     }
 
     /// The outcomes of a stimulus to a node, with their probabilities.
@@ -161,16 +161,16 @@ impl Steps {
         self.tally = tally;
         if again != outcomes {
             let error = DrawError::Impure;
-            let node = self.outline(local).me.place();
+            let node = self.summary(local).me.place();
             let event =
-                self.machines.event(local, rules.with_sender(self.outline(local).me, stimulus));
+                self.machines.event(local, rules.with_sender(self.summary(local).me, stimulus));
             return Err(WorldError::Draws { node, error }.with_details(event));
         }
         let whole = outcomes.iter().try_fold(Weight::ZERO, |sum, o| sum.checked_add(&o.weight));
         if whole != Some(Weight::ONE) {
             return Err(WorldError::Probability);
         }
-        let price = Price::of_step(&outcomes, rules.size()).ok_or(WorldError::Probability)?;
+        let price = Cost::of_step(&outcomes, rules.size()).ok_or(WorldError::Probability)?;
         let place = self.known.len();
         self.known.push(Arc::new(Outcomes { list: outcomes, price }));
         self.memory.insert((local, stimulus), place as u32);
@@ -190,7 +190,7 @@ impl Steps {
         local: u32,
         stimulus: Stimulus,
     ) -> Result<Vec<Outcome>, WorldError> {
-        let me = self.outline(local).me;
+        let me = self.summary(local).me;
         let mut run = |stimulus| {
             let outcomes = self.machines.outcomes(local, stimulus, &mut self.tally);
             outcomes.map(merge).map_err(|error| {
@@ -226,7 +226,7 @@ impl Steps {
         stimulus: Stimulus,
         random: &mut dyn Randomness,
     ) -> Outcome {
-        let stimulus = rules.with_sender(self.outline(local).me, stimulus);
+        let stimulus = rules.with_sender(self.summary(local).me, stimulus);
         self.machines.outcome(local, stimulus, random, &mut self.tally)
     }
 }

@@ -5,7 +5,7 @@ use std::ops::Range;
 use num_traits::{CheckedAdd, Zero};
 
 use super::actions::{Action, Kind};
-use super::price::Price;
+use super::cost::Cost;
 use super::{State, WorldError};
 use crate::Weight;
 
@@ -15,7 +15,7 @@ pub struct Choice {
     /// The action.
     pub action: Action,
     /// Its expected cost.
-    pub price: Price,
+    pub price: Cost,
     outcomes: Range<usize>,
 }
 
@@ -26,7 +26,7 @@ pub struct Successors {
     outcomes: Vec<(Weight, Range<usize>)>,
     bytes: Vec<u8>,
     /// The cost of the current action so far.
-    price: Price,
+    price: Cost,
     /// Reused buffers for states under construction.
     pub(super) scratch: Scratch,
 }
@@ -59,7 +59,7 @@ impl Successors {
         self.choices.clear();
         self.outcomes.clear();
         self.bytes.clear();
-        self.price = Price::NOTHING;
+        self.price = Cost::NOTHING;
     }
 
     /// The number of outcomes so far.
@@ -81,7 +81,7 @@ impl Successors {
     }
 
     /// Adds a cost that is incurred with this probability.
-    pub(super) fn pay(&mut self, weight: Weight, price: &Price) -> Result<(), WorldError> {
+    pub(super) fn pay(&mut self, weight: Weight, price: &Cost) -> Result<(), WorldError> {
         self.price.add(weight, price).ok_or(WorldError::Probability)
     }
 
@@ -97,7 +97,7 @@ impl Successors {
 
     /// Completes `action` with the outcomes since `start`, merging equal ones.
     pub(super) fn close(&mut self, action: Action, start: usize) -> Result<(), WorldError> {
-        let mut price = std::mem::replace(&mut self.price, Price::NOTHING);
+        let mut price = std::mem::replace(&mut self.price, Cost::NOTHING);
         if matches!(action.kind, Kind::NextRound | Kind::Tick | Kind::Lockstep) {
             price.rounds = Weight::ONE;
         }
@@ -109,7 +109,7 @@ impl Successors {
     #[inline(always)]
     pub(super) fn close_at(
         &mut self,
-        price: Price,
+        price: Cost,
         action: Action,
         start: usize,
     ) -> Result<(), WorldError> {

@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use rumormill_core::trace::Title;
 
-use super::course::Course;
-use super::explain::{Acted, Happened, Occasion};
+use super::explain::{Acted, InternedStep, ResolvedAction};
 use super::machines::Value;
+use super::reconstruct::InternedExecution;
 use super::steps::Steps;
-use super::{Action, Engine, Kind, Parcel, State, Tests, Told, WorldError};
+use super::{Action, Engine, Kind, MessageHandle, RenderedExecution, State, Tests, WorldError};
 use crate::exact::seeded;
 pub(crate) use possible::Source;
 
@@ -19,20 +19,20 @@ pub(crate) struct Walk {
     engine: Arc<Engine>,
     state: State,
     /// The events before the initial state, and those of the actions that were recorded.
-    happened: Vec<Happened>,
+    happened: Vec<InternedStep>,
 }
 
 impl Walk {
     /// Starts the nodes and makes the first requests, with draws from the seed.
     pub(crate) fn begin(engine: Arc<Engine>, seed: u64) -> Result<Self, WorldError> {
         let (rules, mut steps) = (&engine.rules, engine.steps());
-        let (mut state, mut happened) = (rules.unborn(&mut steps), Vec::new());
-        for (place, (node, stimulus)) in rules.agenda().into_iter().enumerate() {
+        let (mut state, mut happened) = (rules.unstarted(&mut steps), Vec::new());
+        for (place, (node, stimulus)) in rules.initial_events().into_iter().enumerate() {
             let (local, seed) = (state.locals[usize::from(node)], seed.wrapping_add(place as u64));
             let outcome = steps.run_once(rules, local, stimulus, &mut seeded(seed));
             rules.apply(&mut steps, &mut state, node, &outcome);
             let acted = rules.acted(&steps, (local, None), stimulus, &outcome);
-            happened.push(Happened::Acted(Acted { seed: Some(seed), ..acted }));
+            happened.push(InternedStep::Acted(Acted { seed: Some(seed), ..acted }));
         }
         let state = rules.at_beginning(&mut steps, &state)?;
         drop(steps);
@@ -62,12 +62,12 @@ impl Walk {
         before: &State,
         Action { kind, torn }: Action,
         seed: u64,
-    ) -> Result<Vec<Happened>, WorldError> {
+    ) -> Result<Vec<InternedStep>, WorldError> {
         let rules = &self.engine.rules;
         let (node, stimulus, flight) =
-            match rules.occasion(steps, before, kind, self.state.partition) {
-                Occasion::Step(step) => step,
-                Occasion::Other(happened) => return Ok(happened),
+            match rules.resolve(steps, before, kind, self.state.partition) {
+                ResolvedAction::Step(step) => step,
+                ResolvedAction::Other(happened) => return Ok(happened),
             };
         let local = rules.before_step(steps, before, kind)?.locals[usize::from(node)];
         let outcome = steps.run_once(rules, local, stimulus, &mut seeded(seed));
@@ -75,13 +75,16 @@ impl Walk {
         let acted = rules.acted(steps, (local, from), stimulus, &outcome);
         let (copied, forged) =
             (matches!(kind, Kind::DeliverCopy(_)), matches!(kind, Kind::Forge(_)));
-        Ok(vec![Happened::Acted(Acted { seed: Some(seed), copied, torn, forged, ..acted })])
+        Ok(vec![InternedStep::Acted(Acted { seed: Some(seed), copied, torn, forged, ..acted })])
     }
 
     /// Renders the run, with its trace. All of its actions must have been recorded.
-    pub(crate) fn told(self, title: &Title) -> Result<Told, WorldError> {
+    pub(crate) fn told(self, title: &Title) -> Result<RenderedExecution, WorldError> {
         let Self { engine, happened, .. } = self;
-        engine.told(&Course { lives: engine.lives(&happened), happened, back_to: None }, title)
+        engine.told(
+            &InternedExecution { lives: engine.lives(&happened), happened, back_to: None },
+            title,
+        )
     }
 
     /// Evaluates the predicates in the current state: one bit for each.
@@ -102,12 +105,12 @@ impl Walk {
     }
 
     /// Whether the message would have to cross a partition.
-    pub(crate) fn is_cut_off(&self, Parcel(flight): Parcel) -> bool {
+    pub(crate) fn is_cut_off(&self, MessageHandle(flight): MessageHandle) -> bool {
         self.state.partition.cuts(flight)
     }
 
     /// The message as text. Unlike its number, this is the same in other runs.
-    pub(crate) fn text(&self, Parcel(flight): Parcel) -> String {
+    pub(crate) fn text(&self, MessageHandle(flight): MessageHandle) -> String {
         self.engine.steps().machines.show(Value::Message(flight.message))
     }
 }

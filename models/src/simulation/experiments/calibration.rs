@@ -77,23 +77,23 @@ impl Run<'_> {
             let effects: Vec<_> = self.effects.iter().map(owned).collect();
             for effect in effects {
                 match effect {
-                    Told::Sent(to, message) => {
+                    Output::Sent(to, message) => {
                         self.questions += to.len() as u64;
                         to.into_iter().for_each(|to| self.send_to(to, message));
                     }
-                    Told::Notice(Notice::Broadcast { .. }) => {
+                    Output::Notice(Notice::Broadcast { .. }) => {
                         let has = Request::Has { origin: 0, first: 0, next: 1, key: None };
                         events.push(Event::Request(has));
                     }
-                    Told::Notice(Notice::Sent { reach, .. }) => {
+                    Output::Notice(Notice::Sent { reach, .. }) => {
                         let alive = reach.silent.into_iter().filter(|&it| self.is_alive(it));
                         self.asked = alive.map(|me| (me, member(me))).collect();
                     }
-                    Told::Notice(Notice::Ended { outcome, .. }) => {
+                    Output::Notice(Notice::Ended { outcome, .. }) => {
                         let is_met = matches!(outcome, End::Met(_));
                         self.ended.get_or_insert((self.informed.len() as u32, is_met));
                     }
-                    Told::Notice(_) | Told::Nothing => {}
+                    Output::Notice(_) | Output::Nothing => {}
                 }
             }
         }
@@ -140,17 +140,17 @@ impl Run<'_> {
 }
 
 /// An effect that matters here.
-enum Told {
+enum Output {
     Sent(Vec<u32>, Message),
     Notice(Notice<u32>),
     Nothing,
 }
 
-fn owned(effect: Effect<'_, u32, Prover<u32>>) -> Told {
+fn owned(effect: Effect<'_, u32, Prover<u32>>) -> Output {
     match effect {
-        Effect::Send { to, message } => Told::Sent(to.into_owned(), message),
-        Effect::Notify(notice) => Told::Notice(notice),
-        Effect::Arm { .. } | Effect::Disarm { .. } => Told::Nothing,
+        Effect::Send { to, message } => Output::Sent(to.into_owned(), message),
+        Effect::Notify(notice) => Output::Notice(notice),
+        Effect::Arm { .. } | Effect::Disarm { .. } => Output::Nothing,
     }
 }
 
@@ -234,10 +234,10 @@ mod tests {
     /// With 2,000 runs, false confirmations exceed 5 % by a third with a probability below 0.1 %.
     /// The seeds are fixed.
     #[test]
-    fn claims_are_false_about_as_often_as_promised() {
+    fn confirmations_are_false_about_as_often_as_promised() {
         let of = |numerator| Bias::new(numerator, 100).expect("a probability");
-        let wish = (of(90), of(5));
-        let group = Calibration::new(200, 0, Bias::NEVER, wish);
+        let requirement = (of(90), of(5));
+        let group = Calibration::new(200, 0, Bias::NEVER, requirement);
         let runs: Vec<_> = (0..2000).map(|seed| group.run(seed)).collect();
         let sum = |name| runs.iter().filter_map(|run| run.get(name)).sum::<f64>();
         assert_eq!(sum("met"), 2000.0);
@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_doubt_no_claim_is_false_and_crashed_members_are_missed() {
+    fn without_sampling_no_confirmation_is_false_and_crashed_members_are_missed() {
         let half = (Bias::new(1, 2).expect("a probability"), Bias::NEVER);
         let loss = Bias::new(1, 5).expect("a probability");
         for seed in 0..50 {

@@ -19,7 +19,7 @@ use super::search::{Unplanned, Unsearchable};
 use super::{Experiment, Grid, Parameter, Point, Sweep, Values, Views};
 
 /// A built-in experiment.
-pub struct Named {
+pub struct BuiltinExperiment {
     /// Its name.
     pub name: &'static str,
     /// Its description, in a sentence.
@@ -95,7 +95,7 @@ pub enum Refused {
 
 /// All built-in experiments, in the order of the documentation.
 #[must_use]
-pub fn catalogue() -> Vec<Named> {
+pub fn catalogue() -> Vec<BuiltinExperiment> {
     let kinds = [
         rumors::all(),
         streams::all(),
@@ -113,7 +113,7 @@ pub fn catalogue() -> Vec<Named> {
 ///
 /// # Errors
 /// When there is none.
-pub fn find(name: &str) -> Result<Named, Refused> {
+pub fn find(name: &str) -> Result<BuiltinExperiment, Refused> {
     let named = catalogue().into_iter().find(|named| named.name == name);
     named.ok_or_else(|| Refused::Unknown(name.into()))
 }
@@ -167,7 +167,7 @@ const fn switch(name: &'static str, about: &'static str, default: u32) -> Parame
     Parameter::whole(name, about, default, (0, 1))
 }
 
-impl Named {
+impl BuiltinExperiment {
     fn new(
         name: &'static str,
         about: &'static str,
@@ -234,7 +234,7 @@ impl Parameter {
 
 /// The parameters at a point. Those without a value have their defaults.
 struct Settings<'a> {
-    named: &'a Named,
+    named: &'a BuiltinExperiment,
     point: &'a Point,
 }
 
@@ -275,7 +275,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_parameter_that_is_too_large_for_the_group_is_noted() {
+    fn a_parameter_that_is_too_large_for_the_cluster_is_noted() {
         let point =
             |nodes| Point::default().with("nodes", nodes).with("view", 20.0).with("k", 99.0);
         let note = "view 20 has the effect of 9, since there are only 10 nodes";

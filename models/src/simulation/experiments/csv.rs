@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use super::{At, CheckedSummary, Kind, Results, Summary};
+use super::{CheckedSummary, Kind, PointResults, Results, Summary};
 
 /// A row for each run: the parameters, the number of the run, its figures. The cell of a figure
 /// without a value is empty.
@@ -96,7 +96,7 @@ fn heading<'a>(results: &'a Results, columns: impl Iterator<Item = &'a str>) -> 
 }
 
 /// A line. Names have neither commas nor quotes in them.
-fn row(table: &mut String, at: &At, cells: impl Iterator<Item = String>) {
+fn row(table: &mut String, at: &PointResults, cells: impl Iterator<Item = String>) {
     for (_, value) in at.point.iter() {
         let _ = write!(table, "{value},");
     }

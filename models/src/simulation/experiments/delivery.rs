@@ -201,7 +201,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_proof_comes_soon_and_losses_delay_it() {
+    fn the_confirmation_comes_soon_and_losses_delay_it() {
         let figures = |loss| {
             let (share, doubt) = (Bias::ALWAYS, Bias::NEVER);
             let network = (Bias::new(loss, 100).expect("a probability"), OVERLAY_PERIOD / 100);

@@ -50,7 +50,7 @@ pub struct Probes {
 const QUIET: u32 = 10;
 
 /// The number of periods after which all members know each other. Membership updates take ten.
-const ACQUAINTED: u32 = 20;
+const WARM_UP: u32 = 20;
 
 /// The bytes by which the address of a node exceeds its number here.
 const ADDRESS: u64 = 15;
@@ -180,7 +180,7 @@ impl Experiment for Probes {
         let mut watch = Counters::default();
         let group = Simulation::new(setting, seed, &mut watch);
         let mut group = group.expect("nodes numbered from 0");
-        group.run_until(u64::from(ACQUAINTED) * OVERLAY_PERIOD, &mut watch);
+        group.run_until(u64::from(WARM_UP) * OVERLAY_PERIOD, &mut watch);
         let before = watch.suspicions;
         group.run_until(group.now() + u64::from(self.periods) * OVERLAY_PERIOD, &mut watch);
         let alarms = (watch.suspicions - before) as f64;

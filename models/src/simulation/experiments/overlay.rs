@@ -2,10 +2,10 @@
 //! CYCLON over one view.
 
 mod churn;
-mod farewells;
 mod join;
-mod look;
+mod leaves;
 mod partition;
+mod stats;
 
 use rumormill_core::rand::Rng;
 use rumormill_core::stacks::overlay::{Overlay, Request, Settings};
@@ -21,7 +21,7 @@ pub use churn::OverlayChurn;
 pub use join::OverlayJoin;
 pub use partition::OverlayPartition;
 
-use look::Look;
+use stats::OverlayStats;
 
 /// The length of a period, in ticks.
 const PERIOD: u32 = 40;
@@ -116,8 +116,8 @@ impl<O: Observer<Overlay<u32>>> OverlayGroup<O> {
         self.simulation.tally()
     }
 
-    fn look(&self) -> Look {
-        Look::at(self.group(), self.view)
+    fn stats(&self) -> OverlayStats {
+        OverlayStats::at(self.group(), self.view)
     }
 
     /// Runs for some periods.

@@ -1,7 +1,7 @@
 //! Results as plots.
 
-use super::{At, Kind, Measure, Results, Summary, Tally, find};
-use crate::plot::{Axis, MOST_SERIES, Plot, Scale, Series, Shape, Spot, bars};
+use super::{Kind, Measure, PointResults, Results, Summary, Tally, find};
+use crate::plot::{Axis, DataPoint, MOST_SERIES, Plot, Scale, Series, Shape, bars};
 
 /// A plot with a name for its file.
 #[derive(Clone, PartialEq, Debug)]
@@ -44,7 +44,7 @@ fn curve(results: &Results, measure: &Measure, along: &str) -> Option<Plot> {
         let spots = points.filter_map(|(tally, place)| {
             let summary = Summary::of(tally, &measure.kind)?;
             let (low, high) = (summary.low, summary.high);
-            Some(Spot { x: f64::from(place), middle: summary.mean, low, high })
+            Some(DataPoint { x: f64::from(place), middle: summary.mean, low, high })
         });
         let name = match varied(results, at, None) {
             name if name.is_empty() => "measured".into(),
@@ -64,18 +64,22 @@ fn curve(results: &Results, measure: &Measure, along: &str) -> Option<Plot> {
 }
 
 /// The curve of the theory, with the length of the measured one.
-fn theory(results: &Results, at: &At, measure: &Measure) -> Option<Series> {
+fn theory(results: &Results, at: &PointResults, measure: &Measure) -> Option<Series> {
     let experiment = find(&results.header.experiment).ok()?.at(&at.point).ok()?;
     let last = at.record.curve(&measure.name).len().checked_sub(1)?;
     let theory = experiment.theory(&measure.name, last as u32)?;
     let spots = (0..).map(f64::from).zip(theory.values);
-    let spots = spots.map(|(x, value)| Spot { x, middle: value, low: value, high: value });
+    let spots = spots.map(|(x, value)| DataPoint { x, middle: value, low: value, high: value });
     let name = [varied(results, at, None), theory.name.into()];
     let name = name.into_iter().filter(|part: &String| !part.is_empty()).collect::<Vec<_>>();
     Some(Series { name: name.join(", "), shape: Shape::Curve(spots.collect()) })
 }
 
-fn histogram(results: &Results, measure: &Measure, tally: impl Fn(&At) -> Tally) -> Option<Plot> {
+fn histogram(
+    results: &Results,
+    measure: &Measure,
+    tally: impl Fn(&PointResults) -> Tally,
+) -> Option<Plot> {
     let shapes = results.points.iter().map(|at| (at, bars(&tally(at))));
     let mut shapes: Vec<_> = shapes.filter(|(_, bars)| !bars.is_empty()).collect();
     let about = of_which(measure.about.clone(), shapes.len());
@@ -91,7 +95,7 @@ fn histogram(results: &Results, measure: &Measure, tally: impl Fn(&At) -> Tally)
             .map(|(at, bars)| {
                 let spots = bars.iter().map(|bar| {
                     let (x, height) = (f64::midpoint(bar.from, bar.to), bar.height);
-                    Spot { x, middle: height, low: height, high: height }
+                    DataPoint { x, middle: height, low: height, high: height }
                 });
                 Series { name: varied(results, at, None), shape: Shape::Marks(spots.collect()) }
             })
@@ -113,7 +117,7 @@ fn along_a_parameter(results: &Results, measure: &Measure) -> Option<Plot> {
         };
         let (low, high) = summary.interval.unwrap_or((summary.mean, summary.mean));
         let (spot, name) =
-            (Spot { x, middle: summary.mean, low, high }, varied(results, at, Some(along)));
+            (DataPoint { x, middle: summary.mean, low, high }, varied(results, at, Some(along)));
         match series.iter_mut().find(|series| series.name == name) {
             Some(Series { shape: Shape::Marks(spots), .. }) => spots.push(spot),
             _ => series.push(Series { name, shape: Shape::Marks(vec![spot]) }),
@@ -161,7 +165,7 @@ fn upwards(measure: &Measure) -> Axis {
 }
 
 /// The parameters of a point that vary in the sweep, without `but`.
-fn varied(results: &Results, at: &At, but: Option<&str>) -> String {
+fn varied(results: &Results, at: &PointResults, but: Option<&str>) -> String {
     let names = results.header.parameters.varied().filter(|name| Some(*name) != but);
     let texts = names.filter_map(|name| Some(format!("{name} {}", at.point.get(name)?)));
     texts.collect::<Vec<_>>().join(", ")

@@ -34,12 +34,12 @@ pub struct Results {
     /// Which shard of the sweep.
     pub shard: Shard,
     /// The points of the grid, in its order.
-    pub points: Vec<At>,
+    pub points: Vec<PointResults>,
 }
 
 /// The results at one point.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
-pub struct At {
+pub struct PointResults {
     /// The parameters.
     pub point: Point,
     /// The values of the runs.
@@ -155,8 +155,9 @@ impl Results {
         let is_own = |place: u64, run: u64| {
             run < self.header.runs && self.shard.has(place * self.header.runs + run, jobs)
         };
-        let are_own =
-            |(place, at): (u64, &At)| at.record.runs().iter().all(|&run| is_own(place, run));
+        let are_own = |(place, at): (u64, &PointResults)| {
+            at.record.runs().iter().all(|&run| is_own(place, run))
+        };
         self.points.iter().map(|at| &at.point).eq(&points) && (0..).zip(&self.points).all(are_own)
     }
 
@@ -173,13 +174,13 @@ impl Results {
 
     /// The summary of a figure or an event at a point; `None` if no run has a value.
     #[must_use]
-    pub fn summary(&self, at: &At, measure: &Measure) -> Option<Summary> {
+    pub fn summary(&self, at: &PointResults, measure: &Measure) -> Option<Summary> {
         self.checked_summary(at, measure).map(|checked| checked.summary)
     }
 
     /// Like [`summary`](Self::summary), with a flag for an unreliable interval.
     #[must_use]
-    pub fn checked_summary(&self, at: &At, measure: &Measure) -> Option<CheckedSummary> {
+    pub fn checked_summary(&self, at: &PointResults, measure: &Measure) -> Option<CheckedSummary> {
         let values: Tally = at.record.values(&measure.name);
         CheckedSummary::of(&values, measure)
     }

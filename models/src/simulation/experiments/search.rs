@@ -1,7 +1,7 @@
 //! Searches on fixed views: their reach, recall and cost.
 
 mod planned;
-mod quest;
+mod search_run;
 
 use rumormill_core::Bias;
 use rumormill_core::analysis::horizon::{Flood, Links};
@@ -15,7 +15,7 @@ use super::regular::regular;
 use super::views::{others, subset};
 use super::{Cyclon, Experiment, Measure, Outcome, Start, Theory, Turns, number};
 use crate::simulate::{Source, seeded};
-use quest::{MOST_SERVERS, Quest};
+use search_run::{MOST_SERVERS, SearchRun};
 
 pub use planned::{PlannedFlood, Unplanned};
 
@@ -23,19 +23,19 @@ pub use planned::{PlannedFlood, Unplanned};
 /// meanwhile.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Searches {
-    among: Surroundings,
+    among: SearchSetting,
     mode: Mode,
 }
 
 /// The cluster that is searched, and how the item is replicated in it.
 #[derive(Clone, Copy, PartialEq, Debug)]
-pub struct Surroundings {
+pub struct SearchSetting {
     /// The number of nodes, at least 3.
     pub nodes: u32,
     /// The number of neighbours of each node, at least 1; all others in a smaller cluster.
     pub view: u32,
     /// The topology of the views.
-    pub known: Known,
+    pub known: Topology,
     /// The share of all nodes that has the item, from 0 to 1. The searching node does not have it.
     pub replicated: f64,
     /// The probability that a message is lost. Losses are independent.
@@ -44,7 +44,7 @@ pub struct Surroundings {
 
 /// The topology of the views in a search experiment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Known {
+pub enum Topology {
     /// A random regular graph, with mutual links.
     Mutually,
     /// Views that are drawn uniformly, with one-way links.
@@ -76,10 +76,10 @@ pub enum Unsearchable {
 /// The number of cycles in which views are shuffled.
 const CYCLES: u32 = 30;
 
-impl Surroundings {
+impl SearchSetting {
     fn check(&self) -> Result<(), Unsearchable> {
         let (nodes, view) = (self.nodes, self.view());
-        if self.known == Known::Mutually && u64::from(nodes) * u64::from(view) % 2 == 1 {
+        if self.known == Topology::Mutually && u64::from(nodes) * u64::from(view) % 2 == 1 {
             return Err(Unsearchable::Odd { nodes, view });
         }
         let holders = self.holders();
@@ -100,9 +100,9 @@ impl Surroundings {
         let &Self { nodes, known, .. } = self;
         let view = self.view();
         match known {
-            Known::Mutually => regular(nodes, view, random).expect("an even number of ends"),
-            Known::Drawn => (0..nodes).map(|me| others(me, view, nodes, random)).collect(),
-            Known::Shuffled => {
+            Topology::Mutually => regular(nodes, view, random).expect("an even number of ends"),
+            Topology::Drawn => (0..nodes).map(|me| others(me, view, nodes, random)).collect(),
+            Topology::Shuffled => {
                 let cyclon = Cyclon {
                     nodes,
                     view,
@@ -120,17 +120,17 @@ impl Surroundings {
     }
 
     /// Runs one search, by the first node.
-    fn search(&self, mode: Mode, seed: u64) -> Quest {
+    fn search(&self, mode: Mode, seed: u64) -> SearchRun {
         let mut random = seeded(seed);
         let views = self.views(&mut random);
         let holders = subset(self.holders(), self.nodes - 1, &mut random);
         let holders: Vec<u32> = holders.into_iter().map(|place| place + 1).collect();
-        Quest::carried_out(&views, &holders, mode, self.loss, random.0.next_u64())
+        SearchRun::simulate(&views, &holders, mode, self.loss, random.0.next_u64())
     }
 
     /// The share of the nodes with the item that were found; `None` if no node has it.
-    fn recall(&self, quest: &Quest) -> Option<f64> {
-        share(quest.servers.into(), self.holders().into())
+    fn recall(&self, run: &SearchRun) -> Option<f64> {
+        share(run.servers.into(), self.holders().into())
     }
 }
 
@@ -139,19 +139,19 @@ impl Searches {
     ///
     /// # Errors
     /// When there is no such cluster, or too many nodes have the item.
-    pub fn new(among: Surroundings, mode: Mode) -> Result<Self, Unsearchable> {
+    pub fn new(among: SearchSetting, mode: Mode) -> Result<Self, Unsearchable> {
         among.check()?;
         Ok(Self { among, mode })
     }
 
     /// The expected reach, for a flood on views with a known distribution.
     fn flood(&self) -> Option<Flood> {
-        let Surroundings { nodes: size, known, loss, .. } = self.among;
+        let SearchSetting { nodes: size, known, loss, .. } = self.among;
         let Mode::Flood { degree, .. } = self.mode else { return None };
         let links = match known {
-            Known::Mutually => Links::Symmetric,
-            Known::Drawn => Links::OneWay,
-            Known::Shuffled => return None,
+            Topology::Mutually => Links::Symmetric,
+            Topology::Drawn => Links::OneWay,
+            Topology::Shuffled => return None,
         };
         let loss = number(loss);
         Some(Flood { size, view: self.among.view(), links, degree: degree.into(), loss })
@@ -182,22 +182,22 @@ impl Experiment for Searches {
     }
 
     fn run(&self, seed: u64) -> Outcome {
-        let quest = self.among.search(self.mode, seed);
-        let messages = (quest.queries + quest.hits) as f64;
+        let run = self.among.search(self.mode, seed);
+        let messages = (run.queries + run.hits) as f64;
         let others = f64::from(self.among.nodes - 1);
-        let within = quest.asked.iter().scan(0, |sum, &asked| {
+        let within = run.asked.iter().scan(0, |sum, &asked| {
             *sum += asked;
             Some(*sum as f64 / others)
         });
         Outcome::default()
-            .figure("asked", quest.reached() as f64)
-            .figure("queries", quest.queries as f64)
-            .figure("duplicates", quest.duplicates as f64)
-            .figure("hits", quest.hits as f64)
-            .figure("servers", f64::from(quest.servers))
-            .figure("recall", self.among.recall(&quest))
-            .event("found", quest.servers > 0)
-            .figure("price", (quest.servers > 0).then(|| messages / f64::from(quest.servers)))
+            .figure("asked", run.reached() as f64)
+            .figure("queries", run.queries as f64)
+            .figure("duplicates", run.duplicates as f64)
+            .figure("hits", run.hits as f64)
+            .figure("servers", f64::from(run.servers))
+            .figure("recall", self.among.recall(&run))
+            .event("found", run.servers > 0)
+            .figure("price", (run.servers > 0).then(|| messages / f64::from(run.servers)))
             .curve("reach", within.collect())
     }
 

@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn every_process_receives_everything_and_losses_cost_messages() {
+    fn every_node_receives_everything_and_losses_cost_messages() {
         let [all, time, messages, missed] = figures(Bias::NEVER, 0);
         assert_eq!((all, missed), (1.0, 0.0));
         assert!((1.0..1.5).contains(&messages), "{messages}");

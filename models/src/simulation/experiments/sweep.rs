@@ -7,7 +7,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use super::{At, Experiment, Grid, Header, Measure, Outcome, Point, Record, Results, Seeds, Shard};
+use super::{
+    Experiment, Grid, Header, Measure, Outcome, Point, PointResults, Record, Results, Seeds, Shard,
+};
 
 /// A parameter sweep: an experiment at each point of a grid.
 pub struct Sweep {
@@ -67,7 +69,7 @@ impl Sweep {
     /// The results of a shard before its first run.
     #[must_use]
     pub fn begin(&self, shard: Shard) -> Results {
-        let at = |(point, _): &(Point, _)| At {
+        let at = |(point, _): &(Point, _)| PointResults {
             point: point.clone(),
             record: Record::of(&self.header.measures),
         };

@@ -91,7 +91,7 @@ mod tests {
     /// The known figures A19 on a smaller cluster. The mean of 1000 tours has a deviation of 0.035;
     /// the seeds are fixed.
     #[test]
-    fn a_tour_is_unbiased_and_its_length_and_error_grow_with_the_group() {
+    fn a_tour_is_unbiased_and_its_length_and_error_grow_with_the_cluster() {
         let tours = Tours { nodes: 300, links: 10 };
         let mean = |figure: &str| {
             let value = |seed| tours.run(seed).get(figure).expect("one with so many links");

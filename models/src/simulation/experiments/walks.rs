@@ -1,6 +1,6 @@
 //! Peer sampling by random walks: where walks end on an overlay, and how far that is from uniform.
 
-mod census;
+mod ends;
 mod frozen;
 
 use rumormill_core::protocols::random_walk::{self, Distance, Mode};
@@ -10,7 +10,7 @@ use super::overlay::{Conditions, OverlayGroup, SPAN};
 use super::views::subset;
 use super::{Experiment, Measure, Outcome};
 use crate::simulate::Network;
-use census::Census;
+use ends::EndCounter;
 use frozen::Walkers;
 
 /// Views are shuffled for some periods. Then the distribution of the ends of walks is computed for
@@ -41,7 +41,7 @@ const ORIGINS: u32 = 50;
 
 impl Walks {
     /// The exact distribution of the ends on fixed views.
-    fn frozen(&self, group: &mut OverlayGroup<Census>, outcome: Outcome) -> Outcome {
+    fn frozen(&self, group: &mut OverlayGroup<EndCounter>, outcome: Outcome) -> Outcome {
         let graph = group.graph();
         let walkers = Walkers { graph: &graph, mode: self.mode };
         let places: Vec<_> = walkers.begun_by_all().take(usize::from(self.distance) + 1).collect();
@@ -61,7 +61,7 @@ impl Walks {
     }
 
     /// The measured ends while views are shuffled.
-    fn in_time(&self, group: &mut OverlayGroup<Census>, outcome: Outcome) -> Outcome {
+    fn in_time(&self, group: &mut OverlayGroup<EndCounter>, outcome: Outcome) -> Outcome {
         let distance = Distance::Exactly(self.distance);
         let walk = random_walk::Request { tag: FIRST_TAG, distance, mode: self.mode };
         for _ in 0..WALKING {
@@ -75,12 +75,12 @@ impl Walks {
             group.run_until(end);
             group.watch.close_period();
         }
-        let census = &group.watch;
+        let counter = &group.watch;
         outcome
-            .figure("excess-in-time", census.excess(self.nodes))
-            .figure("home-in-time", census.home())
-            .figure("neighbor-in-time", census.neighbor())
-            .figure("failed", census.failed())
+            .figure("excess-in-time", counter.excess(self.nodes))
+            .figure("home-in-time", counter.home())
+            .figure("neighbor-in-time", counter.neighbor())
+            .figure("failed", counter.failed())
     }
 }
 
@@ -124,7 +124,7 @@ impl Experiment for Walks {
 
     fn run(&self, seed: u64) -> Outcome {
         let conditions = Conditions::whole(self.view, self.network);
-        let mut group = OverlayGroup::random(self.nodes, conditions, seed, Census::default());
+        let mut group = OverlayGroup::random(self.nodes, conditions, seed, EndCounter::default());
         group.periods(self.periods);
         let outcome = self.frozen(&mut group, Outcome::default());
         self.in_time(&mut group, outcome)

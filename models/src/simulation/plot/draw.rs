@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::axis::Ruler;
-use super::{Axis, Bar, MOST_SERIES, Plot, Series, Shape, Spot};
+use super::{Axis, Bar, DataPoint, MOST_SERIES, Plot, Series, Shape};
 use crate::markup::escape;
 
 const WIDTH: f64 = 480.0;
@@ -230,7 +230,7 @@ impl Drawing {
     }
 
     /// Along the lows, and back along the highs.
-    fn band(&mut self, spots: &[Spot], style: &Style) {
+    fn band(&mut self, spots: &[DataPoint], style: &Style) {
         let ahead = spots.iter().map(|spot| (spot.x, spot.low));
         let back = spots.iter().rev().map(|spot| (spot.x, spot.high));
         let points = self.points(ahead.chain(back));
@@ -242,7 +242,7 @@ impl Drawing {
         );
     }
 
-    fn line(&mut self, spots: &[Spot], style: &Style, width: f64) {
+    fn line(&mut self, spots: &[DataPoint], style: &Style, width: f64) {
         let points = self.points(spots.iter().map(|spot| (spot.x, spot.middle)));
         let Style { colour, dashes, .. } = style;
         let _ = write!(
@@ -252,7 +252,7 @@ impl Drawing {
         );
     }
 
-    fn mark(&mut self, spot: &Spot, style: &Style) {
+    fn mark(&mut self, spot: &DataPoint, style: &Style) {
         let places = (self.x.place(spot.x), self.y.place(spot.middle));
         let (Some(x), Some(y)) = places else { return };
         let colour = style.colour;

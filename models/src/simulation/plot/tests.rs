@@ -4,8 +4,8 @@ use roxmltree::Document;
 
 use super::*;
 
-fn spots(at: impl Fn(f64) -> f64) -> Vec<Spot> {
-    let spot = |x: f64| Spot { x, middle: at(x), low: at(x) * 0.9, high: at(x) * 1.1 };
+fn spots(at: impl Fn(f64) -> f64) -> Vec<DataPoint> {
+    let spot = |x: f64| DataPoint { x, middle: at(x), low: at(x) * 0.9, high: at(x) * 1.1 };
     (0..20).map(|x| spot(f64::from(x))).collect()
 }
 

@@ -4,14 +4,14 @@ use std::cmp::Ordering;
 
 use rumormill_core::{Effect, Effects, Protocol};
 
-use super::agenda::Agenda;
-use super::alarms::Alarms;
-use super::chance::{Source, below, source};
-use super::faults::Incident;
-use super::letters::Letters;
+use super::event_queue::EventQueue;
+use super::faults::FaultEvent;
+use super::in_flight::InFlight;
 use super::network::Links;
 use super::partitions::Partitions;
-use super::shelf::Shelf;
+use super::rng::{Source, below, source};
+use super::slab::Slab;
+use super::timers::Timers;
 use super::{Clock, Fate, Fault, Group, Latency, Moment, Network, Observer, PER_TICK, Tally};
 
 /// The time, messages in flight and scheduled events.
@@ -23,12 +23,12 @@ pub(crate) struct Driver<X: Protocol<u32>> {
     pub(crate) cycle: u32,
     /// Whether the current step is the start of a node.
     pub(crate) starting: bool,
-    pub(crate) agenda: Agenda<Due>,
+    pub(crate) queue: EventQueue<Due>,
     /// In lockstep, the messages of the next wave.
     pub(crate) wave: Vec<Flight>,
-    pub(crate) letters: Letters<X::Message>,
+    pub(crate) in_flight: InFlight<X::Message>,
     /// The timers in the event queue; `None` if the timer was disarmed or armed again since.
-    deadlines: Shelf<Option<X::Timer>>,
+    deadlines: Slab<Option<X::Timer>>,
     latency: Latency,
     latencies: Source,
     links: Links,
@@ -41,23 +41,23 @@ pub(crate) struct Driver<X: Protocol<u32>> {
 /// An entry of the event queue.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Due {
-    Message { to: u32, letter: u32 },
+    Message { to: u32, key: u32 },
     Timer { node: u32, deadline: u32 },
-    Incident(Incident),
+    FaultEvent(FaultEvent),
 }
 
 /// A message in flight in lockstep.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Flight {
     pub(crate) to: u32,
-    pub(crate) letter: u32,
+    pub(crate) key: u32,
 }
 
 /// Sorts by destination, then by message and sender. It is compiled once for all protocols.
-fn put_in_order(wave: &mut [Flight], letters: &dyn Fn(u32, u32) -> Ordering) {
+fn put_in_order(wave: &mut [Flight], in_flight: &dyn Fn(u32, u32) -> Ordering) {
     wave.sort_unstable_by_key(|flight| flight.to);
     for to_one in wave.chunk_by_mut(|one, next| one.to == next.to) {
-        to_one.sort_unstable_by(|one, other| letters(one.letter, other.letter));
+        to_one.sort_unstable_by(|one, other| in_flight(one.key, other.key));
     }
 }
 
@@ -68,10 +68,10 @@ impl<X: Protocol<u32>> Driver<X> {
             now: 0,
             cycle: 0,
             starting: false,
-            agenda: Agenda::new(),
+            queue: EventQueue::new(),
             wave: Vec::new(),
-            letters: Letters::new(),
-            deadlines: Shelf::new(),
+            in_flight: InFlight::new(),
+            deadlines: Slab::new(),
             latency: network.latency,
             latencies: source(seeds),
             links: Links::new(network.loss, source(seeds)),
@@ -99,9 +99,9 @@ impl<X: Protocol<u32>> Driver<X> {
     /// Removes and returns the messages of the next wave with their senders, sorted by destination,
     /// message and sender. Messages that are sent from now on belong to the wave after it.
     pub(crate) fn next_wave(&mut self) -> Vec<(u32, (X::Message, u32))> {
-        let Self { wave, letters, .. } = self;
-        put_in_order(wave, &|one, other| letters.read(one).cmp(&letters.read(other)));
-        wave.drain(..).map(|flight| (flight.to, letters.arrive(flight.letter))).collect()
+        let Self { wave, in_flight, .. } = self;
+        put_in_order(wave, &|one, other| in_flight.read(one).cmp(&in_flight.read(other)));
+        wave.drain(..).map(|flight| (flight.to, in_flight.arrive(flight.key))).collect()
     }
 
     /// Removes a deadline that has come. Returns the timer that fires.
@@ -110,9 +110,9 @@ impl<X: Protocol<u32>> Driver<X> {
     }
 
     /// Disarms the timers of a node that has stopped.
-    pub(crate) fn forget(&mut self, alarms: &Alarms<X::Timer>) {
+    pub(crate) fn forget(&mut self, timers: &Timers<X::Timer>) {
         if self.clock == Clock::Unsynchronised {
-            alarms.marks().for_each(|deadline| self.void(deadline));
+            timers.marks().for_each(|deadline| self.void(deadline));
         }
     }
 
@@ -131,11 +131,11 @@ impl<X: Protocol<u32>> Driver<X> {
                 Effect::Send { to, message } => self.send(group, node, &to, message, observer),
                 Effect::Arm { timer, after } => {
                     let mark = self.mark(node, timer, u64::from(after.0) * PER_TICK);
-                    let earlier = group.member(node).and_then(|it| it.alarms.arm(timer, mark));
+                    let earlier = group.member(node).and_then(|it| it.timers.arm(timer, mark));
                     self.replaced(earlier);
                 }
                 Effect::Disarm { timer } => {
-                    let earlier = group.member(node).and_then(|it| it.alarms.disarm(timer));
+                    let earlier = group.member(node).and_then(|it| it.timers.disarm(timer));
                     self.replaced(earlier);
                 }
                 Effect::Notify(notice) => observer.on_notice(&self.moment(group), node, &notice),
@@ -151,7 +151,7 @@ impl<X: Protocol<u32>> Driver<X> {
         message: X::Message,
         observer: &mut dyn Observer<X>,
     ) {
-        let letter = self.letters.next();
+        let key = self.in_flight.next();
         let mut copies = 0;
         self.tally.sent += to.len() as u64;
         for &peer in to {
@@ -159,11 +159,11 @@ impl<X: Protocol<u32>> Driver<X> {
             observer.on_send(&self.moment(group), from, peer, &message, fate);
             if fate == Fate::UnderWay {
                 copies += 1;
-                self.schedule(Flight { to: peer, letter });
+                self.schedule(Flight { to: peer, key });
             }
         }
         if copies > 0 {
-            self.letters.post(from, message, copies);
+            self.in_flight.post(from, message, copies);
         }
     }
 
@@ -184,9 +184,9 @@ impl<X: Protocol<u32>> Driver<X> {
     fn schedule(&mut self, flight: Flight) {
         match self.clock {
             Clock::Unsynchronised => {
-                let Flight { to, letter } = flight;
+                let Flight { to, key } = flight;
                 let arrival = self.now.saturating_add(self.latency.draw(&mut self.latencies));
-                self.agenda.enter(arrival, Due::Message { to, letter });
+                self.queue.enter(arrival, Due::Message { to, key });
             }
             Clock::Lockstep => self.wave.push(flight),
         }
@@ -199,7 +199,7 @@ impl<X: Protocol<u32>> Driver<X> {
         }
         let after = if self.starting { self.phase(after) } else { after };
         let deadline = self.deadlines.put(Some(timer));
-        self.agenda.enter(self.now + after, Due::Timer { node, deadline });
+        self.queue.enter(self.now + after, Due::Timer { node, deadline });
         deadline
     }
 

@@ -95,7 +95,7 @@ pub enum Fault {
 
 /// A scheduled event of a fault.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Incident {
+pub(crate) enum FaultEvent {
     Crash(u32),
     Separation(u32),
     Healing(u32),
@@ -144,16 +144,17 @@ impl Faults {
     }
 
     /// The events with fixed times, and their times.
-    pub(crate) fn incidents(&self) -> impl Iterator<Item = (u64, Incident)> {
+    pub(crate) fn events(&self) -> impl Iterator<Item = (u64, FaultEvent)> {
         let numbered = |at: usize| at as u32;
         let crashes = self.crashes.iter().enumerate();
-        let crashes = crashes.map(move |(at, crash)| (crash.at, Incident::Crash(numbered(at))));
+        let crashes = crashes.map(move |(at, crash)| (crash.at, FaultEvent::Crash(numbered(at))));
         let churn = self.churn.iter().enumerate();
-        let churn = churn.map(move |(at, churn)| (churn.from, Incident::ChurnPeriod(numbered(at))));
+        let churn =
+            churn.map(move |(at, churn)| (churn.from, FaultEvent::ChurnPeriod(numbered(at))));
         let partitions = self.partitions.iter().enumerate().flat_map(move |(at, partition)| {
             let (begin, end) = (partition.from, partition.until);
             let number = numbered(at);
-            [(begin, Incident::Separation(number)), (end, Incident::Healing(number))]
+            [(begin, FaultEvent::Separation(number)), (end, FaultEvent::Healing(number))]
         });
         crashes.chain(churn).chain(partitions)
     }

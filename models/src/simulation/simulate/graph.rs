@@ -11,14 +11,14 @@ mod paths;
 use rumormill_core::{Node, Protocol};
 
 use super::{Distribution, Group};
-use crate::arrows::Arrows;
+use crate::adjacency::AdjacencyList;
 
 pub use paths::Paths;
 
 /// The overlay graph: a snapshot of all views. It holds fewer than 2^32 edges.
 #[derive(Clone)]
 pub struct Graph {
-    arrows: Arrows,
+    arrows: AdjacencyList,
     dead: u64,
 }
 
@@ -38,7 +38,7 @@ impl Graph {
         for (place, node) in (0..).zip(nodes.clone()) {
             places[node.me() as usize] = Some(place);
         }
-        let (mut arrows, mut dead) = (Arrows::default(), 0);
+        let (mut arrows, mut dead) = (AdjacencyList::default(), 0);
         for node in nodes {
             let peers = node.neighborhood.peers().iter();
             arrows.push(peers.filter_map(|&peer| {
@@ -54,7 +54,7 @@ impl Graph {
     /// left out.
     #[must_use]
     pub fn from_lists(lists: &[Vec<u32>]) -> Self {
-        let mut arrows = Arrows::default();
+        let mut arrows = AdjacencyList::default();
         for list in lists {
             arrows.push(list.iter().copied().filter(|&target| (target as usize) < lists.len()));
         }
@@ -68,7 +68,7 @@ impl Graph {
         let mut places = vec![None; self.arrows.len()];
         let staying = || (0..self.size()).filter(|&at| !goes(at));
         (0..).zip(staying()).for_each(|(place, at)| places[at as usize] = Some(place));
-        let (mut arrows, mut dead) = (Arrows::default(), 0);
+        let (mut arrows, mut dead) = (AdjacencyList::default(), 0);
         for at in staying() {
             arrows.push(self.targets(at).iter().filter_map(|&target| {
                 dead += u64::from(places[target as usize].is_none());
@@ -131,7 +131,7 @@ impl Graph {
         for (from, list) in (0..).zip(self.arrows.lists()) {
             list.iter().for_each(|&to| lists[to as usize].push(from));
         }
-        let mut arrows = Arrows::default();
+        let mut arrows = AdjacencyList::default();
         for (me, list) in (0..).zip(&mut lists) {
             list.sort_unstable();
             list.dedup();

@@ -2,11 +2,12 @@
 
 use rumormill_core::{Node, Protocol};
 
-use super::alarms::Alarms;
+use super::timers::Timers;
 
 /// The cluster of a simulation. Node `i` is the peer `i`. Nodes are numbered in the order of their
 /// starts, and numbers are never reused.
 #[derive(Debug)]
+#[doc(alias = "cluster")]
 pub struct Group<X: Protocol<u32>> {
     members: Vec<Option<Member<X>>>,
     /// The live nodes, in no particular order.
@@ -18,7 +19,7 @@ pub struct Group<X: Protocol<u32>> {
 #[derive(Debug)]
 pub(crate) struct Member<X: Protocol<u32>> {
     pub(crate) node: Node<u32, X>,
-    pub(crate) alarms: Alarms<X::Timer>,
+    pub(crate) timers: Timers<X::Timer>,
 }
 
 impl<X: Protocol<u32>> Group<X> {
@@ -64,7 +65,7 @@ impl<X: Protocol<u32>> Group<X> {
 
     /// Whether a timer is armed.
     pub(crate) fn has_armed_timers(&self) -> bool {
-        self.members.iter().flatten().any(|member| !member.alarms.is_empty())
+        self.members.iter().flatten().any(|member| !member.timers.is_empty())
     }
 
     #[inline]
@@ -76,7 +77,7 @@ impl<X: Protocol<u32>> Group<X> {
         let peer = self.born();
         self.places.push(self.alive());
         self.alive.push(peer);
-        self.members.push(Some(Member { node, alarms: Alarms::new() }));
+        self.members.push(Some(Member { node, timers: Timers::new() }));
     }
 
     pub(crate) fn remove(&mut self, peer: u32) -> Option<Member<X>> {

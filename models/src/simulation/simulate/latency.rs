@@ -2,7 +2,7 @@
 
 use std::f64::consts::TAU;
 
-use super::chance::{Source, below, unit};
+use super::rng::{Source, below, unit};
 
 /// The distribution of the latency of a message, in thousandths of a tick. It is drawn for each
 /// destination, so messages can overtake each other.
@@ -67,7 +67,7 @@ fn normal(source: &mut Source) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::simulate::chance::seeded;
+    use crate::simulate::rng::seeded;
 
     const DRAWS: usize = 100_000;
 

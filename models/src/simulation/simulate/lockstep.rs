@@ -56,9 +56,9 @@ impl<X: Protocol<u32>> Simulation<X> {
     /// Delivers messages in the order in which they were sent, until none is in flight.
     pub(crate) fn finish(&mut self, observer: &mut dyn Observer<X>) {
         let mut arrived = 0;
-        while let Some(&Flight { to, letter }) = self.driver.wave.get(arrived) {
+        while let Some(&Flight { to, key }) = self.driver.wave.get(arrived) {
             arrived += 1;
-            let (message, from) = self.driver.letters.arrive(letter);
+            let (message, from) = self.driver.in_flight.arrive(key);
             self.deliver(to, from, message, observer);
         }
         self.driver.wave.clear();
@@ -83,6 +83,6 @@ impl<X: Protocol<u32>> Simulation<X> {
     /// Disarms and returns a timer that was armed before the cycle began.
     fn due(&mut self, node: u32) -> Option<X::Timer> {
         let cycle = self.driver.cycle;
-        self.group.member(node)?.alarms.take_unless(cycle)
+        self.group.member(node)?.timers.take_unless(cycle)
     }
 }

@@ -2,7 +2,7 @@
 
 use rumormill_core::Bias;
 
-use super::chance::Source;
+use super::rng::Source;
 use super::{Latency, Refused};
 
 /// The network between the nodes.
@@ -111,7 +111,7 @@ impl Links {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::simulate::chance::{seeded, source};
+    use crate::simulate::rng::{seeded, source};
 
     const SENT: usize = 1_000_000;
 

@@ -1,7 +1,7 @@
 //! The active partitions.
 
-use super::chance::{Source, below};
 use super::faults::Sides;
+use super::rng::{Source, below};
 
 /// The active partitions, with the side of each node.
 #[derive(Debug)]

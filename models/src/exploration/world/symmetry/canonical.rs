@@ -28,7 +28,7 @@ pub(super) struct Labelling<'a> {
 
 /// What distinguishes a node: its colour and shape, and for each message its direction, the node's
 /// life, its shape, its ticks, and the other node, with its colour instead of its index.
-type Look = (u8, u32, Vec<(End, u8, u32, u16, Option<ModelPeer>)>);
+type Signature = (u8, u32, Vec<(End, u8, u32, u16, Option<ModelPeer>)>);
 
 /// The direction of a message.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -62,7 +62,7 @@ impl<'a> Labelling<'a> {
     /// Splits colours until nodes of the same colour have the same signature.
     fn refined(&mut self, mut colours: Vec<u8>) -> Result<Vec<u8>, WorldError> {
         loop {
-            let finer = ranks(&self.looks(&colours)?);
+            let finer = ranks(&self.signatures(&colours)?);
             if finer == colours {
                 return Ok(colours);
             }
@@ -70,12 +70,12 @@ impl<'a> Labelling<'a> {
         }
     }
 
-    fn looks(&mut self, colours: &[u8]) -> Result<Vec<Look>, WorldError> {
+    fn signatures(&mut self, colours: &[u8]) -> Result<Vec<Signature>, WorldError> {
         let Self { steps, state, .. } = self;
         let colouring = steps.renamed.colouring(colours);
-        let mut looks = Vec::with_capacity(colours.len());
+        let mut signatures = Vec::with_capacity(colours.len());
         for (&local, &colour) in state.locals.iter().zip(colours) {
-            looks.push((colour, steps.shape(Value::Local(local), colouring)?, Vec::new()));
+            signatures.push((colour, steps.shape(Value::Local(local), colouring)?, Vec::new()));
         }
         let flights = state.flights.iter().map(|flight| (flight, End::To, End::From));
         let torn = state.torn.iter().map(|flight| (flight, End::TornTo, End::TornFrom));
@@ -83,13 +83,19 @@ impl<'a> Labelling<'a> {
             let shape = steps.shape(Value::Message(flight.message), colouring)?;
             let (to, from, ticks) = (flight.to, flight.sender(), flight.ticks);
             let seen = |peer: ModelPeer| ModelPeer::new(colours[peer.index()], peer.life());
-            looks[to.index()].2.push((to_it, to.life(), shape, ticks, from.map(seen)));
+            signatures[to.index()].2.push((to_it, to.life(), shape, ticks, from.map(seen)));
             if let Some(from) = from {
-                looks[from.index()].2.push((from_it, from.life(), shape, ticks, Some(seen(to))));
+                signatures[from.index()].2.push((
+                    from_it,
+                    from.life(),
+                    shape,
+                    ticks,
+                    Some(seen(to)),
+                ));
             }
         }
-        looks.iter_mut().for_each(|(_, _, messages)| messages.sort_unstable());
-        Ok(looks)
+        signatures.iter_mut().for_each(|(_, _, messages)| messages.sort_unstable());
+        Ok(signatures)
     }
 
     fn are_twins(&mut self, swap: Swap, colours: &[u8]) -> Result<bool, WorldError> {

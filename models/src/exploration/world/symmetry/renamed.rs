@@ -109,7 +109,7 @@ impl Steps {
         }
         let mut colours = self.renamed.colourings.value(colouring).clone();
         if let Value::Local(local) = value {
-            colours[self.outline(local).me.index()] = ONESELF;
+            colours[self.summary(local).me.index()] = ONESELF;
         }
         let shape = self.machines.written(value, &colours)?;
         let number = self.renamed.shapes.number(shape);

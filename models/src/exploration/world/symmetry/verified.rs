@@ -69,7 +69,7 @@ impl Rules {
         step: Step,
         swap: Swap,
     ) -> Result<WorldError, WorldError> {
-        let error = WorldError::NamesMatter { node: steps.outline(step.0).me.place() };
+        let error = WorldError::NamesMatter { node: steps.summary(step.0).me.place() };
         let event = steps.machines.event(step.0, step.1);
         let Some(other) = steps.step_under(step, swap)? else {
             return Ok(error.with_details(format!("{event}; renamed, it has no such timer")));
@@ -88,7 +88,7 @@ impl Rules {
     /// The step is compared with its sorted form, first with one adjacent pair swapped, which
     /// identifies the list.
     fn order_matters(&self, steps: &mut Steps, step: Step) -> Result<WorldError, WorldError> {
-        let error = WorldError::OrderMatters { node: steps.outline(step.0).me.place() };
+        let error = WorldError::OrderMatters { node: steps.summary(step.0).me.place() };
         let Some(usual) = steps.step_under(step, Swap::NONE)? else { return Ok(error) };
         let expected = self.results(steps, usual, Swap::NONE)?;
         for other in steps.in_other_orders(usual)?.into_iter().chain([step]) {
@@ -139,9 +139,9 @@ impl Steps {
                 Stimulus::Message { from: swap.peer(from), message }
             }
             Stimulus::Timer(place) => {
-                let timer = self.outline(local).timers[usize::from(place)].timer;
+                let timer = self.summary(local).timers[usize::from(place)].timer;
                 let timer = self.machines.renamed_timer(timer, &swap.names())?;
-                let mut timers = self.outline(other).timers.iter();
+                let mut timers = self.summary(other).timers.iter();
                 let Some(place) = timers.position(|armed| armed.timer == timer) else {
                     return Ok(None);
                 };

@@ -6,11 +6,11 @@
 use super::Walk;
 use crate::random::FaultKind;
 use crate::world::expand::distinct;
-use crate::world::machines::Outline;
+use crate::world::machines::LocalSummary;
 use crate::world::rules::Rules;
 use crate::world::state::{Flight, State};
 use crate::world::steps::Steps;
-use crate::world::{Action, Engine, Fault, Kind, Parcel, Scheduler};
+use crate::world::{Action, Engine, Fault, Kind, MessageHandle, Scheduler};
 
 /// Who chooses an action.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -68,21 +68,21 @@ struct Now<'a> {
 }
 
 impl<'a> Now<'a> {
-    fn machines(self) -> impl Iterator<Item = &'a Outline> {
-        self.state.locals.iter().map(move |&local| self.steps.outline(local))
+    fn machines(self) -> impl Iterator<Item = &'a LocalSummary> {
+        self.state.locals.iter().map(move |&local| self.steps.summary(local))
     }
 
     fn is_alive(self, place: usize) -> bool {
-        self.steps.outline(self.state.locals[place]).alive
+        self.steps.summary(self.state.locals[place]).alive
     }
 
-    fn parcels(self) -> impl Iterator<Item = Parcel> {
-        distinct(&self.state.flights).map(Parcel)
+    fn parcels(self) -> impl Iterator<Item = MessageHandle> {
+        distinct(&self.state.flights).map(MessageHandle)
     }
 
     fn scheduled(self) -> Vec<Kind> {
         if !self.state.torn.is_empty() {
-            let leaving = distinct(&self.state.torn).map(Parcel).map(Kind::Leave);
+            let leaving = distinct(&self.state.torn).map(MessageHandle).map(Kind::Leave);
             return leaving.chain([Kind::LeaveNoMore]).collect();
         }
         if self.rules.is_overfull(self.state) {
@@ -94,7 +94,7 @@ impl<'a> Now<'a> {
     fn timers(self) -> impl Iterator<Item = Kind> {
         let Self { rules, steps, state } = self;
         let free = self.machines().filter(move |it| !rules.must_wait(steps, state, it.me.place()));
-        free.flat_map(|Outline { me, timers, .. }| {
+        free.flat_map(|LocalSummary { me, timers, .. }| {
             let due = (0..).zip(timers).filter(|(_, armed)| armed.is_due());
             due.map(|(place, armed)| Kind::Timer { node: me.place(), place, timer: armed.timer })
         })
@@ -109,7 +109,8 @@ impl<'a> Now<'a> {
             _ => return None,
         };
         let must_arrive = |flight: &Flight| flight.ticks == 0;
-        let is_held = flights.iter().any(must_arrive) || self.machines().any(Outline::must_act);
+        let is_held =
+            flights.iter().any(must_arrive) || self.machines().any(LocalSummary::must_act);
         let is_awaited = !flights.is_empty() || self.machines().any(|it| !it.timers.is_empty());
         (is_awaited && !is_held).then_some(kind)
     }
@@ -126,7 +127,8 @@ impl<'a> Now<'a> {
     }
 
     fn restarts(self) -> impl Iterator<Item = Kind> {
-        let can = move |it: &&Outline| it.started && self.rules.next_life(self.state, it).is_some();
+        let can =
+            move |it: &&LocalSummary| it.started && self.rules.next_life(self.state, it).is_some();
         self.machines().filter(can).map(|it| Kind::Start { node: it.me.place() })
     }
 
@@ -157,7 +159,7 @@ impl<'a> Now<'a> {
 
     /// The losses in the present partition, and those with which a new one begins.
     fn partitions(self) -> Vec<Action> {
-        let lost = |parcel @ Parcel(flight)| {
+        let lost = |parcel @ MessageHandle(flight)| {
             let torn = self.state.may_split_at(flight);
             let action = Action { kind: Kind::Lose(parcel), torn };
             (torn || self.state.partition.cuts(flight)).then_some(action)

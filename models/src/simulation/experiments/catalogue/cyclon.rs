@@ -2,13 +2,13 @@
 
 use rumormill_core::protocols::cyclon::{MAX_LENGTH, Mode};
 
-use super::{CRASH, Named, Settings, VIEW, in_millionths, latency, nodes, switch};
+use super::{BuiltinExperiment, CRASH, Settings, VIEW, in_millionths, latency, nodes, switch};
 use crate::experiments::{Cyclon, Parameter, Start, Turns};
 
 /// [`Turns::Unsynchronised`] has latencies in thousandths of a period.
 const LATENCIES: u32 = 1000;
 
-pub(super) fn all() -> Vec<Named> {
+pub(super) fn all() -> Vec<BuiltinExperiment> {
     vec![
         cyclon("cyclon", "CYCLON shuffles views in sequential exchanges", vec![], |_| {
             Turns::Sequential
@@ -37,7 +37,7 @@ fn cyclon(
     about: &'static str,
     further: Vec<Parameter>,
     turns: fn(&Settings<'_>) -> Turns,
-) -> Named {
+) -> BuiltinExperiment {
     let mut parameters = vec![
         nodes(1_000_000),
         VIEW,
@@ -63,7 +63,7 @@ fn cyclon(
         CRASH,
     ];
     parameters.extend(further);
-    Named::new(name, about, parameters, move |settings| {
+    BuiltinExperiment::new(name, about, parameters, move |settings| {
         Ok(Box::new(Cyclon {
             nodes: settings.whole("nodes"),
             view: settings.whole("view"),

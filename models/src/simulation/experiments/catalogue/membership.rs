@@ -1,16 +1,16 @@
 //! Experiments on membership.
 
 use super::overlays::{network, with_network};
-use super::{LOSS, Named, in_millionths, latency, nodes, some};
+use super::{BuiltinExperiment, LOSS, in_millionths, latency, nodes, some};
 use crate::experiments::cluster::Cluster;
 use crate::experiments::{Membership, OVERLAY_PERIOD, Parameter, Probes};
 use crate::simulate::Loss;
 
-pub(super) fn all() -> Vec<Named> {
+pub(super) fn all() -> Vec<BuiltinExperiment> {
     vec![membership(), probes(), cluster()]
 }
 
-fn membership() -> Named {
+fn membership() -> BuiltinExperiment {
     let parameters = with_network([
         nodes(5000),
         Parameter::whole(
@@ -29,7 +29,7 @@ fn membership() -> Named {
     ]);
     let about =
         "nodes join through the first one until all have the same list, and then many crash";
-    Named::new("membership", about, parameters, |settings| {
+    BuiltinExperiment::new("membership", about, parameters, |settings| {
         Ok(Box::new(Membership {
             nodes: settings.whole("nodes"),
             spread: settings.whole("spread"),
@@ -40,7 +40,7 @@ fn membership() -> Named {
     })
 }
 
-fn probes() -> Named {
+fn probes() -> BuiltinExperiment {
     let parameters = vec![
         nodes(5000),
         Parameter::whole("helpers", "the number of members that probe indirectly", 3, (0, 16)),
@@ -53,7 +53,7 @@ fn probes() -> Named {
         ),
     ];
     let about = "members probe each other by the rules of SWIM; in the end one crashes";
-    Named::new("probes", about, parameters, |settings| {
+    BuiltinExperiment::new("probes", about, parameters, |settings| {
         Ok(Box::new(Probes {
             nodes: settings.whole("nodes"),
             helpers: settings.whole("helpers") as u8,
@@ -63,12 +63,12 @@ fn probes() -> Named {
     })
 }
 
-fn cluster() -> Named {
+fn cluster() -> BuiltinExperiment {
     let nodes = Parameter { default: 100.0, ..nodes(5000) };
     let latency = Parameter { default: 0.001, ..latency(OVERLAY_PERIOD as u32) };
     let about =
         "complete nodes with the default settings join, confirm a message, and detect a crash";
-    Named::new("cluster", about, vec![nodes, LOSS, latency], |settings| {
+    BuiltinExperiment::new("cluster", about, vec![nodes, LOSS, latency], |settings| {
         Ok(Box::new(Cluster {
             nodes: settings.whole("nodes"),
             loss: Loss::Independent(settings.loss()),

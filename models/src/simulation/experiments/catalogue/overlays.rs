@@ -4,14 +4,15 @@ use rumormill_core::Bias;
 use rumormill_core::protocols::random_walk::Mode;
 
 use super::{
-    CRASH, LOSS, Named, Refused, Settings, VIEW, in_millionths, latency, nodes, some, switch,
+    BuiltinExperiment, CRASH, LOSS, Refused, Settings, VIEW, in_millionths, latency, nodes, some,
+    switch,
 };
 use crate::experiments::{
     OVERLAY_PERIOD, OverlayChurn, OverlayJoin, OverlayPartition, Parameter, Walks,
 };
 use crate::simulate::{Bursts, Latency, Loss, Network};
 
-pub(super) fn all() -> Vec<Named> {
+pub(super) fn all() -> Vec<BuiltinExperiment> {
     vec![join(), churn(), partition(), walks()]
 }
 
@@ -60,7 +61,7 @@ fn periods(about: &'static str, default: u32) -> Parameter {
     Parameter::whole("periods", about, default, (1, 10_000))
 }
 
-fn join() -> Named {
+fn join() -> BuiltinExperiment {
     let parameters = with_network([
         nodes(1_000_000),
         VIEW,
@@ -73,7 +74,7 @@ fn join() -> Named {
         periods("the number of periods after the last possible start", 50),
     ]);
     let about = "an overlay forms: the first node is the only seed of all others";
-    Named::new("overlay-join", about, parameters, |settings| {
+    BuiltinExperiment::new("overlay-join", about, parameters, |settings| {
         Ok(Box::new(OverlayJoin {
             nodes: settings.whole("nodes"),
             view: settings.whole("view"),
@@ -84,7 +85,7 @@ fn join() -> Named {
     })
 }
 
-fn churn() -> Named {
+fn churn() -> BuiltinExperiment {
     let parameters = with_network([
         nodes(1_000_000),
         VIEW,
@@ -102,7 +103,7 @@ fn churn() -> Named {
         CRASH,
     ]);
     let about = "an overlay under churn, and then a crash of many nodes at once";
-    Named::new("overlay-churn", about, parameters, |settings| {
+    BuiltinExperiment::new("overlay-churn", about, parameters, |settings| {
         let share = |name| in_millionths(settings.number(name));
         Ok(Box::new(OverlayChurn {
             nodes: settings.whole("nodes"),
@@ -116,7 +117,7 @@ fn churn() -> Named {
     })
 }
 
-fn partition() -> Named {
+fn partition() -> BuiltinExperiment {
     let parameters = with_network([
         nodes(1_000_000),
         VIEW,
@@ -130,7 +131,7 @@ fn partition() -> Named {
         periods("the number of periods after the partition", 50),
     ]);
     let about = "an overlay on a network that is partitioned for a while";
-    Named::new("overlay-partition", about, parameters, |settings| {
+    BuiltinExperiment::new("overlay-partition", about, parameters, |settings| {
         Ok(Box::new(OverlayPartition {
             nodes: settings.whole("nodes"),
             side: side(settings),
@@ -149,7 +150,7 @@ fn side(settings: &Settings<'_>) -> u32 {
     side.clamp(1, nodes - 1)
 }
 
-fn walks() -> Named {
+fn walks() -> BuiltinExperiment {
     let parameters = with_network([
         nodes(100_000),
         VIEW,
@@ -168,7 +169,7 @@ fn walks() -> Named {
         ),
     ]);
     let about = "the distribution of the ends of random walks on an overlay";
-    Named::new("walks", about, parameters, |settings| {
+    BuiltinExperiment::new("walks", about, parameters, |settings| {
         let mode = if settings.whole("metropolis") == 1 { Mode::Metropolis } else { Mode::Plain };
         Ok(Box::new(Walks {
             nodes: settings.whole("nodes"),

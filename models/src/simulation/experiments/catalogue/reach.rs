@@ -2,10 +2,10 @@
 
 use rumormill_core::Bias;
 
-use super::{LOSS, Named, Settings, in_millionths, latency, nodes, some};
+use super::{BuiltinExperiment, LOSS, Settings, in_millionths, latency, nodes, some};
 use crate::experiments::{Calibration, Delivery, OVERLAY_PERIOD, Parameter};
 
-pub(super) fn all() -> Vec<Named> {
+pub(super) fn all() -> Vec<BuiltinExperiment> {
     vec![calibration(), delivery()]
 }
 
@@ -20,29 +20,29 @@ fn crashed(settings: &Settings<'_>) -> u32 {
     (settings.number("crashed") * settings.number("nodes")) as u32
 }
 
-fn wish(settings: &Settings<'_>) -> (Bias, Bias) {
+fn requirement(settings: &Settings<'_>) -> (Bias, Bias) {
     (in_millionths(settings.number("share")), in_millionths(settings.number("doubt")))
 }
 
-fn calibration() -> Named {
+fn calibration() -> BuiltinExperiment {
     let parameters = vec![nodes(1_000_000), LOSS, CRASHED, SHARE, DOUBT];
     let about = "how often a confirmation by a random sample overstates delivery";
-    Named::new("calibration", about, parameters, |settings| {
+    BuiltinExperiment::new("calibration", about, parameters, |settings| {
         let (nodes, loss) = (settings.whole("nodes"), settings.loss());
-        Ok(Box::new(Calibration::new(nodes, crashed(settings), loss, wish(settings))))
+        Ok(Box::new(Calibration::new(nodes, crashed(settings), loss, requirement(settings))))
     })
 }
 
-fn delivery() -> Named {
+fn delivery() -> BuiltinExperiment {
     let latency = latency(OVERLAY_PERIOD as u32);
     let share = Parameter { default: 1.0, ..SHARE };
     let doubt = Parameter { default: 0.0, ..DOUBT };
     let parameters = vec![nodes(1_000_000), LOSS, latency, CRASHED, share, doubt];
     let about = "a node broadcasts a message and confirms its delivery; planned and measured cost";
-    Named::new("delivery", about, parameters, |settings| {
+    BuiltinExperiment::new("delivery", about, parameters, |settings| {
         let time = (settings.number("latency") * OVERLAY_PERIOD as f64).round() as u64;
         let network = (settings.loss(), time);
         let (nodes, crashed) = (settings.whole("nodes"), crashed(settings));
-        Ok(Box::new(Delivery::new(nodes, crashed, network, wish(settings))?))
+        Ok(Box::new(Delivery::new(nodes, crashed, network, requirement(settings))?))
     })
 }

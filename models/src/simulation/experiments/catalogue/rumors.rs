@@ -5,10 +5,10 @@ use std::num::NonZeroU16;
 use rumormill_core::MAX_FANOUT;
 use rumormill_core::protocols::periodic_gossip::{Mode, Mongering as Variant, Removal, Response};
 
-use super::{LOSS, Named, nodes, switch};
+use super::{BuiltinExperiment, LOSS, nodes, switch};
 use crate::experiments::{Broadcast, Clocks, Gossip, Mongering, Parameter, Targets, Views};
 
-pub(super) fn all() -> Vec<Named> {
+pub(super) fn all() -> Vec<BuiltinExperiment> {
     let push = "in each round, each informed node sends the rumor to others";
     let pull = "in each round, each node asks others for the rumor";
     let both = "in each round, each node exchanges the rumor with others";
@@ -67,9 +67,9 @@ const FANOUT: Parameter = Parameter::whole(
     (1, MAX_FANOUT as u32),
 );
 
-fn gossip(name: &'static str, about: &'static str, mode: Mode) -> Named {
+fn gossip(name: &'static str, about: &'static str, mode: Mode) -> BuiltinExperiment {
     let parameters = vec![nodes(1_000_000), FANOUT, LOSS, CRASHED, PERIODS];
-    Named::new(name, about, parameters, move |settings| {
+    BuiltinExperiment::new(name, about, parameters, move |settings| {
         let fanout = settings.whole("fanout");
         let members = settings.members(Views::Fresh((fanout + 1).min(MAX_FANOUT as u32)))?;
         let limit = settings.whole("periods");
@@ -77,16 +77,16 @@ fn gossip(name: &'static str, about: &'static str, mode: Mode) -> Named {
     })
 }
 
-fn clocks(name: &'static str, about: &'static str, mode: Mode) -> Named {
+fn clocks(name: &'static str, about: &'static str, mode: Mode) -> BuiltinExperiment {
     let parameters = vec![nodes(1_000_000), FANOUT, LOSS, PERIODS];
-    Named::new(name, about, parameters, move |settings| {
+    BuiltinExperiment::new(name, about, parameters, move |settings| {
         let members = settings.members(Views::Everybody)?;
         let (fanout, limit) = (settings.whole("fanout") as u8, settings.whole("periods"));
         Ok(Box::new(Gossip::new(mode, Clocks::Unsynchronised, members, fanout, limit)))
     })
 }
 
-fn mongering() -> Named {
+fn mongering() -> BuiltinExperiment {
     let parameters = vec![
         nodes(100_000),
         Parameter::whole(
@@ -103,7 +103,7 @@ fn mongering() -> Named {
         PERIODS,
     ];
     let about = "nodes spread a rumor until their partners turn out to know it";
-    Named::new("mongering", about, parameters, |settings| {
+    BuiltinExperiment::new("mongering", about, parameters, |settings| {
         let is = |name: &str| settings.whole(name) == 1;
         let k = NonZeroU16::new(settings.whole("k") as u16).unwrap_or(NonZeroU16::MIN);
         let response = if is("blind") { Response::Blind } else { Response::Feedback };
@@ -124,9 +124,9 @@ fn broadcast(
     about: &'static str,
     fanout: Parameter,
     targets: fn(f64) -> Targets,
-) -> Named {
+) -> BuiltinExperiment {
     let parameters = vec![nodes(1_000_000), fanout, LOSS, CRASHED];
-    Named::new(name, about, parameters, move |settings| {
+    BuiltinExperiment::new(name, about, parameters, move |settings| {
         let targets = targets(settings.number("fanout"));
         Ok(Box::new(Broadcast::new(settings.members(targets.into())?, targets)))
     })

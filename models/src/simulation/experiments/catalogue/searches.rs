@@ -4,10 +4,10 @@ use rumormill_core::MAX_FANOUT;
 use rumormill_core::analysis::recall::Limits;
 use rumormill_core::protocols::search::Mode;
 
-use super::{LOSS, Named, Settings, VIEW, nodes};
-use crate::experiments::{Known, Parameter, PlannedFlood, Searches, Surroundings};
+use super::{BuiltinExperiment, LOSS, Settings, VIEW, nodes};
+use crate::experiments::{Parameter, PlannedFlood, SearchSetting, Searches, Topology};
 
-pub(super) fn all() -> Vec<Named> {
+pub(super) fn all() -> Vec<BuiltinExperiment> {
     vec![flood(), rings(), walkers(), planned()]
 }
 
@@ -55,14 +55,14 @@ fn surroundings(view: u32, replicated: f64, links: u32) -> [Parameter; 5] {
     ]
 }
 
-fn among(settings: &Settings<'_>) -> Surroundings {
-    Surroundings {
+fn among(settings: &Settings<'_>) -> SearchSetting {
+    SearchSetting {
         nodes: settings.whole("nodes"),
         view: settings.whole("view"),
         known: match settings.whole("links") {
-            0 => Known::Mutually,
-            1 => Known::Drawn,
-            _ => Known::Shuffled,
+            0 => Topology::Mutually,
+            1 => Topology::Drawn,
+            _ => Topology::Shuffled,
         },
         replicated: settings.number("replicated"),
         loss: settings.loss(),
@@ -74,14 +74,14 @@ fn searches(
     about: &'static str,
     further: &[Parameter],
     mode: fn(&Settings<'_>) -> Mode,
-) -> Named {
+) -> BuiltinExperiment {
     let parameters = [&surroundings(7, 0.01, 0)[..], further].concat();
-    Named::new(name, about, parameters, move |settings| {
+    BuiltinExperiment::new(name, about, parameters, move |settings| {
         Ok(Box::new(Searches::new(among(settings), mode(settings))?))
     })
 }
 
-fn flood() -> Named {
+fn flood() -> BuiltinExperiment {
     let further = [DEGREE, hops("ttl", "the number of hops of a query", 4)];
     searches("flood", "a search by flooding", &further, |settings| Mode::Flood {
         ttl: settings.whole("ttl") as u8,
@@ -89,7 +89,7 @@ fn flood() -> Named {
     })
 }
 
-fn rings() -> Named {
+fn rings() -> BuiltinExperiment {
     let further = [
         DEGREE,
         hops("first", "the number of hops of the first ring", 1),
@@ -112,7 +112,7 @@ fn rings() -> Named {
     })
 }
 
-fn walkers() -> Named {
+fn walkers() -> BuiltinExperiment {
     let further = [
         hops("walkers", "the number of walkers, each with a copy of the query", 7),
         hops("hops", "the number of hops of each walker", 50),
@@ -123,14 +123,14 @@ fn walkers() -> Named {
     })
 }
 
-fn planned() -> Named {
+fn planned() -> BuiltinExperiment {
     let degree =
         Parameter { default: MAX_FANOUT as f64, about: "the maximum degree of the plan", ..DEGREE };
     let further =
         [RECALL, PROBABILITY, degree, hops("ttl", "the maximum number of hops of the plan", 10)];
     let parameters = [&surroundings(20, 0.1, 1)[..], &further].concat();
     let about = "a search by flooding that is planned for a target recall";
-    Named::new("flood-planned", about, parameters, |settings| {
+    BuiltinExperiment::new("flood-planned", about, parameters, |settings| {
         let (ttl, degree) = (settings.whole("ttl") as u8, settings.whole("degree") as u8);
         let wanted = (settings.number("recall"), settings.number("probability"));
         Ok(Box::new(PlannedFlood::new(among(settings), wanted, Limits { ttl, degree })?))

@@ -1,14 +1,14 @@
 //! Experiments on size estimation.
 
 use super::overlays::{network, with_network};
-use super::{Named, VIEW, nodes};
+use super::{BuiltinExperiment, VIEW, nodes};
 use crate::experiments::{Averaging, Counting, Order, Parameter, Sampler, Sampling, Tours};
 
-pub(super) fn all() -> Vec<Named> {
+pub(super) fn all() -> Vec<BuiltinExperiment> {
     vec![averaging(), counting(), sampling(), sampling_walks(), tours()]
 }
 
-fn averaging() -> Named {
+fn averaging() -> BuiltinExperiment {
     let parameters = vec![
         nodes(1_000_000),
         Parameter::whole(
@@ -20,7 +20,7 @@ fn averaging() -> Named {
         Parameter::whole("cycles", "the number of cycles", 8, (1, 20)),
     ];
     let about = "nodes average values in sequential exchanges";
-    Named::new("averaging", about, parameters, |settings| {
+    BuiltinExperiment::new("averaging", about, parameters, |settings| {
         Ok(Box::new(Averaging {
             nodes: settings.whole("nodes"),
             order: match settings.whole("order") {
@@ -33,7 +33,7 @@ fn averaging() -> Named {
     })
 }
 
-fn counting() -> Named {
+fn counting() -> BuiltinExperiment {
     let parameters = with_network([
         nodes(1_000_000),
         VIEW,
@@ -46,7 +46,7 @@ fn counting() -> Named {
     ]);
     let about =
         "a cluster estimates its size by averaging; each node gets an interval for the size";
-    Named::new("counting", about, parameters, |settings| {
+    BuiltinExperiment::new("counting", about, parameters, |settings| {
         Ok(Box::new(Counting {
             nodes: settings.whole("nodes"),
             view: settings.whole("view"),
@@ -69,10 +69,10 @@ const CONFIDENCE: Parameter = Parameter {
     ..Parameter::probability("confidence", "the confidence of the interval, from 0 to 1", 0.95)
 };
 
-fn sampling() -> Named {
+fn sampling() -> BuiltinExperiment {
     let parameters = vec![nodes(1_000_000), COLLISIONS, CONFIDENCE];
     let about = "an interval for the size from the collisions among uniform samples";
-    Named::new("sampling", about, parameters, |settings| {
+    BuiltinExperiment::new("sampling", about, parameters, |settings| {
         Ok(Box::new(Sampling {
             nodes: settings.whole("nodes"),
             collisions: settings.whole("collisions") as u16,
@@ -82,10 +82,10 @@ fn sampling() -> Named {
     })
 }
 
-fn sampling_walks() -> Named {
+fn sampling_walks() -> BuiltinExperiment {
     let parameters = with_network([nodes(100_000), VIEW, COLLISIONS, CONFIDENCE]);
     let about = "an interval for the size from the collisions among the ends of random walks, while views are shuffled";
-    Named::new("sampling-walks", about, parameters, |settings| {
+    BuiltinExperiment::new("sampling-walks", about, parameters, |settings| {
         let (view, network) = (settings.whole("view"), network(settings)?);
         Ok(Box::new(Sampling {
             nodes: settings.whole("nodes"),
@@ -96,13 +96,13 @@ fn sampling_walks() -> Named {
     })
 }
 
-fn tours() -> Named {
+fn tours() -> BuiltinExperiment {
     let parameters = vec![
         nodes(1_000_000),
         Parameter::whole("mean-degree", "the number of links of a node on average", 10, (2, 16)),
     ];
     let about = "an estimate of the size from the inverse degrees on a walk back to its origin";
-    Named::new("tours", about, parameters, |settings| {
+    BuiltinExperiment::new("tours", about, parameters, |settings| {
         let (nodes, links) = (settings.whole("nodes"), settings.whole("mean-degree"));
         Ok(Box::new(Tours { nodes, links }))
     })

@@ -1,10 +1,10 @@
 //! The experiment on streams.
 
 use super::overlays::{network, with_network};
-use super::{Named, nodes};
+use super::{BuiltinExperiment, nodes};
 use crate::experiments::{Parameter, Streams};
 
-pub(super) fn all() -> Vec<Named> {
+pub(super) fn all() -> Vec<BuiltinExperiment> {
     let parameters = with_network([
         nodes(1000),
         Parameter::whole("messages", "the number of messages", 10_000, (1, 1_000_000)),
@@ -18,7 +18,7 @@ pub(super) fn all() -> Vec<Named> {
         Parameter::whole("periods", "the maximum number of periods of a run", 1000, (1, 100_000)),
     ]);
     let about = "one node broadcasts a burst of messages with the stream protocol";
-    vec![Named::new("streams", about, parameters, |settings| {
+    vec![BuiltinExperiment::new("streams", about, parameters, |settings| {
         Ok(Box::new(Streams {
             nodes: settings.whole("nodes"),
             messages: settings.whole("messages"),

@@ -2,8 +2,8 @@
 
 use rumormill_core::Bias;
 
-use super::farewells::Farewells;
-use super::look::{Look, curve, until};
+use super::leaves::LeaveCounter;
+use super::stats::{OverlayStats, curve, until};
 use super::{Conditions, MIXING, OverlayGroup, SPAN};
 use crate::experiments::{Experiment, Measure, Outcome};
 use crate::simulate::Network;
@@ -34,7 +34,7 @@ pub struct OverlayChurn {
 const LIMIT: usize = 100;
 
 /// A membership change.
-enum Turn {
+enum ChurnEvent {
     /// This node stops.
     Stop(u32),
     /// A new node starts.
@@ -44,28 +44,28 @@ enum Turn {
 impl OverlayChurn {
     /// Draws the changes of the period that begins now. The new nodes of a period do not stop in
     /// it.
-    fn turns(&self, group: &mut OverlayGroup<Farewells>) -> Vec<(u64, Turn)> {
+    fn events(&self, group: &mut OverlayGroup<LeaveCounter>) -> Vec<(u64, ChurnEvent)> {
         let alive: Vec<u32> = group.group().nodes().map(|node| node.me()).collect();
-        let mut turns = Vec::new();
+        let mut events = Vec::new();
         for peer in alive {
-            for turn in [Turn::Stop(peer), Turn::Start] {
+            for event in [ChurnEvent::Stop(peer), ChurnEvent::Start] {
                 if self.churn.happens(&mut group.chance) {
-                    turns.push((group.some_time(), turn));
+                    events.push((group.some_time(), event));
                 }
             }
         }
-        turns.sort_by_key(|&(time, _)| time);
-        turns
+        events.sort_by_key(|&(time, _)| time);
+        events
     }
 
     /// A period with churn.
-    fn period(&self, group: &mut OverlayGroup<Farewells>) {
+    fn period(&self, group: &mut OverlayGroup<LeaveCounter>) {
         let end = group.now() + u64::from(SPAN);
-        for (time, turn) in self.turns(group) {
+        for (time, event) in self.events(group) {
             group.run_until(time);
-            match turn {
-                Turn::Stop(peer) => self.stop(peer, group),
-                Turn::Start => {
+            match event {
+                ChurnEvent::Stop(peer) => self.stop(peer, group),
+                ChurnEvent::Start => {
                     let contacts = group.contacts();
                     group.join(contacts);
                 }
@@ -74,7 +74,7 @@ impl OverlayChurn {
         group.run_until(end);
     }
 
-    fn stop(&self, peer: u32, group: &mut OverlayGroup<Farewells>) {
+    fn stop(&self, peer: u32, group: &mut OverlayGroup<LeaveCounter>) {
         if self.graceful.happens(&mut group.chance) {
             group.leave(peer);
         } else {
@@ -83,13 +83,13 @@ impl OverlayChurn {
     }
 
     /// Runs until the overlay has healed after the crash.
-    fn heal(group: &mut OverlayGroup<Farewells>) -> Vec<Look> {
-        let mut looks = vec![group.look()];
-        while !looks.last().is_some_and(Look::is_sound) && looks.len() <= LIMIT {
+    fn heal(group: &mut OverlayGroup<LeaveCounter>) -> Vec<OverlayStats> {
+        let mut history = vec![group.stats()];
+        while !history.last().is_some_and(OverlayStats::is_sound) && history.len() <= LIMIT {
             group.periods(1);
-            looks.push(group.look());
+            history.push(group.stats());
         }
-        looks
+        history
     }
 }
 
@@ -135,40 +135,40 @@ impl Experiment for OverlayChurn {
 
     fn run(&self, seed: u64) -> Outcome {
         let conditions = Conditions::whole(self.view, self.network);
-        let mut group = OverlayGroup::random(self.nodes, conditions, seed, Farewells::default());
+        let mut group = OverlayGroup::random(self.nodes, conditions, seed, LeaveCounter::default());
         group.periods(MIXING);
-        let mut during = vec![group.look()];
+        let mut during = vec![group.stats()];
         for _ in 0..self.periods {
             self.period(&mut group);
-            during.push(group.look());
+            during.push(group.stats());
         }
         let alive = group.group().alive();
         group.crash_share(self.crash);
         let after = Self::heal(&mut group);
         let later = &during[during.len() / 2..];
-        let mean = |of: fn(&Look) -> Option<f64>| {
+        let mean = |of: fn(&OverlayStats) -> Option<f64>| {
             let sum: Option<f64> = later.iter().map(of).sum();
             sum.map(|sum| sum / later.len() as f64)
         };
-        let worst = during.iter().filter_map(|look| look.outside).reduce(f64::max);
+        let worst = during.iter().filter_map(|stats| stats.outside).reduce(f64::max);
         Outcome::default()
-            .figure("dead-links", mean(|look| look.dead))
-            .figure("empty-places", mean(|look| look.missing))
+            .figure("dead-links", mean(|stats| stats.dead))
+            .figure("empty-places", mean(|stats| stats.missing))
             .figure("outside-most", worst)
             .figure("told", group.watch.informed())
             .figure("unremembered", group.watch.forgotten())
             .figure("alive", f64::from(alive))
-            .figure("forgotten", until(&after, |look| look.dead_links == 0))
-            .figure("sound", until(&after, Look::is_sound))
-            .figure("outside-end", after.last().and_then(|look| look.outside))
-            .event("whole", after.last().is_some_and(Look::is_connected))
-            .curve("dead", curve(&during, |look| look.dead))
-            .curve("missing", curve(&during, |look| look.missing))
-            .curve("outside", curve(&during, |look| look.outside))
-            .curve("uneven", curve(&during, |look| look.deviation))
-            .curve("dead-after", curve(&after, |look| look.dead))
-            .curve("missing-after", curve(&after, |look| look.missing))
-            .curve("outside-after", curve(&after, |look| look.outside))
+            .figure("forgotten", until(&after, |stats| stats.dead_links == 0))
+            .figure("sound", until(&after, OverlayStats::is_sound))
+            .figure("outside-end", after.last().and_then(|stats| stats.outside))
+            .event("whole", after.last().is_some_and(OverlayStats::is_connected))
+            .curve("dead", curve(&during, |stats| stats.dead))
+            .curve("missing", curve(&during, |stats| stats.missing))
+            .curve("outside", curve(&during, |stats| stats.outside))
+            .curve("uneven", curve(&during, |stats| stats.deviation))
+            .curve("dead-after", curve(&after, |stats| stats.dead))
+            .curve("missing-after", curve(&after, |stats| stats.missing))
+            .curve("outside-after", curve(&after, |stats| stats.outside))
     }
 }
 
@@ -211,7 +211,7 @@ mod tests {
     /// answers contain dead links as if they were new. But a node does not add a neighbour again
     /// that it has found dead.
     #[test]
-    fn a_group_smaller_than_its_views_removes_all_dead_links() {
+    fn a_cluster_smaller_than_its_views_removes_all_dead_links() {
         let small = OverlayChurn { nodes: 15, crash: share(1, 5), periods: 1, ..setting() };
         for view in [20, 10] {
             let outcome = OverlayChurn { view, ..small }.run(1);

@@ -4,7 +4,7 @@ use rumormill_core::Randomness;
 use rumormill_core::protocols::random_walk::{self, Refusal};
 use rumormill_core::stacks::overlay::{Notice, Overlay};
 
-use super::look::{Look, curve, until};
+use super::stats::{OverlayStats, curve, until};
 use super::{Conditions, OverlayGroup, SPAN};
 use crate::experiments::{Experiment, Measure, Outcome, shape};
 use crate::simulate::{Load, Moment, Network, Observer};
@@ -40,9 +40,9 @@ impl OverlayJoin {
 
 /// The number of walk messages that were rejected for lack of capacity.
 #[derive(Default)]
-struct Crowded(u64);
+struct RejectedWalks(u64);
 
-impl Observer<Overlay<u32>> for Crowded {
+impl Observer<Overlay<u32>> for RejectedWalks {
     fn on_notice(&mut self, _: &Moment<'_, Overlay<u32>>, _: u32, notice: &Notice<u32>) {
         let crowded = matches!(
             notice,
@@ -54,8 +54,8 @@ impl Observer<Overlay<u32>> for Crowded {
 
 /// The state at the start and at the end of each period.
 #[derive(Default)]
-struct Notes {
-    looks: Vec<Look>,
+struct Timeline {
+    history: Vec<OverlayStats>,
     /// The number of views that contain the seed.
     known: Vec<f64>,
     /// The number of messages that the seed has received so far.
@@ -64,11 +64,11 @@ struct Notes {
     sent: Vec<u64>,
 }
 
-impl Notes {
-    fn take(&mut self, group: &OverlayGroup<(Load, Crowded)>) {
+impl Timeline {
+    fn take(&mut self, group: &OverlayGroup<(Load, RejectedWalks)>) {
         let nodes = group.group().nodes();
         let known = nodes.filter(|node| node.neighborhood.contains(&SEED)).count();
-        self.looks.push(group.look());
+        self.history.push(group.stats());
         self.known.push(known as f64);
         self.received.push(group.watch.0.received_by(SEED).into());
         self.sent.push(group.tally().sent);
@@ -123,10 +123,10 @@ impl Experiment for OverlayJoin {
 
     fn run(&self, seed: u64) -> Outcome {
         let conditions = Conditions::whole(self.view, self.network);
-        let mut group = OverlayGroup::founded(conditions, seed, <(Load, Crowded)>::default());
+        let mut group = OverlayGroup::founded(conditions, seed, <(Load, RejectedWalks)>::default());
         let mut starts = self.starts(&mut group.chance);
-        let mut notes = Notes::default();
-        notes.take(&group);
+        let mut timeline = Timeline::default();
+        timeline.take(&group);
         for period in 1..=self.spread + self.periods {
             let end = u64::from(period) * u64::from(SPAN);
             while let Some(start) = starts.pop_if(|start| *start < end) {
@@ -134,24 +134,24 @@ impl Experiment for OverlayJoin {
                 group.join(vec![SEED]);
             }
             group.run_until(end);
-            notes.take(&group);
+            timeline.take(&group);
         }
-        let Crowded(crowded) = group.watch.1;
-        let Notes { looks, known, received, sent } = notes;
+        let RejectedWalks(crowded) = group.watch.1;
+        let Timeline { history, known, received, sent } = timeline;
         let (received, sent) = (in_each(&received), in_each(&sent));
-        let all_started = &looks[self.spread as usize..];
+        let all_started = &history[self.spread as usize..];
         shape::outcome(&group.graph(), self.view, seed)
-            .figure("full", until(all_started, |look| look.full == Some(1.0)))
-            .figure("connected", until(all_started, Look::is_connected))
-            .figure("full-views", looks.last().and_then(|look| look.full))
+            .figure("full", until(all_started, |stats| stats.full == Some(1.0)))
+            .figure("connected", until(all_started, OverlayStats::is_connected))
+            .figure("full-views", history.last().and_then(|stats| stats.full))
             .figure("seed", known.last().copied())
             .figure("seed-most", most(&known))
             .figure("seed-load", most(&received))
             .figure("messages", sent.last().map(|sent| sent / f64::from(self.nodes)))
             .figure("crowded", crowded as f64 / f64::from(self.nodes))
-            .curve("filling", curve(&looks, |look| look.full))
-            .curve("largest", curve(&looks, |look| look.outside.map(|outside| 1.0 - outside)))
-            .curve("uneven", curve(&looks, |look| look.deviation))
+            .curve("filling", curve(&history, |stats| stats.full))
+            .curve("largest", curve(&history, |stats| stats.outside.map(|outside| 1.0 - outside)))
+            .curve("uneven", curve(&history, |stats| stats.deviation))
             .curve("seed-known", known)
             .curve("seed-receives", received)
     }
@@ -169,7 +169,7 @@ mod tests {
         OverlayJoin { nodes: 200, view: 10, spread: 5, network: SOUND, periods: 40 };
 
     #[test]
-    fn a_group_forms_and_in_the_end_the_seed_is_a_node_like_others() {
+    fn a_cluster_forms_and_in_the_end_the_seed_is_a_node_like_others() {
         let outcome = SETTING.run(1);
         let figure = |name| outcome.get(name).expect("a figure");
         assert_eq!((figure("full-views"), figure("parts"), figure("connected")), (1.0, 1.0, 0.0));
@@ -194,7 +194,7 @@ mod tests {
 
     /// All walks of new nodes begin at the seed.
     #[test]
-    fn with_many_starts_at_once_some_walks_find_no_room() {
+    fn with_many_starts_at_once_some_walks_are_rejected() {
         let few = OverlayJoin { nodes: 5, ..SETTING };
         let [few, many] = [few, SETTING].map(|setting| setting.run(1).get("crowded"));
         assert_eq!(few, Some(0.0));
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn if_all_messages_are_lost_the_seed_stays_the_only_contact() {
+    fn if_all_messages_are_lost_the_seed_stays_the_only_neighbour() {
         let loss = Loss::Independent(Bias::ALWAYS);
         let outcome = OverlayJoin { network: Network { loss, ..SOUND }, ..SETTING }.run(1);
         let figures = ["full", "full-views", "greatest"].map(|name| outcome.get(name));

@@ -1,6 +1,6 @@
 //! An overlay on a network that is partitioned for a while.
 
-use super::look::{Look, curve, until};
+use super::stats::{OverlayStats, curve, until};
 use super::{Conditions, MIXING, OverlayGroup, SPAN};
 use crate::experiments::outcome::share;
 use crate::experiments::{Experiment, Measure, Outcome};
@@ -76,11 +76,11 @@ impl Experiment for OverlayPartition {
         let conditions = Conditions { view: self.view, network: self.network, partitions };
         let mut group = OverlayGroup::random(self.nodes, conditions, seed, ());
         group.periods(MIXING);
-        let mut looks = vec![group.look()];
+        let mut history = vec![group.stats()];
         let mut crossing = vec![self.crossing(&group.graph())];
         for _ in 0..self.split + self.periods {
             group.periods(1);
-            looks.push(group.look());
+            history.push(group.stats());
             crossing.push(self.crossing(&group.graph()));
         }
         let healed = self.split as usize;
@@ -90,12 +90,12 @@ impl Experiment for OverlayPartition {
         Outcome::default()
             .figure("left", crossing[healed])
             .figure("again", crossing.last().copied().flatten())
-            .event("one", looks.last().is_some_and(Look::is_connected))
-            .figure("rejoined", until(&looks[healed..], Look::is_connected))
+            .event("one", history.last().is_some_and(OverlayStats::is_connected))
+            .figure("rejoined", until(&history[healed..], OverlayStats::is_connected))
             .figure("mixed", mixed.map(|periods| periods as f64))
             .curve("crossing", crossing.iter().map(|share| share.unwrap_or(f64::NAN)).collect())
-            .curve("outside", curve(&looks, |look| look.outside))
-            .curve("missing", curve(&looks, |look| look.missing))
+            .curve("outside", curve(&history, |stats| stats.outside))
+            .curve("missing", curve(&history, |stats| stats.missing))
     }
 }
 
@@ -129,7 +129,7 @@ mod tests {
 
     /// A node that is cut off loses all neighbours, and keeps retrying its seeds.
     #[test]
-    fn a_single_process_that_was_cut_off_reconnects() {
+    fn a_single_node_that_was_cut_off_reconnects() {
         let outcome = setting(1, 40).run(1);
         assert_eq!((outcome.get("left"), outcome.get("one")), (Some(0.0), Some(1.0)));
         assert!(outcome.get("rejoined").is_some_and(|periods| periods > 0.0));
@@ -138,7 +138,7 @@ mod tests {
     /// Four nodes are cut off. Those without neighbours ask their seeds at once, the others after a
     /// search without result.
     #[test]
-    fn a_few_processes_that_were_cut_off_reconnect() {
+    fn a_few_nodes_that_were_cut_off_reconnect() {
         for seed in 0..10 {
             let outcome = setting(4, 40).run(seed);
             let last = |name| outcome.curves[name].last().copied().expect("many periods");

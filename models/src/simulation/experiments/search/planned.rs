@@ -3,13 +3,13 @@
 use rumormill_core::analysis::recall::{Infeasible, Limits, Overlay, Plan, Wanted, needed, plan};
 use rumormill_core::protocols::search::Mode;
 
-use super::{Surroundings, Unsearchable};
+use super::{SearchSetting, Unsearchable};
 use crate::experiments::{Experiment, Measure, Outcome, number};
 
 /// Floods with the number of hops and the degree of a plan.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct PlannedFlood {
-    among: Surroundings,
+    among: SearchSetting,
     wanted: Wanted,
     plan: Plan,
 }
@@ -32,12 +32,12 @@ impl PlannedFlood {
     /// # Errors
     /// When there is no such cluster, or no such plan.
     pub fn new(
-        among: Surroundings,
+        among: SearchSetting,
         (recall, probability): (f64, f64),
         limits: Limits,
     ) -> Result<Self, Unplanned> {
         among.check()?;
-        let Surroundings { nodes: size, replicated, loss, .. } = among;
+        let SearchSetting { nodes: size, replicated, loss, .. } = among;
         let loss = number(loss);
         let wanted = Wanted { recall, probability, replicated };
         let plan = plan(wanted, Overlay { size, view: among.view(), loss }, limits)?;
@@ -78,7 +78,7 @@ impl Experiment for PlannedFlood {
 
     fn run(&self, seed: u64) -> Outcome {
         let Plan { ttl, degree, probability, recall, .. } = self.plan;
-        let quest = self.among.search(self.mode(), seed);
+        let run = self.among.search(self.mode(), seed);
         let enough = needed(self.among.holders(), self.wanted.recall);
         Outcome::default()
             .figure("ttl", f64::from(ttl))
@@ -86,8 +86,8 @@ impl Experiment for PlannedFlood {
             .figure("planned-messages", self.plan.messages())
             .figure("planned-recall", recall)
             .figure("promised", probability)
-            .event("kept", quest.servers >= enough)
-            .figure("recall", self.among.recall(&quest))
-            .figure("messages", (quest.queries + quest.hits) as f64)
+            .event("kept", run.servers >= enough)
+            .figure("recall", self.among.recall(&run))
+            .figure("messages", (run.queries + run.hits) as f64)
     }
 }

@@ -2,17 +2,17 @@ use rumormill_core::analysis::recall::{Infeasible, Limits, needed};
 
 use super::*;
 
-const AMONG: Surroundings = Surroundings {
+const AMONG: SearchSetting = SearchSetting {
     nodes: 500,
     view: 7,
-    known: Known::Mutually,
+    known: Topology::Mutually,
     replicated: 0.1,
     loss: Bias::NEVER,
 };
 
 const FLOOD: Mode = Mode::Flood { ttl: 4, degree: 7 };
 
-fn run(among: Surroundings, mode: Mode, seed: u64) -> Outcome {
+fn run(among: SearchSetting, mode: Mode, seed: u64) -> Outcome {
     Searches::new(among, mode).expect("a group").run(seed)
 }
 
@@ -27,12 +27,12 @@ fn figure(outcome: &Outcome, name: &str) -> f64 {
 fn a_flood_reaches_all_within_its_hops_and_finds_the_item() {
     for seed in 0..5 {
         for ttl in 1..=8 {
-            let quest = AMONG.search(Mode::Flood { ttl, degree: 7 }, seed);
-            let inner: u64 = quest.asked.iter().take(ttl.into()).sum();
-            assert_eq!(quest.queries, 7 + 6 * inner, "{ttl}");
-            assert_eq!(quest.duplicates, quest.queries - quest.reached(), "{ttl}");
-            assert!(quest.asked.len() <= usize::from(ttl) + 1 && quest.asked[..2] == [0, 7]);
-            assert!(quest.servers <= 50 && quest.hits >= quest.servers.into());
+            let run = AMONG.search(Mode::Flood { ttl, degree: 7 }, seed);
+            let inner: u64 = run.asked.iter().take(ttl.into()).sum();
+            assert_eq!(run.queries, 7 + 6 * inner, "{ttl}");
+            assert_eq!(run.duplicates, run.queries - run.reached(), "{ttl}");
+            assert!(run.asked.len() <= usize::from(ttl) + 1 && run.asked[..2] == [0, 7]);
+            assert!(run.servers <= 50 && run.hits >= run.servers.into());
         }
         let whole = AMONG.search(Mode::Flood { ttl: 20, degree: 7 }, seed);
         assert_eq!((whole.reached(), whole.queries, whole.servers), (499, 500 * 6 + 1, 50));
@@ -41,9 +41,9 @@ fn a_flood_reaches_all_within_its_hops_and_finds_the_item() {
 
 #[test]
 fn the_seed_determines_the_search() {
-    let lossy = Surroundings { loss: Bias::new(1, 5).expect("a probability"), ..AMONG };
-    for known in [Known::Mutually, Known::Drawn, Known::Shuffled] {
-        let among = Surroundings { known, ..lossy };
+    let lossy = SearchSetting { loss: Bias::new(1, 5).expect("a probability"), ..AMONG };
+    for known in [Topology::Mutually, Topology::Drawn, Topology::Shuffled] {
+        let among = SearchSetting { known, ..lossy };
         assert_eq!(run(among, FLOOD, 3), run(among, FLOOD, 3));
         assert_ne!(run(among, FLOOD, 3), run(among, FLOOD, 4));
     }
@@ -60,18 +60,18 @@ fn a_search_by_rings_ends_when_it_has_found_enough() {
 
 #[test]
 fn walkers_take_all_their_hops() {
-    let quest = AMONG.search(Mode::Walk { walkers: 3, hops: 50 }, 1);
-    assert_eq!(quest.queries, 150);
-    assert!(quest.reached() + quest.duplicates == 150 && quest.duplicates > 0);
-    assert!(quest.servers > 0 && quest.asked.len() <= 51);
+    let run = AMONG.search(Mode::Walk { walkers: 3, hops: 50 }, 1);
+    assert_eq!(run.queries, 150);
+    assert!(run.reached() + run.duplicates == 150 && run.duplicates > 0);
+    assert!(run.servers > 0 && run.asked.len() <= 51);
 }
 
 #[test]
-fn impossible_groups_are_refused() {
-    let odd = Surroundings { nodes: 501, ..AMONG };
+fn impossible_clusters_are_refused() {
+    let odd = SearchSetting { nodes: 501, ..AMONG };
     let refused = Searches::new(odd, FLOOD);
     assert_eq!(refused, Err(Unsearchable::Odd { nodes: 501, view: 7 }));
-    let crowd = Surroundings { nodes: 100_000, replicated: 1.0, ..AMONG };
+    let crowd = SearchSetting { nodes: 100_000, replicated: 1.0, ..AMONG };
     assert_eq!(Searches::new(crowd, FLOOD), Err(Unsearchable::Holders(99_999)));
 }
 
@@ -79,17 +79,17 @@ fn impossible_groups_are_refused() {
 /// on expected numbers is not exact. By Student's distribution, a false alarm in the ten
 /// comparisons together has a probability below 2e-4. The seeds are fixed.
 #[test]
-fn floods_of_machines_have_the_expected_reach() {
+fn simulated_floods_have_the_expected_reach() {
     const RUNS: u64 = 40;
     let loss = Bias::new(1, 5).expect("a probability");
-    let mutual = Surroundings { nodes: 2000, ..AMONG };
-    let drawn = Surroundings { known: Known::Drawn, view: 20, ..mutual };
+    let mutual = SearchSetting { nodes: 2000, ..AMONG };
+    let drawn = SearchSetting { known: Topology::Drawn, view: 20, ..mutual };
     for (among, degree) in [
         (mutual, 7),
         (mutual, 3),
-        (Surroundings { loss, ..mutual }, 7),
+        (SearchSetting { loss, ..mutual }, 7),
         (drawn, 4),
-        (Surroundings { loss, ..drawn }, 20),
+        (SearchSetting { loss, ..drawn }, 20),
     ] {
         let search = Searches::new(among, Mode::Flood { ttl: 5, degree }).expect("a group");
         let flood = search.flood().expect("a flood on views of which something is known");
@@ -119,19 +119,19 @@ fn is_near(values: &[f64], expected: f64) {
 #[test]
 fn there_is_a_theory_for_floods_on_random_views() {
     let of = |known| {
-        let search = Searches::new(Surroundings { known, ..AMONG }, FLOOD).expect("a group");
+        let search = Searches::new(SearchSetting { known, ..AMONG }, FLOOD).expect("a group");
         search.theory("reach", 3).map(|theory| theory.values)
     };
-    let values = of(Known::Mutually).expect("a theory");
+    let values = of(Topology::Mutually).expect("a theory");
     assert_eq!((values.len(), values[0]), (4, 0.0));
     assert!((values[1] - 7.0 / 499.0).abs() < 2e-4 && values[3] > values[2]);
-    assert!(of(Known::Drawn).is_some() && of(Known::Shuffled).is_none());
+    assert!(of(Topology::Drawn).is_some() && of(Topology::Shuffled).is_none());
 }
 
-const PLANNED: Surroundings = Surroundings { nodes: 300, view: 15, replicated: 0.2, ..AMONG };
+const PLANNED: SearchSetting = SearchSetting { nodes: 300, view: 15, replicated: 0.2, ..AMONG };
 
 /// The number of runs that find at least `enough` servers.
-fn kept(among: Surroundings, mode: Mode, enough: u32, runs: u64) -> u32 {
+fn kept(among: SearchSetting, mode: Mode, enough: u32, runs: u64) -> u32 {
     let keeps = |seed| among.search(mode, seed).servers >= enough;
     (0..runs).map(|seed| u32::from(keeps(seed))).sum()
 }
@@ -142,10 +142,10 @@ fn kept(among: Surroundings, mode: Mode, enough: u32, runs: u64) -> u32 {
 #[test]
 fn planned_floods_reach_the_recall_as_often_as_wanted() {
     const RUNS: u64 = 100;
-    for known in [Known::Drawn, Known::Shuffled] {
+    for known in [Topology::Drawn, Topology::Shuffled] {
         for (loss, recall) in [(0, 0.95), (2, 0.85), (5, 0.7)] {
             let loss = Bias::new(loss, 100).expect("a probability");
-            let among = Surroundings { known, loss, ..PLANNED };
+            let among = SearchSetting { known, loss, ..PLANNED };
             let limits = Limits { ttl: 8, degree: 15 };
             let planned = PlannedFlood::new(among, (recall, 0.9), limits).expect("a plan");
             let Mode::Flood { ttl, degree } = planned.mode() else { panic!("no flood") };
@@ -163,14 +163,14 @@ fn planned_floods_reach_the_recall_as_often_as_wanted() {
 #[test]
 fn the_outcome_has_the_plan_and_its_result() {
     let limits = Limits { ttl: 8, degree: 15 };
-    let among = Surroundings { known: Known::Drawn, ..PLANNED };
+    let among = SearchSetting { known: Topology::Drawn, ..PLANNED };
     let outcome = PlannedFlood::new(among, (0.9, 0.9), limits).expect("a plan").run(1);
     assert!(figure(&outcome, "promised") >= 0.9 && figure(&outcome, "planned-recall") >= 0.9);
     let parts = figure(&outcome, "messages") / figure(&outcome, "planned-messages");
     assert!((0.8..1.2).contains(&parts), "{parts}");
     let hopeless = PlannedFlood::new(among, (0.9, 0.9), Limits { ttl: 1, degree: 2 });
     assert!(matches!(hopeless, Err(Unplanned::Infeasible(Infeasible::Limits { .. }))));
-    let odd = Surroundings { known: Known::Mutually, nodes: 301, ..among };
+    let odd = SearchSetting { known: Topology::Mutually, nodes: 301, ..among };
     let refused = PlannedFlood::new(odd, (0.9, 0.9), limits);
     let error = Unsearchable::Odd { nodes: 301, view: 15 };
     assert_eq!(refused, Err(Unplanned::Unsearchable(error)));

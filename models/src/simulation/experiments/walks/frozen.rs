@@ -15,7 +15,7 @@ pub(super) struct Walkers<'a> {
 
 /// For each node, the probability that the walk is there.
 #[derive(Clone, Debug)]
-pub(super) struct Places(Vec<f64>);
+pub(super) struct Positions(Vec<f64>);
 
 /// Statistics of the walks of a single origin, averaged over several origins.
 pub(super) struct Alone {
@@ -29,16 +29,16 @@ pub(super) struct Alone {
 
 impl Walkers<'_> {
     /// The distribution after 0, 1, 2, … hops for a uniformly drawn origin.
-    pub(super) fn begun_by_all(self) -> impl Iterator<Item = Places> {
+    pub(super) fn begun_by_all(self) -> impl Iterator<Item = Positions> {
         let size = self.graph.size() as usize;
-        self.walk(Places(vec![1.0 / size as f64; size]))
+        self.walk(Positions(vec![1.0 / size as f64; size]))
     }
 
     /// The distribution after 0, 1, 2, … hops for this origin.
-    pub(super) fn begun_by(self, origin: u32) -> impl Iterator<Item = Places> {
+    pub(super) fn begun_by(self, origin: u32) -> impl Iterator<Item = Positions> {
         let mut places = vec![0.0; self.graph.size() as usize];
         places[origin as usize] = 1.0;
-        self.walk(Places(places))
+        self.walk(Positions(places))
     }
 
     /// The average over these origins.
@@ -52,7 +52,7 @@ impl Walkers<'_> {
                 *sum += part * places.variation();
                 ends = Some(places);
             }
-            let Some(Places(ends)) = ends else { continue };
+            let Some(Positions(ends)) = ends else { continue };
             let neighbors = self.graph.targets(origin).iter();
             sum.home += part * ends[origin as usize];
             sum.neighbor += part * neighbors.map(|&peer| ends[peer as usize]).sum::<f64>();
@@ -60,11 +60,11 @@ impl Walkers<'_> {
         sum
     }
 
-    fn walk(self, first: Places) -> impl Iterator<Item = Places> {
+    fn walk(self, first: Positions) -> impl Iterator<Item = Positions> {
         std::iter::successors(Some(first), move |here| Some(self.hop(here)))
     }
 
-    fn hop(self, Places(here): &Places) -> Places {
+    fn hop(self, Positions(here): &Positions) -> Positions {
         let mut there = vec![0.0; here.len()];
         for (from, &probability) in (0..).zip(here) {
             let targets = self.graph.targets(from);
@@ -77,7 +77,7 @@ impl Walkers<'_> {
             }
             there[from as usize] += stays;
         }
-        Places(there)
+        Positions(there)
     }
 
     /// The probability that `to` accepts a walk that comes from `from`.
@@ -90,7 +90,7 @@ impl Walkers<'_> {
     }
 }
 
-impl Places {
+impl Positions {
     fn uniform(&self) -> f64 {
         1.0 / self.0.len() as f64
     }
@@ -160,7 +160,7 @@ mod tests {
 
     fn after(graph: &Graph, mode: Mode, origin: u32, hops: usize) -> Vec<f64> {
         let mut walk = Walkers { graph, mode }.begun_by(origin);
-        walk.nth(hops).map(|Places(ends)| ends).unwrap_or_default()
+        walk.nth(hops).map(|Positions(ends)| ends).unwrap_or_default()
     }
 
     /// The number of simulated walks that ended at each node.
@@ -220,7 +220,7 @@ mod tests {
     /// for the six comparisons together, a false alarm has a probability below 2e-6. The
     /// distribution of the other mode is rejected.
     #[test]
-    fn machines_walk_as_computed() {
+    fn nodes_walk_as_computed() {
         const WALKS: u32 = 20_000;
         let views = uneven();
         let graph = Graph::from_lists(&views);
@@ -264,11 +264,11 @@ mod tests {
 
     #[test]
     fn statistics_of_ends_agree_with_those_by_hand() {
-        let some = Places(vec![0.5, 0.5, 0.0, 0.0]);
+        let some = Positions(vec![0.5, 0.5, 0.0, 0.0]);
         assert_eq!((some.variation(), some.excess(), some.ratio()), (0.5, 1.0, f64::INFINITY));
         assert_eq!(some.correlation(&[7, 7, 1, 1]), 1.0);
         assert_eq!(some.correlation(&[1, 1, 7, 7]), -1.0);
-        let all = Places(vec![0.25; 4]);
+        let all = Positions(vec![0.25; 4]);
         assert_eq!((all.variation(), all.excess(), all.ratio()), (0.0, 0.0, 1.0));
         assert!(all.correlation(&[1, 2, 3, 4]).is_nan(), "nothing varies");
     }

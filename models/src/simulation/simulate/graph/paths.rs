@@ -1,7 +1,7 @@
 //! Shortest paths.
 
 use super::Graph;
-use crate::simulate::chance::{seeded, some_of, source};
+use crate::simulate::rng::{seeded, some_of, source};
 
 /// The lengths of the shortest paths from some nodes to all others.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]

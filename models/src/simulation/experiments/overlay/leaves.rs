@@ -9,7 +9,7 @@ use crate::simulate::{Fate, Moment, Observer};
 /// Counts leave messages and pings. A node sends its leave messages to its neighbours, and to the
 /// senders of the pings that it remembers.
 #[derive(Default)]
-pub(super) struct Farewells {
+pub(super) struct LeaveCounter {
     /// The nodes that had a leaving node in view, and those of them to which it sent a leave
     /// message.
     holders: u64,
@@ -19,7 +19,7 @@ pub(super) struct Farewells {
     forgotten: u64,
 }
 
-impl Farewells {
+impl LeaveCounter {
     /// The share of the nodes with a leaving node in view to which it sent a leave message; `None`
     /// if no node left.
     pub(super) fn informed(&self) -> Option<f64> {
@@ -32,7 +32,7 @@ impl Farewells {
     }
 }
 
-impl Observer<Overlay<u32>> for Farewells {
+impl Observer<Overlay<u32>> for LeaveCounter {
     fn on_request(&mut self, at: &Moment<'_, Overlay<u32>>, node: u32, request: &Request<u32>) {
         if *request == Request::leave() {
             let holders = at.group.nodes().filter(|holder| holder.neighborhood.contains(&node));
@@ -76,7 +76,7 @@ mod tests {
     #[test]
     fn in_stable_views_a_leave_message_reaches_all_holders() {
         let conditions = Conditions::whole(3, SOUND);
-        let mut group = OverlayGroup::random(4, conditions, 1, Farewells::default());
+        let mut group = OverlayGroup::random(4, conditions, 1, LeaveCounter::default());
         assert_eq!(group.watch.forgotten(), None, "there were no pings yet");
         group.periods(2);
         assert_eq!(group.watch.informed(), None, "no process has left");
@@ -89,7 +89,7 @@ mod tests {
     #[test]
     fn holders_that_have_not_pinged_are_not_informed() {
         let conditions = Conditions::whole(3, SOUND);
-        let mut group = OverlayGroup::random(50, conditions, 1, Farewells::default());
+        let mut group = OverlayGroup::random(50, conditions, 1, LeaveCounter::default());
         group.leave(1);
         let informed = group.watch.informed().expect("it left");
         assert!(informed < 1.0, "{informed}");

@@ -2,26 +2,31 @@
 
 use rumormill_core::{Bias, Protocol};
 
-use super::chance::{below, part, some_of};
 use super::driver::Due;
-use super::faults::{Churn, Incident, Victims};
+use super::faults::{Churn, FaultEvent, Victims};
+use super::rng::{below, part, some_of};
 use super::{Fault, Observer, Simulation};
 
 impl<X: Protocol<u32>> Simulation<X> {
     /// Injects a fault that is due at `time`.
-    pub(super) fn inject(&mut self, time: u64, incident: Incident, observer: &mut dyn Observer<X>) {
-        match incident {
-            Incident::Crash(number) => self.crash(time, number, observer),
-            Incident::Separation(number) => {
+    pub(super) fn inject(
+        &mut self,
+        time: u64,
+        fault_event: FaultEvent,
+        observer: &mut dyn Observer<X>,
+    ) {
+        match fault_event {
+            FaultEvent::Crash(number) => self.crash(time, number, observer),
+            FaultEvent::Separation(number) => {
                 let sides = &self.faults.partitions[number as usize].sides;
                 self.driver.partitions.begin(number, sides, self.group.born());
             }
-            Incident::Healing(number) => self.driver.partitions.heal(number),
-            Incident::ChurnPeriod(number) => self.churn(time, number),
-            Incident::Stop { churn, node } => {
+            FaultEvent::Healing(number) => self.driver.partitions.heal(number),
+            FaultEvent::ChurnPeriod(number) => self.churn(time, number),
+            FaultEvent::Stop { churn, node } => {
                 self.stop_by(node, Fault::ChurnStop(churn), observer);
             }
-            Incident::Start(fault) => self.start_newcomer(fault, observer),
+            FaultEvent::Start(fault) => self.start_newcomer(fault, observer),
         }
     }
 
@@ -35,7 +40,7 @@ impl<X: Protocol<u32>> Simulation<X> {
         for node in victims {
             let stopped = self.stop_by(node, Fault::Crash(number), observer);
             if let Some(after) = restart_after.filter(|_| stopped) {
-                self.enter(time.saturating_add(after), Incident::Start(Fault::Restart(number)));
+                self.enter(time.saturating_add(after), FaultEvent::Start(Fault::Restart(number)));
             }
         }
     }
@@ -43,7 +48,7 @@ impl<X: Protocol<u32>> Simulation<X> {
     /// Draws a share of the live nodes.
     fn drawn(&mut self, share: Bias) -> Vec<u32> {
         let alive = self.group.nodes().map(|node| node.me()).collect();
-        some_of(alive, part(share, self.group.alive()), &mut self.misfortune)
+        some_of(alive, part(share, self.group.alive()), &mut self.fault_draws)
     }
 
     /// Draws the nodes that stop in the period that begins at `time`, the number that start, and
@@ -52,23 +57,23 @@ impl<X: Protocol<u32>> Simulation<X> {
         let Churn { until, period, stops, starts, .. } = self.faults.churn[number as usize];
         let alive: Vec<u32> = self.group.nodes().map(|node| node.me()).collect();
         for node in alive {
-            if stops.happens(&mut self.misfortune) {
-                let when = time.saturating_add(below(&mut self.misfortune, period));
-                self.enter(when, Incident::Stop { churn: number, node });
+            if stops.happens(&mut self.fault_draws) {
+                let when = time.saturating_add(below(&mut self.fault_draws, period));
+                self.enter(when, FaultEvent::Stop { churn: number, node });
             }
-            if starts.happens(&mut self.misfortune) {
-                let when = time.saturating_add(below(&mut self.misfortune, period));
-                self.enter(when, Incident::Start(Fault::ChurnStart(number)));
+            if starts.happens(&mut self.fault_draws) {
+                let when = time.saturating_add(below(&mut self.fault_draws, period));
+                self.enter(when, FaultEvent::Start(Fault::ChurnStart(number)));
             }
         }
         let next = time.saturating_add(period);
         if next < until {
-            self.enter(next, Incident::ChurnPeriod(number));
+            self.enter(next, FaultEvent::ChurnPeriod(number));
         }
     }
 
-    fn enter(&mut self, time: u64, incident: Incident) {
-        self.driver.agenda.enter(time, Due::Incident(incident));
+    fn enter(&mut self, time: u64, fault_event: FaultEvent) {
+        self.driver.queue.enter(time, Due::FaultEvent(fault_event));
     }
 
     /// Stops a node because of a fault. Returns whether it was alive.
@@ -82,7 +87,7 @@ impl<X: Protocol<u32>> Simulation<X> {
 
     fn start_newcomer(&mut self, fault: Fault, observer: &mut dyn Observer<X>) {
         let Some(newcomer) = &mut self.newcomer else { return };
-        let node = newcomer(self.group.born(), &self.group, &mut self.misfortune);
+        let node = newcomer(self.group.born(), &self.group, &mut self.fault_draws);
         self.driver.tally.count(fault);
         self.admit(node, observer);
     }

@@ -21,7 +21,7 @@ const SMALL: usize = 64;
 /// in their order. So an entry moves a few times at most, however many others there are. Entries
 /// with equal times are always in the same slot, which preserves their order.
 #[derive(Debug)]
-pub(crate) struct Agenda<T> {
+pub(crate) struct EventQueue<T> {
     /// The time of the last entry that came out. No entry is earlier.
     reached: u64,
     levels: [Level<T>; LEVELS],
@@ -39,7 +39,7 @@ struct Level<T> {
     occupied: [u64; SLOTS / u64::BITS as usize],
 }
 
-impl<T: Copy> Agenda<T> {
+impl<T: Copy> EventQueue<T> {
     pub(crate) fn new() -> Self {
         let levels = array::from_fn(|_| Level::new());
         Self { reached: 0, levels, taken: 0, pending: 0, spare: Vec::new() }
@@ -200,53 +200,53 @@ mod tests {
         /// Against a simple list that is searched for the first of the earliest entries.
         #[test]
         fn entries_come_in_their_order(acts in vec(act(), 0..200)) {
-            let (mut agenda, mut naive, mut now) = (Agenda::new(), Vec::new(), 0);
+            let (mut queue, mut naive, mut now) = (EventQueue::new(), Vec::new(), 0);
             for (number, act) in acts.into_iter().enumerate() {
                 match act {
                     Act::Enter(after) => {
-                        agenda.enter(now + after, number);
+                        queue.enter(now + after, number);
                         naive.push((now + after, number));
                     }
                     Act::Take(after) => {
                         let end = now + after;
                         let first = naive.iter().min().copied().filter(|&(time, _)| time <= end);
-                        prop_assert_eq!(agenda.next(end), first);
+                        prop_assert_eq!(queue.next(end), first);
                         naive.retain(|&entry| Some(entry) != first);
                         now = first.map_or(end, |(time, _)| time);
                     }
                 }
-                prop_assert_eq!(agenda.is_empty(), naive.is_empty());
+                prop_assert_eq!(queue.is_empty(), naive.is_empty());
             }
             naive.sort_unstable();
             for entry in naive {
-                prop_assert_eq!(agenda.next(u64::MAX), Some(entry));
+                prop_assert_eq!(queue.next(u64::MAX), Some(entry));
             }
-            prop_assert_eq!(agenda.next(u64::MAX), None);
+            prop_assert_eq!(queue.next(u64::MAX), None);
         }
     }
 
     /// Each wave uses the buffer of the one before.
     #[test]
     fn waves_come_in_their_order() {
-        let (mut agenda, wave) = (Agenda::new(), 0..3 * SMALL);
+        let (mut queue, wave) = (EventQueue::new(), 0..3 * SMALL);
         for time in [100_000, 200_000, 300_001] {
-            wave.clone().for_each(|number| agenda.enter(time, number));
-            agenda.enter(time + 1, SMALL);
-            let came: Vec<_> = wave.clone().filter_map(|_| agenda.next(time)).collect();
+            wave.clone().for_each(|number| queue.enter(time, number));
+            queue.enter(time + 1, SMALL);
+            let came: Vec<_> = wave.clone().filter_map(|_| queue.next(time)).collect();
             assert_eq!(came, wave.clone().map(|number| (time, number)).collect::<Vec<_>>());
-            assert_eq!(agenda.next(time + 1), Some((time + 1, SMALL)));
-            assert_eq!(agenda.spare.len(), 2, "one for each level of the first wave");
+            assert_eq!(queue.next(time + 1), Some((time + 1, SMALL)));
+            assert_eq!(queue.spare.len(), 2, "one for each level of the first wave");
         }
     }
 
     #[test]
     fn the_greatest_time_is_possible() {
-        let mut agenda = Agenda::new();
-        agenda.enter(u64::MAX, 1);
-        agenda.enter(3, 0);
-        assert_eq!(agenda.next(2), None);
-        assert_eq!(agenda.next(3), Some((3, 0)));
-        assert_eq!(agenda.next(u64::MAX - 1), None);
-        assert_eq!(agenda.next(u64::MAX), Some((u64::MAX, 1)));
+        let mut queue = EventQueue::new();
+        queue.enter(u64::MAX, 1);
+        queue.enter(3, 0);
+        assert_eq!(queue.next(2), None);
+        assert_eq!(queue.next(3), Some((3, 0)));
+        assert_eq!(queue.next(u64::MAX - 1), None);
+        assert_eq!(queue.next(u64::MAX), Some((u64::MAX, 1)));
     }
 }

@@ -5,19 +5,19 @@ use std::fmt::{Debug, Write as _};
 
 use rumormill_core::{Draw, Effect, Event, Protocol, Ticks};
 
-use super::explain::Happened;
-use super::{Handled, Letter, Partition, Scene};
+use super::explain::InternedStep;
+use super::{Envelope, ExecutionStep, Handled, Partition};
 use crate::ModelPeer;
 
 /// An [`ExecutionStep`] with its values rendered as text.
-pub(crate) enum Plain {
+pub(crate) enum RenderedStep {
     Acted(Acted),
-    Left(Letter<String>),
-    NeverLeft(Letter<String>),
-    Lost(Letter<String>),
-    CutOff(Letter<String>, Partition),
-    CrowdedOut(Letter<String>),
-    InVain(Letter<String>),
+    Left(Envelope<String>),
+    NeverLeft(Envelope<String>),
+    Lost(Envelope<String>),
+    CutOff(Envelope<String>, Partition),
+    CrowdedOut(Envelope<String>),
+    InVain(Envelope<String>),
     Crashed { node: ModelPeer },
     NextRound,
     Tick,
@@ -37,7 +37,7 @@ pub(crate) struct Acted {
 pub(crate) struct Step {
     pub(crate) cause: Cause,
     draws: Vec<Draw>,
-    pub(crate) deeds: Vec<Deed>,
+    pub(crate) effects: Vec<RenderedEffect>,
 }
 
 pub(crate) enum Cause {
@@ -47,36 +47,36 @@ pub(crate) enum Cause {
     Request(String),
 }
 
-pub(crate) enum Deed {
+pub(crate) enum RenderedEffect {
     Send { to: Vec<ModelPeer>, message: String },
     Arm { timer: String, after: Ticks },
     Disarm(String),
     Notify(String),
 }
 
-impl Plain {
-    pub(crate) fn of<X: Protocol<ModelPeer>>(scene: &Scene<X>) -> Self {
+impl RenderedStep {
+    pub(crate) fn of<X: Protocol<ModelPeer>>(scene: &ExecutionStep<X>) -> Self {
         match scene {
-            Scene::Acted { node, from, handled, copied, torn, forged } => {
+            ExecutionStep::Acted { node, from, handled, copied, torn, forged } => {
                 let (node, from, steps) = (*node, *from, handled.iter().map(step).collect());
                 let (copied, torn, forged) = (*copied, *torn, *forged);
                 Self::Acted(Acted { node, from, steps, copied, torn, forged })
             }
-            Scene::Left(letter) => Self::Left(letter.in_words()),
-            Scene::NeverLeft(letter) => Self::NeverLeft(letter.in_words()),
-            Scene::Lost(letter) => Self::Lost(letter.in_words()),
-            Scene::CrowdedOut(letter) => Self::CrowdedOut(letter.in_words()),
-            Scene::InVain(letter) => Self::InVain(letter.in_words()),
-            Scene::Crashed { node } => Self::Crashed { node: *node },
-            Scene::NextRound => Self::NextRound,
-            Scene::Tick => Self::Tick,
+            ExecutionStep::Left(letter) => Self::Left(letter.in_words()),
+            ExecutionStep::NeverLeft(letter) => Self::NeverLeft(letter.in_words()),
+            ExecutionStep::Lost(letter) => Self::Lost(letter.in_words()),
+            ExecutionStep::CrowdedOut(letter) => Self::CrowdedOut(letter.in_words()),
+            ExecutionStep::InVain(letter) => Self::InVain(letter.in_words()),
+            ExecutionStep::Crashed { node } => Self::Crashed { node: *node },
+            ExecutionStep::NextRound => Self::NextRound,
+            ExecutionStep::Tick => Self::Tick,
         }
     }
 
     /// Adds the partition that caused a loss, which an [`ExecutionStep`] does not record.
-    pub(super) fn knowing(self, happened: &Happened) -> Self {
+    pub(super) fn knowing(self, happened: &InternedStep) -> Self {
         match (self, happened) {
-            (Self::Lost(letter), &Happened::CutOff(_, partition)) => {
+            (Self::Lost(letter), &InternedStep::CutOff(_, partition)) => {
                 Self::CutOff(letter, partition)
             }
             (plain, _) => plain,
@@ -89,29 +89,29 @@ impl Plain {
             Self::NextRound => "the next round begins".into(),
             Self::Tick => "a tick passes".into(),
             Self::Crashed { node } => format!("{node} crashes"),
-            Self::Lost(letter) => tell_letter(letter, "is lost"),
+            Self::Lost(letter) => describe_message(letter, "is lost"),
             Self::CutOff(letter, partition) => {
-                tell_letter(letter, &format!("is lost in {partition}"))
+                describe_message(letter, &format!("is lost in {partition}"))
             }
-            Self::CrowdedOut(letter) => tell_letter(letter, "is dropped by the full network"),
-            Self::Left(letter) => tell_letter(letter, "is still sent"),
-            Self::NeverLeft(letter) => tell_letter(letter, "is never sent"),
+            Self::CrowdedOut(letter) => describe_message(letter, "is dropped by the full network"),
+            Self::Left(letter) => describe_message(letter, "is still sent"),
+            Self::NeverLeft(letter) => describe_message(letter, "is never sent"),
             Self::InVain(letter) => {
-                tell_letter(letter, &format!("arrives, but {} is not running", letter.to))
+                describe_message(letter, &format!("arrives, but {} is not running", letter.to))
             }
             Self::Acted(acted) => acted.tell(),
         }
     }
 }
 
-impl<M: Debug> Letter<M> {
-    fn in_words(&self) -> Letter<String> {
-        Letter { from: self.from, to: self.to, message: words(&self.message) }
+impl<M: Debug> Envelope<M> {
+    fn in_words(&self) -> Envelope<String> {
+        Envelope { from: self.from, to: self.to, message: words(&self.message) }
     }
 }
 
 /// A numbered line for each step, and for a lasso a line that points to `back_to`.
-pub(super) fn lines(scenes: &[Plain], back_to: Option<usize>) -> Vec<String> {
+pub(super) fn lines(scenes: &[RenderedStep], back_to: Option<usize>) -> Vec<String> {
     let numbered = scenes.iter().enumerate();
     let mut lines: Vec<_> =
         numbered.map(|(place, scene)| format!("{:>3}. {}", place + 1, scene.tell())).collect();
@@ -149,18 +149,20 @@ impl Cause {
 }
 
 fn step<X: Protocol<ModelPeer>>(handled: &Handled<X>) -> Step {
-    let deed = |effect: &Effect<'_, ModelPeer, X>| match effect {
-        Effect::Send { to, message } => Deed::Send { to: to.to_vec(), message: words(message) },
-        Effect::Arm { timer, after } => Deed::Arm { timer: words(timer), after: *after },
-        Effect::Disarm { timer } => Deed::Disarm(words(timer)),
-        Effect::Notify(notice) => Deed::Notify(words(notice)),
+    let effect = |effect: &Effect<'_, ModelPeer, X>| match effect {
+        Effect::Send { to, message } => {
+            RenderedEffect::Send { to: to.to_vec(), message: words(message) }
+        }
+        Effect::Arm { timer, after } => RenderedEffect::Arm { timer: words(timer), after: *after },
+        Effect::Disarm { timer } => RenderedEffect::Disarm(words(timer)),
+        Effect::Notify(notice) => RenderedEffect::Notify(words(notice)),
     };
-    let deeds = handled.effects.iter().map(deed).collect();
-    Step { cause: Cause::of(&handled.event), draws: handled.draws.clone(), deeds }
+    let effects = handled.effects.iter().map(effect).collect();
+    Step { cause: Cause::of(&handled.event), draws: handled.draws.clone(), effects }
 }
 
-fn tell_letter(letter: &Letter<String>, fate: &str) -> String {
-    let Letter { from, to, message } = letter;
+fn describe_message(letter: &Envelope<String>, fate: &str) -> String {
+    let Envelope { from, to, message } = letter;
     format!("a message{} to {to} {fate}: {message}", sender(*from))
 }
 
@@ -184,20 +186,20 @@ impl Acted {
         line
     }
 
-    fn tell_step(&self, Step { cause, draws, deeds }: &Step) -> String {
+    fn tell_step(&self, Step { cause, draws, effects }: &Step) -> String {
         let mut line = cause.tell(self.node, self.from);
         if !draws.is_empty() {
-            let draws: Vec<_> = draws.iter().map(tell_draw).collect();
+            let draws: Vec<_> = draws.iter().map(describe_draw).collect();
             let _ = write!(line, "; it draws {}", draws.join(", then "));
         }
-        for deed in deeds {
-            let _ = write!(line, "; {}", tell_deed(deed));
+        for effect in effects {
+            let _ = write!(line, "; {}", describe_effect(effect));
         }
         line
     }
 }
 
-fn tell_draw(draw: &Draw) -> String {
+fn describe_draw(draw: &Draw) -> String {
     match draw {
         Draw::Below { outcomes, got } => format!("{got} below {outcomes}"),
         Draw::Subset { of, got } => format!("positions {got:?} of {of}"),
@@ -207,14 +209,14 @@ fn tell_draw(draw: &Draw) -> String {
     }
 }
 
-fn tell_deed(deed: &Deed) -> String {
-    match deed {
-        Deed::Send { to, message } => format!("sends {message} to {to:?}"),
-        Deed::Arm { timer, after } => {
+fn describe_effect(effect: &RenderedEffect) -> String {
+    match effect {
+        RenderedEffect::Send { to, message } => format!("sends {message} to {to:?}"),
+        RenderedEffect::Arm { timer, after } => {
             let plural = if after.0 == 1 { "" } else { "s" };
             format!("sets {timer} in {} tick{plural}", after.0)
         }
-        Deed::Disarm(timer) => format!("cancels {timer}"),
-        Deed::Notify(notice) => format!("tells {notice}"),
+        RenderedEffect::Disarm(timer) => format!("cancels {timer}"),
+        RenderedEffect::Notify(notice) => format!("tells {notice}"),
     }
 }

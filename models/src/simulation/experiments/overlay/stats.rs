@@ -7,7 +7,7 @@ use crate::simulate::{Graph, Group};
 
 /// Statistics of an overlay at one time. A share with a zero denominator is `None`.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Look {
+pub(super) struct OverlayStats {
     /// The number of links to nodes that are not alive.
     pub(super) dead_links: u64,
     /// Their share of all links.
@@ -22,7 +22,7 @@ pub(super) struct Look {
     pub(super) deviation: Option<f64>,
 }
 
-impl Look {
+impl OverlayStats {
     /// The statistics of a cluster whose views have this capacity.
     pub(super) fn at(group: &Group<Overlay<u32>>, view: u32) -> Self {
         let (graph, alive) = (Graph::of(group), u64::from(group.alive()));
@@ -53,14 +53,20 @@ impl Look {
 }
 
 /// The number of periods until the condition first holds, given one entry for each period.
-pub(super) fn until(looks: &[Look], is_wanted: impl Fn(&Look) -> bool) -> Option<f64> {
-    looks.iter().position(is_wanted).map(|periods| periods as f64)
+pub(super) fn until(
+    history: &[OverlayStats],
+    is_wanted: impl Fn(&OverlayStats) -> bool,
+) -> Option<f64> {
+    history.iter().position(is_wanted).map(|periods| periods as f64)
 }
 
 /// The curve of a value. A curve with a missing value is left out of the outcome, as one that is
 /// not finite.
-pub(super) fn curve(looks: &[Look], of: impl Fn(&Look) -> Option<f64>) -> Vec<f64> {
-    looks.iter().map(|look| of(look).unwrap_or(f64::NAN)).collect()
+pub(super) fn curve(
+    history: &[OverlayStats],
+    of: impl Fn(&OverlayStats) -> Option<f64>,
+) -> Vec<f64> {
+    history.iter().map(|stats| of(stats).unwrap_or(f64::NAN)).collect()
 }
 
 #[cfg(test)]
@@ -69,27 +75,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_crash_leaves_dead_links_and_a_newcomer_without_contacts_empty_places() {
+    fn a_crash_leaves_dead_links_and_a_new_node_without_seeds_empty_slots() {
         let conditions = Conditions::whole(4, SOUND);
         let mut group = OverlayGroup::random(5, conditions, 1, ());
-        let Look { dead, missing, full, outside, deviation, .. } = group.look();
+        let OverlayStats { dead, missing, full, outside, deviation, .. } = group.stats();
         assert_eq!([dead, missing, full, outside, deviation], [0.0, 0.0, 1.0, 0.0, 0.0].map(Some));
-        assert!(group.look().is_sound());
+        assert!(group.stats().is_sound());
 
         group.crash(2);
-        assert_eq!(group.look().dead, Some(0.25), "each knew all four others");
-        assert!(!group.look().is_sound());
+        assert_eq!(group.stats().dead, Some(0.25), "each knew all four others");
+        assert!(!group.stats().is_sound());
 
         group.join(Vec::new());
-        let Look { missing, full, outside, .. } = group.look();
+        let OverlayStats { missing, full, outside, .. } = group.stats();
         assert_eq!([missing, full, outside], [0.2, 0.8, 0.2].map(Some), "the newcomer is alone");
     }
 
     #[test]
     fn a_share_of_nothing_has_no_value() {
         assert_eq!((share(1, 4), share(0, 0)), (Some(0.25), None));
-        let alone = OverlayGroup::random(1, Conditions::whole(4, SOUND), 1, ()).look();
+        let alone = OverlayGroup::random(1, Conditions::whole(4, SOUND), 1, ()).stats();
         assert_eq!((alone.dead, alone.missing, alone.full), (None, None, Some(1.0)));
-        assert!(alone.is_sound() && curve(&[alone], |look| look.dead)[0].is_nan());
+        assert!(alone.is_sound() && curve(&[alone], |stats| stats.dead)[0].is_nan());
     }
 }

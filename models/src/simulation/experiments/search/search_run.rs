@@ -31,7 +31,7 @@ const SETTINGS: Settings = Settings {
 
 /// A search and its statistics.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Quest {
+pub(super) struct SearchRun {
     mode: Mode,
     /// For each node, whether it has the item.
     has_it: Vec<bool>,
@@ -52,34 +52,34 @@ pub(super) struct Quest {
     is_over: bool,
 }
 
-impl Quest {
+impl SearchRun {
     /// Runs a search of the first node, in a cluster with these views.
     ///
     /// # Panics
     /// When a view contains a node that is not in the cluster.
-    pub(super) fn carried_out(
+    pub(super) fn simulate(
         views: &[Vec<u32>],
         holders: &[u32],
         mode: Mode,
         loss: Bias,
         seed: u64,
     ) -> Self {
-        let mut quest = Self::new(mode, views.len(), holders);
+        let mut run = Self::new(mode, views.len(), holders);
         let nodes = (0..).zip(views).map(|(me, view)| machine(me, view)).collect();
         let mut setting = Setting::new(nodes, Clock::Unsynchronised, PER_TICK, HOP);
         setting.network.loss = Loss::Independent(loss);
-        let group = Simulation::new(setting, seed, &mut quest);
+        let group = Simulation::new(setting, seed, &mut run);
         let mut group = group.expect("nodes numbered from 0");
         let search = Request::Search { tag: 0, text: title(), mode };
-        let mut is_alive = group.request(0, search, &mut quest);
-        while is_alive && !quest.is_over {
-            group.run_until(group.now() + HOP, &mut quest);
-            for (server, id) in std::mem::take(&mut quest.answering) {
+        let mut is_alive = group.request(0, search, &mut run);
+        while is_alive && !run.is_over {
+            group.run_until(group.now() + HOP, &mut run);
+            for (server, id) in std::mem::take(&mut run.answering) {
                 let answer = Request::Matches { id, results: vec![title()] };
-                is_alive &= group.request(server, answer, &mut quest);
+                is_alive &= group.request(server, answer, &mut run);
             }
         }
-        quest
+        run
     }
 
     fn new(mode: Mode, nodes: usize, holders: &[u32]) -> Self {
@@ -113,7 +113,7 @@ impl Quest {
 }
 
 /// The application of each node answers before the next message arrives.
-impl Observer<Search<u32>> for Quest {
+impl Observer<Search<u32>> for SearchRun {
     fn on_send(
         &mut self,
         _: &Moment<'_, Search<u32>>,

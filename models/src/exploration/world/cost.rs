@@ -9,7 +9,7 @@ use crate::Weight;
 
 /// The expected cost of an action over its outcomes.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default)]
-pub struct Price {
+pub struct Cost {
     /// Rounds: 1 for an action that begins a round, is one (in lockstep), or is a tick (in timed worlds).
     pub rounds: Weight,
     /// Messages that nodes of the cluster send to each other, including lost ones, without forged
@@ -19,14 +19,14 @@ pub struct Price {
     pub steps: Weight,
 }
 
-impl fmt::Debug for Price {
+impl fmt::Debug for Cost {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { rounds, messages, steps } = self;
         write!(f, "Cost {{ rounds: {rounds}, messages: {messages}, steps: {steps} }}")
     }
 }
 
-impl Price {
+impl Cost {
     /// Zero cost.
     pub const NOTHING: Self =
         Self { rounds: Weight::ZERO, messages: Weight::ZERO, steps: Weight::ZERO };

@@ -10,12 +10,12 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::application::Application;
-use super::course::Course;
 use super::difference::Difference;
-use super::explain::{Acted, Happened};
+use super::explain::{Acted, InternedStep};
 use super::local::{Armed, Local};
-use super::machines::{Machines, Outline, Value};
-use super::plain::{Cause, Plain};
+use super::machines::{LocalSummary, Machines, Value};
+use super::reconstruct::InternedExecution;
+use super::render::{Cause, RenderedStep};
 use super::run::{Handled, Run};
 use super::state::ANONYMOUS;
 use super::steps::{Outcome, Stimulus, Tally};
@@ -31,7 +31,7 @@ use crate::{ModelPeer, Weight};
 pub(super) type Recover<X> = Box<dyn Fn(&X) -> X + Send>;
 
 /// The nodes of a world and its application, with the interners of all values.
-pub(super) struct Cast<X: Protocol<ModelPeer>, A: Application<X>> {
+pub(super) struct TypedMachines<X: Protocol<ModelPeer>, A: Application<X>> {
     /// The nodes before their start: first lives, then later ones.
     lives: Arc<[Node<ModelPeer, X>]>,
     recover: Option<Recover<X>>,
@@ -41,19 +41,19 @@ pub(super) struct Cast<X: Protocol<ModelPeer>, A: Application<X>> {
     requests: Vec<X::Request>,
     pub(super) locals: Interner<Local<X, A::State>>,
     /// The type-erased summary of each of `locals`.
-    outlines: Vec<Outline>,
+    summaries: Vec<LocalSummary>,
     pub(super) messages: Interner<X::Message>,
     timers: Interner<X::Timer>,
     pub(super) views: Views,
 }
 
 /// An outcome with the events that led to it.
-struct Told<X: Protocol<ModelPeer>> {
+struct ExplainedOutcome<X: Protocol<ModelPeer>> {
     outcome: Outcome,
     handled: Vec<Handled<X>>,
 }
 
-impl<X: Protocol<ModelPeer>, A: Application<X>> Cast<X, A> {
+impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
     pub(super) fn new(
         lives: Arc<[Node<ModelPeer, X>]>,
         recover: Option<Recover<X>>,
@@ -70,7 +70,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Cast<X, A> {
             first_requests,
             requests,
             locals: Interner::default(),
-            outlines: Vec::new(),
+            summaries: Vec::new(),
             messages,
             timers: Interner::default(),
             views: Views::default(),
@@ -86,9 +86,9 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Cast<X, A> {
             None => self.ways(local, stimulus, tally),
         };
         let ways = ways.map_err(|error| WorldError::Draws { node, error })?;
-        let led_there = ways.into_iter().find(|told| told.outcome.is_alike(outcome));
+        let led_there = ways.into_iter().find(|explained| explained.outcome.is_alike(outcome));
         let impure = WorldError::Draws { node, error: DrawError::Impure };
-        led_there.map(|told| told.handled).ok_or(impure)
+        led_there.map(|explained| explained.handled).ok_or(impure)
     }
 
     /// The outcome of the step for these draws, with its events.
@@ -98,14 +98,14 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Cast<X, A> {
         stimulus: Stimulus,
         random: &mut dyn Randomness,
         tally: &mut Tally,
-    ) -> Told<X> {
+    ) -> ExplainedOutcome<X> {
         let mut before = self.locals.value(local).clone();
         match self.arrive(&mut before, stimulus) {
             Some(event) => {
                 let run = Run::of(&self.application, self.scheduler, before, event, random);
                 self.tell(Weight::one(), run, tally)
             }
-            None => self.told_quietly(before),
+            None => self.without_event(before),
         }
     }
 
@@ -115,16 +115,17 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Cast<X, A> {
         local: u32,
         stimulus: Stimulus,
         tally: &mut Tally,
-    ) -> Result<Vec<Told<X>>, DrawError> {
+    ) -> Result<Vec<ExplainedOutcome<X>>, DrawError> {
         let mut before = self.locals.value(local).clone();
         let Some(event) = self.arrive(&mut before, stimulus) else {
-            return Ok(vec![self.told_quietly(before)]);
+            return Ok(vec![self.without_event(before)]);
         };
         let branches = every_branch(|random| {
             Run::of(&self.application, self.scheduler, before.clone(), event.clone(), random)
         })?;
-        let told = branches.into_iter().map(|branch| self.tell(branch.weight, branch.value, tally));
-        Ok(told.collect())
+        let explained =
+            branches.into_iter().map(|branch| self.tell(branch.weight, branch.value, tally));
+        Ok(explained.collect())
     }
 
     /// Applies a stimulus to a node; returns the event that its handler gets, if there is one.
@@ -146,7 +147,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Cast<X, A> {
                 let next = local.node.me().next_life()?;
                 let view = self.lives.iter().find(|life| life.me() == next)?.neighborhood.clone();
                 let protocol = self.recover.as_ref()?(&local.node.protocol);
-                *local = Local::unborn(Node::new(view, protocol));
+                *local = Local::unstarted(Node::new(view, protocol));
                 return None;
             }
             Stimulus::Start => {
@@ -164,7 +165,12 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Cast<X, A> {
         })
     }
 
-    fn tell(&mut self, weight: Weight, run: Run<X, A::State>, tally: &mut Tally) -> Told<X> {
+    fn tell(
+        &mut self,
+        weight: Weight,
+        run: Run<X, A::State>,
+        tally: &mut Tally,
+    ) -> ExplainedOutcome<X> {
         tally.handled += run.handled.len() as u64;
         tally.overflow += u64::from(run.overflow);
         tally.undone_changes += u64::from(run.undone_changes);
@@ -172,35 +178,35 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Cast<X, A> {
         let mut sends: Vec<_> = sends.collect();
         sends.sort_unstable();
         let local = self.number(run.local);
-        Told { outcome: Outcome { weight, local, sends }, handled: run.handled }
+        ExplainedOutcome { outcome: Outcome { weight, local, sends }, handled: run.handled }
     }
 
-    fn told_quietly(&mut self, local: Local<X, A::State>) -> Told<X> {
+    fn without_event(&mut self, local: Local<X, A::State>) -> ExplainedOutcome<X> {
         let local = self.number(local);
         let outcome = Outcome { weight: Weight::one(), local, sends: Vec::new() };
-        Told { outcome, handled: Vec::new() }
+        ExplainedOutcome { outcome, handled: Vec::new() }
     }
 
     fn number(&mut self, local: Local<X, A::State>) -> u32 {
         let number = self.locals.number(local);
-        if self.outlines.len() < self.locals.len() {
+        if self.summaries.len() < self.locals.len() {
             let Local { node, alive, started, timers, .. } = self.locals.value(number);
             let numbered = |armed: &Armed<X::Timer>| armed.with(self.timers.number(armed.timer));
             let timers = timers.iter().map(numbered).collect();
             let (me, alive, started) = (node.me(), *alive, *started);
-            self.outlines.push(Outline { me, alive, started, timers });
+            self.summaries.push(LocalSummary { me, alive, started, timers });
         }
         number
     }
 }
 
-impl<X: Protocol<ModelPeer>, A: Application<X>> Machines for Cast<X, A> {
-    fn outline(&self, local: u32) -> &Outline {
-        &self.outlines[local as usize]
+impl<X: Protocol<ModelPeer>, A: Application<X>> Machines for TypedMachines<X, A> {
+    fn summary(&self, local: u32) -> &LocalSummary {
+        &self.summaries[local as usize]
     }
 
-    fn unborn(&mut self, life: usize) -> u32 {
-        self.number(Local::unborn(self.lives[life].clone()))
+    fn unstarted(&mut self, life: usize) -> u32 {
+        self.number(Local::unstarted(self.lives[life].clone()))
     }
 
     fn outcomes(
@@ -210,7 +216,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Machines for Cast<X, A> {
         tally: &mut Tally,
     ) -> Result<Vec<Outcome>, DrawError> {
         let ways = self.ways(local, stimulus, tally)?;
-        Ok(ways.into_iter().map(|told| told.outcome).collect())
+        Ok(ways.into_iter().map(|explained| explained.outcome).collect())
     }
 
     fn outcome(
@@ -301,12 +307,16 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Machines for Cast<X, A> {
         }
     }
 
-    fn words(&mut self, happened: &Happened) -> Result<Plain, WorldError> {
-        Ok(Plain::of(&self.scene(happened)?).knowing(happened))
+    fn words(&mut self, happened: &InternedStep) -> Result<RenderedStep, WorldError> {
+        Ok(RenderedStep::of(&self.scene(happened)?).knowing(happened))
     }
 
-    fn trace(&mut self, course: &Course, title: &Title) -> Result<Vec<u8>, WorldError> {
-        Ok(self.story(course)?.trace(title))
+    fn trace(
+        &mut self,
+        execution: &InternedExecution,
+        title: &Title,
+    ) -> Result<Vec<u8>, WorldError> {
+        Ok(self.story(execution)?.trace(title))
     }
 
     fn replay(&self, entries: &[u8]) -> Result<Replayed, ReplayError> {

@@ -4,15 +4,16 @@ use rumormill_core::Protocol;
 
 use super::WorldError;
 use super::application::Application;
-use super::cast::Cast;
-use super::explain::{Acted, Happened};
+use super::explain::{Acted, InternedStep};
 use super::run::Handled;
 use super::state::Flight;
+use super::typed::TypedMachines;
 use crate::ModelPeer;
 
 /// One step of an [`Execution`](super::Execution).
 #[derive(Clone, Debug)]
-pub enum Scene<X: Protocol<ModelPeer>> {
+#[doc(alias = "Scene")]
+pub enum ExecutionStep<X: Protocol<ModelPeer>> {
     /// A node acted.
     Acted {
         /// The node.
@@ -31,15 +32,15 @@ pub enum Scene<X: Protocol<ModelPeer>> {
         forged: bool,
     },
     /// A node crashed within a step, but this message of the step was still sent.
-    Left(Letter<X::Message>),
+    Left(Envelope<X::Message>),
     /// A node crashed within a step, and this message of the step was never sent.
-    NeverLeft(Letter<X::Message>),
+    NeverLeft(Envelope<X::Message>),
     /// A message was lost, on its own or to a partition.
-    Lost(Letter<X::Message>),
+    Lost(Envelope<X::Message>),
     /// The network was full and dropped a message.
-    CrowdedOut(Letter<X::Message>),
+    CrowdedOut(Envelope<X::Message>),
     /// A message arrived, but its receiver was not running.
-    InVain(Letter<X::Message>),
+    InVain(Envelope<X::Message>),
     /// A node crashed.
     Crashed {
         /// The node.
@@ -53,7 +54,7 @@ pub enum Scene<X: Protocol<ModelPeer>> {
 
 /// A message with its sender and receiver.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Letter<M> {
+pub struct Envelope<M> {
     /// The sender, unless senders are anonymous.
     pub from: Option<ModelPeer>,
     /// The receiver.
@@ -62,30 +63,33 @@ pub struct Letter<M> {
     pub message: M,
 }
 
-impl<X: Protocol<ModelPeer>, A: Application<X>> Cast<X, A> {
+impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
     /// Resolves the interned values of a step.
-    pub(super) fn scene(&mut self, happened: &Happened) -> Result<Scene<X>, WorldError> {
+    pub(super) fn scene(
+        &mut self,
+        happened: &InternedStep,
+    ) -> Result<ExecutionStep<X>, WorldError> {
         Ok(match happened {
-            Happened::Acted(acted) => {
+            InternedStep::Acted(acted) => {
                 let &Acted { node, from, copied, torn, forged, .. } = acted;
                 let handled = self.handled(acted)?;
-                Scene::Acted { node, from, handled, copied, torn, forged }
+                ExecutionStep::Acted { node, from, handled, copied, torn, forged }
             }
-            Happened::Left(flight) => Scene::Left(self.letter(*flight)),
-            Happened::NeverLeft(flight) => Scene::NeverLeft(self.letter(*flight)),
-            Happened::Lost(flight) | Happened::CutOff(flight, _) => {
-                Scene::Lost(self.letter(*flight))
+            InternedStep::Left(flight) => ExecutionStep::Left(self.letter(*flight)),
+            InternedStep::NeverLeft(flight) => ExecutionStep::NeverLeft(self.letter(*flight)),
+            InternedStep::Lost(flight) | InternedStep::CutOff(flight, _) => {
+                ExecutionStep::Lost(self.letter(*flight))
             }
-            Happened::CrowdedOut(flight) => Scene::CrowdedOut(self.letter(*flight)),
-            Happened::InVain(flight) => Scene::InVain(self.letter(*flight)),
-            Happened::Crashed { node } => Scene::Crashed { node: *node },
-            Happened::NextRound => Scene::NextRound,
-            Happened::Tick => Scene::Tick,
+            InternedStep::CrowdedOut(flight) => ExecutionStep::CrowdedOut(self.letter(*flight)),
+            InternedStep::InVain(flight) => ExecutionStep::InVain(self.letter(*flight)),
+            InternedStep::Crashed { node } => ExecutionStep::Crashed { node: *node },
+            InternedStep::NextRound => ExecutionStep::NextRound,
+            InternedStep::Tick => ExecutionStep::Tick,
         })
     }
 
-    fn letter(&self, flight: Flight) -> Letter<X::Message> {
+    fn letter(&self, flight: Flight) -> Envelope<X::Message> {
         let message = self.messages.value(flight.message).clone();
-        Letter { from: flight.sender(), to: flight.to, message }
+        Envelope { from: flight.sender(), to: flight.to, message }
     }
 }

@@ -5,25 +5,26 @@ use std::borrow::Cow;
 use rumormill_core::trace::{Record, Title};
 use rumormill_core::{Node, Protocol};
 
-use super::cast::Cast;
-use super::course::{Course, Untold};
-use super::plain::{Plain, lines};
-use super::{Application, Handled, Scene, World, WorldError};
+use super::reconstruct::{ExecutionError, InternedExecution};
+use super::render::{RenderedStep, lines};
+use super::typed::TypedMachines;
+use super::{Application, ExecutionStep, Handled, World, WorldError};
 use crate::ModelPeer;
 
 /// A counterexample or witness: an execution of a world, step by step.
-pub struct Story<X: Protocol<ModelPeer>> {
+#[doc(alias("Story", "counterexample", "witness", "lasso"))]
+pub struct Execution<X: Protocol<ModelPeer>> {
     /// The nodes before their start: first lives, then the later lives that started.
     pub beginning: Vec<Node<ModelPeer, X>>,
     /// The steps, in order.
-    pub scenes: Vec<Scene<X>>,
+    pub scenes: Vec<ExecutionStep<X>>,
     /// The same nodes after their last step.
     pub end: Vec<Node<ModelPeer, X>>,
     /// For a lasso, the index of the step that follows the last one.
     pub back_to: Option<usize>,
 }
 
-impl<X: Protocol<ModelPeer>> Story<X> {
+impl<X: Protocol<ModelPeer>> Execution<X> {
     /// The execution through these encoded states, beginning with an initial state. For a lasso,
     /// the state with the index `back_to` follows the last one.
     ///
@@ -33,9 +34,9 @@ impl<X: Protocol<ModelPeer>> Story<X> {
         world: &World<X, A>,
         states: &[&[u8]],
         back_to: Option<usize>,
-    ) -> Result<Self, Untold> {
-        let course = world.engine.course(states, back_to)?;
-        Ok(world.with_cast(|cast| cast.story(&course))?)
+    ) -> Result<Self, ExecutionError> {
+        let execution = world.engine.execution(states, back_to)?;
+        Ok(world.with_typed(|typed| typed.story(&execution))?)
     }
 
     /// An execution through these equivalence classes, each given by its representative.
@@ -43,9 +44,9 @@ impl<X: Protocol<ModelPeer>> Story<X> {
         world: &World<X, A>,
         classes: &[&[u8]],
         back_to: Option<usize>,
-    ) -> Result<Self, Untold> {
-        let course = world.engine.course_through(classes, back_to)?;
-        Ok(world.with_cast(|cast| cast.story(&course))?)
+    ) -> Result<Self, ExecutionError> {
+        let execution = world.engine.execution_through(classes, back_to)?;
+        Ok(world.with_typed(|typed| typed.story(&execution))?)
     }
 
     /// The number of nodes, not counting restarts.
@@ -57,7 +58,7 @@ impl<X: Protocol<ModelPeer>> Story<X> {
     /// A numbered line for each step.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
-        lines(&self.scenes.iter().map(Plain::of).collect::<Vec<_>>(), self.back_to)
+        lines(&self.scenes.iter().map(RenderedStep::of).collect::<Vec<_>>(), self.back_to)
     }
 
     /// The replayable trace of all nodes, from before their start to the end of the execution.
@@ -70,7 +71,7 @@ impl<X: Protocol<ModelPeer>> Story<X> {
         }
         for scene in &self.scenes {
             // A node that crashed within a step has no state after it.
-            let Scene::Acted { node, handled, torn: false, .. } = scene else { continue };
+            let ExecutionStep::Acted { node, handled, torn: false, .. } = scene else { continue };
             let number = self.beginning.iter().position(|other| other.me() == *node);
             let Some(node) = number.map(|number| number as u32) else { continue };
             for Handled { event, draws, effects } in handled {
@@ -86,24 +87,27 @@ impl<X: Protocol<ModelPeer>> Story<X> {
     }
 }
 
-impl<X: Protocol<ModelPeer>, A: Application<X>> Cast<X, A> {
+impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
     /// Resolves the interned values of an execution.
-    pub(super) fn story(&mut self, course: &Course) -> Result<Story<X>, WorldError> {
-        let mut scenes = Vec::with_capacity(course.happened.len());
-        for happened in &course.happened {
+    pub(super) fn story(
+        &mut self,
+        execution: &InternedExecution,
+    ) -> Result<Execution<X>, WorldError> {
+        let mut scenes = Vec::with_capacity(execution.happened.len());
+        for happened in &execution.happened {
             scenes.push(self.scene(happened)?);
         }
         let (mut beginning, mut end) = (Vec::new(), Vec::new());
-        for &(born, last) in &course.lives {
+        for &(born, last) in &execution.lives {
             beginning.push(self.locals.value(born).node.clone());
             end.push(self.locals.value(last).node.clone());
         }
-        Ok(Story { beginning, scenes, end, back_to: course.back_to })
+        Ok(Execution { beginning, scenes, end, back_to: execution.back_to })
     }
 }
 
 /// Describes a step in one line.
 #[must_use]
-pub fn tell<X: Protocol<ModelPeer>>(scene: &Scene<X>) -> String {
-    Plain::of(scene).tell()
+pub fn tell<X: Protocol<ModelPeer>>(scene: &ExecutionStep<X>) -> String {
+    RenderedStep::of(scene).tell()
 }

@@ -3,13 +3,13 @@
 use rumormill_core::trace::Title;
 
 use super::engine::Engine;
-use super::explain::Happened;
-use super::plain::{Plain, lines};
+use super::explain::InternedStep;
+use super::render::{RenderedStep, lines};
 use super::{Successors, WorldError};
 
 /// Why an execution cannot be reconstructed from a list of states.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-pub enum Untold {
+pub enum ExecutionError {
     /// The world is invalid.
     #[error(transparent)]
     World(#[from] WorldError),
@@ -24,31 +24,31 @@ pub enum Untold {
 }
 
 /// An execution of interned values.
-pub(super) struct Course {
+pub(super) struct InternedExecution {
     /// The state of each node before its start and after its last step: first lives, then later
     /// ones.
     pub(super) lives: Vec<(u32, u32)>,
-    pub(super) happened: Vec<Happened>,
+    pub(super) happened: Vec<InternedStep>,
     /// For a lasso, the index of the step that follows the last one.
     pub(super) back_to: Option<usize>,
 }
 
 /// A counterexample or witness as text, with its trace.
-pub struct Told {
-    scenes: Vec<Plain>,
+pub struct RenderedExecution {
+    scenes: Vec<RenderedStep>,
     back_to: Option<usize>,
     /// The replayable trace.
     pub trace: Vec<u8>,
 }
 
-impl Told {
+impl RenderedExecution {
     /// A numbered line for each step.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
         lines(&self.scenes, self.back_to)
     }
 
-    pub(crate) fn scenes(&self) -> &[Plain] {
+    pub(crate) fn scenes(&self) -> &[RenderedStep] {
         &self.scenes
     }
 }
@@ -60,68 +60,75 @@ impl Engine {
         classes: &[&[u8]],
         back_to: Option<usize>,
         title: &Title,
-    ) -> Result<Told, Untold> {
-        Ok(self.told(&self.course_through(classes, back_to)?, title)?)
+    ) -> Result<RenderedExecution, ExecutionError> {
+        Ok(self.told(&self.execution_through(classes, back_to)?, title)?)
     }
 
     /// Renders an execution, with its trace.
-    pub(super) fn told(&self, course: &Course, title: &Title) -> Result<Told, WorldError> {
-        let (scenes, trace) = (self.words(&course.happened)?, self.trace(course, title)?);
-        Ok(Told { scenes, back_to: course.back_to, trace })
+    pub(super) fn told(
+        &self,
+        execution: &InternedExecution,
+        title: &Title,
+    ) -> Result<RenderedExecution, WorldError> {
+        let (scenes, trace) = (self.words(&execution.happened)?, self.trace(execution, title)?);
+        Ok(RenderedExecution { scenes, back_to: execution.back_to, trace })
     }
 
     /// The rendered steps of a run through these classes.
-    pub(crate) fn scenes_through(&self, classes: &[&[u8]]) -> Result<Vec<Plain>, Untold> {
-        Ok(self.words(&self.course_through(classes, None)?.happened)?)
+    pub(crate) fn scenes_through(
+        &self,
+        classes: &[&[u8]],
+    ) -> Result<Vec<RenderedStep>, ExecutionError> {
+        Ok(self.words(&self.execution_through(classes, None)?.happened)?)
     }
 
     /// Describes the transition between two states in one line.
     pub(crate) fn tell_step(&self, before: &[u8], after: &[u8]) -> Option<String> {
         let scenes = self.words(&self.explain(before, after).ok()??).ok()?;
-        Some(scenes.iter().map(Plain::tell).collect::<Vec<_>>().join("; "))
+        Some(scenes.iter().map(RenderedStep::tell).collect::<Vec<_>>().join("; "))
     }
 
     /// A run through these classes.
-    pub(super) fn course_through(
+    pub(super) fn execution_through(
         &self,
         classes: &[&[u8]],
         back_to: Option<usize>,
-    ) -> Result<Course, Untold> {
+    ) -> Result<InternedExecution, ExecutionError> {
         let (states, back_to) = self.follow(classes, back_to)?;
         let states: Vec<_> = states.iter().map(|state| &state[..]).collect();
-        self.course(&states, back_to)
+        self.execution(&states, back_to)
     }
 
     /// The execution through these states, beginning with an initial one. For a lasso, the state at
     /// `back_to` follows the last.
-    pub(super) fn course(
+    pub(super) fn execution(
         &self,
         states: &[&[u8]],
         back_to: Option<usize>,
-    ) -> Result<Course, Untold> {
+    ) -> Result<InternedExecution, ExecutionError> {
         let returns_to = back_to.and_then(|place| states.get(place));
         let states = [states, returns_to.map_or(&[], std::slice::from_ref)].concat();
-        let first = states.first().ok_or(Untold::Empty)?;
-        let mut happened = self.explain_first(first)?.ok_or(Untold::NoStep(0))?;
+        let first = states.first().ok_or(ExecutionError::Empty)?;
+        let mut happened = self.explain_first(first)?.ok_or(ExecutionError::NoStep(0))?;
         let mut goes_on_at = (back_to == Some(0)).then_some(happened.len());
         for (place, pair) in states.windows(2).enumerate() {
-            happened.extend(self.explain(pair[0], pair[1])?.ok_or(Untold::NoStep(place))?);
+            happened.extend(self.explain(pair[0], pair[1])?.ok_or(ExecutionError::NoStep(place))?);
             if back_to == Some(place + 1) {
                 goes_on_at = Some(happened.len());
             }
         }
-        Ok(Course { lives: self.lives(&happened), happened, back_to: goes_on_at })
+        Ok(InternedExecution { lives: self.lives(&happened), happened, back_to: goes_on_at })
     }
 
     /// The state of each node in these steps, before its start and after its last complete step.
-    pub(super) fn lives(&self, happened: &[Happened]) -> Vec<(u32, u32)> {
+    pub(super) fn lives(&self, happened: &[InternedStep]) -> Vec<(u32, u32)> {
         let steps = &mut *self.steps();
-        let group = (0..self.rules.group.len()).map(|life| steps.machines.unborn(life));
+        let group = (0..self.rules.group.len()).map(|life| steps.machines.unstarted(life));
         let mut lives: Vec<_> = group.map(|born| (born, born)).collect();
         for happened in happened {
-            let Happened::Acted(acted) = happened else { continue };
+            let InternedStep::Acted(acted) = happened else { continue };
             let last = if acted.torn { acted.local } else { acted.outcome.local };
-            match lives.iter_mut().find(|(born, _)| steps.outline(*born).me == acted.node) {
+            match lives.iter_mut().find(|(born, _)| steps.summary(*born).me == acted.node) {
                 Some(life) => life.1 = last,
                 None => lives.push((acted.local, last)),
             }
@@ -138,12 +145,12 @@ impl Engine {
         &self,
         classes: &[&[u8]],
         back_to: Option<usize>,
-    ) -> Result<(Vec<Vec<u8>>, Option<usize>), Untold> {
+    ) -> Result<(Vec<Vec<u8>>, Option<usize>), ExecutionError> {
         let (mut states, mut came_back): (Vec<Vec<u8>>, Vec<usize>) = (Vec::new(), Vec::new());
         let mut ways = self.first_states()?;
         let mut next = Some(0);
         while let Some(place) = next {
-            let members = self.members(&ways, classes.get(place).ok_or(Untold::Empty)?)?;
+            let members = self.members(&ways, classes.get(place).ok_or(ExecutionError::Empty)?)?;
             if back_to == Some(place) {
                 let known = |&&before: &&usize| members.contains(&&states[before][..]);
                 if let Some(&before) = came_back.iter().find(known) {
@@ -151,7 +158,7 @@ impl Engine {
                 }
                 came_back.push(states.len());
             }
-            let no_step = Untold::NoStep(states.len().saturating_sub(1));
+            let no_step = ExecutionError::NoStep(states.len().saturating_sub(1));
             let state = members.first().ok_or(no_step)?.to_vec();
             self.expand(&state, &mut ways)?;
             states.push(state);

@@ -9,7 +9,7 @@ use crate::simulate::{Moment, Observer};
 
 /// Counts the ends of walks.
 #[derive(Default)]
-pub(super) struct Census {
+pub(super) struct EndCounter {
     /// The number of ends at each node in this period.
     ends: BTreeMap<u32, u64>,
     /// Pairs of walks that ended in the same period, and those of them that ended at the same node.
@@ -23,7 +23,7 @@ pub(super) struct Census {
     neighbor: u64,
 }
 
-impl Census {
+impl EndCounter {
     /// Ends a period.
     pub(super) fn close_period(&mut self) {
         let pairs = |count: u64| count * count.saturating_sub(1);
@@ -54,7 +54,7 @@ impl Census {
     }
 }
 
-impl Observer<Overlay<u32>> for Census {
+impl Observer<Overlay<u32>> for EndCounter {
     fn on_notice(&mut self, at: &Moment<'_, Overlay<u32>>, node: u32, notice: &Notice<u32>) {
         match notice {
             Notice::Walk(random_walk::Notice::Ended { at: end, .. }) => {
@@ -79,13 +79,13 @@ mod tests {
     /// nodes coincide as often as uniform ends on average.
     #[test]
     fn equal_ends_are_counted_within_a_period() {
-        let mut census = Census::default();
+        let mut counter = EndCounter::default();
         for ends in [[(0, 3), (1, 1)], [(0, 1), (1, 3)]] {
-            census.ends = ends.into();
-            census.close_period();
+            counter.ends = ends.into();
+            counter.close_period();
         }
-        assert_eq!((census.pairs, census.coincide), (24, 12));
-        assert_eq!(census.excess(2), 0.0);
-        assert_eq!(census.excess(4), 1.0);
+        assert_eq!((counter.pairs, counter.coincide), (24, 12));
+        assert_eq!(counter.excess(2), 0.0);
+        assert_eq!(counter.excess(4), 1.0);
     }
 }

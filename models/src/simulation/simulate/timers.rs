@@ -9,9 +9,9 @@ struct Armed<T> {
 
 /// At most one deadline for each timer, in ascending order of the timers.
 #[derive(Debug)]
-pub(crate) struct Alarms<T>(Vec<Armed<T>>);
+pub(crate) struct Timers<T>(Vec<Armed<T>>);
 
-impl<T: Copy + Ord> Alarms<T> {
+impl<T: Copy + Ord> Timers<T> {
     pub(crate) fn new() -> Self {
         Self(Vec::new())
     }

@@ -5,12 +5,12 @@ const NONE: u32 = u32::MAX;
 
 /// A directed graph in compressed sparse row form. Vertices are numbered from 0.
 #[derive(Clone, Default)]
-pub(crate) struct Arrows {
+pub(crate) struct AdjacencyList {
     ends: Vec<u32>,
     targets: Vec<u32>,
 }
 
-impl Arrows {
+impl AdjacencyList {
     /// Appends a vertex with these successors.
     pub(crate) fn push(&mut self, targets: impl IntoIterator<Item = u32>) {
         self.targets.extend(targets);
@@ -56,7 +56,7 @@ impl Arrows {
 }
 
 struct Search<'a> {
-    arrows: &'a Arrows,
+    arrows: &'a AdjacencyList,
     /// The discovery index of each vertex; [`NONE`] if it is unvisited.
     order: Vec<u32>,
     /// The low link of each vertex; [`NONE`] once its component is complete.
@@ -64,7 +64,7 @@ struct Search<'a> {
     /// The finished vertices that are not in a complete component yet, in post-order.
     left: Vec<u32>,
     met: u32,
-    found: Arrows,
+    found: AdjacencyList,
 }
 
 /// A frame of the depth-first search.

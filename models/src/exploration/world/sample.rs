@@ -5,7 +5,7 @@ use std::ops::AddAssign;
 
 use rumormill_core::Randomness;
 
-use super::actions::{Action, Kind, Parcel};
+use super::actions::{Action, Kind, MessageHandle};
 use super::lockstep::Due;
 use super::state::Flight;
 use super::steps::Steps;
@@ -14,16 +14,16 @@ use crate::ModelPeer;
 
 /// The actual cost of one run, where a [`Cost`](super::Cost) is an expected value.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
-pub struct Paid {
-    /// Rounds, as in [`Price::rounds`](super::Price::rounds).
+pub struct RunCost {
+    /// Rounds, as in [`Cost::rounds`](super::Cost::rounds).
     pub rounds: u64,
-    /// Messages, as in [`Price::messages`](super::Price::messages).
+    /// Messages, as in [`Cost::messages`](super::Cost::messages).
     pub messages: u64,
-    /// Steps, as in [`Price::steps`](super::Price::steps).
+    /// Steps, as in [`Cost::steps`](super::Cost::steps).
     pub steps: u64,
 }
 
-impl AddAssign for Paid {
+impl AddAssign for RunCost {
     fn add_assign(&mut self, other: Self) {
         self.rounds += other.rounds;
         self.messages += other.messages;
@@ -38,13 +38,13 @@ impl Rules {
         steps: &mut Steps,
         random: &mut dyn Randomness,
     ) -> Result<Vec<u8>, WorldError> {
-        let state = self.unborn(steps);
-        let mut play = Play { rules: self, steps, random, state, paid: Paid::default() };
-        for (node, stimulus) in self.agenda() {
-            play.step(node, stimulus, false)?;
+        let state = self.unstarted(steps);
+        let mut sampler = Sampler { rules: self, steps, random, state, paid: RunCost::default() };
+        for (node, stimulus) in self.initial_events() {
+            sampler.step(node, stimulus, false)?;
         }
-        play.state = self.at_beginning(play.steps, &play.state)?;
-        Ok(play.state.encoded())
+        sampler.state = self.at_beginning(sampler.steps, &sampler.state)?;
+        Ok(sampler.state.encoded())
     }
 
     /// See [`World::take`](super::World::take).
@@ -54,23 +54,23 @@ impl Rules {
         state: State,
         action: Action,
         random: &mut dyn Randomness,
-    ) -> Result<(State, Paid), WorldError> {
-        let mut play = Play { rules: self, steps, random, state, paid: Paid::default() };
-        play.take(action)?;
-        Ok((play.state, play.paid))
+    ) -> Result<(State, RunCost), WorldError> {
+        let mut sampler = Sampler { rules: self, steps, random, state, paid: RunCost::default() };
+        sampler.take(action)?;
+        Ok((sampler.state, sampler.paid))
     }
 }
 
 /// An action in progress.
-struct Play<'a> {
+struct Sampler<'a> {
     rules: &'a Rules,
     steps: &'a mut Steps,
     random: &'a mut dyn Randomness,
     state: State,
-    paid: Paid,
+    paid: RunCost,
 }
 
-impl Play<'_> {
+impl Sampler<'_> {
     fn take(&mut self, Action { kind, torn }: Action) -> Result<(), WorldError> {
         let left = &mut self.state.left;
         match kind {
@@ -89,29 +89,29 @@ impl Play<'_> {
                 self.attempt(forged.to.place(), forged.stimulus(), torn)
             }
             Kind::Timer { node, place, .. } => self.attempt(node, Stimulus::Timer(place), torn),
-            Kind::Deliver(Parcel(flight)) => {
+            Kind::Deliver(MessageHandle(flight)) => {
                 self.state.remove(flight);
                 self.state.let_through(flight);
                 self.deliver(flight, torn)
             }
-            Kind::DeliverCopy(Parcel(flight)) => {
+            Kind::DeliverCopy(MessageHandle(flight)) => {
                 left.duplications = left.duplications.saturating_sub(1);
                 self.state.let_through(flight);
                 self.receive(flight, torn)
             }
-            Kind::Lose(Parcel(flight)) if torn => {
+            Kind::Lose(MessageHandle(flight)) if torn => {
                 self.state.split(Partition::draw(flight, self.rules.size(), self.random), flight);
                 Ok(())
             }
-            Kind::Lose(Parcel(flight)) => {
+            Kind::Lose(MessageHandle(flight)) => {
                 self.state.lose(flight);
                 Ok(())
             }
-            Kind::CrowdOut(Parcel(flight)) => {
+            Kind::CrowdOut(MessageHandle(flight)) => {
                 self.state.remove(flight);
                 Ok(())
             }
-            Kind::Leave(Parcel(flight)) => {
+            Kind::Leave(MessageHandle(flight)) => {
                 self.state.leave(flight);
                 self.paid.messages += 1;
                 Ok(())
@@ -172,7 +172,7 @@ impl Play<'_> {
         let outcome = self.steps.run_once(self.rules, local, stimulus, self.random);
         let (after, sent) = self.rules.after(self.steps, &self.state, node, &outcome, torn)?;
         self.state = after;
-        self.paid += Paid { rounds: 0, messages: sent as u64, steps: 1 };
+        self.paid += RunCost { rounds: 0, messages: sent as u64, steps: 1 };
         Ok(())
     }
 
@@ -204,8 +204,8 @@ impl Play<'_> {
 
     /// Fires the timers of a node that are due, one after the other.
     fn fire(&mut self, node: u8) -> Result<(), WorldError> {
-        let local = |play: &Self| play.state.locals[usize::from(node)];
-        while let Some(place) = self.steps.outline(local(self)).first_due() {
+        let local = |sampler: &Self| sampler.state.locals[usize::from(node)];
+        while let Some(place) = self.steps.summary(local(self)).first_due() {
             self.step(node, Stimulus::Timer(place), false)?;
         }
         Ok(())
