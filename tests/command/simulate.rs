@@ -172,7 +172,7 @@ fn shards_merge_to_the_whole_to_the_last_bit() {
     }
 
     assert!(merge(&files[1..]).error().contains("missing, the first of them 4/4"));
-    assert!(merge(&with(&files, &files[..1])).error().contains("4/4 is there twice"));
+    assert!(merge(&with(&files, &files[..1])).error().contains("4/4 is given twice"));
     let other = folder.join("other");
     let seed = ["--seed", "2", "--shard", "4/4", "--out", text(&other)];
     holds(&finish(&with(&SMALL, &seed)));
@@ -405,7 +405,7 @@ fn an_error_is_one_line_that_says_what_to_do() {
         (&["simulate", "push", "--list", "--nodes", "7"], "cannot be used with"),
         (&["simulate"], "<EXPERIMENT"),
         (&["simulate", "waltz"], "`rumormill simulate --list`"),
-        (&["simulate", "push", "--nodes", "many"], "no list of at most"),
+        (&["simulate", "push", "--nodes", "many"], "not a list of at most"),
         (&["simulate", "push", "--nodes", "1"], "from 2 to 1000000"),
         (
             &["simulate", "push", "--nodes", "-5"],

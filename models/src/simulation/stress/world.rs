@@ -19,7 +19,7 @@ use super::process::{Pid, Process, State};
 use super::scenario::Action;
 use super::violation::{Verdict, ensure};
 use super::{Invariant, Scenario};
-use crate::simulate::{Agenda, Shelf, Source, seeded, source};
+use crate::simulate::{EventQueue, Slab, Source, seeded, source};
 
 /// The probe intervals without a fault after which all lists are right.
 const SETTLING: u32 = 40;
@@ -38,8 +38,8 @@ pub(super) struct World<'a> {
     pub(super) now: Duration,
     pub(super) source: Source,
     pub(super) network: Network,
-    events: Agenda<Due>,
-    datagrams: Shelf<Datagram>,
+    events: EventQueue<Due>,
+    datagrams: Slab<Datagram>,
     pub(super) noise: Bytes,
 
     pub(super) nodes: Vec<Node>,
@@ -94,8 +94,8 @@ impl<'a> World<'a> {
             now: Duration::ZERO,
             source: source(&mut seeds),
             network: Network::new(source(&mut seeds), scenario.latency),
-            events: Agenda::new(),
-            datagrams: Shelf::new(),
+            events: EventQueue::new(),
+            datagrams: Slab::new(),
             noise: NOISE.clone(),
             nodes: vec![Node { lives: Vec::new(), keys }; scenario.nodes],
             processes: Vec::new(),
