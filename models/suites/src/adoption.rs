@@ -1,4 +1,5 @@
-//! Worlds of adoption alone.
+//! Suites for adoption: a joining node takes a slot in a full view, and gets the displaced
+//! neighbour.
 
 use rumormill_core::protocols::adoption::{Adoption, Message, Notice, Request, Settings};
 use rumormill_core::{Effect, Protocol, Ticks};
@@ -12,7 +13,7 @@ use super::case::Case;
 use super::views::{knowing, recast};
 use crate::bugs;
 
-/// The same machine, which can have bugs.
+/// The copy of the protocol with seeded bugs.
 type Seeded = bugs::adoption::Adoption<ModelPeer>;
 
 type Machine = Adoption<ModelPeer>;
@@ -21,14 +22,15 @@ type Claim<X> = Property<X, AnswerLog>;
 const KNOWN_AS_BEFORE: &str = "every node but the newcomer is in as many views as before";
 const FOUND: &str = "the newcomer is adopted, and is given a neighbour";
 const ANSWERED: &str = "the newcomer learns whether it was adopted";
-const BOUNDED: &str = "views keep their size, and few requests are open at a time";
+const BOUNDED: &str = "views keep their size, and pending requests are bounded";
 
 pub(super) fn suites() -> Vec<Suite> {
     vec![reliable_suite(), lossy_suite(), adversary_suite()]
 }
 
 fn reliable_suite() -> Suite {
-    let about = "a newcomer asks one of three nodes with full views, in any order; nothing is lost";
+    let about = "a joining node asks one of three nodes with full views to adopt it, in any order; \
+                 nothing is lost";
     Suite::new("adoption-4", about, reliable::<Machine>).with_bugs(
         reliable::<Seeded>,
         &[("hands_somebody_over", KNOWN_AS_BEFORE), ("does_not_let_go", FOUND)],
@@ -36,8 +38,8 @@ fn reliable_suite() -> Suite {
 }
 
 fn lossy_suite() -> Suite {
-    let about = "a newcomer asks one of three nodes with full views, in rounds; a message is lost, \
-                 and one node crashes";
+    let about = "a joining node asks one of three nodes with full views to adopt it, in rounds; a \
+                 message is lost, and one node crashes";
     Suite::new("adoption-lossy-4", about, lossy::<Machine>)
         .with_bugs(lossy::<Seeded>, &[("asks_for_ever", ANSWERED)])
 }
@@ -49,12 +51,12 @@ fn adversary_suite() -> Suite {
         .with_bugs(adversary::<Seeded>, &[("believes_anybody", BOUNDED)])
 }
 
-/// The answers that a machine received.
+/// The replies that a node received.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Answers {
     /// The first peer that was handed over.
     found: Option<ModelPeer>,
-    /// The number of answers, up to 2.
+    /// The number of replies, capped at 2.
     answers: u8,
 }
 
@@ -149,8 +151,7 @@ fn adversary<X: Protocol<ModelPeer>>() -> Case<X, AnswerLog> {
     Case { setting, properties: vec![bounded()] }
 }
 
-/// The number of pointers to the peer: in views, in answers on their way, and in answers that
-/// arrived.
+/// Counts the pointers to `peer`: in views, in replies in flight, and in replies that arrived.
 fn pointers<X: Protocol<ModelPeer>>(at: &Snapshot<'_, X, AnswerLog>, peer: ModelPeer) -> usize {
     let in_views = at.locals().filter(|local| local.node.neighborhood.contains(&peer));
     let received = at.locals().filter(|local| local.application.found == Some(peer));

@@ -1,9 +1,9 @@
-//! The algorithms of "The Art of Programming Gossip-based Systems", typed in line by line, and the
-//! faults that the checker finds in them. Also the formulas of the second text, compared with exact
-//! figures.
+//! The algorithms of "The Art of Programming Gossip-based Systems", transcribed line by line, and
+//! the bugs that the model checker finds in them. Also compares the formulas of the article "Gossip
+//! based dissemination" with exact values.
 //!
-//! These machines are not meant for use. [`catalogue`] has the claims that a reader may make about
-//! the listings, each with the smallest world that proves or refutes it.
+//! These protocols are not meant for use. [`catalogue`] has the properties that a reader may expect
+//! of the listings, each with the smallest model that proves or refutes it.
 
 pub mod cyclon;
 pub mod dissemination;

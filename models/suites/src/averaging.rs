@@ -1,4 +1,4 @@
-//! Worlds of averaging alone.
+//! Suites for push-pull averaging.
 
 mod ledger;
 
@@ -17,7 +17,7 @@ use super::case::Case;
 use super::views::{knowing, recast};
 use crate::bugs;
 
-/// The same machine, which can have bugs.
+/// The copy of the protocol with seeded bugs.
 type Seeded = bugs::averaging::Averaging<ModelPeer>;
 
 type Claim<X> = Property<X, ResultLog>;
@@ -30,7 +30,7 @@ const RESULT: &str = "every node reports a result";
 const SEASONED: &str = "a node that joined an epoch late reports no result for it";
 const TOGETHER: &str = "all nodes reach the same epoch";
 const GOES_ON: &str = "a node without an answer abandons the exchange";
-const BOUNDED: &str = "the state is bounded, and every value in it is possible";
+const BOUNDED: &str = "the state is bounded, and every value in it is valid";
 
 pub(super) fn suites() -> Vec<Suite> {
     vec![
@@ -58,7 +58,8 @@ fn rounds_suite() -> Suite {
 }
 
 fn prompt_suite() -> Suite {
-    let about = "averaging between two nodes, at any pace, over several epochs; nothing is lost";
+    let about = "averaging between two nodes with unsynchronised clocks, over several epochs; \
+                 nothing is lost";
     Suite::new("averaging-prompt-2", about, prompt::<Machine>).with_bugs(
         prompt::<Seeded>,
         &[("begins_with_what_it_holds", KEPT), ("stays_behind", TOGETHER)],
@@ -89,13 +90,13 @@ fn costly_suite() -> Suite {
 }
 
 fn join_suite() -> Suite {
-    let about = "averaging of one node; another joins at any time, at any pace";
+    let about = "averaging on one node; another joins at any time, and clocks are unsynchronised";
     Suite::new("averaging-join-2", about, join::<Machine>)
         .with_bugs(join::<Seeded>, &[("joins_at_any_time", SEASONED)])
 }
 
 fn failed_suite() -> Suite {
-    let about = "averaging of two nodes that both know a failed third";
+    let about = "averaging on two nodes whose only neighbour has failed";
     Suite::new("averaging-failed-2", about, failed::<Machine>)
         .among_strangers()
         .with_bugs(failed::<Seeded>, &[("waits_for_its_answer", GOES_ON)])
@@ -112,19 +113,19 @@ fn adversary_suite() -> Suite {
 /// An application that records results.
 pub(super) struct ResultLog;
 
-/// The results of one machine.
+/// The results of one node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Results {
-    /// The number of periods that have begun, up to those that a result takes.
+    /// The number of periods that have begun, capped at those that a result takes.
     periods: u8,
-    /// The number of results, up to one.
+    /// The number of results, capped at 1.
     results: u8,
     /// Whether a result came before that many periods.
     too_soon: bool,
 }
 
-/// The least number of periods of a node before it has a result: those between the last round in
-/// which an epoch may be joined and the round of its result.
+/// The minimum number of periods before a node reports a result: from the last round in which it
+/// may join an epoch to the round of the result.
 const SEASON: u8 = 2;
 
 impl<X: Protocol<ModelPeer>> Application<X> for ResultLog {
@@ -153,7 +154,7 @@ impl<X: Protocol<ModelPeer>> Application<X> for ResultLog {
     }
 }
 
-/// One count of eight units with one of two tickets, and two periods to a result.
+/// One size count, with a mass of 8 and two possible tickets. A result takes two periods.
 fn counting() -> Settings {
     Settings {
         period: Ticks(1),
@@ -172,12 +173,12 @@ fn counting() -> Settings {
     }
 }
 
-/// No count.
+/// Averaging alone, without size counts.
 fn averaging() -> Settings {
     Settings { counts: 0, ..counting() }
 }
 
-/// The values of the machines, in their order.
+/// The initial value of each node.
 const VALUES: [i64; 3] = [0, 5, 8];
 
 fn setting<X: Protocol<ModelPeer>>(
@@ -195,8 +196,8 @@ fn setting<X: Protocol<ModelPeer>>(
 const PAIR: [&[u8]; 2] = [&[1], &[0]];
 const TRIANGLE: [&[u8]; 3] = [&[1, 2], &[0, 2], &[0, 1]];
 
-/// Epochs are so short that one node may be several epochs ahead of another, so many are
-/// distinguished.
+/// Epochs are so short that one node may be several ahead of another, so epoch numbers must wrap
+/// late.
 fn rounds<X: Protocol<ModelPeer>>() -> Case<X, ResultLog> {
     let epochs = NonZeroU32::MIN.saturating_add(15);
     let settings = Settings { rounds: 1, epochs, ..counting() };

@@ -1,9 +1,10 @@
-//! Copies of the core's protocols with seeded bugs: they show that each property can fail.
+//! Mutation testing: copies of the core's protocols with seeded bugs show that each property can
+//! fail.
 //!
-//! A seeded bug is one replacement in a file of the core. The build script applies it to a copy of
-//! the file, so the copy never differs from the protocol in more than its bug, and the core
-//! contains no code for tests. A protocol with private submodules is copied with its whole folder, and
-//! any file in it can have bugs. The text to replace must occur exactly once, in one function;
+//! A seeded bug is one text replacement in a file of the core. The build script applies it to a
+//! copy of the file, so the copy differs from the protocol only in its bug, and the core contains
+//! no test code. A protocol with private submodules is copied with its whole directory, and any
+//! file in it can have bugs. The text to replace must occur exactly once, in one function;
 //! otherwise the build fails and names the entry of [`list`] to correct.
 //!
 //! Each file is copied once for all its bugs, since a copy for each bug would take minutes to
@@ -29,8 +30,7 @@ thread_local! {
     static WANTED: Cell<Option<usize>> = const { Cell::new(None) };
 }
 
-/// The place in the list of the bug that is selected on this thread; beyond the list if there is
-/// none.
+/// The index of the bug that is selected on this thread, or `usize::MAX` if there is none.
 fn wanted() -> usize {
     WANTED.get().unwrap_or(usize::MAX)
 }

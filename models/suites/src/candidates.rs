@@ -1,4 +1,4 @@
-//! The machines that spread rumors: those of the core, and their copies with seeded bugs.
+//! A common interface of the protocols that spread rumors, and of their copies with seeded bugs.
 
 use bytes::Bytes;
 use rumormill_core::protocols::fixed_size::FixedSize;
@@ -9,28 +9,28 @@ use rumormill_models::ModelPeer;
 
 use crate::bugs;
 
-/// The part of a machine that spreads rumors that the suites use.
+/// What the suites need of a protocol that spreads rumors.
 pub(super) trait Spreads: Protocol<ModelPeer, Notice = Notice<ModelPeer>> {
     /// The request that starts a rumor.
     fn start(payload: Bytes) -> Self::Request;
 
-    /// The number of rumors that the machine spreads, and whether all of them are different.
+    /// The number of buffered rumors, and whether they are all distinct.
     fn buffered(&self) -> (usize, bool) {
         (0, true)
     }
 }
 
-/// A [`renyi_erdos`] machine.
+/// A [`renyi_erdos`] protocol.
 pub(super) trait RenyiErdos: Spreads {
     fn with(settings: renyi_erdos::Settings) -> Self;
 }
 
-/// A [`periodic_gossip`] machine.
+/// A [`periodic_gossip`] protocol.
 pub(super) trait PeriodicGossip: Spreads {
     fn with(settings: periodic_gossip::Settings) -> Self;
 }
 
-/// A [`stacks::broadcast`] machine.
+/// A [`stacks::broadcast`] stack.
 pub(super) trait Stacked: Spreads {
     fn with(size: u32, forward: renyi_erdos::Settings, repair: periodic_gossip::Settings) -> Self;
 }
@@ -106,7 +106,7 @@ renyi_erdos!(renyi_erdos, bugs::renyi_erdos);
 periodic_gossip!(periodic_gossip, bugs::periodic_gossip);
 stacked!(stacks::broadcast, bugs::broadcast);
 
-/// Remembers as many origins as a small group has, without forgetting.
+/// A duplicate filter for four origins that never expires.
 pub(super) const FOR_EVER: Memory = Memory { origins: 4, forget_after: None };
 
 /// Forwards to all neighbours.
@@ -115,7 +115,7 @@ pub(super) fn covering() -> renyi_erdos::Settings {
     renyi_erdos::Settings { margin, memory: FOR_EVER, period: Ticks(1), max_payload: 16 }
 }
 
-/// Pushes all it has to one peer in each period, for ever.
+/// Pushes all rumors to one peer in each period, for ever.
 pub(super) fn pushing() -> periodic_gossip::Settings {
     periodic_gossip::Settings {
         mode: periodic_gossip::Mode::Push,

@@ -1,4 +1,4 @@
-//! A world with its properties, and what can be done with it.
+//! Builds a suite's model, and runs the checks on it.
 
 use std::io;
 use std::time::Instant;
@@ -22,14 +22,14 @@ pub(crate) struct Case<X: Protocol<ModelPeer>, A: Application<X>> {
     pub(crate) properties: Vec<Property<X, A>>,
 }
 
-/// Builds the world of a case of any machines. With a claim, only the properties with this claim
-/// are kept.
+/// Builds the model of a case, for any protocol. Given a claim, it keeps only the properties with
+/// that claim.
 pub(crate) type Build = dyn Fn(Option<&str>) -> Result<Posed, WorldError> + Send + Sync;
 
-/// A case in whose network there is a partition, once.
+/// A case whose network can partition once.
 pub(crate) struct Partitioned<X: Protocol<ModelPeer>, A: Application<X>>(pub(crate) Case<X, A>);
 
-/// What a world with its properties is built from.
+/// The input from which a model and its properties are built.
 pub(crate) trait Pose {
     /// See [`Build`].
     fn build(self, only: Option<&str>) -> Result<Posed, WorldError>;
@@ -55,7 +55,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Case<X, A> {
     }
 }
 
-/// The name of a suite, and its world in a sentence.
+/// The name and the description of a suite.
 #[derive(Clone, Copy)]
 pub(crate) struct Name<'a> {
     pub(crate) name: &'a str,
@@ -63,7 +63,7 @@ pub(crate) struct Name<'a> {
 }
 
 impl Name<'_> {
-    /// Our exploration, and the second opinions.
+    /// Explores the model, and cross-checks the result with stateright.
     pub(crate) fn check(
         self,
         posed: &Posed,
@@ -71,8 +71,8 @@ impl Name<'_> {
         watch: &mut dyn FnMut(Progress),
     ) -> Result<Report, SuiteError> {
         let explored = Explored::of(posed, limits, watch)?;
-        // The counts of faults are those of the exploration alone, so they are read before anything
-        // else runs.
+        // The fault counts must cover the exploration alone, so read them before anything else
+        // runs.
         let mut report = self.report(posed, &explored);
         report.properties = self.property_reports(posed, &explored.exploration)?;
         report.second_opinions = second_opinions(posed, &explored.exploration, watch);
@@ -81,14 +81,14 @@ impl Name<'_> {
         Ok(report)
     }
 
-    /// Our verdict alone on the first of the properties.
+    /// Checks a single property, without the cross-check. Stops at the first counterexample.
     pub(crate) fn judge(self, posed: &Posed) -> Result<Option<PropertyReport>, SuiteError> {
         let limits = Limits { first_refutation: true, ..Limits::default() };
         let exploration = posed.explore(limits, &mut |_| {})?;
         Ok(self.property_reports(posed, &exploration)?.pop())
     }
 
-    /// Exact answers; also writes the model if `export` is given.
+    /// Computes exact probabilities and expectations. Also writes the model if `export` is given.
     pub(crate) fn ask(
         self,
         posed: &Posed,
@@ -213,7 +213,8 @@ impl Explored {
     }
 }
 
-/// The results of stateright. Where symmetry is used, it visits one state of each class, as we do.
+/// Cross-checks with stateright. Under symmetry it visits one state per class, as our explorer
+/// does.
 fn second_opinions(
     posed: &Posed,
     exploration: &Exploration,

@@ -1,4 +1,4 @@
-//! Worlds of CYCLON alone.
+//! Suites for CYCLON.
 
 mod prompt;
 
@@ -17,7 +17,7 @@ use super::case::Case;
 use super::views::{all_full, connected, holds_just, is_within_bounds, knowing, none_dead, recast};
 use crate::bugs;
 
-/// The same machine, which can have bugs.
+/// The copy of the protocol with seeded bugs.
 type Seeded = bugs::cyclon::Cyclon<ModelPeer>;
 
 type Machine = Cyclon<ModelPeer>;
@@ -28,11 +28,11 @@ trait Shuffles: Protocol<ModelPeer, Message = Message<ModelPeer>> {}
 
 impl<X: Protocol<ModelPeer, Message = Message<ModelPeer>>> Shuffles for X {}
 
-const SOUND: &str = "the entries equal the view, and an offer is bounded";
+const SOUND: &str = "the entries match the view, and the shuffle list is bounded";
 const FULL: &str = "no pointer is lost: every view stays full";
 const CONNECTED: &str = "the overlay stays connected, counting pointers in flight";
-const IN_PIECES: &str = "the overlay falls into pieces";
-const KEPT: &str = "an unproven later life of a neighbour does not replace it";
+const IN_PIECES: &str = "the overlay becomes disconnected";
+const KEPT: &str = "a second-hand report of a restart does not replace a neighbour";
 const FORGOTTEN: &str = "no view contains a crashed node";
 const GONE: &str = "no view contains a failed node";
 
@@ -50,29 +50,29 @@ pub(super) fn suites() -> Vec<Suite> {
 }
 
 fn reliable_suite(nodes: u8) -> Suite {
-    let about = "CYCLON with any neighbour in every round; nothing is lost";
+    let about = "CYCLON, shuffling with a random neighbour in every round; nothing is lost";
     Suite::new(format!("cyclon-rounds-{nodes}"), about, move || reliable::<Machine>(nodes))
         .with_bugs(move || reliable::<Seeded>(nodes), &[("gives_its_partner_up", FULL)])
 }
 
-/// The world of `cyclon-rounds-4`, up to the names of machines.
+/// The model of `cyclon-rounds-4`, with symmetry reduction.
 fn symmetric_suite() -> Suite {
-    let about = "CYCLON with any neighbour in every round among four nodes, up to their names; \
-                 nothing is lost";
+    let about = "CYCLON among four nodes with symmetry reduction, shuffling with a random \
+                 neighbour in every round; nothing is lost";
     Suite::new("cyclon-symmetric-4", about, || symmetric(reliable::<Machine>(4)))
         .with_bugs(|| symmetric(reliable::<Seeded>(4)), &[("gives_its_partner_up", FULL)])
         .expecting(456_528, 1_755_678)
 }
 
 fn disorderly_suite() -> Suite {
-    let about = "CYCLON in any order, with room for one message in flight: answers may arrive \
-                 late, or never";
+    let about = "CYCLON in any order, with at most one message in flight: replies may arrive late, \
+                 or never";
     Suite::new("cyclon-disorderly-3", about, disorderly::<Machine>)
         .with_bugs(disorderly::<Seeded>, &[("counts_itself_twice", SOUND)])
 }
 
 fn ageing_suite() -> Suite {
-    let about = "CYCLON with the oldest neighbour in every round; nothing is lost";
+    let about = "CYCLON, shuffling with the oldest neighbour in every round; nothing is lost";
     Suite::new("cyclon-ages-3", about, ageing::<Machine>).with_bugs(
         ageing::<Seeded>,
         &[("gives_its_partner_up", FULL), ("answers_with_what_it_takes", CONNECTED)],
@@ -80,13 +80,14 @@ fn ageing_suite() -> Suite {
 }
 
 fn lossy_suite() -> Suite {
-    let about = "CYCLON in every round; two messages are lost";
+    let about = "CYCLON, shuffling in every round; two messages are lost";
     Suite::new("cyclon-lossy-3", about, lossy::<Machine>)
         .with_bugs(lossy::<Seeded>, &[("keeps_its_partner", IN_PIECES)])
 }
 
 fn crash_suite() -> Suite {
-    let about = "CYCLON with the oldest neighbour in every round; one of three nodes crashes";
+    let about =
+        "CYCLON, shuffling with the oldest neighbour in every round; one of three nodes crashes";
     Suite::new("cyclon-crash-3", about, crash::<Machine>)
         .with_bugs(crash::<Seeded>, &[("keeps_its_partner", FORGOTTEN)])
 }
@@ -107,7 +108,7 @@ fn adversary_suite() -> Suite {
 
 fn hearsay_suite() -> Suite {
     let about =
-        "CYCLON between two nodes; an adversary answers one of them with a later life of the other";
+        "CYCLON between two nodes; a forged reply tells one of them that the other has restarted";
     Suite::new("cyclon-hearsay-2", about, hearsay::<Machine>)
         .with_bugs(hearsay::<Seeded>, &[("believes_in_a_later_life", KEPT)])
 }
@@ -123,7 +124,7 @@ fn simple() -> Settings {
     }
 }
 
-/// Each machine knows the next ones, round a circle.
+/// A ring in which each node knows its `view` successors.
 fn circle<X: Shuffles>(
     nodes: u8,
     view: u8,
@@ -142,8 +143,8 @@ fn disorderly<X: Shuffles>() -> Case<X, ()> {
     Case { setting, properties: vec![sound()] }
 }
 
-/// The circle itself is not symmetric, but the rules are: so the world begins with every renaming
-/// of it.
+/// The ring is not symmetric, but the protocol is. So every permutation of the ring is an initial
+/// state.
 fn symmetric<X: Shuffles>(mut case: Case<X, ()>) -> Case<X, ()> {
     case.setting.symmetric = true;
     case.setting.from_any_start = true;
@@ -231,7 +232,7 @@ fn sound<X: Shuffles>() -> Claim<X> {
     Claim::new(SOUND, Notion::Always, |at| at.of_each(is_sound).all(|sound| *sound))
 }
 
-/// Whether the machine is sound, if it runs.
+/// Whether the node has crashed, or its entries are consistent and bounded.
 fn is_sound<X: Shuffles>(local: &Local<X, ()>) -> bool {
     let (machine, view): (Machine, _) = (recast(&local.node.protocol), &local.node.neighborhood);
     let peers: Vec<ModelPeer> = machine.entries().iter().map(|entry| entry.peer).collect();

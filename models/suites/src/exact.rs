@@ -1,4 +1,4 @@
-//! The exact answers about a suite, as `rumormill exact` prints them.
+//! Exact probabilities and expectations of a suite, as `rumormill exact` prints them.
 
 use std::io;
 use std::time::Instant;
@@ -15,23 +15,23 @@ use serde::Serialize;
 use super::released_names::released;
 use super::report::SuiteError;
 
-/// The questions about a world.
+/// Options of an exact analysis: what to compute about a model.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Questions {
-    /// The effort that is spent on fractions.
+    /// The limits on computing exact fractions.
     pub effort: Effort,
-    /// The number of rounds for which the probability is computed that a goal is reached by then.
+    /// Compute the probability of reaching each goal by round 1, 2, … up to this one.
     pub rounds: usize,
-    /// The random runs that are compared with the uniform answers, if any.
+    /// Random runs that cross-check the results for the uniform scheduler, if any.
     pub sampling: Option<Sampling>,
 }
 
-/// Random runs. The same seed gives the same runs.
+/// Options of the Monte Carlo cross-check. The same seed gives the same runs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Sampling {
     /// The number of runs for each goal.
     pub runs: u32,
-    /// The seed of their draws.
+    /// The random seed.
     pub seed: u64,
 }
 
@@ -44,18 +44,18 @@ pub enum Format {
     Dot,
 }
 
-/// Exact answers about a world.
+/// The result of an exact analysis of a suite.
 #[derive(Clone, PartialEq, Debug, Serialize)]
 pub struct ExactReport {
-    /// The suite.
+    /// The name of the suite.
     pub suite: String,
-    /// Its world, in a sentence.
+    /// Its description.
     pub about: String,
-    /// The number of machines.
+    /// The number of nodes.
     pub nodes: u8,
-    /// Reachable states of the world.
+    /// The number of reachable states.
     pub states: usize,
-    /// The choices of all states together.
+    /// The number of nondeterministic choices, summed over all states.
     pub choices: usize,
     /// Distinct outcomes of all choices.
     pub transitions: usize,
@@ -63,26 +63,26 @@ pub struct ExactReport {
     pub graph_bytes: usize,
     /// Seconds that the exploration took.
     pub seconds: f64,
-    /// The number of rounds that have begun, less those that the model counts: 1 where a round ends
-    /// by an action of its own; 0 where each action is a round, and in timed worlds, where a round
-    /// is a tick. `None` where there are no rounds.
+    /// The number of rounds that have begun, minus those that the model counts. It is 1 if a
+    /// separate action ends a round; 0 if each action is a round, and in timed models, where a
+    /// round is a tick; `None` if there are no rounds.
     pub rounds_offset: Option<usize>,
-    /// The goals: the properties of the suite that are about reaching a state.
+    /// The reachability goals: all properties of the suite that are not invariants.
     pub goals: Vec<Goal>,
     /// The size of the model in Storm's format.
     pub written: Size,
 }
 
-/// Exact answers about a goal.
+/// The exact results for one reachability goal.
 #[derive(Clone, PartialEq, Debug, Serialize)]
 pub struct Goal {
-    /// The name of the property, for programs.
+    /// The stable name of the property, for programs.
     pub goal: &'static str,
-    /// Its claim, for people.
+    /// Its description, for people.
     pub claim: &'static str,
     /// Its label in an exported model.
     pub label: String,
-    /// Whether it is reached, in the sense of each notion.
+    /// Its verdict under each kind of liveness property.
     pub verdicts: Vec<NotionVerdict>,
     /// The probability that it is reached.
     pub probability: Extremes,
@@ -94,14 +94,14 @@ pub struct Goal {
     pub steps: Extremes,
     /// The probability that it is reached by the end of each round.
     pub by_round: Vec<ByRound>,
-    /// Seconds that the answers took.
+    /// Seconds that the computation took.
     pub seconds: f64,
 }
 
-/// Whether a goal is reached in the sense of a notion.
+/// The verdict of a goal under one kind of property, such as "almost surely".
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct NotionVerdict {
-    /// The notion.
+    /// The kind of property, as printed.
     pub notion: String,
     /// Whether the goal is reached in this sense.
     pub holds: bool,
@@ -117,17 +117,17 @@ pub struct ByRound {
     pub probability: Extremes,
 }
 
-/// A deviation with a smaller probability than this is taken for a fault, not for chance.
+/// The significance level of the cross-check: a less likely deviation counts as an error.
 pub const IMPLAUSIBLE: f64 = 1e-6;
 
 impl ExactReport {
-    /// Whether every question was answered with certainty.
+    /// Returns whether every result is known, exactly or within a narrow interval.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.answers().all(Extremes::is_certain)
     }
 
-    /// The estimates of random runs, for all answers that were compared with such runs.
+    /// Returns the Monte Carlo estimates of all results that were cross-checked.
     pub fn sampled(&self) -> impl Iterator<Item = &Sampled> {
         self.answers().filter_map(|answer| answer.sampled.as_ref())
     }
@@ -147,7 +147,7 @@ impl ExactReport {
 }
 
 impl Goal {
-    /// All answers about it.
+    /// Returns all results for this goal.
     pub fn answers(&self) -> impl Iterator<Item = &Extremes> {
         let Self { probability, rounds, messages, steps, by_round, .. } = self;
         let fixed = [probability, messages, steps].into_iter().chain(rounds);
@@ -155,7 +155,7 @@ impl Goal {
     }
 }
 
-/// The goals of a suite: the places of the properties that are about reaching a state.
+/// The indices of the properties that are reachability goals.
 pub(super) fn goals(claims: &[Claimed]) -> Vec<usize> {
     let mut goals: Vec<usize> = Vec::new();
     for (place, claim) in claims.iter().enumerate() {
@@ -167,7 +167,7 @@ pub(super) fn goals(claims: &[Claimed]) -> Vec<usize> {
     goals
 }
 
-/// Answers all questions about a goal.
+/// Computes all results for a goal.
 pub(super) fn ask(
     space: &dyn Space,
     claims: &[Claimed],

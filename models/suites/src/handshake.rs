@@ -1,4 +1,4 @@
-//! Worlds of the handshake: the state machine that runs on sockets, with symbolic keys.
+//! Suites for the handshake: the state machine that runs on sockets, with symbolic cryptography.
 
 mod host;
 mod symbolic;
@@ -24,7 +24,7 @@ const NEEDS_KEY: &str = "there is no session without the key";
 const VALIDATED: &str = "no frame is sent to an address that has not answered";
 const FRESH: &str = "no nonce is used twice with the key of a session";
 const ONCE: &str = "no encrypted frame is accepted twice";
-const CONVERGE: &str = "after simultaneous handshakes each node opens the frames of the other";
+const CONVERGE: &str = "after simultaneous handshakes each node can decrypt the other's frames";
 const SURVIVES: &str = "one handshake survives the loss of any one datagram";
 const RECOVERS: &str = "a session forms in spite of losses and a restart";
 const REJECTED: &str = "nodes with different parameters form no session";
@@ -47,7 +47,7 @@ pub(super) fn suites() -> Vec<Suite> {
     vec![
         Suite::new(
             "handshake-forged-2",
-            "an adversary that knows all tokens and not the key forges handshakes",
+            "an adversary that knows all tokens but not the key forges handshakes",
             forged::<Real>,
         )
         .among_strangers()
@@ -128,7 +128,7 @@ fn secrets(process: ModelPeer) -> Symbolic {
     Symbolic { key: Key::Cluster, process }
 }
 
-/// A host with capacity for so many peers. It retransmits once.
+/// A host with capacity for `peers` peers. It retransmits once.
 fn host(me: ModelPeer, peers: usize) -> Real {
     let life = |process| Handshake::new(secrets(process), Limits { peers, timeout: 2 });
     let (script, waiting, sealed, accepted) = Default::default();
@@ -186,7 +186,7 @@ fn spoofed<X: Machine>() -> Case<X, ()> {
     let mut setting = setting(&pair(), ANY_ORDER);
     setting.requests = vec![(A, Request::Ping(STRANGER)), (B, Request::Ping(STRANGER))];
     let (a, b) = tokens(A, B);
-    // What a responder would make that does not bind its tokens.
+    // The token that a responder would make if it did not bind tokens to addresses.
     let unbound = secrets(B).token(1, None);
     for (to, message) in [
         (A, Message::Challenge(a, b)),
@@ -283,7 +283,7 @@ fn are_distinct(mut items: impl Iterator<Item: Ord>) -> bool {
     items.all(|item| seen.insert(item))
 }
 
-/// Whether A and B would each open the next frame of the other.
+/// Whether A and B could each decrypt the next frame of the other.
 fn are_connected<X: Machine>(at: &Snapshot<'_, X, ()>) -> bool {
     let hosts = hosts(at);
     [[A, B], [B, A]].into_iter().all(|[from, to]| {

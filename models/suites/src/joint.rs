@@ -1,11 +1,12 @@
-//! Membership, broadcast and confirmations together, with a loss, a crash and a partition: the standard
-//! stack over the list of members.
+//! Suites for the `Standard` stack with a member list under faults: membership, broadcast and
+//! confirmations together, with a loss, a crash and a partition.
 //!
 //! The properties compare what the sender reports with what the receiver has delivered.
 //!
-//! In a partition each node goes through its periods alone, and the world has the product of their
-//! states: more than six million. So the sender has any number of periods, and the world ends when the
-//! receiver begins its second period of broadcast. In the smaller world this holds for its probes, too.
+//! In a partition the nodes run independently, so the model has the product of their states: more
+//! than six million. To bound it, only the sender has any number of periods, and a run ends when
+//! the receiver begins its second gossip interval. In the smaller model it also ends at the
+//! receiver's second probe interval.
 
 use rumormill_core::protocols::membership::{self, Membership};
 use rumormill_core::protocols::reach::{self, Among};
@@ -29,7 +30,7 @@ use crate::bugs;
 
 type Machine = Standard<ModelPeer>;
 
-/// The same machine, which can have bugs.
+/// The copy of the protocol with seeded bugs.
 type Seeded = bugs::standard::Standard<ModelPeer>;
 
 type Claim<X> = Property<X, Observer>;
@@ -37,7 +38,7 @@ type Claim<X> = Property<X, Observer>;
 const COUNTED: &str = "the sender counts no running node that lacks the message";
 const CONFIRMED: &str = "every running node has delivered a message that is confirmed";
 const ENDS: &str = "a send ends although its recipient has crashed";
-const REPORTED: &str = "a send fails because the list has lost its recipient";
+const REPORTED: &str = "a send fails because its recipient is declared failed";
 
 const SENDER: ModelPeer = ModelPeer(0);
 const RECEIVER: ModelPeer = ModelPeer(1);
@@ -47,8 +48,8 @@ pub(super) fn suites() -> Vec<Suite> {
 }
 
 fn answering_suite() -> Suite {
-    let about = "membership, broadcast and confirmations: one of two nodes sends, the other answers; \
-                 a message is lost, a node crashes, and the network splits";
+    let about = "membership, broadcast and confirmations: one of two nodes sends, the other \
+                 acknowledges; a message is lost, a node crashes, and the network partitions";
     let observer = Observer { receiver_probes: false };
     Suite::new("standard-faults-2", about, move || faulty::<Machine>(observer)).with_bugs(
         move || faulty::<Seeded>(observer),
@@ -63,7 +64,7 @@ fn answering_suite() -> Suite {
 
 fn probing_suite() -> Suite {
     let about = "membership, broadcast and confirmations: one of two nodes sends, both probe; a \
-                 message is lost, a node crashes, and the network splits";
+                 message is lost, a node crashes, and the network partitions";
     let case = || faulty::<Machine>(Observer { receiver_probes: true });
     Suite::new("standard-faults-probing-2", about, case).only_when_named()
 }
@@ -71,7 +72,7 @@ fn probing_suite() -> Suite {
 /// An application that records the delivery of the message, its outcome, and the receiver's periods.
 #[derive(Clone, Copy)]
 struct Observer {
-    /// Whether the world goes on however often the receiver probes.
+    /// Whether a run continues however often the receiver probes.
     receiver_probes: bool,
 }
 
@@ -80,9 +81,9 @@ struct Observer {
 struct Known {
     has_delivered: bool,
     outcome: Option<Outcome<ModelPeer>>,
-    /// How many periods of broadcast the receiver has begun.
+    /// The number of gossip intervals that the receiver has begun.
     periods: u8,
-    /// How many periods of probes it has begun, unless it may begin any number.
+    /// The number of probe intervals that it has begun; 0 if they are unlimited.
     probes: u8,
 }
 
@@ -130,8 +131,7 @@ impl Known {
     }
 }
 
-/// Two members that know each other. The time for the message suffices for one more request of an
-/// acknowledgement.
+/// Two members that know each other. The timeout allows one retransmitted acknowledgement request.
 fn faulty<X: Protocol<ModelPeer>>(observer: Observer) -> Partitioned<X, Observer> {
     let settings = membership::Settings { helpers: 0, fanout: 0, remember: 1, ..tiny() };
     let stacked = |member: Node<ModelPeer, Membership<ModelPeer>>| {

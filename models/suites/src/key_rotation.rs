@@ -1,4 +1,4 @@
-//! Worlds of key rotation: all members start with one key, and change to the next.
+//! Suites for key rotation: all members start with one key, and change to the next.
 
 use rumormill_core::keys::KeyId;
 use rumormill_core::protocols::key_rotation::{
@@ -17,7 +17,7 @@ use crate::bugs;
 
 type Machine = KeyRotation<ModelPeer>;
 
-/// The same machine, which can have bugs.
+/// The copy of the protocol with seeded bugs.
 type Seeded = bugs::key_rotation::KeyRotation<ModelPeer>;
 
 const ACCEPTED: &str = "every member accepts the active key of every other";
@@ -30,7 +30,7 @@ const POSSIBLE: &str = "the rotation can be completed";
 const BEGIN: OperationId = OperationId(0);
 const ADVANCE: OperationId = OperationId(1);
 
-/// After so many steps an operator gives up, so that a world with a bug is finite.
+/// The number of steps after which the operator gives up, so that a model with a bug is finite.
 const MAX_STEPS: u8 = 6;
 
 pub(super) fn suites() -> Vec<Suite> {
@@ -76,7 +76,7 @@ struct Operator {
     ignored: &'static [u8],
 }
 
-/// What is true of a member, whatever its machine claims.
+/// The ground truth about a member, whatever its protocol reports.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 struct Host {
     /// The keys of its sessions, the active one first.
@@ -154,7 +154,7 @@ impl<X: Protocol<ModelPeer>> Application<X> for Operator {
     }
 }
 
-/// Member 0 begins a rotation. Only these claims are made.
+/// Member 0 begins a rotation. Only the properties in `claims` are checked.
 fn case<X: Protocol<ModelPeer>>(operator: Operator, claims: &[&str]) -> Case<X, Operator> {
     let machine: X = recast(&Machine::new(vec![old()], Storage::Application));
     let mut setting = Setting::new(group(operator.members, &machine), operator, Scheduler::Rounds);

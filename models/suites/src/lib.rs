@@ -1,11 +1,11 @@
-//! The checks of the built-in protocols. Each protocol has a file with its worlds, its properties,
-//! and for each property a seeded bug that it catches.
+//! Model-checking suites for the built-in protocols. A [`Suite`] is a small model with its
+//! properties. Each property must catch a seeded [`Bug`], so that none holds vacuously.
 //!
-//! [`as_printed`] holds the algorithms of the paper, typed in line by line, and the faults that the
-//! checker finds in them. [`validation`] compares random runs with published and exact figures.
+//! [`as_printed`] holds the algorithms of the paper, transcribed line by line, and the bugs that
+//! the checker finds in them. [`validation`] compares simulations with published and exact results.
 //!
-//! This is a package of its own, since it compiles some thirty kinds of machines. Programs that
-//! check a protocol of their own need `rumormill-models` alone.
+//! This is a separate package, since it compiles some thirty protocol types. To check a protocol of
+//! your own, you need only `rumormill-models`.
 #![forbid(unsafe_code)]
 
 // The copies of the core's files in `bugs` use it.
@@ -60,11 +60,11 @@ pub use report::{BugReport, Catch, Evidence, PropertyReport, Report, SecondOpini
 use case::{Build, Name, Pose};
 use released_names::released;
 
-/// A world with its properties and seeded bugs, under a name.
+/// A named model with its properties and seeded bugs, as `rumormill check` runs it.
 pub struct Suite {
-    /// Its name.
+    /// Its unique name, such as `push-3`.
     pub name: String,
-    /// Its world, in a sentence.
+    /// A one-sentence description of the model.
     pub about: String,
     case: Arc<Build>,
     /// The states and transitions that independent programs counted, if there are such counts.
@@ -72,9 +72,9 @@ pub struct Suite {
     bugs: Vec<SeededBug>,
     /// The claims that are expected to fail.
     refuted: Vec<&'static str>,
-    /// Whether the machines know peers outside the group, and may send to them.
+    /// Whether nodes know peers outside the model, and may send to them.
     among_strangers: bool,
-    /// Whether it takes so long that it runs only when it is named.
+    /// Whether it is too slow for the default set, and runs only when selected by name.
     pub only_when_named: bool,
 }
 
@@ -85,7 +85,7 @@ struct SeededBug {
     case: Arc<Build>,
 }
 
-/// Every suite, grouped by protocol. The suites of a new protocol are registered here.
+/// Returns all suites, grouped by protocol. The suites of a new protocol are registered here.
 #[must_use]
 pub fn catalogue() -> Vec<Suite> {
     let protocols = [
@@ -133,7 +133,7 @@ impl Suite {
         }
     }
 
-    /// Bugs that the machines of this case can have, each with the claim that must catch it.
+    /// Adds seeded bugs to check in `case`, each with the claim that must catch it.
     fn with_bugs<C: Pose>(
         mut self,
         case: impl Fn() -> C + Send + Sync + 'static,
@@ -168,7 +168,7 @@ impl Suite {
         self
     }
 
-    /// The names of its properties. The world is built, but not explored.
+    /// Returns the stable names of its properties. Builds the model, but does not explore it.
     ///
     /// # Errors
     /// When the world cannot be built.
@@ -177,12 +177,14 @@ impl Suite {
         Ok(posed.claims().iter().map(|claimed| released(claimed.name)).collect())
     }
 
-    /// Explores the world with our explorer and with stateright, judges the properties, and checks
-    /// that each seeded bug is caught. `watch` gets the progress of our explorer, and then that of
-    /// stateright, which counts no transitions.
+    /// Checks the suite: explores the model, cross-checks it with stateright, evaluates the
+    /// properties, and verifies that each seeded bug is caught.
+    ///
+    /// `watch` gets the progress of our explorer, and then that of stateright, which counts no
+    /// transitions.
     ///
     /// # Errors
-    /// When the world cannot be explored, or a run in it cannot be reconstructed.
+    /// When the model cannot be explored, or a counterexample cannot be reconstructed.
     pub fn run(
         &self,
         limits: Limits,
@@ -202,8 +204,8 @@ impl Suite {
         Ok(report)
     }
 
-    /// The seeded bug that this claim catches here, or else in the nearest suite of the catalogue:
-    /// suites of one protocol are neighbours in it.
+    /// The seeded bug that this claim catches here, or else in the nearest suite of the catalogue,
+    /// where the suites of one protocol are adjacent.
     fn catch(&self, claim: &str, catalogue: &[Suite]) -> Option<Catch> {
         let here = catalogue.iter().position(|suite| suite.name == self.name)?;
         let caught = catalogue.iter().enumerate().filter_map(|(place, suite)| {
@@ -214,8 +216,8 @@ impl Suite {
         caught.min_by_key(|(distance, _)| *distance).map(|(_, catch)| catch)
     }
 
-    /// Explores the world and answers questions about its goals. Writes the model if `export` is
-    /// given.
+    /// Explores the model, and computes exact probabilities and expectations for its goals. Writes
+    /// the model if `export` is given.
     ///
     /// # Errors
     /// When the world cannot be explored, or the model cannot be written.
@@ -233,7 +235,7 @@ impl Suite {
         Name { name: &self.name, about: &self.about }
     }
 
-    /// Serves stateright's Explorer of this world, for as long as the process runs.
+    /// Serves stateright's web Explorer for this model at `at`, until the process exits.
     ///
     /// # Errors
     /// When the world cannot be built.
@@ -252,10 +254,10 @@ impl SeededBug {
     }
 }
 
-/// Replays a trace that a suite has saved, or a finding about an algorithm as printed. The trace
-/// names its machine by the suite, or by the suite and one of its bugs.
+/// Replays a trace that a suite has saved, including those of [`as_printed`].
 ///
-/// `None` if no suite has such a machine.
+/// The title of the trace names its protocol as `SUITE` or `SUITE+BUG`. Returns `None` if there is
+/// no such suite or bug.
 #[must_use]
 pub fn replay(title: &Title, entries: &[u8]) -> Option<Result<Replayed, ReplayError>> {
     let (suite, bug) = match title.machine.split_once('+') {

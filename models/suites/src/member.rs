@@ -1,5 +1,5 @@
-//! Worlds of the complete stack of the paper's Figure 1: the overlay, and over its view broadcast,
-//! search and the census.
+//! Suites for the `Member` stack, the paper's Figure 1: broadcast, search and size estimation over
+//! a partial view. That stack is kept for compatibility; the node runs `Standard`.
 
 use std::num::{NonZeroU16, NonZeroU32};
 
@@ -28,23 +28,23 @@ use crate::bugs;
 
 type Machine = Member<ModelPeer>;
 
-/// The same machine, which can have bugs.
+/// The copy of the protocol with seeded bugs.
 type Seeded = bugs::member::Member<ModelPeer>;
 
 type Claim<X> = Property<X, NoticeLog>;
 
 pub(super) const DELIVERED: &str = "every node delivers the broadcast, whichever layer brings it";
 pub(super) const FOUND: &str = "the searching node receives the hit, and the end of the search";
-pub(super) const SAMPLED: &str = "a node that asks for samples receives the estimate";
-pub(super) const SIZED: &str = "broadcast uses the size that the census found";
+pub(super) const SAMPLED: &str = "a node that requests a sampled size estimate receives it";
+pub(super) const SIZED: &str = "broadcast uses the estimated cluster size";
 
 pub(super) fn suites() -> Vec<Suite> {
     vec![together_suite(), join_suite(), prompt_suite()]
 }
 
 fn together_suite() -> Suite {
-    let about = "all layers of a node, among three nodes that know each other, in lockstep: a \
-                 broadcast, a search, a size by samples, and the census";
+    let about = "the older Member stack, among three nodes that know each other, in lockstep: a \
+                 broadcast, a search, and size estimation by sampling and by averaging";
     Suite::new("member-3", about, together::<Machine>).with_bugs(
         together::<Seeded>,
         &[
@@ -56,8 +56,8 @@ fn together_suite() -> Suite {
 }
 
 fn join_suite() -> Suite {
-    let about = "all layers of a node, among three nodes, in lockstep: the third knows one \
-                 address, is in no view, and receives an earlier broadcast";
+    let about = "the older Member stack, among three nodes, in lockstep: the third knows one seed, \
+                 is in no view, and receives an earlier broadcast";
     Suite::new("member-join-3", about, join::<Machine>)
         .with_bugs(join::<Seeded>, &[("delivers_to_nobody", DELIVERED)])
 }
@@ -66,7 +66,8 @@ fn join_suite() -> Suite {
 const AT_ANY_PACE: Scheduler = Scheduler::Prompt { in_flight: 1 };
 
 fn prompt_suite() -> Suite {
-    let about = "all layers of a node, between two nodes at any pace: they count the group";
+    let about = "the older Member stack, between two nodes with unsynchronised clocks: they \
+                 estimate the cluster size";
     Suite::new("member-prompt-2", about, counting::<Machine>)
         .with_bugs(counting::<Seeded>, &[("keeps_the_size_to_itself", SIZED)])
 }
@@ -115,7 +116,7 @@ impl Received {
         }
     }
 
-    /// Whether its search has found the server, and is over.
+    /// Whether its search has found the responder, and has ended.
     pub(super) fn has_found(&self) -> bool {
         self.found && self.over
     }
@@ -156,7 +157,7 @@ impl<X: Protocol<ModelPeer>> Application<X> for NoticeLog {
 /// Each layer acts in each period.
 const PERIOD: Ticks = Ticks(1);
 
-/// A node with these contacts. Its count has one of so many tickets.
+/// A node with these seeds. Its size count draws one of `tickets` tickets.
 fn machine(contacts: Vec<ModelPeer>, tickets: u32) -> Machine {
     let forward = renyi_erdos::Settings { margin: MARGIN, ..covering() };
     let repair = periodic_gossip::Settings {
@@ -222,7 +223,7 @@ pub(super) fn search() -> search::Settings {
     }
 }
 
-/// The count has one of so many tickets.
+/// The size count draws one of `tickets` tickets.
 pub(super) fn census(tickets: u32) -> census::Settings {
     let (period, unit) = (PERIOD, 8);
     census::Settings {
@@ -252,15 +253,17 @@ pub(super) fn census(tickets: u32) -> census::Settings {
     }
 }
 
-/// The size that nodes assume before they have counted.
+/// The cluster size that nodes assume until they have an estimate.
 pub(super) const GUESS: u32 = 100;
 
-/// With this, broadcasts go to two others in the smallest group, and to more in larger ones.
+/// The fanout margin: broadcasts go to two others in the smallest cluster, and to more in larger
+/// ones.
 pub(super) const MARGIN: i16 = 2 * 64;
 
 const NONE: &[u8] = &[];
 
-/// Nodes with these views, with room for all others. The last has the title that is searched for.
+/// Nodes with these views, and capacity for all others. The last has the title that is searched
+/// for.
 fn setting<X: Protocol<ModelPeer>>(
     views: &[&[u8]],
     contacts: &[&[u8]],

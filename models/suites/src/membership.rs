@@ -1,7 +1,7 @@
-//! Worlds of the membership: small groups with a short memory, so that every branch is met.
+//! Suites for SWIM-style membership: small clusters with short timeouts, so that every branch is
+//! covered.
 //!
-//! Most begin with members that have known each other for a while: otherwise their introductions
-//! would multiply the states.
+//! Most begin with converged member lists, since joining would multiply the states.
 
 use rumormill_core::protocols::membership::{
     Cause, Kind, MIN_MESSAGE, Membership, Message, Notice, Profile, Record, Request, Settings,
@@ -21,7 +21,7 @@ use crate::bugs;
 
 type Machine = Membership<ModelPeer>;
 
-/// The same machine, which can have bugs.
+/// The copy of the protocol with seeded bugs.
 type Seeded = bugs::membership::Membership<ModelPeer>;
 
 type Claim<X> = Property<X, Reporter>;
@@ -32,8 +32,8 @@ const IN_TIME: &str = "all nodes remove a failed member within five periods";
 const REFUTED: &str = "a live member refutes every suspicion";
 const NEWEST: &str = "older information never replaces newer information";
 const STAYS_FAILED: &str = "old messages do not revive a failed member";
-const MERGED: &str = "groups with a common contact become one";
-const BOUNDED: &str = "the list and the view are bounded";
+const MERGED: &str = "clusters with a common seed merge";
+const BOUNDED: &str = "the member list and the view are bounded";
 const FALSE_ALARM: &str = "a live member is suspected after a probe";
 
 pub(super) fn suites() -> Vec<Suite> {
@@ -64,7 +64,7 @@ fn crash_suite() -> Suite {
 }
 
 fn failed_suite() -> Suite {
-    let about = "membership: two nodes, in rounds, and a member that has failed before";
+    let about = "membership: two nodes, in rounds, and a third member that has already crashed";
     Suite::new("membership-failed-2", about, failed::<Machine>)
         .among_strangers()
         .with_bugs(failed::<Seeded>, &[("probes_at_random", IN_TIME)])
@@ -77,13 +77,13 @@ fn lossy_suite() -> Suite {
 }
 
 fn merging_suite() -> Suite {
-    let about = "membership: three groups of one node, in rounds; two have the third as a contact";
+    let about = "membership: three clusters of one node, in rounds; two have the third as a seed";
     Suite::new("membership-merging-3", about, merging::<Machine>)
         .with_bugs(merging::<Seeded>, &[("forgets_its_contacts", MERGED)])
 }
 
 fn orders_suite() -> Suite {
-    let about = "membership: a node hears of a member from another one, in any order";
+    let about = "membership: a node receives updates about a member from another one, in any order";
     Suite::new("membership-orders-1", about, orders::<Machine>)
         .among_strangers()
         .with_bugs(orders::<Seeded>, &[("believes_the_last_incarnation", NEWEST)])
@@ -122,16 +122,16 @@ pub(super) struct Report {
     suspects: bool,
     /// Whether it has reported a failure.
     has_failure: bool,
-    /// The greatest incarnation that it has sent of node 2, with the state.
+    /// The greatest incarnation of node 2 that it has gossiped, with the state.
     sent: Option<(u32, State)>,
 }
 
 /// An application that records what the properties of a world need.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Reporter {
-    /// So many periods are counted.
+    /// The cap on the count of periods.
     periods: u8,
-    /// Whether to record what the node sends of node 2.
+    /// Whether to record the node's updates about node 2.
     records_sent: bool,
 }
 
@@ -199,7 +199,7 @@ fn news(records: impl IntoIterator<Item = Record<ModelPeer>>) -> Message<ModelPe
     Message { kind: Kind::News, digest: 0, records: records.into_iter().collect() }
 }
 
-/// The first `nodes` of `members` that have known each other for a while.
+/// The first `nodes` of a cluster of `members`, with converged member lists.
 pub(super) fn acquainted<X: Protocol<ModelPeer>>(
     (members, nodes): (u8, u8),
     settings: &Settings,
@@ -286,7 +286,7 @@ fn merging<X: Protocol<ModelPeer>>() -> Case<X, Reporter> {
     Case { setting, properties: vec![merged] }
 }
 
-/// Node 1 tells node 0 of node 2. Neither of them answers.
+/// Node 0 receives updates about node 2 from node 1. Neither of these two answers.
 fn orders<X: Protocol<ModelPeer>>() -> Case<X, Reporter> {
     let mut setting = setting(3, 1, Reporter { records_sent: true, ..Reporter::default() });
     let suspected = State::Suspected { confirmations: 0 };
@@ -324,7 +324,7 @@ fn old<X: Protocol<ModelPeer>>() -> Case<X, Reporter> {
     Case { setting, properties: vec![stays_failed] }
 }
 
-/// Node 1 is the adversary. It refutes its failure, since the news of a failed process is ignored.
+/// Node 1 is the adversary. It refutes its failure, since updates from a failed member are ignored.
 fn invented<X: Protocol<ModelPeer>>() -> Case<X, Reporter> {
     let mut setting = setting(2, 1, Reporter::default());
     let record = |(peer, incarnation, state)| Record::new(ModelPeer(peer), incarnation, state);

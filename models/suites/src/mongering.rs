@@ -1,4 +1,4 @@
-//! Worlds of rumor mongering: periodic gossip that ends when the partners already know the rumor.
+//! Suites for rumor mongering: periodic gossip that stops when the partners already know the rumor.
 
 use std::num::NonZeroU16;
 
@@ -20,7 +20,7 @@ use super::properties::{
 };
 use crate::bugs;
 
-/// The same machine, which can have bugs.
+/// The copy of the protocol with seeded bugs.
 type Seeded = bugs::periodic_gossip::PeriodicGossip<ModelPeer>;
 
 pub(super) fn suites() -> Vec<Suite> {
@@ -55,7 +55,7 @@ fn pushing_suite(nodes: u8) -> Suite {
 }
 
 fn tossing_suite(nodes: u8) -> Suite {
-    let about = "rumors are pushed to one peer; a coin ends it, and there is no feedback";
+    let about = "rumors are pushed to one peer until a coin toss stops it; there is no feedback";
     let name = format!("mongering-coin-{nodes}");
     Suite::new(name, about, move || tossing::<Machine<_>>(nodes)).with_bugs(
         move || tossing::<Seeded>(nodes),
@@ -135,8 +135,7 @@ fn feedback<X: PeriodicGossip>(nodes: u8, mode: Mode) -> Case<X, Witness> {
     let notion = match mode {
         Mode::Push => Notion::Surely,
         Mode::PushPull => Notion::AlmostSurely,
-        // A node that is asked just before its period ends may receive the feedback after it: too
-        // late.
+        // A node that is asked just before its period ends may receive the feedback too late.
         Mode::Pull => Notion::PossibleFromEverywhere,
     };
     let asked = vec![(ModelPeer(0), payload())];

@@ -1,4 +1,4 @@
-//! Worlds of neighbour management: alone, and with the random walks that it asks for.
+//! Suites for neighbour management: alone, and with the random walks that find replacements.
 
 use std::num::NonZeroU16;
 
@@ -27,7 +27,7 @@ const RESTORED: &str = "no view contains a failed node, and every view is full a
 const RECOVERS: &str = "every view is full of live nodes";
 const REPLACED: &str = "a leaving node is replaced in every view that contained it";
 const JOINED: &str = "the newcomer can find a neighbour";
-const NO_MORE: &str = "no node has more neighbours than it wants";
+const NO_MORE: &str = "no node has more neighbours than its target degree";
 
 pub(super) fn suites() -> Vec<Suite> {
     vec![
@@ -41,8 +41,8 @@ pub(super) fn suites() -> Vec<Suite> {
 }
 
 fn timed_suite() -> Suite {
-    let about = "neighbour management round a circle, with time: an answer arrives within a \
-                 period, and nothing is lost";
+    let about = "neighbour management in a ring, with deadlines: a reply arrives within a period, \
+                 and nothing is lost";
     Suite::new("neighbors-timed-3", about, timed::<Alone>).with_bugs(
         timed::<bugs::neighbor_management::NeighborManagement<_>>,
         &[("hears_no_answer", STAYS)],
@@ -59,7 +59,7 @@ fn leaving_suite() -> Suite {
 
 fn joining_suite() -> Suite {
     let about = "neighbour management in any order; one of three nodes joins through another, \
-                 which may crash and start again; messages are lost and duplicated";
+                 which may crash and restart; messages are lost and duplicated";
     Suite::new("neighbors-join-3", about, joining::<Alone>).with_bugs(
         joining::<bugs::neighbor_management::NeighborManagement<_>>,
         &[("begins_once", JOINED), ("remembers_the_gone", MIRRORS)],
@@ -120,7 +120,7 @@ fn timed<X: Protocol<ModelPeer>>() -> Case<X, ()> {
     Case { setting, properties: vec![stays, mirrors()] }
 }
 
-/// Views have room for two neighbours, but each node wants one.
+/// Views have two slots, but the target degree is one.
 fn leaving<X: Protocol<ModelPeer>>() -> Case<X, ()> {
     let settings = Settings { watchers: 2, ..simple() };
     let nodes = knowing(&[&[1], &[2], &[0]], 2, &alone(&settings, vec![]));
@@ -144,7 +144,7 @@ fn leaving<X: Protocol<ModelPeer>>() -> Case<X, ()> {
     Case { setting, properties: vec![no_more, mirrors(), replaced] }
 }
 
-/// Node 2 starts late and knows of node 0 alone, which may crash and start again.
+/// Node 2 starts late and knows only node 0, which may crash and restart.
 fn joining<X: Protocol<ModelPeer>>() -> Case<X, ()> {
     let contacts = vec![ModelPeer(0)];
     let nodes = knowing(&[&[1], &[0], &[]], 1, &alone(&simple(), contacts));

@@ -1,4 +1,4 @@
-//! Worlds of periodic gossip alone.
+//! Suites for periodic gossip: push, pull and push-pull.
 
 use std::num::NonZeroU16;
 
@@ -18,7 +18,7 @@ use super::properties::{
 };
 use crate::bugs;
 
-/// The same machine, which can have bugs.
+/// The copy of the protocol with seeded bugs.
 type Seeded = bugs::periodic_gossip::PeriodicGossip<ModelPeer>;
 
 pub(super) fn suites() -> Vec<Suite> {
@@ -62,8 +62,8 @@ fn lossy_suite(nodes: u8) -> Suite {
     )
 }
 
-/// The protocol that `rumormill demo` runs on sockets, with the same mode and fanout, in a group
-/// that can be explored.
+/// The protocol that `rumormill demo` runs on sockets, with the same mode and fanout, in a cluster
+/// small enough to explore.
 fn demo_suite() -> Suite {
     let about = "push gossip to two peers that stays hot for ever, in any order; any message can \
                  be lost or duplicated";
@@ -112,7 +112,7 @@ fn numbered_suite() -> Suite {
 }
 
 fn crowded_suite() -> Suite {
-    let about = "push gossip of two rumors with room for one";
+    let about = "push gossip of two rumors, with a buffer for one";
     Suite::new("push-crowded-3", about, crowded::<Machine<_>>)
         .with_bugs(crowded::<Seeded>, &[("keeps_one_too_many", BOUNDED)])
 }

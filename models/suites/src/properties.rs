@@ -1,4 +1,4 @@
-//! Properties of machines that spread rumors.
+//! Properties of the protocols that spread rumors.
 
 use bytes::Bytes;
 use rumormill_models::ModelPeer;
@@ -15,7 +15,7 @@ type Machine<X> = Local<X, Seen>;
 pub(super) const ONLY_BROADCAST: &str = "nothing is delivered that was not broadcast";
 pub(super) const AT_MOST_ONCE: &str = "each node delivers a rumor at most once";
 pub(super) const DELIVERED_AGAIN: &str =
-    "a copy that comes after its origin was forgotten is delivered again";
+    "a duplicate that arrives after its origin has expired is delivered again";
 pub(super) const ALL_DELIVER: &str = "every live node delivers every rumor";
 pub(super) const ONE_NEVER: &str = "a live node never delivers the rumor";
 pub(super) const FORWARDS_ONCE: &str = "each node forwards a rumor at most once";
@@ -53,7 +53,7 @@ pub(super) fn delivered_again<X: Spreads>() -> Claim<X> {
     })
 }
 
-/// Whether all live nodes delivered so many rumors.
+/// Whether every live node has delivered `rumors` rumors.
 pub(super) fn all_delivered<X: Spreads>(rumors: usize, at: &At<'_, X>) -> bool {
     at.alive().all(|local| local.application.delivered.len() == rumors)
 }

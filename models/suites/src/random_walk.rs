@@ -1,4 +1,4 @@
-//! Worlds of random walks alone.
+//! Suites for random walks.
 
 use std::num::NonZeroU16;
 
@@ -17,7 +17,7 @@ use super::case::Case;
 use super::views::{knowing, recast};
 use crate::bugs;
 
-/// The same machine, which can have bugs.
+/// The copy of the protocol with seeded bugs.
 type Seeded = bugs::random_walk::RandomWalk<ModelPeer>;
 
 type Machine = RandomWalk<ModelPeer>;
@@ -74,7 +74,7 @@ fn adversary_suite() -> Suite {
     )
 }
 
-/// The results of the walks of one machine.
+/// The results of the walks of one node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Walks {
     /// For up to two walks: the last node, the hops that were left, and the length of the path.
@@ -149,7 +149,7 @@ fn slices(views: &[Vec<u8>]) -> Vec<&[u8]> {
     views.iter().map(|view| &view[..]).collect()
 }
 
-/// No walk times out: the world delivers all messages before the patience ends.
+/// No walk times out: all messages arrive before the timeout.
 fn reliable<X: Protocol<ModelPeer>>(nodes: u8) -> Case<X, WalkLog> {
     let views = complete(nodes);
     let settings = Settings { patience: u8::MAX, ..simple() };
@@ -254,7 +254,7 @@ fn bounded<X: Protocol<ModelPeer>>() -> Claim<X> {
         let is_small = |local: &Local<X, Walks>| {
             let machine: Machine = recast(&local.node.protocol);
             let (carried, recognised) = machine.carried();
-            // The machine also carries the walks that it began itself.
+            // The count includes the walks that the node began itself.
             machine.awaited() <= 1 && carried <= 3 && recognised <= 2
         };
         at.of_each(is_small).all(|is_small| *is_small)

@@ -1,4 +1,4 @@
-//! Worlds of proofs of delivery, above a small broadcast layer.
+//! Suites for confirmation of delivery, over a minimal broadcast layer.
 
 mod post;
 
@@ -22,10 +22,10 @@ use super::views::{knowing, recast};
 type Claim<X> = Property<X, Ledger>;
 
 const TRUE: &str = "each member that is counted has the message, and `met` is true";
-const ONCE: &str = "a message has one outcome";
-const ENDS: &str = "a message has an outcome";
-const COUNTED: &str = "a member that has the message is counted, although an answer is lost";
-const CALIBRATED: &str = "a sample claims too much no more often than its doubt";
+const ONCE: &str = "a message has at most one outcome";
+const ENDS: &str = "every message gets an outcome";
+const COUNTED: &str = "a member that has the message is counted despite a lost acknowledgement";
+const CALIBRATED: &str = "a sample overstates delivery no more often than its error probability";
 
 /// What a stack reports.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -35,8 +35,8 @@ pub(crate) enum Notice<P: Peer> {
     Reach(reach::Notice<P>),
 }
 
-/// A stack of the broadcast layer and the layer that proves, for each of these modules: that of the
-/// core, and its copy with seeded bugs.
+/// Defines a stack of broadcast and confirmation for each of these modules: that of the core, and
+/// its copy with seeded bugs.
 macro_rules! over_post {
     ($($name:ident = $($path:ident)::+;)+) => {$(
         mod $name {
@@ -48,7 +48,7 @@ macro_rules! over_post {
             use $($path)::+::Prover;
 
             stack! {
-                /// Broadcast with proof of delivery.
+                /// Broadcast with confirmation.
                 pub(super) struct Machine<P> notifies Notice<P> {
                     post: Post(Post<P>) => route_post,
                     reach: Reach(Prover<P>) => route_reach,
@@ -99,8 +99,8 @@ pub(super) fn suites() -> Vec<Suite> {
 }
 
 fn lossy_suite() -> Suite {
-    let about = "proof of delivery to all of three nodes, in any order; any message can be lost or \
-                 duplicated, and an adversary without the key forges answers";
+    let about = "confirmed delivery to all of three nodes, in any order; any message can be lost \
+                 or duplicated, and an adversary without the key forges acknowledgements";
     Suite::new("reach-3", about, lossy::<Machine<_>>).with_bugs(
         lossy::<Seeded>,
         &[
@@ -112,14 +112,14 @@ fn lossy_suite() -> Suite {
 }
 
 fn majority_suite() -> Suite {
-    let about = "proof of delivery to a majority of three nodes, in rounds; nothing is lost";
+    let about = "confirmed delivery to a majority of three nodes, in rounds; nothing is lost";
     Suite::new("reach-majority-3", about, majority::<Machine<_>>)
         .with_bugs(majority::<Seeded>, &[("ends_with_each_answer", ONCE)])
 }
 
 fn skipping_suite() -> Suite {
-    let about = "proof of delivery of two messages to one node, in rounds; the first message is no \
-                 longer passed on once there is a second";
+    let about = "confirmed delivery of two messages to one node, in rounds; the first message is \
+                 no longer forwarded once there is a second";
     Suite::new("reach-skipping-2", about, skipping::<Machine<_>>).with_bugs(
         skipping::<Seeded>,
         &[
@@ -131,21 +131,22 @@ fn skipping_suite() -> Suite {
 }
 
 fn restart_suite() -> Suite {
-    let about = "proof of delivery of two messages to one node, in rounds; the node crashes and \
-                 starts again";
+    let about =
+        "confirmed delivery of two messages to one node, in rounds; the node crashes and restarts";
     Suite::new("reach-restart-2", about, restart::<Machine<_>>)
         .with_bugs(restart::<Seeded>, &[("takes_a_restart_for_the_member", TRUE)])
 }
 
 fn repeated_suite() -> Suite {
-    let about = "proof of delivery to one node, in rounds; two messages between the nodes are lost";
+    let about =
+        "confirmed delivery to one node, in rounds; two messages between the nodes are lost";
     Suite::new("reach-repeated-2", about, repeated::<Machine<_>>)
         .with_bugs(repeated::<Seeded>, &[("asks_once", COUNTED)])
 }
 
 fn path_suite() -> Suite {
-    let about = "one of three nodes is asked, and shows that three of four have the message; it \
-                 spreads from the first to the last, in lockstep";
+    let about = "a sample of one of three nodes confirms that three of four have the message, \
+                 which spreads along a line, in lockstep";
     Suite::new("reach-path-4", about, || path::<Machine<_>>(Scheduler::Lockstep))
         .with_bugs(|| path::<Seeded>(Scheduler::Lockstep), &[("asks_the_nearest", CALIBRATED)])
 }
@@ -153,20 +154,20 @@ fn path_suite() -> Suite {
 fn sample_suite(nodes: u8) -> Suite {
     let asked = nodes - 3;
     let about = format!(
-        "{asked} of {} nodes are asked, and show that all but one have the message; it spreads at \
-         random, in lockstep",
+        "a sample of {asked} of {} nodes confirms that all but one have the message, which spreads \
+         at random, in lockstep",
         nodes - 1
     );
     Suite::new(format!("reach-sample-{nodes}"), about, move || sample::<Machine<_>>(nodes))
 }
 
 fn scheduled_suite() -> Suite {
-    let about = "the same as reach-path-4 among three nodes, but a scheduler sees the draw, and \
-                 delivers the message to the asked node first";
+    let about = "as reach-path-4, among three nodes, but the scheduler sees the sample, and \
+                 delivers the message to the sampled node first";
     Suite::new("reach-scheduled-3", about, scheduled::<Machine<_>>).refuting(CALIBRATED)
 }
 
-/// An application that compares what it is told with what was delivered.
+/// An application that compares the reported acknowledgements with the actual deliveries.
 pub(super) struct Ledger;
 
 /// What an application knows.
@@ -230,7 +231,7 @@ impl<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>> Application<X> for Ledg
     }
 }
 
-/// What is wanted in a world: this share, in parts of a hundred, and a doubt in the same parts.
+/// A delivery requirement. The share and the error probability are in percent.
 #[derive(Clone, Copy)]
 struct Wish {
     share: u32,
@@ -240,7 +241,7 @@ struct Wish {
 
 const ALL: Wish = Wish { share: 100, doubt: 0, within: 2 };
 
-/// Machines with these views. Node 0 sends messages, with the tickets 0, 1, …
+/// Nodes with these views. Node 0 sends messages, with the tickets 0, 1, …
 fn setting<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>(
     views: &[&[u8]],
     (way, kept): (Way, u64),
@@ -306,7 +307,7 @@ fn skipping<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>() -> Case<X, Led
     Case { setting, properties: vec![tells_the_truth(), once(), ends] }
 }
 
-/// The second message is sent at any time. The next life of node 1 fetches both.
+/// The second message is sent at any time. After its restart, node 1 fetches both.
 fn restart<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>() -> Case<X, Ledger> {
     let mut setting = setting(&TWO, (Way::Fetch, 2), (ALL, 2), Scheduler::Rounds);
     setting.requests = setting.first_requests.split_off(1);
@@ -327,7 +328,7 @@ fn repeated<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>() -> Case<X, Led
     Case { setting, properties: vec![tells_the_truth(), counted] }
 }
 
-/// One of three is asked. If it is the first one, the claim is false.
+/// The sample is one of three. If it is the first one, the confirmation is false.
 fn path<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>(
     scheduler: Scheduler,
 ) -> Case<X, Ledger> {
@@ -336,8 +337,8 @@ fn path<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>(
     calibrated(setting(&views, (Way::Push, 1), (wish, 1), scheduler), (2, 3))
 }
 
-/// All but one member have the message, except with a doubt that one answer of three or two answers
-/// of four can give.
+/// Confirms that all but one member have the message, with the error probability that a sample of
+/// one of three, or two of four, can give.
 fn sample<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>(nodes: u8) -> Case<X, Ledger> {
     let all: Vec<u8> = (0..nodes).collect();
     let others = |me: u8| all.iter().copied().filter(|&other| other != me).collect::<Vec<u8>>();
@@ -348,7 +349,7 @@ fn sample<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>(nodes: u8) -> Case
     calibrated(setting(&views, (Way::Push, 1), (wish, 1), Scheduler::Lockstep), bound)
 }
 
-/// One of two is asked, and shows that all three have the message with a doubt of one half.
+/// A sample of one of two confirms that all three have the message, with error probability 1/2.
 fn scheduled<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>() -> Case<X, Ledger> {
     let wish = Wish { share: 100, doubt: 50, within: 2 };
     let scheduler = Scheduler::Asynchronous { in_flight: 2 };
@@ -356,7 +357,7 @@ fn scheduled<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>() -> Case<X, Le
     calibrated(setting(&views, (Way::Push, 1), (wish, 1), scheduler), (1, 2))
 }
 
-/// The world ends with the outcome. It is true with at least this probability.
+/// A run ends with the outcome, which must be true with at least this probability.
 fn calibrated<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>(
     mut setting: Setting<X, Ledger>,
     (numerator, denominator): (u32, u32),
@@ -381,8 +382,9 @@ fn has_outcome<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>(
     at.locals().flat_map(|local| &local.application.sent).any(|entry| entry.outcomes > 0)
 }
 
-/// Without a doubt, `met` is true if it counts as many members as it says, and as many as wanted. A
-/// member that has crashed may have had the message although its application did not learn of it.
+/// With an error probability of 0, `met` is true if it counts as many members as it reports, and as
+/// many as required. A crashed member may have had the message although its application never saw
+/// it.
 fn tells_the_truth<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>() -> Claim<X> {
     Claim::new(TRUE, Notion::Always, |at| {
         let lacks = |member: ModelPeer, number| {

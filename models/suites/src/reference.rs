@@ -13,10 +13,10 @@ use super::case::Case;
 use super::properties::{ALL_DELIVER, AT_MOST_ONCE, all_deliver, at_most_once};
 use crate::bugs;
 
-/// The same machine, which can have bugs.
+/// The copy of the protocol with seeded bugs.
 type Seeded = bugs::periodic_gossip::PeriodicGossip<ModelPeer>;
 
-/// The counted states and transitions of a group.
+/// The independently counted states and transitions for one cluster size.
 struct Counted {
     nodes: u8,
     anonymous: (u64, u64),
@@ -30,8 +30,8 @@ const COUNTED: [Counted; 4] = [
     Counted { nodes: 6, anonymous: (75_147, 585_460), senders_kept: (344_780, 2_108_005) },
 ];
 
-/// The same for larger groups with anonymous senders, which are explored by symmetry. The counts of
-/// 8 nodes are those of our own explorer without symmetry.
+/// The same for larger clusters with anonymous senders, which are explored with symmetry reduction.
+/// The counts for 8 nodes come from our own explorer without it.
 const COUNTED_ALIKE: [(u8, (u64, u64)); 2] =
     [(7, (658_815, 6_917_032)), (8, (5_717_301, 77_508_662))];
 
@@ -45,7 +45,9 @@ pub(super) fn suites() -> Vec<Suite> {
 }
 
 fn suite(nodes: u8, anonymous: bool, senders: &str, (states, transitions): (u64, u64)) -> Suite {
-    let about = format!("the reference world of {nodes} nodes, {senders}");
+    let described = if anonymous { "with anonymous senders" } else { "with known senders" };
+    let about =
+        format!("push gossip among {nodes} nodes, in rounds: the reference model, {described}");
     let name = format!("reference-{senders}-{nodes}");
     let suite = Suite::new(name, about, move || case::<Machine<_>>(nodes, anonymous))
         .expecting(states, transitions);
@@ -60,7 +62,7 @@ fn suite(nodes: u8, anonymous: bool, senders: &str, (states, transitions): (u64,
 
 /// The largest world that was counted.
 fn largest_suite() -> Suite {
-    let about = "the reference world of 7 nodes, anonymous";
+    let about = "push gossip among 7 nodes, in rounds: the reference model, with anonymous senders";
     Suite::new("reference-anonymous-7", about, || case::<Machine<_>>(7, true))
         .expecting(658_815, 6_917_032)
         .only_when_named()
@@ -68,7 +70,8 @@ fn largest_suite() -> Suite {
 
 /// Delivery is almost sure here only because the scheduler is fair.
 fn lossy_suite() -> Suite {
-    let about = "the reference world of 3 nodes, in which any message can be lost";
+    let about =
+        "push gossip among 3 nodes, in rounds: the reference model; any message can be lost";
     Suite::new("reference-lossy-3", about, lossy::<Machine<_>>)
         .with_bugs(lossy::<Seeded>, &[("gossips_once", ALL_DELIVER)])
 }
@@ -82,8 +85,8 @@ fn lossy<X: PeriodicGossip>() -> Case<X, Witness> {
 
 fn symmetric_suite(nodes: u8, (states, transitions): (u64, u64)) -> Suite {
     let about = format!(
-        "the reference world of {nodes} nodes, anonymous, all nodes but one \
-                         interchangeable"
+        "push gossip among {nodes} nodes, in rounds: the reference model, with anonymous senders \
+         and symmetry reduction"
     );
     let name = format!("reference-symmetric-{nodes}");
     let symmetric = move || {

@@ -6,6 +6,11 @@
 /// Claims that were reworded after their release, each with its released name.
 const REWORDED: &[(&str, &str)] = &[
     ("a collision is a node that was drawn before", "what collides is what was drawn before"),
+    ("a common seed links two overlays", "a common contact links two overlays"),
+    (
+        "a duplicate that arrives after its origin has expired is delivered again",
+        "a copy that comes after its origin was forgotten is delivered again",
+    ),
     ("a failed neighbour is removed", "whoever has failed is removed"),
     (
         "a failed neighbour is replaced by a live node",
@@ -17,6 +22,11 @@ const REWORDED: &[(&str, &str)] = &[
     ),
     ("a live node never delivers the rumor", "somebody never learns"),
     (
+        "a member that has the message is counted despite a lost acknowledgement",
+        "a member that has the message is counted, although an answer is lost",
+    ),
+    ("a message has at most one outcome", "a message has one outcome"),
+    (
         "a newcomer can be in two views, and have two neighbours",
         "whoever comes can be known by two, and know two",
     ),
@@ -26,12 +36,12 @@ const REWORDED: &[(&str, &str)] = &[
         "a node sends a rumor in at most so many periods as it is hot",
     ),
     (
-        "a node that asks for samples receives the estimate",
-        "who asks for samples is told what they come to",
-    ),
-    (
         "a node that joined an epoch late reports no result for it",
         "nobody is told a result who came late into its epoch",
+    ),
+    (
+        "a node that requests a sampled size estimate receives it",
+        "who asks for samples is told what they come to",
     ),
     (
         "a node that starts a shuffle learns of another node",
@@ -48,6 +58,18 @@ const REWORDED: &[(&str, &str)] = &[
     (
         "a request for the size ends with an estimate, or with a failure",
         "whoever asks for the size is told what was drawn, or that walks have failed",
+    ),
+    (
+        "a sample overstates delivery no more often than its error probability",
+        "a sample claims too much no more often than its doubt",
+    ),
+    (
+        "a second-hand report of a restart does not replace a neighbour",
+        "what is said of a later life displaces nobody",
+    ),
+    (
+        "a send fails because its recipient is declared failed",
+        "a send fails because the list has lost its recipient",
     ),
     (
         "a useful period resets the count of useless periods",
@@ -67,6 +89,10 @@ const REWORDED: &[(&str, &str)] = &[
         "a walk takes exactly as many hops as it was to",
     ),
     ("after an estimate no timer and no message remains", "after an estimate nothing goes on"),
+    (
+        "after simultaneous handshakes each node can decrypt the other's frames",
+        "after simultaneous handshakes each node opens the frames of the other",
+    ),
     ("all nodes reach the same epoch", "all come into one epoch"),
     (
         "all views are full again, with live nodes only",
@@ -81,14 +107,12 @@ const REWORDED: &[(&str, &str)] = &[
         "all that take part in an epoch hold together what they brought into it",
     ),
     (
-        "an unproven later life of a neighbour does not replace it",
-        "what is said of a later life displaces nobody",
-    ),
-    (
-        "broadcast uses the size that the census found",
+        "broadcast uses the estimated cluster size",
         "broadcast reckons with the size that the group came to",
     ),
+    ("clusters with a common seed merge", "groups with a common contact become one"),
     ("every live node delivers every rumor", "everybody gets it"),
+    ("every message gets an outcome", "a message has an outcome"),
     (
         "every node but the newcomer is in as many views as before",
         "everybody but the newcomer is known by as many as before",
@@ -109,10 +133,17 @@ const REWORDED: &[(&str, &str)] = &[
     ("no node beyond the horizon is asked", "nobody beyond the horizon is asked"),
     ("no node disappears from all views", "whoever is known by somebody stays known"),
     ("no node farther away than the TTL is asked", "nobody farther away than the TTL is asked"),
-    ("no node has more neighbours than it wants", "there are no more neighbours than are wanted"),
+    (
+        "no node has more neighbours than its target degree",
+        "there are no more neighbours than are wanted",
+    ),
     (
         "no node is asked twice, and the origin is never asked",
         "nobody is asked twice, and the origin not at all",
+    ),
+    (
+        "no node waits for a child that has crashed",
+        "no node waits for a subscriber that has crashed",
     ),
     ("no view contains a crashed node", "whoever has crashed is forgotten by all"),
     ("no view contains a failed node", "whoever has failed is forgotten by all"),
@@ -120,16 +151,21 @@ const REWORDED: &[(&str, &str)] = &[
         "no view contains a failed node, and every view is full again",
         "whoever has failed is in no view, and every view is full again",
     ),
+    (
+        "nodes that accept no messages do not block their parent",
+        "nodes that accept no messages do not block their source",
+    ),
     ("one request for the size has one answer", "whoever asks once is told once"),
     (
         "the broadcast ends: no message is in flight any more",
         "it ends: nothing is in flight any more",
     ),
     (
-        "the entries equal the view, and an offer is bounded",
+        "the entries match the view, and the shuffle list is bounded",
         "the entries are the view, and what is on offer is bounded",
     ),
     ("the gossip ends: no node spreads the rumor any more", "it ends: nobody spreads it any more"),
+    ("the member list and the view are bounded", "the list and the view are bounded"),
     ("the newcomer can find a neighbour", "the newcomer can come to know somebody"),
     (
         "the newcomer is adopted, and is given a neighbour",
@@ -144,6 +180,7 @@ const REWORDED: &[(&str, &str)] = &[
         "the origin hears of each server once, and of how far it is",
     ),
     ("the origin receives the hit", "the origin hears of whoever has it"),
+    ("the overlay becomes disconnected", "the overlay falls into pieces"),
     ("the replacement of a neighbour is pinged", "whoever replaces a neighbour is pinged"),
     ("the search ends, and no state of it remains", "the search ends, and nothing is kept of it"),
     (
@@ -151,7 +188,7 @@ const REWORDED: &[(&str, &str)] = &[
         "who searches hears of who has it, and that the search is over",
     ),
     (
-        "the state is bounded, and every value in it is possible",
+        "the state is bounded, and every value in it is valid",
         "what is held and remembered is bounded, and is what somebody can hold",
     ),
     (
@@ -159,6 +196,10 @@ const REWORDED: &[(&str, &str)] = &[
         "what is kept of searches is bounded, and no hit goes on for ever",
     ),
     ("the state of walks is bounded", "what is kept of walks is bounded"),
+    (
+        "the store, the streams and their children are bounded",
+        "the store, the streams and their subscribers are bounded",
+    ),
     ("the walk ends at the node that all others know", "the walk ends at the one whom all know"),
     (
         "the walk ends at the node with a single neighbour as often as elsewhere",
@@ -173,7 +214,7 @@ const REWORDED: &[(&str, &str)] = &[
         "two are enough with probability 1/4, whichever walk comes first",
     ),
     (
-        "views keep their size, and few requests are open at a time",
+        "views keep their size, and pending requests are bounded",
         "no view changes but by one for one, and few are asked at a time",
     ),
 ];

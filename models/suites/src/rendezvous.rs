@@ -1,4 +1,4 @@
-//! A world of the rendezvous: two islands with full views.
+//! The suite for rendezvous: two disconnected overlays with full views.
 
 use rumormill_core::protocols::rendezvous::Rendezvous;
 use rumormill_core::{Neighborhood, Node, Protocol, Ticks};
@@ -13,19 +13,19 @@ use crate::bugs;
 
 type Machine = Rendezvous<ModelPeer>;
 
-/// The same machine, which can have bugs.
+/// The copy of the protocol with seeded bugs.
 type Seeded = bugs::rendezvous::Rendezvous<ModelPeer>;
 
-const LINKED: &str = "a common contact links two overlays";
+const LINKED: &str = "a common seed links two overlays";
 
 pub(super) fn suites() -> Vec<Suite> {
-    let about =
-        "rendezvous: two pairs with full views and one contact, in rounds; two messages are lost";
+    let about = "rendezvous: two pairs with full views and a common seed, in rounds; two messages \
+                 are lost";
     let bugs = [("calls_only_with_room", LINKED), ("admits_only_with_room", LINKED)];
     vec![Suite::new("rendezvous-4", about, islands::<Machine>).with_bugs(islands::<Seeded>, &bugs)]
 }
 
-/// Nodes 0 and 1 know each other, and so do 2 and 3. Node 0 is the contact of all.
+/// Nodes 0 and 1 know each other, and so do 2 and 3. Node 0 is the seed of all.
 fn islands<X: Protocol<ModelPeer>>() -> Case<X, ()> {
     let machine = Machine::new(Ticks(1), [ModelPeer(0)]);
     let node =

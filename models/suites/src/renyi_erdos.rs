@@ -1,4 +1,4 @@
-//! Worlds of Rényi-Erdős broadcast alone.
+//! Suites for Rényi-Erdős (infect-and-die) broadcast, the paper's Algorithm 5.
 
 use bytes::Bytes;
 use rumormill_core::Bias;
@@ -18,7 +18,7 @@ use super::properties::{
 };
 use crate::bugs;
 
-/// The same machine, which can have bugs.
+/// The copy of the protocol with seeded bugs.
 type Seeded = bugs::renyi_erdos::RenyiErdos<ModelPeer>;
 
 pub(super) fn suites() -> Vec<Suite> {
@@ -50,8 +50,8 @@ fn covering_suite(nodes: u8) -> Suite {
 }
 
 fn lossy_suite(nodes: u8) -> Suite {
-    let about = "Rényi-Erdős broadcast to ln N of the others, with a coin for the fraction; up to \
-                 two messages are lost, one is duplicated, one node crashes";
+    let about = "Rényi-Erdős broadcast with a fanout of ln N, rounded at random; up to two \
+                 messages are lost, one is duplicated, one node crashes";
     Suite::new(format!("renyi-erdos-lossy-{nodes}"), about, move || lossy::<Machine<_>>(nodes))
         .with_bugs(move || lossy::<Seeded>(nodes), &[("forgets_it_started", AT_MOST_ONCE)])
 }
@@ -64,8 +64,8 @@ fn numbered_suite() -> Suite {
 }
 
 fn coin_suite() -> Suite {
-    let about = "Rényi-Erdős broadcast to ln N of the others, with a coin for the fraction; nothing \
-                 is lost, any order of arrival";
+    let about = "Rényi-Erdős broadcast with a fanout of ln N, rounded at random; nothing is lost, \
+                 any order of arrival";
     Suite::new("renyi-erdos-coin-3", about, coin::<Machine<_>>).with_bugs(
         coin::<Seeded>,
         &[("takes_the_common_logarithm", ALL_DELIVER), ("forgets_it_started", AT_MOST_ONCE)],
@@ -73,15 +73,15 @@ fn coin_suite() -> Suite {
 }
 
 fn forgetting_suite() -> Suite {
-    let about = "two origins and room for one: an origin is forgotten after two silent periods, \
-                 and messages arrive within one";
+    let about = "two origins and a duplicate filter for one: an origin expires after two silent \
+                 periods, and messages arrive within one";
     Suite::new("renyi-erdos-forgetting-3", about, forgetting::<Machine<_>>)
         .with_bugs(forgetting::<Seeded>, &[("counts_messages_as_time", AT_MOST_ONCE)])
 }
 
 fn overtaken_suite() -> Suite {
     let about = "as `renyi-erdos-forgetting-3`, but a message can take any time, so an origin can \
-                 be forgotten too early";
+                 expire too early";
     Suite::new("renyi-erdos-overtaken-3", about, overtaken::<Machine<_>>)
         .with_bugs(overtaken::<Seeded>, &[("never_forgets", DELIVERED_AGAIN)])
 }
@@ -109,7 +109,7 @@ fn reliable<X: RenyiErdos>(nodes: u8) -> Case<X, Witness> {
     }
 }
 
-/// The same, for machines that would fill the network without end.
+/// The same with a bounded network, for seeded bugs that send without end.
 fn capped<X: RenyiErdos>(nodes: u8) -> Case<X, Witness> {
     let mut case = reliable(nodes);
     case.setting.scheduler = Scheduler::Asynchronous { in_flight: 3 };

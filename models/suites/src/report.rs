@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::Bug;
 use super::released_names::released;
 
-/// Why a suite could not be run.
+/// An error that prevents a suite from running.
 #[derive(Debug, thiserror::Error)]
 pub enum SuiteError {
     /// The world cannot be built.
@@ -16,7 +16,7 @@ pub enum SuiteError {
     /// The world cannot be explored.
     #[error(transparent)]
     Explore(#[from] ExploreError),
-    /// A run in it cannot be reconstructed.
+    /// A counterexample or witness cannot be reconstructed.
     #[error(transparent)]
     Untold(#[from] Untold),
     /// A random run failed.
@@ -30,53 +30,53 @@ pub enum SuiteError {
 /// The result of a suite.
 #[derive(Clone, PartialEq, Debug, Serialize)]
 pub struct Report {
-    /// The suite.
+    /// The name of the suite.
     pub suite: String,
-    /// Its world, in a sentence.
+    /// Its description.
     pub about: String,
-    /// The number of machines.
+    /// The number of nodes.
     pub nodes: u8,
-    /// Reachable states of the world.
+    /// The number of reachable states.
     pub states: u64,
     /// Distinct outcomes of all choices in all states.
     pub transitions: u64,
-    /// The states and transitions of the world that these represent: more where symmetry is used.
+    /// The states and transitions before symmetry reduction.
     pub stands_for: (u64, u64),
-    /// The states and transitions that an independent program counted, or, for a world that is
-    /// explored by symmetry, an exploration without it. `None` where there is no such count.
+    /// The states and transitions that an independent program counted, or, under symmetry
+    /// reduction, an exploration without it. `None` if there is no such count.
     pub expected: Option<(u64, u64)>,
-    /// Reachable states of single machines.
+    /// The number of distinct local states of a node.
     pub local_states: u64,
-    /// The number of times that the machine's handler ran.
+    /// The number of calls of the protocol's handler.
     pub handled: u64,
     /// Messages that were lost because too many were in flight, over all states.
     pub crowded_out: u64,
     /// Steps that reached one of their limits.
     pub overflow: u64,
-    /// Messages sent to peers outside the group, over all states.
+    /// Messages sent to peers outside the model, over all states.
     pub astray: u64,
-    /// Whether the machines know peers outside the group, so that messages to them are expected.
+    /// Whether nodes know peers outside the model, so that messages to them are expected.
     pub among_strangers: bool,
     /// Transitions in which a message was lost by a fault.
     pub losses: u64,
     /// Transitions in which a message was delivered and stayed in flight.
     pub duplications: u64,
-    /// Transitions in which a machine crashed.
+    /// Transitions in which a node crashed.
     pub crashes: u64,
-    /// Transitions in which a machine started that was not started at the beginning.
+    /// Transitions in which a node started late.
     pub late_starts: u64,
-    /// Transitions in which a machine that had crashed started again.
+    /// Transitions in which a crashed node restarted.
     pub restarts: u64,
     /// Transitions in which a forged message was received.
     pub forgeries: u64,
-    /// Whether every kind of fault that the world has occurred; late starts, restarts and forgeries
-    /// are such kinds, too.
+    /// Whether every kind of fault that the model allows occurred, including late starts, restarts
+    /// and forgeries.
     pub every_fault_struck: bool,
     /// Seconds that our explorer took.
     pub seconds: f64,
     /// The result of each property.
     pub properties: Vec<PropertyReport>,
-    /// The results of stateright for the same world.
+    /// The cross-checks of the same model by stateright.
     pub second_opinions: Vec<SecondOpinion>,
     /// The result of each seeded bug.
     pub bugs: Vec<BugReport>,
@@ -85,11 +85,11 @@ pub struct Report {
 /// The result of a property.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct PropertyReport {
-    /// Its name, for programs: it never changes.
+    /// Its stable name, for programs.
     pub name: &'static str,
-    /// Its claim, for people: the wording may improve.
+    /// Its description, for people. The wording may change between releases.
     pub claim: &'static str,
-    /// The sense in which it is claimed, such as `always`, `sometimes` or `surely`.
+    /// The kind of property, such as `always`, `sometimes` or `surely`.
     pub notion: String,
     /// Whether it holds.
     pub holds: bool,
@@ -113,12 +113,12 @@ pub struct Catch {
     pub suite: String,
 }
 
-/// A run, to be read and to be replayed.
+/// A counterexample or witness, as text, trace and diagram.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Evidence {
-    /// The run, line by line.
+    /// The steps of the run, line by line.
     pub story: Vec<String>,
-    /// How its trace differed when it was replayed; `None` if it did not.
+    /// The first difference when its trace was replayed; `None` if the replay was identical.
     pub difference: Option<String>,
     /// The run as a trace.
     #[serde(skip)]
@@ -128,10 +128,10 @@ pub struct Evidence {
     pub diagram: String,
 }
 
-/// The result of stateright.
+/// The result of a cross-check by the model checker stateright.
 #[derive(Clone, PartialEq, Debug, Serialize)]
 pub struct SecondOpinion {
-    /// The order of its search.
+    /// Its search order: breadth first or depth first.
     pub search: &'static str,
     /// The number of states that it found.
     pub states: u64,
@@ -146,9 +146,9 @@ pub struct SecondOpinion {
 pub struct BugReport {
     /// The bug.
     pub bug: &'static str,
-    /// The mistaken thought behind it.
+    /// The false assumption that would lead an author to write it.
     pub thought: &'static str,
-    /// The file it is seeded into, from the sources of the core.
+    /// The path of the mutated file, relative to `core/src`.
     pub file: &'static str,
     /// The correct code.
     pub right: &'static str,
@@ -156,7 +156,7 @@ pub struct BugReport {
     pub wrong: &'static str,
     /// The name of the property that must catch it.
     pub property: &'static str,
-    /// The claim of that property.
+    /// The description of that property.
     pub claim: &'static str,
     /// Whether the property caught it.
     pub caught: bool,
@@ -165,7 +165,7 @@ pub struct BugReport {
 }
 
 impl PropertyReport {
-    /// Whether it holds or fails as expected, and the run that shows it replays.
+    /// Returns whether the verdict is the expected one, and its counterexample or witness replays.
     #[must_use]
     pub fn is_as_claimed(&self) -> bool {
         self.holds == self.is_to_hold && self.replays()
@@ -211,20 +211,19 @@ impl Report {
         self.expected.is_none_or(|expected| expected == self.stands_for)
     }
 
-    /// Whether each of its states represents a class of symmetric states.
+    /// Returns whether symmetry reduction merged any states.
     #[must_use]
     pub fn is_by_symmetry(&self) -> bool {
         self.stands_for != (self.states, self.transitions)
     }
 
-    /// Whether the counts were compared with those of another engine or an independent program.
+    /// Returns whether the counts were cross-checked by another checker or an independent program.
     #[must_use]
     pub fn has_a_witness(&self) -> bool {
         self.expected.is_some() || !self.second_opinions.is_empty()
     }
 
-    /// Whether messages were sent to peers outside the group although the machines must not know
-    /// any.
+    /// Returns whether messages were unexpectedly sent to peers outside the model.
     #[must_use]
     pub fn loses_its_way(&self) -> bool {
         self.astray > 0 && !self.among_strangers

@@ -1,4 +1,4 @@
-//! Worlds of Sample & Collide over random walks, in a stack of these two layers.
+//! Suites for Sample & Collide, in a stack over random walks.
 
 use std::num::NonZeroU16;
 
@@ -24,8 +24,8 @@ const ENOUGH: &str = "two samples are enough with probability 1/2";
 const RACED: &str = "two samples are enough with probability 1/4, whichever walk ends first";
 const OVER: &str = "after an estimate no timer and no message remains";
 
-/// A stack of random walks and of the layer that takes their ends as samples, for each of these
-/// modules: that of the core, and its copy with seeded bugs.
+/// Defines a stack of random walks and Sample & Collide for each of these modules: that of the
+/// core, and its copy with seeded bugs.
 macro_rules! over_walks {
     ($($name:ident = $($path:ident)::+;)+) => {$(
         mod $name {

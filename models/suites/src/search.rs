@@ -1,4 +1,4 @@
-//! Worlds of search alone.
+//! Suites for search: flooding, expanding rings and random walks.
 
 use bytes::Bytes;
 use rumormill_core::protocols::search::{Message, Mode, Notice, Request, Search, Settings, Way};
@@ -15,7 +15,7 @@ use super::case::Case;
 use super::views::{knowing, recast};
 use crate::bugs;
 
-/// The same machine, which can have bugs.
+/// The copy of the protocol with seeded bugs.
 type Seeded = bugs::search::Search<ModelPeer>;
 
 type Machine = Search<ModelPeer>;
@@ -50,8 +50,8 @@ fn line_suite() -> Suite {
 }
 
 fn ring_suite() -> Suite {
-    let about = "a search of four hops round a ring of four nodes, of which two have a match, in \
-                 any order; nothing is lost";
+    let about = "a search of four hops in a ring of four nodes, of which two have a match, in any \
+                 order; nothing is lost";
     Suite::new("search-ring-4", about, ring::<Machine>).with_bugs(
         ring::<Seeded>,
         &[("asks_for_every_copy", ONCE), ("forgets_its_own", ONCE), ("searches_for_ever", OVER)],
@@ -59,8 +59,8 @@ fn ring_suite() -> Suite {
 }
 
 fn rings_suite() -> Suite {
-    let about = "a search by growing rings in a line of three nodes, of which the last has a \
-                 match, in rounds";
+    let about = "an expanding-ring search in a line of three nodes, of which the last has a match, \
+                 in rounds";
     Suite::new("search-rings-3", about, rings::<Machine>).with_bugs(
         rings::<Seeded>,
         &[("asks_in_every_ring", ONCE), ("widens_when_content", ALL_ASKED)],
@@ -95,7 +95,7 @@ pub(super) struct SearchLog {
     servers: Vec<ModelPeer>,
 }
 
-/// The queries and hits of one machine.
+/// The queries and hits of one node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Searched {
     /// The number of queries that it was asked, up to 2.
@@ -157,7 +157,7 @@ fn simple() -> Settings {
     }
 }
 
-/// The first of these searches.
+/// Nodes with these views, of which node 0 searches.
 fn setting<X: Protocol<ModelPeer>>(
     views: &[&[u8]],
     settings: &Settings,

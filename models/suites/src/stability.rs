@@ -1,5 +1,6 @@
-//! Worlds of streams with message stability. The origin stores only one stable part, so a part that is
-//! released too early is soon gone. Answers come within a period, and each node has any number of periods.
+//! Suites for message stability in streams. The origin stores only one stable segment, so a segment
+//! that is released too early is soon gone. Replies arrive within a period, and each node has any
+//! number of periods.
 
 use bytes::Bytes;
 use rumormill_core::protocols::streams::{Notice, Request, Streams, Timer};
@@ -17,7 +18,7 @@ use crate::bugs;
 
 type Machine = Streams<ModelPeer>;
 
-/// The same machine, which can have bugs.
+/// The copy of the protocol with seeded bugs.
 type Seeded = bugs::streams::Streams<ModelPeer>;
 
 type Claim<X> = Property<X, Workload>;
@@ -36,8 +37,8 @@ pub(super) fn suites() -> Vec<Suite> {
 }
 
 fn slow_suite() -> Suite {
-    let about = "stability: one of three nodes sends more than the stores keep; one member \
-                 reads too slowly to stay subscribed";
+    let about = "stability: one of three nodes sends more than the stores hold; one member reads \
+                 too slowly to stay in the tree";
     Suite::new("streams-slow-3", about, slow::<Machine>).with_bugs(
         slow::<Seeded>,
         &[("follows_the_fastest", NO_MISS), ("keeps_its_reading_to_itself", ALL_RECEIVE)],
@@ -45,14 +46,14 @@ fn slow_suite() -> Suite {
 }
 
 fn stopped_suite() -> Suite {
-    let about = "stability: one of three nodes sends more than the stores keep; one member \
-                 has stopped reading";
+    let about = "stability: one of three nodes sends more than the stores hold; one member has \
+                 stopped reading";
     Suite::new("streams-stopped-3", about, stopped::<Machine>)
         .with_bugs(stopped::<Seeded>, &[("reports_although_unread", GOES_ON)])
 }
 
 fn crash_suite() -> Suite {
-    let about = "stability: one of three nodes sends a message of two parts; a node crashes";
+    let about = "stability: one of three nodes sends a message of two segments; a node crashes";
     Suite::new("streams-survivors-3", about, crash::<Machine>)
         .with_bugs(crash::<Seeded>, &[("relies_on_its_source", AGREE)])
 }

@@ -1,4 +1,5 @@
-//! Worlds of the default stack: Rényi-Erdős broadcast, repaired by periodic gossip.
+//! Suites for the `Broadcast` stack: Rényi-Erdős broadcast, repaired by periodic gossip. That stack
+//! is kept for compatibility; the node runs `Standard`.
 
 use std::num::NonZeroU16;
 
@@ -17,7 +18,7 @@ use super::properties::{
 };
 use crate::bugs;
 
-/// The same machine, which can have bugs.
+/// The copy of the protocol with seeded bugs.
 type Seeded = bugs::broadcast::Broadcast<ModelPeer>;
 
 pub(super) fn suites() -> Vec<Suite> {
@@ -26,14 +27,15 @@ pub(super) fn suites() -> Vec<Suite> {
 }
 
 fn repairing_suite(nodes: u8) -> Suite {
-    let about = "broadcast to one or two others, repaired by push gossip; a message is lost, and \
-                 all nodes still get the rumor";
+    let about = "the older Broadcast stack: a flood to one or two others, repaired by push gossip; \
+                 a message is lost, and all nodes still get the rumor";
     Suite::new(format!("stack-{nodes}"), about, move || repairing::<Broadcast<_>>(nodes))
         .with_bugs(move || repairing::<Seeded>(nodes), &[("does_not_repair", ALL_DELIVER)])
 }
 
 fn racing_suite(nodes: u8) -> Suite {
-    let about = "broadcast and gossip of the same rumor, in any order";
+    let about =
+        "the older Broadcast stack: the flood and the gossip of one rumor race, in any order";
     Suite::new(format!("stack-racing-{nodes}"), about, move || racing::<Broadcast<_>>(nodes))
         .with_bugs(
             move || racing::<Seeded>(nodes),
@@ -45,8 +47,8 @@ fn racing_suite(nodes: u8) -> Suite {
 }
 
 fn sized_suite() -> Suite {
-    let about = "broadcast to ln N of the others in a group of 4, of which 3 exist; its gossip \
-                 reaches no node";
+    let about = "the older Broadcast stack: a flood with a fanout of ln N for N = 4, among 3 \
+                 nodes; its gossip reaches no node";
     Suite::new("stack-sized-3", about, sized::<Broadcast<_>>)
         .with_bugs(sized::<Seeded>, &[("leaves_itself_out", ALL_DELIVER)])
 }
@@ -65,8 +67,8 @@ fn repairing<X: Stacked>(nodes: u8) -> Case<X, Witness> {
     Case { setting, properties: properties(all_deliver(Notion::Surely, 1)) }
 }
 
-/// The fanout is `ln N + c`. With the N that the machine is given, it just covers the two
-/// neighbours. With an N of 3, the nodes that exist, it does not.
+/// The fanout is `ln N + c`. With the configured N of 4, it just covers the two neighbours. With an
+/// N of 3, it does not.
 fn sized<X: Stacked>() -> Case<X, Witness> {
     let margin = ((2.0 - 4_f64.ln()) * 64.0).ceil() as i16;
     let forward = renyi_erdos::Settings { margin, ..covering() };
@@ -77,7 +79,7 @@ fn sized<X: Stacked>() -> Case<X, Witness> {
     Case { setting, properties: properties(all_deliver(Notion::Surely, 1)) }
 }
 
-/// In any order, with room for few messages: gossip that is hot for one period only.
+/// In any order, with few messages in flight: gossip that is hot for one period only.
 fn racing<X: Stacked>(nodes: u8) -> Case<X, Witness> {
     let repair = periodic_gossip::Settings { hot: NonZeroU16::new(1).into(), ..pushing() };
     let in_flight = if nodes < 4 { 5 } else { 4 };

@@ -1,5 +1,5 @@
-//! Worlds of the standard stack, which `rumormill run` runs: over the overlay, and over the list of
-//! members.
+//! Suites for the `Standard` stack, which `rumormill run` runs: with a partial view, and with the
+//! member list.
 
 use rumormill_core::protocols::membership::{self, Membership, Profile};
 use rumormill_core::protocols::reach::{self, Among};
@@ -28,7 +28,7 @@ use crate::bugs;
 
 type Machine = Standard<ModelPeer>;
 
-/// The same machine, which can have bugs.
+/// The copy of the protocol with seeded bugs.
 type Seeded = bugs::standard::Standard<ModelPeer>;
 
 type Claim<X> = Property<X, Caller>;
@@ -41,8 +41,9 @@ pub(super) fn suites() -> Vec<Suite> {
 }
 
 fn overlay_suite() -> Suite {
-    let about = "the standard stack over the overlay, among three nodes that know each other, in \
-                 lockstep: a broadcast with proof, a search, a size by samples, and the census";
+    let about = "the standard stack with a partial view, among three nodes that know each other, \
+                 in lockstep: a confirmed broadcast, a search, and size estimation by sampling and \
+                 by averaging";
     Suite::new("standard-overlay-3", about, together::<Machine>).with_bugs(
         together::<Seeded>,
         &[
@@ -55,22 +56,22 @@ fn overlay_suite() -> Suite {
 }
 
 fn overlay_join_suite() -> Suite {
-    let about = "the standard stack over the overlay, among three nodes, in lockstep: the third \
-                 knows one address, is in no view, and receives an earlier broadcast";
+    let about = "the standard stack with a partial view, among three nodes, in lockstep: the third \
+                 knows one seed, is in no view, and receives an earlier broadcast";
     Suite::new("standard-overlay-join-3", about, join::<Machine>)
         .with_bugs(join::<Seeded>, &[("keeps_messages_to_itself", DELIVERED)])
 }
 
 fn overlay_count_suite() -> Suite {
-    let about = "the standard stack over the overlay, between two nodes, in lockstep: they count \
-                 the group";
+    let about = "the standard stack with a partial view, between two nodes, in lockstep: they \
+                 estimate the cluster size";
     Suite::new("standard-overlay-count-2", about, counting::<Machine>)
         .with_bugs(counting::<Seeded>, &[("prefers_its_guess", SIZED)])
 }
 
 fn list_suite() -> Suite {
-    let about = "the standard stack over the list of members, in lockstep: two nodes join a third, \
-                 which then broadcasts with proof, and searches";
+    let about = "the standard stack with the member list, in lockstep: two nodes join a third, \
+                 which then sends a confirmed broadcast, and searches";
     Suite::new("standard-list-3", about, listed::<Machine>).with_bugs(
         listed::<Seeded>,
         &[
@@ -134,7 +135,7 @@ impl<X: Protocol<ModelPeer>> Application<X> for Caller {
     }
 }
 
-/// A broadcast of which all nodes of the view must prove the receipt.
+/// A broadcast that all nodes of the view must acknowledge.
 fn send() -> Request<ModelPeer> {
     let goal = Goal { share: Millionths::ONE, doubt: Millionths::ZERO, within: Ticks(4) };
     Request::send(0, title(), Among::Members, goal)
@@ -159,11 +160,11 @@ pub(super) fn machine(neighbors: Provider<ModelPeer>) -> Machine {
     Standard::new(neighbors, Delivery::new(streams, reach), Search::new(member::search()))
 }
 
-/// A node with these contacts. Its count has one of so many tickets.
+/// A node with these seeds. Its size count draws one of `tickets` tickets.
 fn over_overlay(contacts: &[ModelPeer], tickets: u32) -> Machine {
     let overlay = Overlay::new(member::overlay(), contacts.to_vec());
     let census = Census::new(member::census(tickets), 0);
-    // Calls would multiply the states. They have a world of their own.
+    // Rendezvous calls would multiply the states. They have their own suite.
     let rendezvous = Rendezvous::new(Ticks(1), []);
     machine(Provider::Overlay(Crowd::new(GUESS, overlay, census, rendezvous)))
 }
@@ -180,8 +181,8 @@ fn setting<X: Protocol<ModelPeer>>(
     Setting { first_requests, ..Setting::new(nodes, Caller, Scheduler::Lockstep) }
 }
 
-/// All tickets are the same, so no count remains, and no node learns the size. The world ends when all
-/// has arrived.
+/// All tickets are the same, so no count remains, and no node learns the size. A run ends when all
+/// goals are reached.
 fn together<X: Protocol<ModelPeer>>() -> Case<X, Caller> {
     let requests = [(0, send()), (0, look_up()), (1, Request::estimate_size())];
     let views: [&[u8]; 3] = [&[1, 2], &[0, 2], &[0, 1]];
@@ -204,7 +205,7 @@ fn counting<X: Protocol<ModelPeer>>() -> Case<X, Caller> {
     Case { setting, properties: vec![sized] }
 }
 
-/// The world ends when all has arrived.
+/// A run ends when all goals are reached.
 fn listed<X: Protocol<ModelPeer>>() -> Case<X, Caller> {
     let list = Membership::new(super::membership::tiny(), Profile::default(), [ModelPeer(0)]);
     let views: [&[u8]; 3] = [&[]; 3];
@@ -246,7 +247,7 @@ fn is_found<X: Protocol<ModelPeer>>(at: &Snapshot<'_, X, Caller>) -> bool {
     at.locals().any(|local| local.application.received.has_found())
 }
 
-/// Broadcast forwards to as many neighbours as a group of this size needs.
+/// The fanout of broadcast is the one for this cluster size.
 fn uses_size<X: Protocol<ModelPeer>>(
     claim: &'static str,
     size: impl Fn(&Local<X, Known>) -> u32 + Copy + Send + Sync + 'static,

@@ -1,4 +1,5 @@
-//! Worlds of streams: small stores and credits, so that every branch is met.
+//! Suites for streams (reliable broadcast): small stores and credits, so that every branch is
+//! covered.
 
 use bytes::Bytes;
 use rumormill_core::protocols::streams::{
@@ -17,17 +18,17 @@ use crate::bugs;
 
 type Machine = Streams<ModelPeer>;
 
-/// The same machine, which can have bugs.
+/// The copy of the protocol with seeded bugs.
 type Seeded = bugs::streams::Streams<ModelPeer>;
 
 type Claim<X> = Property<X, Listener>;
 
 const IN_ORDER: &str = "each message is delivered at most once, and in order";
 const ALL_RECEIVE: &str = "every live node receives every message that was sent";
-const BOUNDED: &str = "the store, the streams and their subscribers are bounded";
+const BOUNDED: &str = "the store, the streams and their children are bounded";
 const NO_FALSE_LOSS: &str = "no loss is reported of a message that its origin still stores";
-const GOES_ON: &str = "no node waits for a subscriber that has crashed";
-const NOT_BLOCKED: &str = "nodes that accept no messages do not block their source";
+const GOES_ON: &str = "no node waits for a child that has crashed";
+const NOT_BLOCKED: &str = "nodes that accept no messages do not block their parent";
 
 pub(super) fn suites() -> Vec<Suite> {
     vec![
@@ -50,14 +51,14 @@ fn lossy_suite() -> Suite {
 }
 
 fn long_suite() -> Suite {
-    let about = "streams: a short message and one of two parts from one of two nodes, in rounds; \
-                 a message between the nodes is lost";
+    let about = "streams: a short message and one of two segments from one of two nodes, in \
+                 rounds; a message between the nodes is lost";
     Suite::new("streams-long-2", about, long::<Machine>)
         .with_bugs(long::<Seeded>, &[("relies_on_its_source", ALL_RECEIVE)])
 }
 
 fn relayed_suite() -> Suite {
-    let about = "streams: a message of two parts from the first of three nodes, in rounds; the \
+    let about = "streams: a message of two segments from the first of three nodes, in rounds; the \
                  first knows the second, and the second the third";
     Suite::new("streams-relayed-3", about, relayed::<Machine>)
 }
@@ -81,8 +82,8 @@ fn unread_suite() -> Suite {
 }
 
 fn claims_suite() -> Suite {
-    let about = "streams: answers come within a period, and two messages are lost; an adversary \
-                 claims to have later parts only";
+    let about = "streams: replies arrive within a period, and two messages are lost; a forged \
+                 digest offers only later segments";
     Suite::new("streams-claims-2", about, claims::<Machine>)
         .among_strangers()
         .with_bugs(claims::<Seeded>, &[("believes_the_first_answer", NO_FALSE_LOSS)])
@@ -131,7 +132,7 @@ impl<X: Protocol<ModelPeer>> Application<X> for Listener {
     }
 }
 
-/// A part holds three bytes: a message of one, or a piece of a longer message.
+/// A segment holds three bytes: a message of one byte, or a fragment of a longer message.
 pub(super) fn tiny() -> Settings {
     Settings {
         margin: i16::MAX,
@@ -150,7 +151,7 @@ pub(super) fn tiny() -> Settings {
     }
 }
 
-/// A group in which node 0 sends these messages at its start.
+/// A cluster in which node 0 sends these messages at its start.
 fn setting<X: Protocol<ModelPeer>>(
     nodes: u8,
     messages: &[&'static [u8]],
@@ -220,7 +221,7 @@ fn unread<X: Protocol<ModelPeer>>() -> Case<X, Listener> {
     Case { setting, properties: vec![in_order(), not_blocked] }
 }
 
-/// A stranger claims to have part 1 of the stream, but not part 0.
+/// A peer outside the model claims to have segment 1 of the stream, but not segment 0.
 fn claims<X: Protocol<ModelPeer>>() -> Case<X, Listener> {
     let mut setting = setting(2, &[b"a", b"b"], Scheduler::Prompt { in_flight: 2 });
     setting.faults.loss = Fault::AtMost(2);
@@ -293,7 +294,7 @@ fn is_bounded<X: Protocol<ModelPeer>>(local: &Local<X, Received>) -> bool {
         && streams.iter().all(|it| it.subscribers.len() <= usize::from(limits.subscribers))
 }
 
-/// Each part holds one message.
+/// Each segment holds one message.
 fn no_false_loss<X: Protocol<ModelPeer>>() -> Claim<X> {
     Claim::new(NO_FALSE_LOSS, Notion::Always, |at| {
         let origins = at.locals().map(|local| (local.node.me(), machine(local)));

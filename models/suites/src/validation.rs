@@ -1,11 +1,11 @@
-//! Compares the results of our machines with figures that were published or computed exactly.
+//! Validates the simulated protocols against reference values, published or computed independently.
 //!
-//! A [`Trial`] is a setting of an experiment with its known figures, each a [`Row`]. Its runs give
-//! an estimate. The row fails if an estimate at least as far off has a probability below
-//! [`IMPLAUSIBLE`], assuming that the known figure is right. For means this is the rule `|ours -
-//! theirs| <= 4 standard errors + half a unit of their last digit`, by the central limit theorem.
-//! For events it is the exact binomial probability. If all known figures are right, the probability
-//! that any row of a table fails is at most the sum over its rows (Bonferroni).
+//! A [`Trial`] is a configuration of an experiment with its reference values, each a [`Row`]. Its
+//! runs give an estimate. The row fails if the p-value of that estimate is below [`IMPLAUSIBLE`].
+//! For means this is the rule `|ours - theirs| <= 4 standard errors + half a unit of their last
+//! digit`, by the central limit theorem. For events it is the exact binomial test. If all reference
+//! values are right, the probability that any row of a table fails is at most the sum over its rows
+//! (Bonferroni).
 //!
 //! A new table is a file in `validation/` that returns its trials, and an entry in [`table`].
 
@@ -30,25 +30,27 @@ use serde::Serialize;
 
 pub use tiny::{Question, Tiny};
 
-/// The probability that a normal variable is more than four standard deviations off. A deviation
-/// with a smaller probability is taken for a fault. An event's row fails with at most this
-/// probability if its figure is right.
+/// The significance level of a row: the probability that a normal variable is more than four
+/// standard deviations off. The row of an event fails with at most this probability if its
+/// reference value is right.
 pub const IMPLAUSIBLE: f64 = 6.334_248_366_623_98e-5;
 
-/// The greatest probability that a mean's row fails if its figure is right. The standard deviation
-/// is estimated, so Student's distribution applies: from 200 runs on, it exceeds four with a
-/// probability below this. The mean of so many runs is assumed to be normal.
+/// An upper bound on the false-alarm probability of the row of a mean.
+///
+/// The standard deviation is estimated, so Student's distribution applies: with 200 runs or more,
+/// it exceeds four with a probability below this. The mean of that many runs is assumed to be
+/// normal.
 pub const MEAN_FAILS: f64 = 1e-4;
 
-/// An entry of the table.
+/// An entry of the validation table.
 pub enum Entry {
-    /// Figures of random runs.
+    /// Estimates from random runs.
     Random(Trial),
-    /// A fraction, which must be equal.
+    /// An exact fraction, which must equal the reference value.
     Exact(Tiny),
 }
 
-/// A setting of an experiment, with its known figures.
+/// A configuration of an experiment, with its reference values.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Trial {
     /// The name of the experiment.
@@ -59,27 +61,27 @@ pub struct Trial {
     pub runs: u64,
     /// The number of runs in the quick table. `None` if the trial is not in it.
     pub quick: Option<u64>,
-    /// The known figures.
+    /// The reference values.
     pub rows: Vec<Row>,
 }
 
-/// A known figure.
+/// A reference value for one measure of an experiment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Row {
-    /// Its number in the list of known figures.
+    /// Its number in the project's list of reference values, such as `A1`.
     pub id: &'static str,
-    /// The figure of the outcome that it is compared with.
+    /// The name of the measure that it is compared with.
     pub figure: &'static str,
-    /// The figure, with all of its digits.
+    /// The value, with its precision and source.
     pub target: Target,
     /// Whether runs without a value are left out. Otherwise every run must have a value.
     pub is_conditional: bool,
 }
 
-/// A figure as it is printed somewhere.
+/// A reference value as its source prints it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Target {
-    /// Its digits.
+    /// The decimal number, with all printed digits.
     pub digits: &'static str,
     /// The tolerance. `None` for half a unit of the last digit.
     pub tolerance: Option<&'static str>,
@@ -87,32 +89,32 @@ pub struct Target {
     pub source: Source,
 }
 
-/// The source of a figure.
+/// The origin of a reference value, which decides how it is compared.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Source {
     /// Computed exactly from the definitions, by an independent program.
     Exact,
-    /// The mean of so many runs of an independent program. It has a standard error of its own,
-    /// which is computed from the deviation of our runs. For a single run the error is the
-    /// deviation itself, and the runs are assumed to be normal.
+    /// The mean of this number of runs of an independent program. It has a standard error of its
+    /// own, which is computed from the standard deviation of our runs. For a single run the error
+    /// is the deviation itself, and the runs are assumed to be normal.
     Measured(u64),
     /// An approximate law.
     Law,
     /// Published, without the number of runs.
     Published,
-    /// From one or a few runs of an independent program, in a group so large that runs hardly
-    /// differ. Each of our runs must be within the tolerance. There is no probability.
+    /// From one or a few runs of an independent program, in a cluster so large that runs hardly
+    /// differ. Each of our runs must be within the tolerance. There is no p-value.
     Steady,
 }
 
 impl Row {
-    /// An exact figure.
+    /// Creates a row for an exactly computed value.
     #[must_use]
     pub const fn exact(id: &'static str, figure: &'static str, digits: &'static str) -> Self {
         Self::new(id, figure, digits, Source::Exact)
     }
 
-    /// The mean of so many runs of another program.
+    /// Creates a row for the mean of `runs` runs of another program.
     #[must_use]
     pub const fn measured(
         id: &'static str,
@@ -123,7 +125,7 @@ impl Row {
         Self::new(id, figure, digits, Source::Measured(runs))
     }
 
-    /// A figure from a law that is right up to the tolerance.
+    /// Creates a row for an approximate law that is right up to `tolerance`.
     #[must_use]
     pub const fn law(
         id: &'static str,
@@ -134,13 +136,13 @@ impl Row {
         Self::new(id, figure, digits, Source::Law).give_or_take(tolerance)
     }
 
-    /// A published, rounded figure.
+    /// Creates a row for a published, rounded value.
     #[must_use]
     pub const fn published(id: &'static str, figure: &'static str, digits: &'static str) -> Self {
         Self::new(id, figure, digits, Source::Published)
     }
 
-    /// A figure that hardly differs from run to run, and may be off by the tolerance.
+    /// Creates a row for a value that hardly varies between runs, and may be off by `tolerance`.
     #[must_use]
     pub const fn steady(
         id: &'static str,
@@ -161,14 +163,14 @@ impl Row {
         Self { id, figure, target, is_conditional: false }
     }
 
-    /// The same row with this tolerance.
+    /// Sets the tolerance.
     #[must_use]
     pub const fn give_or_take(self, tolerance: &'static str) -> Self {
         let target = Target { tolerance: Some(tolerance), ..self.target };
         Self { target, ..self }
     }
 
-    /// The same row, without the runs that have no value.
+    /// Leaves out the runs that have no value.
     #[must_use]
     pub const fn conditional(self) -> Self {
         Self { is_conditional: true, ..self }
@@ -176,7 +178,7 @@ impl Row {
 }
 
 impl Target {
-    /// The figure and its tolerance.
+    /// Returns the value and its tolerance.
     #[must_use]
     pub fn value(&self) -> (f64, f64) {
         let number = |digits: &str| digits.parse().unwrap_or(f64::NAN);
@@ -188,7 +190,7 @@ impl Target {
         self.digits.split_once('.').map_or(0, |(_, after)| after.len())
     }
 
-    /// The standard error of the known figure, if runs have this deviation.
+    /// The standard error of the reference value, if runs have this standard deviation.
     fn error(&self, deviation: f64) -> f64 {
         match self.source {
             Source::Exact | Source::Law | Source::Published | Source::Steady => 0.0,
@@ -200,23 +202,24 @@ impl Target {
 /// The result of a row.
 #[derive(Clone, PartialEq, Debug, Serialize)]
 pub struct Line {
-    /// Its number in the list of known figures.
+    /// Its number in the project's list of reference values.
     pub id: String,
-    /// The setting.
+    /// The experiment and its parameters, or the suite.
     pub setting: String,
-    /// The name of the figure.
+    /// The name of the measure.
     pub figure: String,
-    /// The known figure.
+    /// The reference value.
     pub known: String,
-    /// The source of the known figure.
+    /// The source of the reference value.
     pub source: String,
-    /// Our figure.
+    /// Our value.
     pub ours: String,
-    /// The 99.9 % interval of our figure, or the range of a few runs. `None` if it is exact.
+    /// The 99.9 % confidence interval of our value, or the range of a few runs. `None` if it is
+    /// exact.
     pub interval: Option<(f64, f64)>,
-    /// The number of our runs. 0 if our figure is exact.
+    /// The number of our runs. 0 if our value is exact.
     pub runs: u64,
-    /// The probability that our figure is at least as far off, if the known one is right. `None` if
+    /// The probability of a deviation at least as large, if the reference value is right. `None` if
     /// ours is exact, or from a few runs.
     pub p_value: Option<f64>,
     /// The greatest probability of a false alarm in this line. 0 if it is not known.
@@ -225,7 +228,7 @@ pub struct Line {
     pub holds: bool,
 }
 
-/// The effort for a table.
+/// Options of a validation run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Effort {
     /// Whether only the quick trials run, with few runs.
@@ -236,7 +239,7 @@ pub struct Effort {
     pub threads: NonZeroUsize,
 }
 
-/// All entries.
+/// Returns all entries of the validation table.
 #[must_use]
 pub fn table() -> Vec<Entry> {
     let random = [
@@ -263,10 +266,10 @@ impl Entry {
         }
     }
 
-    /// Its lines.
+    /// Runs the entry, and returns the result of each of its rows.
     ///
     /// # Errors
-    /// When the experiment does not have such a setting.
+    /// When the experiment does not exist, or rejects the parameters.
     pub fn lines(
         &self,
         effort: Effort,
@@ -280,10 +283,10 @@ impl Entry {
 }
 
 impl Trial {
-    /// Runs it, and judges each of its rows.
+    /// Runs the experiment, and returns the result of each row.
     ///
     /// # Errors
-    /// When the experiment does not have such a setting.
+    /// When the experiment does not exist, or rejects the parameters.
     pub fn lines(
         &self,
         effort: Effort,
@@ -324,7 +327,8 @@ impl Row {
         }
     }
 
-    /// The result if each run is compared by itself. The interval is the range of our runs.
+    /// Compares each run with the reference value separately. The interval is the range of our
+    /// runs.
     #[must_use]
     pub fn judge_each(&self, setting: &str, summary: Option<Summary>) -> Line {
         let (value, tolerance) = self.target.value();
@@ -337,7 +341,7 @@ impl Row {
         }
     }
 
-    /// A line with the known figure and our mean, before the comparison.
+    /// A line with the reference value and our mean, before the comparison.
     fn line(&self, setting: &str, mean: Option<f64>) -> Line {
         Line {
             id: self.id.into(),
@@ -354,7 +358,7 @@ impl Row {
         }
     }
 
-    /// The estimate beside the known figure.
+    /// Tests our estimate against the reference value.
     #[must_use]
     pub fn against(&self, summary: &Summary, kind: &Kind) -> Option<Sampled> {
         let &Summary { count, mean, deviation, .. } = summary;
@@ -375,7 +379,7 @@ impl Row {
         with_theirs.against(&known).map(|sampled| Sampled { low, high, ..sampled })
     }
 
-    /// Our figure, with a digit more than the known one.
+    /// Our value, with one digit more than the reference value.
     fn rounded(&self, value: f64) -> String {
         format!("{value:.*}", self.target.after_the_point() + 1)
     }

@@ -1,4 +1,4 @@
-//! Shared by the suites of overlays: the conversion of a machine into its copy with seeded bugs,
+//! Shared by the suites of overlays: the conversion of a protocol into its copy with seeded bugs,
 //! and predicates over views.
 
 use rumormill_core::{Neighborhood, Node, Protocol};
@@ -15,7 +15,7 @@ pub(super) fn recast<T: Serialize, U: DeserializeOwned>(value: &T) -> U {
     postcard::from_bytes(&bytes).expect("a copy is written as the original is")
 }
 
-/// Machines with these views, each of which has room for `capacity` neighbours.
+/// Nodes with these views, each with `capacity` slots.
 pub(super) fn knowing<X: Protocol<ModelPeer>>(
     views: &[&[u8]],
     capacity: u32,
@@ -31,8 +31,8 @@ pub(super) fn knowing<X: Protocol<ModelPeer>>(
     views.iter().enumerate().map(machine).collect()
 }
 
-/// Whether the live machines are connected, by pointers in either direction. `in_flight` returns
-/// the pointers in a message, which count as pointers of its receiver.
+/// Whether the live nodes are weakly connected. `in_flight` returns the pointers in a message,
+/// which count as pointers of its receiver.
 pub(crate) fn connected<X: Protocol<ModelPeer>, A: Application<X>>(
     at: &Snapshot<'_, X, A>,
     in_flight: impl Fn(&X::Message) -> Vec<ModelPeer>,
@@ -64,12 +64,12 @@ pub(super) fn holds_just(view: &Neighborhood<ModelPeer>, peers: &[ModelPeer]) ->
     peers.len() == view.peers().len() && peers.iter().all(|peer| view.contains(peer))
 }
 
-/// Whether no view has room.
+/// Whether every view is full.
 pub(super) fn all_full<X: Protocol<ModelPeer>, A: Application<X>>(at: &Snapshot<'_, X, A>) -> bool {
     at.locals().all(|local| local.node.neighborhood.room() == 0)
 }
 
-/// Whether the views of live machines contain live machines only.
+/// Whether the views of live nodes contain only live nodes.
 pub(crate) fn none_dead<X: Protocol<ModelPeer>, A: Application<X>>(
     at: &Snapshot<'_, X, A>,
 ) -> bool {

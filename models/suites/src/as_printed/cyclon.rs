@@ -60,7 +60,7 @@ pub struct Cyclon {
     settings: Settings,
 }
 
-/// The choices that the text leaves open, and the corrections of its faults.
+/// The parameters that the paper leaves open, and the corrections of its errors.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Settings {
     /// ℓ.
@@ -106,7 +106,7 @@ pub struct Shuffle<P: Peer> {
     pub origin: P,
 }
 
-/// 60 s are over.
+/// The 60 s timer.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct ShuffleStart;
 

@@ -1,4 +1,4 @@
-//! The formulas of the second text, on periodic push gossip, as printed.
+//! The formulas of "Gossip based dissemination", on periodic push gossip, as printed.
 //!
 //! At the start one of `N` nodes knows a message. In every round each node that knows it sends it
 //! to `f` others. `x` nodes do not know it, `y` do, and `T` is the number of rounds.

@@ -1,4 +1,4 @@
-//! The figures of the second text, each compared with the exact figure of the same machine in
+//! Compares the formulas of "Gossip based dissemination" with the exact values of push gossip in
 //! lockstep rounds.
 
 use rumormill_core::analysis::lockstep::Lockstep;
@@ -8,41 +8,41 @@ use serde::Serialize;
 
 use super::dissemination::{decrease, half_life, load, uninfected, until_99_percent};
 
-/// A printed figure, and the exact one.
+/// A value from a printed formula, and the exact value.
 #[derive(Clone, PartialEq, Debug, Serialize)]
 pub struct Figure {
-    /// The quantity.
+    /// A description of the quantity.
     pub about: String,
-    /// The figure of the text.
+    /// The value of the printed formula.
     pub printed: f64,
-    /// The figure of the exact Markov chain.
+    /// The value from the exact Markov chain.
     pub exact: f64,
-    /// The ratio of the exact to the printed figure that we claim, to two decimals.
+    /// The expected ratio of the exact to the printed value, to two decimals.
     pub claimed: f64,
 }
 
 impl Figure {
-    /// The ratio of the exact to the printed figure.
+    /// Returns the ratio of the exact to the printed value.
     #[must_use]
     pub fn times(&self) -> f64 {
         self.exact / self.printed
     }
 
-    /// Whether the ratio is as claimed.
+    /// Returns whether that ratio matches [`claimed`](Self::claimed).
     #[must_use]
     pub fn holds(&self) -> bool {
         (self.times() - self.claimed).abs() <= 0.005
     }
 }
 
-/// After so many rounds, the expectations for a thousand nodes are exact to more digits than are
+/// The rounds to compute. The expectations for 1,000 nodes are then exact to more digits than are
 /// printed.
 const ROUNDS: u32 = 200;
 
-/// All figures.
+/// Computes all comparisons.
 ///
 /// # Errors
-/// Never for these groups.
+/// Never for these cluster sizes.
 pub fn figures() -> Result<Vec<Figure>, Refused> {
     let mut all = Vec::new();
     for (nodes, fanout, half, most) in [
@@ -116,7 +116,7 @@ fn rounds_until(nodes: u32, fanout: u32, informed: u32) -> Result<f64, Refused> 
     Ok(chain(nodes, fanout)?.expected_rounds(informed as usize, ROUNDS).at_least)
 }
 
-/// The expected number of informed nodes after so many rounds.
+/// The expected number of informed nodes after `rounds` rounds.
 fn mean_after(nodes: u32, fanout: u32, rounds: u32) -> Result<f64, Refused> {
     let after = chain(nodes, fanout)?.rounds().nth(rounds as usize);
     Ok(after.map_or(0.0, |after| after.mean()))

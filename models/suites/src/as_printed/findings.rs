@@ -1,5 +1,7 @@
-//! The findings about the algorithms as printed. Each algorithm has a file with its worlds and
-//! their properties, some of which are expected to fail.
+//! Suites for the algorithms as printed, one file per algorithm. Some of their properties are
+//! expected to fail.
+//!
+//! Their descriptions and properties are stored in the traces of `docs/appendix/as-printed`.
 
 mod broadcast;
 mod neighbors;
@@ -13,7 +15,7 @@ use rumormill_models::world::{Application, Snapshot};
 
 use crate::Suite;
 
-/// Every finding, in the order of the algorithms.
+/// Returns the suites for the algorithms as printed, in the paper's order.
 #[must_use]
 pub fn catalogue() -> Vec<Suite> {
     let mut findings = neighbors::findings();
@@ -41,13 +43,13 @@ impl<X: Protocol<ModelPeer>> Application<X> for Listener {
     }
 }
 
-/// More than any view of these worlds contains: the listings have no capacity.
+/// A view capacity that no model here reaches, since the listings have no such limit.
 const ROOM: u32 = 16;
 
 /// A peer that is in views, but does not exist.
 const MISSING: u8 = 9;
 
-/// Machines with these views.
+/// Nodes with these views.
 fn group<X: Protocol<ModelPeer>>(
     views: &[&[u8]],
     protocol: impl Fn(u8) -> X,
@@ -63,7 +65,7 @@ fn group<X: Protocol<ModelPeer>>(
     views.iter().enumerate().map(machine).collect()
 }
 
-/// The view of the machine at that place.
+/// The view of the node with this index.
 fn view<'a, X: Protocol<ModelPeer>, A: Application<X>>(
     at: &'a Snapshot<'_, X, A>,
     place: u8,

@@ -70,7 +70,7 @@ pub struct Gnutella<P: Peer> {
     received: Vec<(Id<P>, P)>,
 }
 
-/// The choices that the text leaves open, and the corrections of its faults.
+/// The parameters that the paper leaves open, and the corrections of its errors.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Settings {
     /// The 7 of line 5.
@@ -111,7 +111,7 @@ pub enum Message<P: Peer> {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct QueryStart;
 
-/// This process has a match.
+/// The notice of a hit: this process has a match.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Echo<P>(pub P);
 

@@ -65,7 +65,7 @@ pub struct NeighborManagement<P: Peer> {
     loops: bool,
 }
 
-/// The choices that the text leaves open.
+/// The parameters that the paper leaves open.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Settings<P: Peer> {

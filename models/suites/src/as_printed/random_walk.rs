@@ -81,7 +81,7 @@ pub struct Walk<P: Peer> {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct WalkStart(pub i8);
 
-/// A walk that has returned has visited this process.
+/// The notice of a process on the path of a completed walk.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Walked<P>(pub P);
 

@@ -33,10 +33,10 @@ pub struct RenyiErdos {
     received: Vec<Message>,
 }
 
-/// The choices that the text leaves open.
+/// The parameters that the paper leaves open.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Settings {
-    /// The size of the group when the process starts: `N`.
+    /// The cluster size when the process starts: `N`.
     pub size: u32,
     /// The base of the logarithm.
     pub base: Base,

@@ -1,4 +1,4 @@
-//! The sum of what all machines hold, including answers on their way.
+//! Mass conservation: the sum over all nodes, including replies in flight.
 
 use std::sync::Arc;
 
@@ -11,16 +11,15 @@ use crate::views::recast;
 
 pub(super) type Machine = Averaging<ModelPeer>;
 
-/// The machines that run, each with its peer.
+/// The state of each node, with its peer.
 pub(super) fn machines<X: Protocol<ModelPeer>, A: Application<X>>(
     at: &Snapshot<'_, X, A>,
 ) -> Vec<Arc<(ModelPeer, Machine)>> {
     at.of_each(|local| (local.node.me(), recast(&local.node.protocol))).collect()
 }
 
-/// Whether the group preserves what its machines brought into an epoch. That is checked as soon as
-/// all take part in one epoch: the sum of these values, their extremes, and a whole unit of each
-/// count that no machine has cut.
+/// Whether an epoch conserves its inputs: the sum of `values`, their extremes, and the whole mass
+/// of each count that no node has discarded. Trivially true until all nodes are in the same epoch.
 pub(super) fn is_kept<X: Protocol<ModelPeer>, A: Application<X>>(
     at: &Snapshot<'_, X, A>,
     values: &[i64],
@@ -40,8 +39,8 @@ pub(super) fn is_kept<X: Protocol<ModelPeer>, A: Application<X>>(
         })
 }
 
-/// Whether the sum differs from that of these values by no more than the abandoned exchanges can
-/// cost.
+/// Whether the sum differs from that of `values` by no more than the abandoned exchanges can
+/// explain.
 pub(super) fn is_within<X: Protocol<ModelPeer>, A: Application<X>>(
     at: &Snapshot<'_, X, A>,
     values: &[i64],
@@ -56,8 +55,8 @@ pub(super) fn is_within<X: Protocol<ModelPeer>, A: Application<X>>(
     2 * changed.abs() <= given_up * (difference + 1)
 }
 
-/// The state that each machine holds, or will hold once it receives the answer on its way to it.
-/// `None` if the machines are not all in one epoch.
+/// The state of each node once the reply in flight to it, if any, has arrived. `None` unless all
+/// nodes are in the same epoch.
 fn in_one_epoch(machines: &[Arc<(ModelPeer, Machine)>]) -> Option<Vec<Held<ModelPeer>>> {
     let epoch = machines.first()?.1.time()?.epoch;
     let is_in_it = |machine: &Arc<(ModelPeer, Machine)>| {
@@ -75,7 +74,7 @@ fn in_one_epoch(machines: &[Arc<(ModelPeer, Machine)>]) -> Option<Vec<Held<Model
     if machines.iter().all(is_in_it) { machines.iter().map(holds).collect() } else { None }
 }
 
-/// The state of a machine after it has received an answer.
+/// The state of a node after it has received a reply.
 fn upper_half(own: &Held<ModelPeer>, theirs: &Held<ModelPeer>) -> Held<ModelPeer> {
     let half = |count: &Count<ModelPeer>| {
         let sum = part(own, count) + part(theirs, count);

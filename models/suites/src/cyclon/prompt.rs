@@ -1,5 +1,5 @@
-//! CYCLON where answers arrive within their period, and machines run at any pace. Few exchanges are
-//! open at a time. They overlap in every possible order, except that no two machines ask each
+//! CYCLON with unsynchronised clocks, where replies arrive within their period. Few shuffles are
+//! pending at a time. They overlap in every possible order, except that no two nodes ask each
 //! other.
 
 use rumormill_models::ModelPeer;
@@ -32,8 +32,8 @@ pub(super) fn suites() -> Vec<Suite> {
 }
 
 fn four_suite() -> Suite {
-    let about = "CYCLON among four nodes, at most two messages in flight; answers are prompt, \
-                 nothing is lost";
+    let about = "CYCLON among four nodes, with at most two messages in flight; replies arrive in \
+                 time, and nothing is lost";
     Suite::new("cyclon-prompt-4", about, || reliable::<Machine>(4)).with_bugs(
         || reliable::<Seeded>(4),
         &[
@@ -45,7 +45,8 @@ fn four_suite() -> Suite {
 }
 
 fn symmetric_suite(nodes: u8) -> Suite {
-    let about = format!("CYCLON among {nodes} nodes, as in `cyclon-prompt-4`, up to their names");
+    let about =
+        format!("CYCLON among {nodes} nodes, as in `cyclon-prompt-4`, with symmetry reduction");
     Suite::new(format!("cyclon-prompt-symmetric-{nodes}"), about, move || {
         symmetric(reliable::<Machine>(nodes))
     })
@@ -53,7 +54,7 @@ fn symmetric_suite(nodes: u8) -> Suite {
 }
 
 fn doubled_suite() -> Suite {
-    let about = "CYCLON among four nodes, up to their names; a message is duplicated";
+    let about = "CYCLON among four nodes, with symmetry reduction; a message is duplicated";
     Suite::new("cyclon-doubled-4", about, doubled::<Machine>)
         .with_bugs(doubled::<Seeded>, &[("gives_its_partner_up", FULL)])
 }
@@ -65,9 +66,9 @@ fn crash_suite() -> Suite {
         .with_bugs(crash::<Seeded>, &[("waits_for_its_partner", FORGOTTEN)])
 }
 
-/// The world of `cyclon-crash-4`, up to the names of machines.
+/// The model of `cyclon-crash-4`, with symmetry reduction.
 fn symmetric_crash_suite() -> Suite {
-    let about = "CYCLON among four nodes, up to their names; one crashes";
+    let about = "CYCLON among four nodes, with symmetry reduction; one crashes";
     Suite::new("cyclon-crash-symmetric-4", about, || symmetric(crash::<Machine>())).with_bugs(
         || symmetric(crash::<Seeded>()),
         &[("waits_for_its_partner", FORGOTTEN), ("gives_its_partner_up", WHOLE)],
@@ -82,7 +83,7 @@ fn join_suite() -> Suite {
 }
 
 fn restart_suite() -> Suite {
-    let about = "CYCLON among three nodes; one crashes and starts again, and a message is lost";
+    let about = "CYCLON among three nodes; one crashes and restarts, and a message is lost";
     Suite::new("cyclon-restart-3", about, restart::<Machine>).with_bugs(
         restart::<Seeded>,
         &[("forgets_nobody", SOUND), ("waits_for_its_partner", FORGOTTEN)],
@@ -100,8 +101,8 @@ fn doubled<X: Shuffles>() -> Case<X, ()> {
     case
 }
 
-/// The properties are only claimed to be possible, even under fairness: clocks wait for messages in
-/// flight, so two machines can stop the clock of a third for ever, which then removes no neighbour.
+/// The goals stay reachable, but even fairness does not force them: timers wait for messages in
+/// flight, so two nodes can stall the clock of a third for ever, which then removes no neighbour.
 fn crash<X: Shuffles>() -> Case<X, ()> {
     let mut setting = circle(4, 2, &simple(), PROMPT);
     setting.faults.crash = Fault::AtMost(1);

@@ -1,4 +1,5 @@
-//! A protocol around the handshake, in the place of the driver. It sends pings, answers them, and logs all nonces.
+//! A protocol that stands in for the driver around the handshake. It sends pings, answers them, and
+//! logs all nonces.
 
 use rumormill_core::endpoint::session::crypto::{Nonce, SessionId, Signed};
 use rumormill_core::endpoint::session::{OpenError, handshake as real};
@@ -11,21 +12,21 @@ use crate::bugs::handshake as seeded;
 
 pub(super) type Real = Host<real::Handshake<Symbolic>>;
 
-/// The same machine, which can have bugs.
+/// The copy of the protocol with seeded bugs.
 pub(super) type Seeded = Host<seeded::Handshake<Symbolic>>;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub(super) struct Host<H> {
     pub(super) handshake: H,
-    /// The handshake after a restart, until there is one.
+    /// The handshake state to restart with. `None` once it has restarted.
     pub(super) next_life: Option<H>,
     /// What it does at each of its remaining ticks.
     pub(super) script: Vec<Request>,
     /// The destination of a ping that waits for a session.
     pub(super) waiting: Option<ModelPeer>,
-    /// The frames that all its lives have sealed.
+    /// The frames that it has encrypted, across restarts.
     pub(super) sealed: Vec<(Cipher, Nonce)>,
-    /// The frames that all its lives have accepted.
+    /// The frames that it has accepted, across restarts.
     pub(super) accepted: Vec<(Cipher, Nonce)>,
 }
 
@@ -39,7 +40,8 @@ pub(super) enum Datagram {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub(super) enum Request {
     Ping(ModelPeer),
-    /// Unlike a restart by the world, it keeps the logs, and datagrams for the earlier life still arrive.
+    /// Unlike the checker's restart, this keeps the logs, and datagrams for the earlier process
+    /// still arrive.
     Restart,
     Idle,
 }
@@ -146,7 +148,7 @@ macro_rules! host {
 host!(Real, real);
 host!(Seeded, seeded);
 
-/// A frame opens only with the key and the nonce with which it was sealed.
+/// A frame decrypts only with the key and the nonce that encrypted it.
 pub(super) fn decrypt(
     cipher: Cipher,
     nonce: Nonce,

@@ -1,5 +1,5 @@
-//! Perfect cryptography: a token, a code or a key is the term of which it was made, so two are equal only if their
-//! inputs are.
+//! Symbolic (Dolev-Yao) cryptography: a token, a MAC or a key is the term that it was made from, so
+//! two are equal only if their inputs are.
 
 use rumormill_core::endpoint::session::OpenError;
 use rumormill_core::endpoint::session::crypto::{Crypto, Message, Packet, SessionId, Signed};
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub(super) struct Symbolic {
     pub(super) key: Key,
-    /// Stands for the secret of the process: each life has its own.
+    /// Stands for the secret of the process, which changes with each restart.
     pub(super) process: ModelPeer,
 }
 
@@ -33,7 +33,7 @@ pub(super) type Cipher = (Key, [Token; 2]);
 impl Crypto for Symbolic {
     type Peer = ModelPeer;
     type Token = Token;
-    /// No world moves a code to another message, so its key is enough.
+    /// No model moves a MAC to another message, so its key is enough.
     type Mac = Key;
     type Cipher = Cipher;
 

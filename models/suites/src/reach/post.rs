@@ -1,4 +1,4 @@
-//! A small broadcast layer: one node sends messages, and the others get the latest ones.
+//! A minimal broadcast layer: one node sends messages, and the others get the latest ones.
 
 use rumormill_core::{Context, Peer, Protocol, Ticks, wire_by_serde};
 use serde::{Deserialize, Serialize};
@@ -8,11 +8,11 @@ use serde::{Deserialize, Serialize};
 pub(super) struct News<P> {
     /// The node that sends them.
     pub origin: P,
-    /// The number of the oldest that is passed on.
+    /// The sequence number of the oldest that is still forwarded.
     pub first: u64,
     /// The number after the latest.
     pub next: u64,
-    /// What came with the latest.
+    /// The acknowledgement key that came with the latest.
     pub key: Option<u64>,
 }
 
@@ -30,7 +30,7 @@ pub(super) enum Way {
 #[serde(bound = "")]
 pub(super) struct Post<P: Peer> {
     way: Way,
-    /// How many of the latest messages are passed on.
+    /// How many of the latest messages are forwarded.
     kept: u64,
     news: Option<News<P>>,
 }
@@ -57,7 +57,7 @@ pub(super) struct Period;
 /// Broadcasts another message. Its content does not matter.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub(super) struct Broadcast {
-    /// Comes with it.
+    /// The acknowledgement key to send with it.
     pub key: Option<u64>,
 }
 

@@ -1,8 +1,8 @@
 //! Infect-and-die: every node forwards a message once. How many nodes does it reach, and how often
 //! all?
 //!
-//! The known figures were computed exactly, by exposing one node after the other; Kermarrec,
-//! Massoulié and Ganesh (2003) give the limit for large groups.
+//! The reference values were computed exactly, by exposing one node after the other; Kermarrec,
+//! Massoulié and Ganesh (2003) give the limit for large clusters.
 
 use rumormill_models::experiments::Point;
 

@@ -1,14 +1,15 @@
-//! CYCLON: the shape of the overlay, how soon it forgets the dead, and what can be removed from it.
+//! CYCLON: the shape of the overlay, how soon dead links disappear, and its tolerance of node
+//! removal.
 //!
-//! The known figures are of an independent program in which exchanges are sequential, but for those
-//! that Leitão, Pereira and Rodrigues print in Table 1 of their report on HyParView (2007), from a
-//! simulator driven by cycles. They are figures of whole overlays of ten thousand nodes and more,
-//! which hardly differ from run to run: each of our few runs is to be within the tolerance. Its own
-//! tolerances the list gives for the spread, the shares, the clustering and the paths; what it
-//! gives none for may be off by as much, in proportion.
+//! The reference values come from an independent program with sequential exchanges, except those
+//! from Table 1 of the HyParView report (Leitão, Pereira and Rodrigues 2007), which used a
+//! cycle-driven simulator. They describe overlays of 10,000 nodes and more, and hardly vary between
+//! runs, so each of our few runs must be within the tolerance. The list of reference values gives
+//! tolerances for the spread, the shares, the clustering and the paths; the other values get the
+//! same relative tolerance.
 //!
-//! In the other kinds of time the same machines come to another spread of in-degrees. Nothing else
-//! is known of that, so there is no row.
+//! In lockstep or with unsynchronised clocks, the same protocol has a different spread of
+//! in-degrees. There is no reference value for that, and so no row.
 
 use rumormill_models::experiments::Point;
 
@@ -36,8 +37,9 @@ fn shape() -> Vec<Trial> {
         Row::steady("A14", "within-2", "0.940", "0.03"),
         Row::steady("A14", "least", "14", "2"),
         Row::steady("A14", "greatest", "26", "2"),
-        // The list gives 2c / n, which is that of independent links. Where all have nearly the same
-        // degree 2c it is (2c - 1)² / (2c n), by 5 % less, as A13 has it: 0.0068 and not 0.0070.
+        // The list gives 2c / n, which holds for independent links. If all nodes have nearly the
+        // same degree 2c, it is (2c - 1)² / (2c n), or 5 % less, as in A13: 0.0068 instead of
+        // 0.0070.
         Row::steady("A14", "clustering", "0.00040", "0.00002"),
         Row::steady("A14", "clustering", "0.00038", "0.000012"),
         Row::steady("A14", "path", "3.52", "0.01"),
@@ -58,7 +60,7 @@ fn shape() -> Vec<Trial> {
     ]
 }
 
-/// A15. The known program removes a partner that does not answer at once, our machine when its next
+/// A15. The reference program removes an unresponsive partner at once, our protocol when its next
 /// period begins. So the links to such partners are left out, and both count the same links after
 /// the same number of cycles.
 fn crash() -> Vec<Trial> {
@@ -71,8 +73,8 @@ fn crash() -> Vec<Trial> {
     vec![trial(100_000, &[("cycles", 40.0), ("crash", 0.5)], 2, rows)]
 }
 
-/// The spread of degrees for several lengths of exchange. The list goes up to whole views; a
-/// message of our machine has room for fifteen entries.
+/// The spread of degrees for several shuffle lengths. The list goes up to whole views; our messages
+/// hold at most fifteen entries.
 fn lengths() -> Vec<Trial> {
     let known =
         [(3, "1.19", "0.810"), (5, "1.30", "0.769"), (8, "1.41", "0.721"), (10, "1.49", "0.699")];

@@ -13,8 +13,8 @@ fn trial(nodes: u32, runs: u64, row: Row) -> Trial {
     Trial { experiment: "probes", point, runs, quick: None, rows: vec![row] }
 }
 
-/// A21: the law is that of members that are drawn with replacement. Ours are drawn without it, which
-/// is shorter by up to 0.014.
+/// A21: the law assumes probe targets drawn with replacement. Ours are drawn without it, which
+/// shortens the time by up to 0.014 periods.
 fn first_probe() -> Trial {
     trial(40, 1000, Row::law("A21", "first", "1.570", "0.014"))
 }

@@ -1,5 +1,5 @@
-//! Rumor mongering among a thousand: the tables of Demers et al., "Epidemic Algorithms for
-//! Replicated Database Maintenance" (1987), and what an independent program computed of them.
+//! Rumor mongering among 1,000 nodes: the tables of Demers et al., "Epidemic Algorithms for
+//! Replicated Database Maintenance" (1987), and the results of an independent program for them.
 //!
 //! For table 1 a useful contact resets the counter: only this reading gives its figures. The mean
 //! delays of tables 1 and 2 are left out, since no reading of the text gives them; those of table 3

@@ -69,8 +69,8 @@ fn several_targets() -> Vec<Trial> {
     known.into()
 }
 
-/// Each message is lost independently; a pull needs two. The figures of push are exact; those of the
-/// others are given to one digit, and not of how many runs they are.
+/// Each message is lost independently; a pull needs two. The values for push are exact. The others
+/// are given to one decimal, without their number of runs.
 fn losses() -> Vec<Trial> {
     let known = [
         ("push", 0.1, "19.71"),

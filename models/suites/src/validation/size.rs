@@ -1,8 +1,8 @@
-//! Averaging, sizes from samples that collide, and from tours.
+//! Size estimation: averaging, Sample & Collide, and random tours.
 //!
-//! The factors are laws of large groups (Jelasity, Montresor, Babaoglu 2005). The list gives their
-//! tolerance for groups of a hundred thousand. The estimates are those of an ideal sampler: its
-//! relative error is one divided by the root of the number of collisions.
+//! The convergence factors are laws for large clusters (Jelasity, Montresor, Babaoglu 2005). The
+//! list gives their tolerance for 100,000 nodes. The estimates are those of an ideal sampler, whose
+//! relative error is one divided by the square root of the number of collisions.
 
 use rumormill_models::experiments::Point;
 
@@ -27,8 +27,8 @@ fn averaging() -> [Trial; 3] {
     })
 }
 
-/// A18: the mean is the size to 2 %, and the deviation that of theory to 10 %, so its square to 20
-/// %.
+/// A18: the mean is within 2 % of the size. The standard deviation is within 10 % of theory, so the
+/// variance is within 20 %.
 fn sampling() -> Vec<Trial> {
     let known = [(100.0, "0.0100", "0.0020", "1.034"), (200.0, "0.0050", "0.0010", "1.050")];
     let known = known.map(|(collisions, square, tolerance, simple)| Trial {
@@ -45,8 +45,8 @@ fn sampling() -> Vec<Trial> {
     known.into()
 }
 
-/// A19: the mean is the size, the mean length that of theory, and the deviation 1.09 of the size,
-/// to a tenth, so its square 1.19 to a fifth.
+/// A19: the mean is the size, and the mean tour length that of theory. The standard deviation is
+/// 1.09 times the size, within 10 %, so the relative variance is 1.19, within 20 %.
 fn tours() -> Trial {
     Trial {
         experiment: "tours",

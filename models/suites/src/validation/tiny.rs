@@ -1,5 +1,5 @@
-//! Groups so small that the machines are explored instead of run. Our fraction must equal the known
-//! one.
+//! Clusters small enough to be explored instead of simulated. Our fraction must equal the reference
+//! value.
 
 use rumormill_models::exact::{Answer, Effort};
 use rumormill_models::explore::Limits;
@@ -7,20 +7,20 @@ use rumormill_models::explore::Limits;
 use super::Line;
 use crate::{ExactReport, Questions, catalogue};
 
-/// A known fraction.
+/// An exact reference value for a model that is small enough to explore.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Tiny {
-    /// Its number in the list of known figures.
+    /// Its number in the project's list of reference values.
     pub id: &'static str,
-    /// The suite with its world.
+    /// The name of the suite.
     pub suite: &'static str,
-    /// The question.
+    /// The quantity to compute.
     pub question: Question,
-    /// The fraction.
+    /// The expected fraction, such as `2/9`.
     pub known: &'static str,
 }
 
-/// A question about the first goal of a suite, for a scheduler that draws its choices uniformly.
+/// A quantity of the first goal of a suite, under the uniform scheduler.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Question {
     /// The probability that the goal is reached at all.
@@ -58,7 +58,7 @@ fn rounds() -> Vec<Tiny> {
 }
 
 impl Tiny {
-    /// Explores the world, and compares.
+    /// Explores the model, and compares the result with the reference value.
     #[must_use]
     pub fn line(&self) -> Line {
         let ours = self.answer().unwrap_or_else(|| "not known".into());

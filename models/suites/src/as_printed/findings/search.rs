@@ -57,7 +57,7 @@ fn setting(views: &[&[u8]], settings: Settings, server: u8) -> Setting<Machine, 
     Setting { first_requests, ..Setting::new(nodes, Listener, Scheduler::Rounds) }
 }
 
-/// The number of queries that the machine at that place has received.
+/// The number of queries that the node with this index has received.
 fn received(at: &Snapshot<'_, Machine, Listener>, place: u8) -> usize {
     at.locals().nth(place.into()).map_or(0, |local| local.node.protocol.received())
 }

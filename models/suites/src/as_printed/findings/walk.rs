@@ -60,7 +60,7 @@ fn is_reported(at: &Snapshot<'_, RandomWalk, Listener>) -> bool {
     at.in_flight().any(|(_, _, message)| matches!(message, Message::WalkDone(_)))
 }
 
-/// Whether the walk ends at that place.
+/// Whether the walk ends at the node with this index.
 fn ends_at(at: &Snapshot<'_, RandomWalk, Listener>, place: u8) -> bool {
     is_reported(at) && at.in_flight().any(|(_, from, _)| from == Some(ModelPeer(place)))
 }
