@@ -1,9 +1,10 @@
 //! A certification authority on gossip: Figure 2 of "The Art of Programming Gossip-based Systems".
 //!
-//! Channels lose messages, broadcast makes up for it, and proof of delivery says how many members have
-//! a revocation. They are the write quorum. A client asks some random members, its read quorum, and
-//! knows how likely it is that the two miss each other.
-//! Start it with `cargo run --example authority`. It ends by itself.
+//! Probabilistic quorums: channels lose messages, broadcast repairs the losses, and a confirmation
+//! gives the number of members that have a revocation. They are the write quorum. A client asks
+//! some random members, its read quorum, and knows the probability that the two do not intersect.
+//!
+//! Run it with `cargo run --example authority`.
 
 use std::collections::BTreeSet;
 use std::error::Error;
@@ -76,7 +77,7 @@ impl Members {
     }
 }
 
-/// Sends a revocation to all members, and waits until nine tenths of them have it.
+/// Broadcasts a revocation, and waits until 90 % of the members have it.
 fn revoke(
     authority: &SigningKey,
     number: u8,
@@ -131,18 +132,22 @@ fn run() -> Result<[bool; 2], Box<dyn Error>> {
     match revoke(&authority, bob.number, &mut members)? {
         Outcome::Met(reach) => {
             let count = read_quorum(&reach).ok_or("too few members have the revocation")?;
-            println!("{reach}. A client that asks {count} of them misses it with at most {RISK}.");
+            println!(
+                "{reach}. A client that asks {count} of them misses it with probability ≤ {RISK}."
+            );
             let mut random = FromRng(Xoshiro256PlusPlus::seed_from_u64(1));
             Ok([&ada, &bob].map(|certificate| members.accept(certificate, count, &mut random)))
         }
-        Outcome::Missed(reach) => Err(format!("{reach}; no answer from {:?}", reach.silent).into()),
-        Outcome::Open(reach) => Err(format!("{reach}, and it still spreads").into()),
+        Outcome::Missed(reach) => {
+            Err(format!("{reach}; no acknowledgement from {:?}", reach.silent).into())
+        }
+        Outcome::Open(reach) => Err(format!("{reach}, and it may still spread").into()),
     }
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
     let [ada, bob] = run()?;
-    println!("The certificate of Ada is accepted: {ada}. That of Bob, which is revoked: {bob}.");
+    println!("Ada's certificate is accepted: {ada}. Bob's revoked certificate is accepted: {bob}.");
     Ok(())
 }
 

@@ -1,6 +1,7 @@
-//! Checks a small protocol: every state of three nodes, whichever message is lost.
-//! Prints what holds, and the run that refutes what does not.
-//! Start it with `cargo run --example check`. It ends by itself.
+//! Model-checks a small protocol: every state of three nodes, whichever messages are lost. Prints
+//! the verdict of each property, and a counterexample for each that fails.
+//!
+//! Run it with `cargo run --example check`.
 
 use std::error::Error;
 
@@ -10,7 +11,7 @@ use rumormill::models::world::{Fault, Scheduler, Setting, Snapshot, World, group
 use rumormill::{Context, Peer, Protocol, Ticks};
 use serde::{Deserialize, Serialize};
 
-/// A node that hears the news passes it on to all neighbours: once, or again in every period.
+/// A node that receives the rumor forwards it to all neighbours: once, or again in every period.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 struct Flood {
     informed: bool,
@@ -49,10 +50,10 @@ impl<P: Peer> Protocol<P> for Flood {
     }
 }
 
-/// A claim about a world in which `Flood` runs, without an application above it.
+/// A property of a model in which `Flood` runs without an application.
 type Claim = Property<Flood, ()>;
 
-/// The places of the nodes that are informed.
+/// The indices of the informed nodes.
 fn informed(at: &Snapshot<'_, Flood, ()>) -> impl Iterator<Item = u8> {
     let informed = at.locals().filter(|local| local.node.protocol.informed);
     informed.map(|local| local.node.me().place())
@@ -60,14 +61,15 @@ fn informed(at: &Snapshot<'_, Flood, ()>) -> impl Iterator<Item = u8> {
 
 /// Explores the world, prints the verdicts, and returns them.
 fn check(repeats: bool) -> Result<Vec<bool>, Box<dyn Error>> {
-    // The world: three nodes that know each other. Node 0 has news, and up to two messages are lost.
+    // The model: three nodes that know each other. Node 0 starts the rumor, and up to two messages
+    // are lost.
     let nodes = group(3, &Flood { informed: false, repeats });
     let mut setting = Setting::new(nodes, (), Scheduler::Asynchronous { in_flight: 6 });
     setting.faults.loss = Fault::AtMost(2);
     setting.first_requests = vec![(ModelPeer(0), News)];
     let world = World::new(setting)?;
 
-    // What is claimed of its states.
+    // An invariant, a reachability property, and a goal that must stay reachable.
     let claims = [
         Claim::new("node 0 is informed", Notion::Always, |at| informed(at).any(|me| me == 0)),
         Claim::new("all are informed", Notion::Sometimes, |at| informed(at).count() == 3),
@@ -89,9 +91,9 @@ fn check(repeats: bool) -> Result<Vec<bool>, Box<dyn Error>> {
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
-    println!("A node passes the news on once:");
+    println!("Each node forwards the rumor once:");
     check(false)?;
-    println!("\nA node passes the news on in every period:");
+    println!("\nEach node forwards the rumor in every period:");
     check(true)?;
     Ok(())
 }

@@ -1,6 +1,7 @@
-//! Checks the same properties in every state of 3 nodes, and in random runs of 50.
-//! Nodes crash and restart, and the protocol is correct only if they keep their version on a disk.
-//! Start it with `cargo run --example durable`. It ends by itself.
+//! Checks the same properties in every state of 3 nodes, and in random runs of 50. Nodes crash and
+//! restart, and the protocol is correct only if they keep their version on disk.
+//!
+//! Run it with `cargo run --example durable`.
 
 use std::error::Error;
 
@@ -11,7 +12,7 @@ use rumormill::models::world::{Fault, Scheduler, Setting, World, WorldError, gro
 use rumormill::{Context, Never, Peer, Protocol, Ticks};
 use serde::{Deserialize, Serialize};
 
-/// One node writes new versions. Each node tells a neighbour its version in each period.
+/// One node writes new versions. In each period, each node sends its version to a neighbour.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 struct Replica {
     version: u8,
@@ -59,7 +60,7 @@ type Disk = fn(&Replica) -> Replica;
 const KEEPS_ALL: Disk = Replica::clone;
 const KEEPS_NOTHING: Disk = |_| Replica::default();
 
-/// Node 0 writes twice. Any message may be lost, the network may split, and some nodes restart.
+/// Node 0 writes twice. Any message may be lost, the network may partition, and some nodes restart.
 fn world(nodes: u8, disk: Disk) -> Result<World<Replica, ()>, WorldError> {
     let scheduler = Scheduler::Prompt { in_flight: nodes.into() };
     let mut setting = Setting::new(group(nodes, &Replica::default()), (), scheduler);

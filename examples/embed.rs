@@ -1,6 +1,7 @@
-//! Runs the core without tokio: a thread, a UDP socket and a map of timers for each of three nodes.
-//! Node 0 publishes a message, and each node delivers it.
-//! Start it with `cargo run --example embed`. It ends by itself.
+//! A minimal driver without tokio: a thread, a UDP socket and a map of timers for each of three
+//! nodes. Node 0 publishes a message, and each node delivers it.
+//!
+//! Run it with `cargo run --example embed`.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -27,7 +28,7 @@ const TICK: Duration = Duration::from_millis(1);
 
 const MESSAGE: &str = "It runs without tokio.";
 
-/// A machine with all that it needs: a socket, a clock and random numbers.
+/// A protocol with its I/O: a socket, timers and a random generator.
 struct Driver<X: Protocol<SocketPeer>> {
     node: Node<SocketPeer, X>,
     socket: UdpSocket,
@@ -98,7 +99,7 @@ where
         Ok(())
     }
 
-    /// A datagram that is no frame for this life of the node is ignored.
+    /// Ignores datagrams that are not frames, or are addressed to another epoch of this node.
     fn receive(&mut self, datagram: &[u8], source: SocketAddr) -> io::Result<()> {
         let datagram = Bytes::copy_from_slice(datagram);
         let Ok((header, message)) = decode_frame(&Label::default(), &datagram) else {

@@ -1,6 +1,7 @@
-//! A stack of your own on sockets: the nodes join through one address, broadcast and receive.
-//! It runs a group of three such nodes on this host, so it needs no other program.
-//! Start it with `cargo run --example own_stack`. It ends by itself.
+//! A custom stack on sockets: the nodes join through a seed, broadcast and receive. It runs a
+//! cluster of three such nodes on this host, so it needs no other program.
+//!
+//! Run it with `cargo run --example own_stack`.
 
 use std::error::Error;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -26,7 +27,7 @@ pub mod member {
     use rumormill::{Peer, Route, rumor, stack};
 
     stack! {
-        /// Broadcast in a group that a node joins through one address.
+        /// Broadcast in a cluster that a node joins through a seed.
         pub struct Member<P> notifies rumor::Notice<P> {
             overlay: Overlay(Overlay<P>) => of_overlay,
             broadcast: Broadcast(Broadcast<P>) => Route::Application,
@@ -34,12 +35,12 @@ pub mod member {
     }
 
     impl<P: Peer> Request<P> {
-        /// Send this to all nodes.
+        /// Broadcasts the payload to all nodes.
         pub fn broadcast(payload: Bytes) -> Self {
             Self::Broadcast(broadcast::Request::broadcast(payload))
         }
 
-        /// Tell the neighbours that this node leaves.
+        /// Announces to the neighbours that this node leaves.
         pub fn leave() -> Self {
             Self::Overlay(overlay::Request::leave())
         }
@@ -52,7 +53,7 @@ pub mod member {
 
 type Member = member::Member<SocketPeer>;
 
-/// The most neighbours of a node.
+/// The maximum number of neighbours of a node.
 const VIEW: u32 = 8;
 
 fn machine(me: SocketPeer, contact: Option<SocketAddr>) -> Node<SocketPeer, Member> {
@@ -78,7 +79,7 @@ fn machine(me: SocketPeer, contact: Option<SocketAddr>) -> Node<SocketPeer, Memb
     Node::new(Neighborhood::new(me, VIEW), member)
 }
 
-/// Starts a node on any free port of this host. It joins through `contact`, if there is one.
+/// Starts a node on any free port of this host. It joins through `seed`, if there is one.
 async fn join(contact: Option<SocketAddr>) -> Result<Handle<Member>, Box<dyn Error>> {
     let config = Config::new((Ipv4Addr::LOCALHOST, 0).into());
     Ok(spawn(config, |me| machine(me, contact)).await?)
@@ -101,7 +102,7 @@ async fn receive(notices: &mut Notices<Member>) -> Result<Bytes, Box<dyn Error>>
 async fn run() -> Result<Vec<Bytes>, Box<dyn Error>> {
     let first = join(None).await?;
     let contact = first.peer().address();
-    println!("the group begins at {contact}");
+    println!("the seed listens on {contact}");
     let mut nodes = vec![first, join(Some(contact)).await?, join(Some(contact)).await?];
 
     let hello = format!("Hello from {}!", nodes[1].peer().address());

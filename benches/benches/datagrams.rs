@@ -1,6 +1,6 @@
-//! How many datagrams one node sends to another in a second, over the loopback.
+//! Datagram throughput between two nodes over loopback.
 //!
-//! The yardstick in the same run is a plain socket with one system call for each datagram.
+//! The baseline, in the same run, is a plain socket with one system call per datagram.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::{Duration, Instant};
@@ -19,8 +19,8 @@ use tokio::sync::watch;
 
 const LOOPBACK: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
 
-/// How many datagrams are on their way at most: few enough for the default buffer of a socket, and for one system call,
-/// also if they are encrypted.
+/// The maximum number of datagrams in flight: few enough for the default socket buffer, and for one
+/// system call, even if they are encrypted.
 const ROUND: usize = 60;
 
 /// The longest payload, in bytes.
@@ -62,7 +62,7 @@ fn datagrams(criterion: &mut Criterion) {
     let runtime = Runtime::new().expect("threads for two nodes");
     let payload = Bytes::from(vec![0; LONGEST]);
     let equal = vec![payload.clone(); ROUND];
-    // Each is longer than the one before, so that the system cannot take them together.
+    // Each is longer than the one before, so that the kernel cannot batch them.
     let growing = (0..ROUND).map(|number| payload.slice(..LONGEST - ROUND + number)).collect();
     let mut group = criterion.benchmark_group("datagrams");
     group.throughput(Throughput::Elements(ROUND as u64));

@@ -1,4 +1,5 @@
-//! What a received message costs in an `Endpoint`, plain and encrypted, and in its bare machine.
+//! The cost of a received message in an `Endpoint`, plain and encrypted, and in its bare protocol
+//! stack.
 //!
 //! Two nodes have the default `Config`. One broadcasts messages that each take a datagram. Only the
 //! other one is timed: datagrams and timeouts in, events and acknowledgements out.
@@ -79,7 +80,7 @@ impl Host for Endpoint {
     }
 }
 
-/// The machine without framing, sessions and events.
+/// The protocol stack without framing, sessions and events.
 struct Bare {
     node: Node<SocketPeer, Machine>,
     random: FromRng<Xoshiro256PlusPlus>,

@@ -1,5 +1,5 @@
-//! How fast the explorer is, on the reference world: push gossip to one of all others, in rounds,
-//! until all are informed; senders kept.
+//! Model checker throughput on the reference model: push gossip to one random peer, in rounds,
+//! until all nodes are informed, without anonymous senders.
 
 use criterion::{Criterion, SamplingMode, Throughput, criterion_group, criterion_main};
 use rumormill_core::Ticks;
@@ -14,7 +14,7 @@ use rumormill_models::world::{Scheduler, Setting, Witness, World, group};
 
 const NODES: u8 = 6;
 
-/// As independent programs counted.
+/// As counted by independent programs.
 const TRANSITIONS: usize = 2_108_005;
 
 fn reference_world(criterion: &mut Criterion) {
@@ -26,7 +26,7 @@ fn reference_world(criterion: &mut Criterion) {
     });
 }
 
-/// The whole world, from nothing: the memory of what handlers do is a part of the work.
+/// Explores from scratch, so that filling the memo of handler results is measured too.
 fn explored() -> Exploration {
     let world = World::new(setting()).expect("a sound world");
     let exploration = explore(&world, &[], Limits::default()).expect("a small world");

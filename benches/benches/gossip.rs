@@ -1,5 +1,5 @@
-//! What a period of the gossip layer costs, with rumors to spread: 1,000 origins in the filters of
-//! the `Broadcast` stack, and a full buffer.
+//! The cost of one period of the gossip layer in the older `Broadcast` stack, with 1,000 origins in
+//! its duplicate filters and a full buffer.
 
 use criterion::{Criterion, criterion_group, criterion_main};
 use rumormill_benches::{crowded, stack};

@@ -1,5 +1,5 @@
-//! What it costs a machine to handle a broadcast that it sees for the first time, and one that it
-//! has seen before.
+//! The cost of handling a new broadcast, and a duplicate, in Rényi-Erdős broadcast and in the older
+//! `Broadcast` stack.
 
 use std::time::{Duration, Instant};
 
@@ -35,7 +35,7 @@ fn both<P: Identity, X: Protocol<P, Notice = Notice<P>>>(
     });
 }
 
-/// How long the station takes for so many messages, which are made while no time is measured.
+/// Times the handling of `count` messages, excluding their construction.
 fn time<P: Identity, X: Protocol<P, Notice = Notice<P>>>(
     station: &mut Station<P, X>,
     count: u64,

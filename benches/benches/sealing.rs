@@ -1,4 +1,4 @@
-//! How long it takes to encrypt a datagram and to open it, with all that a session does, and with the cipher alone.
+//! The time to encrypt and decrypt a datagram: through a session, and with the cipher alone.
 
 use std::hint::black_box;
 use std::net::SocketAddr;
@@ -21,7 +21,7 @@ fn acquainted() -> [Host; 2] {
     let mut greeting = a.0.greet(SocketPeer::contact(b.1));
     while let Some(mut sent) = greeting {
         let Ok(Opened::Greeting { reply }) = b.0.open(&mut sent, a.1) else {
-            unreachable!("it is a greeting")
+            unreachable!("it is a handshake packet")
         };
         greeting = reply;
         std::mem::swap(&mut a, &mut b);

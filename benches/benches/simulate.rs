@@ -1,5 +1,5 @@
-//! The speed of the simulator: Rényi-Erdős broadcast among nodes that all know each other. An
-//! element is a step of a machine.
+//! Simulator throughput: Rényi-Erdős broadcast among nodes that all know each other. An element is
+//! one step of a node.
 
 use criterion::{BatchSize, Criterion, SamplingMode, Throughput, criterion_group, criterion_main};
 use rumormill_core::bytes::Bytes;
@@ -8,10 +8,10 @@ use rumormill_core::seen::Memory;
 use rumormill_core::{Bias, Neighborhood, Node, Ticks};
 use rumormill_models::simulate::{Clock, Latency, Loss, PER_TICK, Setting, Simulation};
 
-/// What a message takes on average, in thousandths of a tick.
+/// The mean latency, in thousandths of a tick.
 const LATENCY: u64 = 100 * PER_TICK;
 
-/// A group, and how many broadcasts follow each other in it.
+/// A cluster, and the number of consecutive broadcasts in it.
 #[derive(Clone, Copy)]
 struct Work {
     nodes: u32,
@@ -51,7 +51,7 @@ fn a_million(criterion: &mut Criterion) {
     });
 }
 
-/// The group before its first broadcast: always the same.
+/// The cluster before its first broadcast. It is deterministic.
 fn begin(work: Work) -> Simulation<RenyiErdos<u32>> {
     let memory = Memory { origins: 1, forget_after: None };
     let settings = Settings { margin: 2 * 64, memory, period: Ticks(1), max_payload: 100 };
@@ -64,7 +64,7 @@ fn begin(work: Work) -> Simulation<RenyiErdos<u32>> {
     Simulation::new(setting, 1, &mut ()).expect("a sound setting")
 }
 
-/// How many steps the broadcasts take.
+/// Runs the broadcasts, and returns the number of steps.
 fn run(simulation: &mut Simulation<RenyiErdos<u32>>, work: Work) -> u64 {
     for _ in 0..work.broadcasts {
         let request = Request::Broadcast(Bytes::from_static(b"a"));

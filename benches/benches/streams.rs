@@ -1,4 +1,5 @@
-//! What a new message of 64 bytes and a period cost in the node that ships, by the number of origins.
+//! The cost of a new 64-byte message, and of a gossip interval, in the `Standard` stack, by the
+//! number of origins.
 
 use std::time::{Duration, Instant};
 

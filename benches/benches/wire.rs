@@ -1,4 +1,4 @@
-//! What frames cost to write and to read.
+//! The cost of encoding and decoding frames.
 
 use criterion::measurement::WallTime;
 use criterion::{BenchmarkGroup, Criterion, Throughput, criterion_group, criterion_main};

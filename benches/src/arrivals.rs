@@ -7,11 +7,11 @@ use rumormill_core::wire::{Header, Label, decode_frame, encode_frame};
 
 use crate::{Identity, NEIGHBORS, ORIGINS};
 
-/// The broadcasts that reach a node, through a random neighbour and from a random origin.
+/// Generates the broadcasts that reach a node, through a random neighbour and from a random origin.
 ///
-/// Random, so that no table is walked in its order, which the processor would foresee. A payload is
-/// a part of the datagram that it came in, on which the receiver has a hold as well: that is how the
-/// driver hands messages over, which uses a datagram's buffer again if nothing of it was kept.
+/// The order is random, so that the processor cannot predict the accesses to any table. A payload
+/// is a slice of its datagram, to which the receiver also holds a reference. The driver hands
+/// messages over in the same way, and reuses a buffer once no slice of it is left.
 pub struct Arrivals<P> {
     random: Xoshiro256PlusPlus,
     payload: usize,
@@ -25,7 +25,7 @@ pub struct Arrivals<P> {
 }
 
 impl<P: Identity> Arrivals<P> {
-    /// Messages of `payload` bytes.
+    /// Creates a generator of messages of `payload` bytes.
     #[must_use]
     pub fn new(payload: usize) -> Self {
         let first_origin = NEIGHBORS + 1;
@@ -40,13 +40,13 @@ impl<P: Identity> Arrivals<P> {
         }
     }
 
-    /// The neighbours that messages come through.
+    /// The neighbours that messages arrive from.
     #[must_use]
     pub fn neighbors(&self) -> &[P] {
         &self.neighbors
     }
 
-    /// The receiver lets go of the datagrams that have come so far.
+    /// Drops the receiver's references to the datagrams so far.
     pub fn release(&mut self) {
         self.datagrams.clear();
     }
@@ -56,19 +56,19 @@ impl<P: Identity> Arrivals<P> {
         (0..self.origins.len()).map(|origin| self.next_of(origin)).collect()
     }
 
-    /// A message that has not come before.
+    /// A new message.
     pub fn new_message(&mut self) -> (P, Rumor<P>) {
         let origin = self.random.random_range(0..self.origins.len());
         self.next_of(origin)
     }
 
-    /// A message that has come before: the latest of its origin.
+    /// A duplicate: the latest message of a random origin.
     pub fn repetition(&mut self) -> (P, Rumor<P>) {
         let origin = self.random.random_range(0..self.origins.len());
         self.arrival(origin, self.started[origin] - 1)
     }
 
-    /// The last new message again.
+    /// A duplicate of the last new message.
     pub fn echo(&mut self) -> (P, Rumor<P>) {
         self.arrival(self.last, self.started[self.last] - 1)
     }

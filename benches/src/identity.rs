@@ -1,8 +1,8 @@
 use rumormill_core::{Epoch, Peer, SocketPeer};
 
-/// Peers that can be made of numbers.
+/// A peer type that can be constructed from a number.
 pub trait Identity: Peer {
-    /// The peer of that number; different numbers are different peers.
+    /// Returns the peer with this number. Different numbers give different peers.
     fn numbered(number: u32) -> Self;
 }
 
@@ -13,7 +13,7 @@ impl Identity for u32 {
 }
 
 impl Identity for SocketPeer {
-    /// Of a network of IPv4, with an epoch as a clock gives it.
+    /// An IPv4 address, with a realistic timestamp as its epoch.
     fn numbered(number: u32) -> Self {
         let [_, a, b, c] = number.to_be_bytes();
         Self::new(([10, a, b, c], 7000).into(), Epoch(1_700_000_000_000))

@@ -1,7 +1,7 @@
-//! The machines that are measured, in their steady state, and what arrives at them.
+//! Benchmark fixtures: protocols in their steady state, and their input.
 //!
-//! The benchmarks themselves are in `benches/`; `peers/`, a workspace of its own, measures the same
-//! machines beside those of other crates.
+//! The benchmarks themselves are in `benches/`. `peers/`, a separate workspace, compares the same
+//! protocols with those of other crates.
 #![forbid(unsafe_code)]
 
 mod arrivals;
@@ -18,15 +18,15 @@ pub use machines::{bare, crowded, roomy, stack};
 pub use relay::{Input, Relay};
 pub use station::{Station, Tally};
 
-/// How many neighbours a machine has.
+/// The number of neighbours of a node.
 pub const NEIGHBORS: u32 = 30;
 
-/// To how many of them it forwards a message.
+/// The number of neighbours to which it forwards a message.
 pub const FANOUT: usize = 5;
 
-/// Of how many origins it remembers what came, which is all that it has room for.
+/// The number of origins in its duplicate filter, which is also the filter's capacity.
 pub const ORIGINS: u32 = 1000;
 
-/// How many messages are made in advance. Few enough that they are still in the fastest cache when
-/// their turn comes, as they are in a node that has just decoded them.
+/// The number of messages that are built in advance. Few enough that they are still in the L1 cache
+/// when they are handled, as they are in a node that has just decoded them.
 pub const BATCH: usize = 60;

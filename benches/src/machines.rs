@@ -14,13 +14,13 @@ const MEMORY: Memory = Memory { origins: ORIGINS, forget_after: None };
 /// the default size does not.
 const MAX_MESSAGE: u32 = 4000;
 
-/// Rényi-Erdős broadcast alone, of messages of `payload` bytes.
+/// Rényi-Erdős broadcast alone, with messages of `payload` bytes.
 #[must_use]
 pub fn bare<P: Identity>(payload: usize) -> Station<P, RenyiErdos<P>> {
     Station::new(RenyiErdos::new(flood()), payload, |rumor| rumor)
 }
 
-/// The `Broadcast` stack on sockets, with a gossip layer of these settings.
+/// The older `Broadcast` stack with socket peers, and a gossip layer with these settings.
 #[must_use]
 pub fn stack(
     payload: usize,
@@ -29,8 +29,8 @@ pub fn stack(
     Station::new(Broadcast::new(NEIGHBORS + 1, flood(), repair), payload, Message::Forward)
 }
 
-/// The gossip layer when more comes than it has room for: its buffer is always full, so each new
-/// message crowds out an old one.
+/// Settings of an overloaded gossip layer: its buffer is always full, so each new message evicts an
+/// old one.
 #[must_use]
 pub fn crowded() -> periodic_gossip::Settings {
     periodic_gossip::Settings {
@@ -44,15 +44,15 @@ pub fn crowded() -> periodic_gossip::Settings {
     }
 }
 
-/// The gossip layer when its messages cool before the buffer is full, so a new one finds room: for
-/// [`BATCH`] of them in a period.
+/// Settings of a gossip layer whose messages expire before its buffer is full, at up to [`BATCH`]
+/// new messages per period.
 #[must_use]
 pub fn roomy() -> periodic_gossip::Settings {
     let hot = Interest::Periods(NonZeroU16::MIN);
     periodic_gossip::Settings { hot, buffer: BATCH as u16, ..crowded() }
 }
 
-/// Broadcast to exactly [`FANOUT`] neighbours, without a coin for a fraction: `ln 31` is 220/64.
+/// Broadcast to exactly [`FANOUT`] neighbours, without random rounding: `ln 31` is 220/64.
 fn flood() -> renyi_erdos::Settings {
     let margin = FANOUT as i16 * 64 - 220;
     renyi_erdos::Settings { margin, memory: MEMORY, period: Ticks(1), max_payload: MAX_MESSAGE }
@@ -66,7 +66,7 @@ mod tests {
     use super::*;
     use crate::Tally;
 
-    /// What a new message and a repetition make the machine do, over many periods.
+    /// Checks the effects of new messages and of duplicates, over several periods.
     fn is_steady<P: Identity, X: Protocol<P, Notice = Notice<P>>>(
         mut station: Station<P, X>,
         crowded_out: usize,

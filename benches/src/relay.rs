@@ -1,4 +1,5 @@
-//! The machine of the node that ships, with its default `Config`, in the middle of the trees of several origins.
+//! The `Standard` stack with the default `Config`, as an inner node of the trees of several
+//! origins.
 
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
@@ -13,7 +14,7 @@ use crate::{FANOUT, Identity};
 
 type Machine = Standard<SocketPeer>;
 
-/// What a [`Relay`] takes.
+/// An event for a [`Relay`].
 pub type Input = Event<SocketPeer, Machine>;
 
 /// The first numbers of origins and of children.
@@ -29,9 +30,9 @@ pub struct Relay {
     content: Vec<u8>,
     /// For each origin, the number of its next segment.
     next: Vec<u64>,
-    /// The origins of the segments since the last rest.
+    /// The origins of the segments since the last call of `rest`.
     latest: Vec<usize>,
-    /// The datagrams in which those came; the socket has a handle to them, too.
+    /// The datagrams in which those arrived, to which the socket also holds a reference.
     datagrams: Vec<Bytes>,
 }
 

@@ -7,8 +7,8 @@ use rumormill_core::{Effect, Effects, Event, FromRng, Neighborhood, Node, Protoc
 
 use crate::{Arrivals, Identity};
 
-/// A machine of broadcast in its steady state, with what a driver gives it, and the messages that
-/// reach it. It remembers each origin, and its tables have grown to their size.
+/// A minimal driver for a broadcast protocol in its steady state, with a generator of its input.
+/// The protocol knows every origin, and its tables have their final size.
 pub struct Station<P: Identity, X: Protocol<P>> {
     node: Node<P, X>,
     random: FromRng<Xoshiro256PlusPlus>,
@@ -18,20 +18,20 @@ pub struct Station<P: Identity, X: Protocol<P>> {
     message: fn(Rumor<P>) -> X::Message,
 }
 
-/// What a machine did.
+/// Counts of a protocol's effects.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Tally {
     /// How many messages it sent, each destination counted.
     pub sent: usize,
     /// How many messages it delivered.
     pub delivered: usize,
-    /// How many messages were removed for newer ones.
+    /// How many messages were evicted for newer ones.
     pub crowded_out: usize,
 }
 
 impl<P: Identity, X: Protocol<P, Notice = Notice<P>>> Station<P, X> {
-    /// Starts the protocol and brings it into its steady state with messages of `payload` bytes;
-    /// `message` is how the protocol says them.
+    /// Starts the protocol, and brings it into its steady state with messages of `payload` bytes.
+    /// `message` wraps a rumor in the protocol's message type.
     #[must_use]
     pub fn new(protocol: X, payload: usize, message: fn(Rumor<P>) -> X::Message) -> Self {
         let arrivals = Arrivals::new(payload);
@@ -58,17 +58,17 @@ impl<P: Identity, X: Protocol<P, Notice = Notice<P>>> Station<P, X> {
         &self.node.protocol
     }
 
-    /// So many messages on their way in that have not come before.
+    /// Returns the arrival events of `count` new messages.
     pub fn new_messages(&mut self, count: usize) -> Vec<Event<P, X>> {
         self.arrivals(count, Arrivals::new_message)
     }
 
-    /// So many messages on their way in that have come before, from any origins.
+    /// Returns the arrival events of `count` duplicates, from random origins.
     pub fn repetitions(&mut self, count: usize) -> Vec<Event<P, X>> {
         self.arrivals(count, Arrivals::repetition)
     }
 
-    /// So many copies of the last new message on their way in.
+    /// Returns the arrival events of `count` copies of the last new message.
     pub fn echoes(&mut self, count: usize) -> Vec<Event<P, X>> {
         self.arrivals(count, Arrivals::echo)
     }
@@ -84,7 +84,8 @@ impl<P: Identity, X: Protocol<P, Notice = Notice<P>>> Station<P, X> {
         self.events(arrivals)
     }
 
-    /// What is measured: the machine handles the events, and their effects are drained and dropped.
+    /// The measured work: the protocol handles the events, and their effects are drained and
+    /// dropped.
     pub fn take(&mut self, events: impl IntoIterator<Item = Event<P, X>>) -> Tally {
         let mut tally = Tally::default();
         for event in events {
@@ -103,7 +104,7 @@ impl<P: Identity, X: Protocol<P, Notice = Notice<P>>> Station<P, X> {
         tally
     }
 
-    /// A period passes, if the protocol has any.
+    /// Fires the protocol's periodic timer, if it has one.
     pub fn rest(&mut self) -> Tally {
         let timer = self.armed.take();
         self.take(timer.map(Event::Timer))

@@ -42,7 +42,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Version;
 
-/// The state of a node. Its active view is the neighbourhood, which all layers share.
+/// The state of a node. Its active view is the `Neighborhood`, which all layers share.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct HyParView<P: Peer> {
@@ -70,7 +70,8 @@ pub struct Settings {
     pub shuffle: Option<(usize, usize)>,
     /// The time between two shuffles, and between two checks of the links.
     pub period: Ticks,
-    /// After how many periods without an answer a neighbour has failed.
+    /// The failure timeout: the number of periods without a reply after which a neighbour has
+    /// failed.
     pub patience: u8,
 }
 
@@ -78,9 +79,9 @@ pub struct Settings {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Message<P: Peer> {
-    /// The sender is new.
+    /// The sender joins the overlay.
     Join,
-    /// A node is new.
+    /// A random walk that announces a joining node.
     ForwardJoin {
         /// The new node.
         joiner: P,
@@ -98,7 +99,7 @@ pub enum Message<P: Peer> {
     Refused,
     /// The receiver is no longer in the sender's active view.
     Disconnect,
-    /// Some nodes of both views.
+    /// A sample of both views.
     Shuffle {
         /// The node that receives the answer.
         origin: P,
@@ -192,7 +193,7 @@ impl<P: Peer> Protocol<P> for HyParView<P> {
 }
 
 impl<P: Peer> HyParView<P> {
-    /// A node that joins through `contact` when it has no neighbours.
+    /// Creates a node that joins through the seed `contact` when it has no neighbours.
     pub fn new(settings: Settings, contact: Option<P>) -> Self {
         Self { settings, contact, passive: Vec::new(), silent: Vec::new() }
     }
@@ -213,7 +214,7 @@ impl<P: Peer> HyParView<P> {
         context.send(Message::ForwardJoin { joiner, ttl: ttl - 1 }, &next);
     }
 
-    /// Takes a node into the active view, and tells it.
+    /// Adds a node to the active view, and notifies it.
     fn link(&mut self, context: &mut Context<'_, P, Self>, peer: P) {
         self.activate(context, peer);
         if context.neighborhood().contains(&peer) {
@@ -221,7 +222,7 @@ impl<P: Peer> HyParView<P> {
         }
     }
 
-    /// Takes a node into the active view, if need be in the place of a random one.
+    /// Adds a node to the active view, evicting a random one if that is full.
     fn activate(&mut self, context: &mut Context<'_, P, Self>, peer: P) {
         if let Err(NotAdded::Full { .. }) = context.add_neighbor(peer) {
             for dropped in context.neighbors(1) {
@@ -233,7 +234,7 @@ impl<P: Peer> HyParView<P> {
         }
     }
 
-    /// Adds a node to the passive view, if need be in the place of a random one.
+    /// Adds a node to the passive view, evicting a random one if that is full.
     fn remember(&mut self, context: &mut Context<'_, P, Self>, peer: P) {
         let view = context.neighborhood();
         if view.is_oneself(&peer) || view.knows(&peer) || self.passive.contains(&peer) {
@@ -263,10 +264,10 @@ impl<P: Peer> HyParView<P> {
         }
     }
 
-    /// The correction. Any message can be lost or overtaken, so the two ends of a link can disagree.
-    /// Each node therefore asks its neighbours for their links again in every period. A neighbour
-    /// that refuses, or does not answer, is removed. A node that has lost a link looks for another
-    /// one here and nowhere else, so two full nodes cannot keep each other busy.
+    /// The correction. Any message can be lost or reordered, so the two ends of a link can
+    /// disagree. Each node therefore asks its neighbours for their links again in every period. A
+    /// neighbour that refuses, or does not answer, is removed. A node that has lost a link looks
+    /// for another one only here, so two full nodes cannot livelock.
     fn check_links(&mut self, context: &mut Context<'_, P, Self>) {
         for peer in active_but(context, &[]) {
             match self.silent.iter_mut().find(|(known, _)| *known == peer) {

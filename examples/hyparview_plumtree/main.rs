@@ -1,6 +1,7 @@
-//! HyParView with Plumtree, as published and corrected: what the checker finds when a message is lost
-//! or overtaken.
-//! Start it with `cargo run --example hyparview_plumtree`. It ends by itself.
+//! HyParView with Plumtree, as published and corrected: what the model checker finds when messages
+//! are lost or reordered.
+//!
+//! Run it with `cargo run --example hyparview_plumtree`.
 
 pub mod hyparview;
 pub mod plumtree;
@@ -24,7 +25,7 @@ pub enum Version {
     Corrected,
 }
 
-/// What a world is, and what is claimed of it.
+/// The result of checking one model.
 struct Checked {
     about: &'static str,
     states: u32,
@@ -33,7 +34,7 @@ struct Checked {
 
 struct Claim {
     text: String,
-    /// The shortest run that refutes the claim, line by line; `None` if the claim holds.
+    /// The counterexample, line by line; `None` if the property holds.
     counterexample: Option<Vec<String>>,
 }
 
@@ -76,7 +77,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// The claims that do not hold, with the places of their worlds.
+/// The properties that fail, each with the index of its model.
 #[cfg(test)]
 fn refuted(version: Version) -> Result<Vec<(usize, String)>, Box<dyn Error>> {
     let mut refuted = Vec::new();
@@ -94,14 +95,14 @@ fn a_lost_or_overtaken_message_harms_the_published_version_only() -> Result<(), 
         (0, "possible from everywhere: each link has two ends"),
         (1, "possible from everywhere: each node has a neighbour"),
         (1, "possible from everywhere: each link has two ends"),
-        (1, "from everywhere almost surely under strong fairness: the group comes to rest"),
+        (1, "from everywhere almost surely under strong fairness: the cluster becomes quiescent"),
         (2, "possible from everywhere: each node delivers each message"),
         (3, "possible from everywhere: eager links lead from each node to all others"),
     ];
     assert_eq!(refuted(Version::Published)?, expected.map(|(place, text)| (place, text.into())));
     assert_eq!(refuted(Version::Corrected)?, []);
 
-    // The simulated group is too large to be explored. Its draws follow from a seed.
+    // The simulated cluster is too large to explore. Its run is determined by a random seed.
     let all = simulated::NODES * simulated::BROADCASTS;
     assert!(simulated::deliveries(Version::Published)? < all);
     assert_eq!(simulated::deliveries(Version::Corrected)?, all);

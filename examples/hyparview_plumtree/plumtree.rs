@@ -36,10 +36,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::Version;
 
-/// The most identifiers in one announcement, and the most messages that are kept for others.
+/// The maximum number of ids in one announcement, and of messages that are kept for others.
 const MAX_RECENT: usize = 16;
 
-/// The most announcements that wait for their messages.
+/// The maximum number of announcements that wait for their messages.
 const MAX_MISSING: usize = 256;
 
 /// The state of a node. All neighbours that are not lazy are eager.
@@ -62,13 +62,13 @@ pub struct Plumtree<P: Peer> {
 pub struct Settings {
     /// As published, or corrected.
     pub version: Version,
-    /// How long an announced message may take to arrive by itself.
+    /// The IHAVE timeout: how long to wait for an announced message before sending GRAFT.
     pub patience: Ticks,
-    /// How long the answer to a GRAFT may take.
+    /// The GRAFT timeout: how long to wait before asking the next announcer.
     pub answer: Ticks,
     /// The time between two announcements of the latest messages; corrected version only.
     pub period: Ticks,
-    /// How much is remembered of what was received.
+    /// The capacity of the duplicate filter.
     pub memory: Memory,
     /// The longest payload, in bytes.
     pub max_payload: u32,
@@ -127,7 +127,7 @@ impl<P: Peer> Wire for Message<P> {
     }
 }
 
-/// What a node waits for.
+/// The timers of a node.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Timer<P: Peer> {
@@ -137,7 +137,7 @@ pub enum Timer<P: Peer> {
     Announce,
 }
 
-/// Send this to all nodes.
+/// The request to broadcast a payload.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Broadcast(pub Bytes);
 
@@ -295,9 +295,9 @@ impl<P: Peer> Plumtree<P> {
         context.send(Message::IHave { ids, eager: false }, &self.lazy);
     }
 
-    /// The second correction. Where two messages overtake each other, a node receives each of them
-    /// twice, from two neighbours in different orders, and prunes both links. So a node that has no
-    /// eager link left makes a random one eager again.
+    /// The second correction. If two broadcasts are reordered, a node receives each of them twice,
+    /// from two neighbours in different orders, and prunes both links. So a node that has no eager
+    /// link left makes a random one eager again.
     fn keep_a_link(&mut self, context: &mut Context<'_, P, Self>) {
         if self.is_corrected() && self.eager(context.neighborhood()).is_empty() {
             for peer in context.neighbors(1) {

@@ -1,4 +1,4 @@
-//! Both protocols as one stack, in a simulated group that is too large to be explored.
+//! Both protocols as one stack, in a simulated cluster that is too large to explore.
 
 use std::error::Error;
 

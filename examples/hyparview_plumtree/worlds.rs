@@ -1,4 +1,4 @@
-//! Small groups, and what is claimed of them. Both versions are checked in the same worlds.
+//! Small models and their properties. Both versions are checked in the same models.
 
 use std::error::Error;
 
@@ -12,8 +12,8 @@ use crate::hyparview::{self, HyParView};
 use crate::plumtree::{self, Broadcast, Plumtree};
 use crate::{Checked, Version, check};
 
-/// Timers wait until all messages have arrived or are lost. The messages of a step overtake each
-/// other freely.
+/// Timers wait until all messages have arrived or are lost. The messages of a step arrive in any
+/// order.
 const SCHEDULER: Scheduler = Scheduler::Prompt { in_flight: 1 };
 
 pub(crate) fn all(version: Version) -> Result<Vec<Checked>, Box<dyn Error>> {
@@ -51,7 +51,7 @@ fn a_fourth_joins(version: Version) -> Result<Checked, Box<dyn Error>> {
     )
 }
 
-/// A node with an active view of two places.
+/// A node with an active view of two slots.
 fn member(
     version: Version,
     me: u8,
@@ -87,7 +87,7 @@ fn of_membership() -> Vec<Property<HyParView<ModelPeer>, ()>> {
                 others.all(|other| other.node.neighborhood.contains(&one.node.me()))
             })
         }),
-        Property::new("the group comes to rest", Notion::AgainIfFair, |at| {
+        Property::new("the cluster becomes quiescent", Notion::AgainIfFair, |at| {
             at.in_flight().next().is_none()
         }),
     ]
@@ -112,7 +112,7 @@ fn two_broadcasts(version: Version) -> Result<Checked, Box<dyn Error>> {
     let mut setting = Setting::new(nodes, Witness::default(), SCHEDULER);
     setting.first_requests =
         vec![(ModelPeer(0), Broadcast("a".into())), (ModelPeer(1), Broadcast("b".into()))];
-    check("two broadcasts in a triangle, messages overtake each other", setting, &of_broadcast(2))
+    check("two broadcasts in a triangle, messages are reordered", setting, &of_broadcast(2))
 }
 
 fn plumtree(version: Version) -> Plumtree<ModelPeer> {
@@ -129,7 +129,7 @@ fn plumtree(version: Version) -> Plumtree<ModelPeer> {
 /// The alias names the types of the world, so the closures need no annotation.
 type OfBroadcast = Property<Plumtree<ModelPeer>, Witness>;
 
-/// What is claimed where so many messages are broadcast.
+/// The properties of a model with `messages` broadcasts.
 fn of_broadcast(messages: usize) -> Vec<OfBroadcast> {
     vec![
         OfBroadcast::new("no node delivers a message twice", Notion::Always, |at| {
@@ -153,7 +153,7 @@ fn of_broadcast(messages: usize) -> Vec<OfBroadcast> {
     ]
 }
 
-/// Whether links lead from each node to all others. The links of a node are at its place.
+/// Whether the graph is strongly connected. `links[i]` holds the links of node `i`.
 fn is_connected(links: &[Vec<ModelPeer>]) -> bool {
     (0..links.len()).all(|start| {
         let (mut reached, mut next) = (vec![start], 0);
