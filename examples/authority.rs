@@ -34,12 +34,12 @@ struct Certificate {
     signature: Signature,
 }
 
-fn contract(number: u8, name: &str, key: &[u8]) -> Vec<u8> {
+fn signed_bytes(number: u8, name: &str, key: &[u8]) -> Vec<u8> {
     [&[number], key, name.as_bytes()].concat()
 }
 
 fn issue(authority: &SigningKey, number: u8, name: &'static str, key: [u8; 32]) -> Certificate {
-    Certificate { number, name, key, signature: authority.sign(&contract(number, name, &key)) }
+    Certificate { number, name, key, signature: authority.sign(&signed_bytes(number, name, &key)) }
 }
 
 /// The members: each stores the revocations that arrive, if the authority has signed them.
@@ -71,7 +71,7 @@ impl Members {
     /// Whether a client accepts the certificate. It asks `count` random members for a revocation.
     fn accept(&self, certificate: &Certificate, count: u32, random: &mut impl Randomness) -> bool {
         let &Certificate { number, name, ref key, ref signature } = certificate;
-        let is_signed = self.authority.verify(&contract(number, name, key), signature).is_ok();
+        let is_signed = self.authority.verify(&signed_bytes(number, name, key), signature).is_ok();
         let asked = random.subset(count as usize, MEMBERS);
         is_signed && !asked.iter().any(|&at| self.revoked[at as usize].contains(&number))
     }
@@ -103,14 +103,14 @@ fn revoke(
     let second = 1000 * PER_TICK;
     let mut setting = Setting::new(nodes.collect(), Clock::Unsynchronised, second, PER_TICK);
     setting.network.loss = Loss::Independent(Bias::new(1, 20)?);
-    let mut group = Simulation::new(setting, 1, members)?;
+    let mut simulation = Simulation::new(setting, 1, members)?;
 
     let payload = [&[number][..], &authority.sign(&[number]).to_bytes()].concat();
     let wanted = Wanted { share: 0.9, doubt: RISK / 10.0, within: Duration::from_secs(10) };
     let goal = wanted.in_ticks(TICK)?;
     let request = Request::send(1, Bytes::from(payload), reach::Among::Members, goal);
-    assert!(group.request(0, request, members), "the first member runs");
-    group.run_periods(11, members);
+    assert!(simulation.request(0, request, members), "the first member runs");
+    simulation.run_periods(11, members);
     members.outcome.take().ok_or_else(|| "each message has an outcome".into())
 }
 

@@ -19,31 +19,31 @@ struct Flood {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
-struct News;
+struct Rumor;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 struct Period;
 
 impl<P: Peer> Protocol<P> for Flood {
-    type Message = News;
+    type Message = Rumor;
     type Timer = Period;
-    type Request = News;
-    type Notice = News;
+    type Request = Rumor;
+    type Notice = Rumor;
 
-    fn on_request(&mut self, context: &mut Context<'_, P, Self>, News: News) {
+    fn on_request(&mut self, context: &mut Context<'_, P, Self>, Rumor: Rumor) {
         self.informed = true;
-        context.notify(News);
+        context.notify(Rumor);
         self.on_timer(context, Period);
     }
 
-    fn on_message(&mut self, context: &mut Context<'_, P, Self>, _from: P, News: News) {
+    fn on_message(&mut self, context: &mut Context<'_, P, Self>, _from: P, Rumor: Rumor) {
         if !self.informed {
-            self.on_request(context, News);
+            self.on_request(context, Rumor);
         }
     }
 
     fn on_timer(&mut self, context: &mut Context<'_, P, Self>, Period: Period) {
-        context.send_to_neighbors(News, usize::MAX);
+        context.send_to_neighbors(Rumor, usize::MAX);
         if self.repeats {
             context.set_timer(Ticks(100), Period);
         }
@@ -66,7 +66,7 @@ fn check(repeats: bool) -> Result<Vec<bool>, Box<dyn Error>> {
     let nodes = group(3, &Flood { informed: false, repeats });
     let mut setting = Setting::new(nodes, (), Scheduler::Asynchronous { in_flight: 6 });
     setting.faults.loss = Fault::AtMost(2);
-    setting.first_requests = vec![(ModelPeer(0), News)];
+    setting.first_requests = vec![(ModelPeer(0), Rumor)];
     let world = World::new(setting)?;
 
     // An invariant, a reachability property, and a goal that must stay reachable.

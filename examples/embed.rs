@@ -135,7 +135,7 @@ fn run() -> Result<Vec<Bytes>, Box<dyn Error>> {
     let address = |socket: &UdpSocket| Ok(SocketPeer::new(socket.local_addr()?, epoch));
     let peers = sockets.iter().map(address).collect::<io::Result<Vec<_>>>()?;
 
-    let (notices, told) = channel();
+    let (notices, received) = channel();
     let stop = &AtomicBool::new(false);
     thread::scope(|threads| {
         let mut running = Vec::new();
@@ -163,7 +163,7 @@ fn run() -> Result<Vec<Bytes>, Box<dyn Error>> {
             Notice::Delivered(rumor) => Some(rumor.payload),
             _ => None,
         };
-        let delivered = told.iter().filter_map(payload).take(running.len()).collect();
+        let delivered = received.iter().filter_map(payload).take(running.len()).collect();
         stop.store(true, Ordering::Relaxed);
         for node in running {
             node.join().map_err(|_| "a node panicked")??;

@@ -56,7 +56,7 @@ type Member = member::Member<SocketPeer>;
 /// The maximum number of neighbours of a node.
 const VIEW: u32 = 8;
 
-fn machine(me: SocketPeer, contact: Option<SocketAddr>) -> Node<SocketPeer, Member> {
+fn node(me: SocketPeer, seed: Option<SocketAddr>) -> Node<SocketPeer, Member> {
     // A tick lasts a millisecond unless the configuration says otherwise.
     let period = Ticks(100);
     let memory = Memory { origins: 1000, forget_after: None };
@@ -70,19 +70,19 @@ fn machine(me: SocketPeer, contact: Option<SocketAddr>) -> Node<SocketPeer, Memb
         max_message: 1100,
         memory,
     };
-    let contacts = contact.map(SocketPeer::contact).into_iter().collect();
+    let seeds = seed.map(SocketPeer::contact).into_iter().collect();
     let overlay = overlay::Settings::keeping(VIEW, period);
     let member = Member {
-        overlay: Overlay::new(overlay, contacts),
+        overlay: Overlay::new(overlay, seeds),
         broadcast: Broadcast::new(100, forward, repair),
     };
     Node::new(Neighborhood::new(me, VIEW), member)
 }
 
 /// Starts a node on any free port of this host. It joins through `seed`, if there is one.
-async fn join(contact: Option<SocketAddr>) -> Result<Handle<Member>, Box<dyn Error>> {
+async fn join(seed: Option<SocketAddr>) -> Result<Handle<Member>, Box<dyn Error>> {
     let config = Config::new((Ipv4Addr::LOCALHOST, 0).into());
-    Ok(spawn(config, |me| machine(me, contact)).await?)
+    Ok(spawn(config, |me| node(me, seed)).await?)
 }
 
 /// The next message that the node delivers.
@@ -101,9 +101,9 @@ async fn receive(notices: &mut Notices<Member>) -> Result<Bytes, Box<dyn Error>>
 /// Lets three nodes find each other; one of them broadcasts. Returns what each of them delivers.
 async fn run() -> Result<Vec<Bytes>, Box<dyn Error>> {
     let first = join(None).await?;
-    let contact = first.peer().address();
-    println!("the seed listens on {contact}");
-    let mut nodes = vec![first, join(Some(contact)).await?, join(Some(contact)).await?];
+    let seed = first.peer().address();
+    println!("the seed listens on {seed}");
+    let mut nodes = vec![first, join(Some(seed)).await?, join(Some(seed)).await?];
 
     let hello = format!("Hello from {}!", nodes[1].peer().address());
     nodes[1].request(member::Request::broadcast(hello.into())).await?;

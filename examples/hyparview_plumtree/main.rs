@@ -81,9 +81,9 @@ fn main() -> Result<(), Box<dyn Error>> {
 #[cfg(test)]
 fn refuted(version: Version) -> Result<Vec<(usize, String)>, Box<dyn Error>> {
     let mut refuted = Vec::new();
-    for (place, world) in worlds::all(version)?.into_iter().enumerate() {
+    for (index, world) in worlds::all(version)?.into_iter().enumerate() {
         let claims = world.claims.into_iter().filter(|claim| claim.counterexample.is_some());
-        refuted.extend(claims.map(|claim| (place, claim.text)));
+        refuted.extend(claims.map(|claim| (index, claim.text)));
     }
     Ok(refuted)
 }
@@ -99,7 +99,7 @@ fn a_lost_or_overtaken_message_harms_the_published_version_only() -> Result<(), 
         (2, "possible from everywhere: each node delivers each message"),
         (3, "possible from everywhere: eager links lead from each node to all others"),
     ];
-    assert_eq!(refuted(Version::Published)?, expected.map(|(place, text)| (place, text.into())));
+    assert_eq!(refuted(Version::Published)?, expected.map(|(index, text)| (index, text.into())));
     assert_eq!(refuted(Version::Corrected)?, []);
 
     // The simulated cluster is too large to explore. Its run is determined by a random seed.

@@ -95,19 +95,19 @@ fn seeded(code: &str, bugs: &[(usize, &Bug)]) -> Result<String, Box<dyn Error>> 
     let bodies = bodies(code)?;
     let mut arms = vec![String::new(); bodies.len()];
     for (number, bug) in bugs {
-        let (place, body) = wrong_body(code, &bodies, bug)?;
-        writeln!(arms[place], "{number} => {body}")?;
+        let (index, body) = wrong_body(code, &bodies, bug)?;
+        writeln!(arms[index], "{number} => {body}")?;
     }
     let mut chosen = code.to_owned();
     for (body, arms) in bodies.iter().zip(arms).rev().filter(|(_, arms)| !arms.is_empty()) {
         let right = &code[body.clone()];
-        let body_of_all = format!("{{ match crate::bugs::wanted() {{\n{arms}_ => {right}\n}} }}");
+        let body_of_all = format!("{{ match crate::bugs::selected() {{\n{arms}_ => {right}\n}} }}");
         chosen.replace_range(body.clone(), &body_of_all);
     }
     Ok(chosen)
 }
 
-/// The place of the function with the bug, and its body with the bug.
+/// The index of the function with the bug, and its body with the bug.
 fn wrong_body(
     code: &str,
     right: &[Range<usize>],
@@ -124,11 +124,11 @@ fn wrong_body(
     }
     let with_bug = code.replace(bug.right, bug.wrong);
     let wrong = bodies(&with_bug)?;
-    let differs = |place: &usize| code[right[*place].clone()] != with_bug[wrong[*place].clone()];
+    let differs = |index: &usize| code[right[*index].clone()] != with_bug[wrong[*index].clone()];
     let different: Vec<usize> = (0..right.len().min(wrong.len())).filter(differs).collect();
     match different[..] {
-        [place] if right.len() == wrong.len() => {
-            Ok((place, with_bug[wrong[place].clone()].to_owned()))
+        [index] if right.len() == wrong.len() => {
+            Ok((index, with_bug[wrong[index].clone()].to_owned()))
         }
         _ => Err(misfit("must be in one function of").into()),
     }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Suite;
 use super::case::Case;
-use super::views::{knowing, recast};
+use super::views::{recast, with_views};
 use crate::bugs;
 
 /// The copy of the protocol with seeded bugs.
@@ -89,7 +89,7 @@ impl<X: Protocol<ModelPeer>> Application<X> for AnswerLog {
 /// Three nodes that know each other, and a fourth that knows the first.
 fn setting<X: Protocol<ModelPeer>>(scheduler: Scheduler) -> Setting<X, AnswerLog> {
     let settings = Settings { period: Ticks(1), patience: 1, asked: 1 };
-    let nodes = knowing(&[&[1, 2], &[2, 0], &[0, 1], &[0]], 2, &Machine::new(settings));
+    let nodes = with_views(&[&[1, 2], &[2, 0], &[0, 1], &[0]], 2, &Machine::new(settings));
     Setting {
         requests: vec![(ModelPeer(3), recast(&Request(ModelPeer(0))))],
         unordered: true,
@@ -131,7 +131,7 @@ fn lossy<X: Protocol<ModelPeer>>() -> Case<X, AnswerLog> {
 
 fn adversary<X: Protocol<ModelPeer>>() -> Case<X, AnswerLog> {
     let settings = Settings { period: Ticks(1), patience: 1, asked: 1 };
-    let nodes = knowing(&[&[1], &[0]], 1, &Machine::new(settings));
+    let nodes = with_views(&[&[1], &[0]], 1, &Machine::new(settings));
     let mut setting = Setting::new(nodes, AnswerLog, Scheduler::Asynchronous { in_flight: 1 });
     setting.unordered = true;
     setting.requests = vec![(ModelPeer(0), recast(&Request(ModelPeer(1))))];

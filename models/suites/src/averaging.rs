@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use self::ledger::{Machine, is_kept, is_within, machines};
 use super::Suite;
 use super::case::Case;
-use super::views::{knowing, recast};
+use super::views::{recast, with_views};
 use crate::bugs;
 
 /// The copy of the protocol with seeded bugs.
@@ -186,7 +186,7 @@ fn setting<X: Protocol<ModelPeer>>(
     settings: &Settings,
     scheduler: Scheduler,
 ) -> Setting<X, ResultLog> {
-    let mut nodes = knowing(views, 2, &Machine::new(settings.clone(), 0));
+    let mut nodes = with_views(views, 2, &Machine::new(settings.clone(), 0));
     for (node, value) in nodes.iter_mut().zip(VALUES) {
         node.protocol = recast(&Machine::new(settings.clone(), value));
     }

@@ -27,12 +27,12 @@ use std::cell::Cell;
 pub mod list;
 
 thread_local! {
-    static WANTED: Cell<Option<usize>> = const { Cell::new(None) };
+    static SELECTED: Cell<Option<usize>> = const { Cell::new(None) };
 }
 
 /// The index of the bug that is selected on this thread, or `usize::MAX` if there is none.
-fn wanted() -> usize {
-    WANTED.get().unwrap_or(usize::MAX)
+fn selected() -> usize {
+    SELECTED.get().unwrap_or(usize::MAX)
 }
 
 /// Runs `act` with the bug selected on this thread. The selection ends with `act`, even if `act`
@@ -42,12 +42,12 @@ pub(crate) fn with<T>(bug: &'static list::Bug, act: impl FnOnce() -> T) -> T {
 
     impl Drop for Restore {
         fn drop(&mut self) {
-            WANTED.set(self.0);
+            SELECTED.set(self.0);
         }
     }
 
-    let place = list::BUGS.iter().position(|other| other.name == bug.name);
-    let _restore = Restore(WANTED.replace(place));
+    let index = list::BUGS.iter().position(|other| other.name == bug.name);
+    let _restore = Restore(SELECTED.replace(index));
     act()
 }
 

@@ -14,7 +14,9 @@ use rumormill_models::world::{Fault, Local, Scheduler, Setting};
 
 use super::Suite;
 use super::case::Case;
-use super::views::{all_full, connected, holds_just, is_within_bounds, knowing, none_dead, recast};
+use super::views::{
+    all_full, connected, holds_just, is_within_bounds, none_dead, recast, with_views,
+};
 use crate::bugs;
 
 /// The copy of the protocol with seeded bugs.
@@ -134,7 +136,7 @@ fn circle<X: Shuffles>(
     let views: Vec<Vec<u8>> =
         (0..nodes).map(|me| (1..=view).map(|step| (me + step) % nodes).collect()).collect();
     let views: Vec<&[u8]> = views.iter().map(|view| &view[..]).collect();
-    let nodes = knowing(&views, view.into(), &Machine::new(settings.clone()));
+    let nodes = with_views(&views, view.into(), &Machine::new(settings.clone()));
     Setting { unordered: true, ..Setting::new(nodes, (), scheduler) }
 }
 
@@ -179,7 +181,7 @@ fn crash<X: Shuffles>() -> Case<X, ()> {
 
 fn failed<X: Shuffles>() -> Case<X, ()> {
     let settings = Settings { mode: Mode::Enhanced, max_age: 2, ..simple() };
-    let nodes = knowing(&[&[1, 2], &[0, 2]], 2, &Machine::new(settings));
+    let nodes = with_views(&[&[1, 2], &[0, 2]], 2, &Machine::new(settings));
     let setting = Setting { unordered: true, ..Setting::new(nodes, (), Scheduler::Rounds) };
     let gone = Claim::new(GONE, Notion::AlmostSurelyIfFair, none_dead);
     Case { setting, properties: vec![sound(), gone] }

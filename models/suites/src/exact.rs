@@ -158,10 +158,10 @@ impl Goal {
 /// The indices of the properties that are reachability goals.
 pub(super) fn goals(claims: &[Claimed]) -> Vec<usize> {
     let mut goals: Vec<usize> = Vec::new();
-    for (place, claim) in claims.iter().enumerate() {
+    for (index, claim) in claims.iter().enumerate() {
         let is_new = goals.iter().all(|&goal| claims[goal].name != claim.name);
         if claim.notion != Notion::Always && is_new {
-            goals.push(place);
+            goals.push(index);
         }
     }
     goals

@@ -14,13 +14,12 @@ extern crate alloc;
 mod adoption;
 pub mod as_printed;
 mod averaging;
+mod broadcast_stack;
 mod bugs;
-mod candidates;
 mod case;
 mod cyclon;
 mod exact;
 mod handshake;
-mod joint;
 mod key_rotation;
 mod member;
 mod membership;
@@ -37,9 +36,10 @@ mod renyi_erdos;
 mod report;
 mod sampling;
 mod search;
+mod spreaders;
 mod stability;
-mod stacked;
 mod standard;
+mod standard_faults;
 mod streams;
 pub mod validation;
 mod views;
@@ -92,7 +92,7 @@ pub fn catalogue() -> Vec<Suite> {
         renyi_erdos::suites(),
         periodic_gossip::suites(),
         mongering::suites(),
-        stacked::suites(),
+        broadcast_stack::suites(),
         streams::suites(),
         stability::suites(),
         reach::suites(),
@@ -105,7 +105,7 @@ pub fn catalogue() -> Vec<Suite> {
         sampling::suites(),
         member::suites(),
         standard::suites(),
-        joint::suites(),
+        standard_faults::suites(),
         membership::suites(),
         key_rotation::suites(),
         rendezvous::suites(),
@@ -208,10 +208,10 @@ impl Suite {
     /// where the suites of one protocol are adjacent.
     fn catch(&self, claim: &str, catalogue: &[Suite]) -> Option<Catch> {
         let here = catalogue.iter().position(|suite| suite.name == self.name)?;
-        let caught = catalogue.iter().enumerate().filter_map(|(place, suite)| {
+        let caught = catalogue.iter().enumerate().filter_map(|(index, suite)| {
             let seeded = suite.bugs.iter().find(|seeded| seeded.claim == claim)?;
             let catch = Catch { bug: seeded.bug.name, suite: suite.name.clone() };
-            Some((place.abs_diff(here), catch))
+            Some((index.abs_diff(here), catch))
         });
         caught.min_by_key(|(distance, _)| *distance).map(|(_, catch)| catch)
     }

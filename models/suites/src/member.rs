@@ -21,8 +21,8 @@ use rumormill_models::world::{Application, Local, Scheduler, Setting};
 use serde::{Deserialize, Serialize};
 
 use super::Suite;
-use super::candidates::{covering, pushing};
 use super::case::Case;
+use super::spreaders::{covering, pushing};
 use super::views::recast;
 use crate::bugs;
 

@@ -200,7 +200,7 @@ fn news(records: impl IntoIterator<Item = Record<ModelPeer>>) -> Message<ModelPe
 }
 
 /// The first `nodes` of a cluster of `members`, with converged member lists.
-pub(super) fn acquainted<X: Protocol<ModelPeer>>(
+pub(super) fn converged<X: Protocol<ModelPeer>>(
     (members, nodes): (u8, u8),
     settings: &Settings,
 ) -> Vec<Node<ModelPeer, X>> {
@@ -226,7 +226,7 @@ fn setting<X: Protocol<ModelPeer>>(
     nodes: u8,
     reporter: Reporter,
 ) -> Setting<X, Reporter> {
-    Setting::new(acquainted((members, nodes), &tiny()), reporter, Scheduler::Rounds)
+    Setting::new(converged((members, nodes), &tiny()), reporter, Scheduler::Rounds)
 }
 
 fn quiet<X: Protocol<ModelPeer>>() -> Case<X, Reporter> {
@@ -248,7 +248,7 @@ fn crash<X: Protocol<ModelPeer>>() -> Case<X, Reporter> {
 fn failed<X: Protocol<ModelPeer>>() -> Case<X, Reporter> {
     let settings = Settings { helpers: 0, ..tiny() };
     let reporter = Reporter { periods: 6, ..Reporter::default() };
-    let mut setting = Setting::new(acquainted((3, 2), &settings), reporter, Scheduler::Rounds);
+    let mut setting = Setting::new(converged((3, 2), &settings), reporter, Scheduler::Rounds);
     setting.symmetric = true;
     let in_time = Claim::new(IN_TIME, Notion::Always, |at| {
         let mut late = at.locals().filter(|local| local.application.periods == 6);
@@ -355,7 +355,7 @@ fn invented<X: Protocol<ModelPeer>>() -> Case<X, Reporter> {
 /// Only node 0 has neighbours, so only it probes. The world ends when its first probe is over.
 fn alarm<X: Protocol<ModelPeer>, const MEMBERS: u8>() -> Case<X, Reporter> {
     let settings = Settings { fanout: 0, ..tiny() };
-    let mut nodes = acquainted((MEMBERS, MEMBERS), &settings);
+    let mut nodes = converged((MEMBERS, MEMBERS), &settings);
     for node in &mut nodes[1..] {
         node.neighborhood = Neighborhood::new(node.me(), u32::from(MEMBERS) - 1);
     }

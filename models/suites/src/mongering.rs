@@ -10,7 +10,6 @@ use rumormill_models::explore::Notion;
 use rumormill_models::world::{Fault, Scheduler, Witness};
 
 use super::Suite;
-use super::candidates::{PeriodicGossip, pushing};
 use super::case::Case;
 use super::periodic_gossip::{payload, setting};
 use super::properties::{
@@ -18,6 +17,7 @@ use super::properties::{
     at_most_once, bounded, cools, forgives, once_a_period, one_never_delivers, only_broadcast,
     rests, together,
 };
+use super::spreaders::{PeriodicGossip, pushing};
 use crate::bugs;
 
 /// The copy of the protocol with seeded bugs.

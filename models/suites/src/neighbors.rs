@@ -14,7 +14,7 @@ use rumormill_models::world::{Fault, Local, Scheduler, Setting, later_life};
 
 use super::Suite;
 use super::case::Case;
-use super::views::{all_full, holds_just, is_within_bounds, knowing, none_dead, recast};
+use super::views::{all_full, holds_just, is_within_bounds, none_dead, recast, with_views};
 use crate::bugs;
 
 type Alone = NeighborManagement<ModelPeer>;
@@ -113,7 +113,7 @@ fn alone(settings: &Settings, contacts: Vec<ModelPeer>) -> Alone {
 /// are not symmetric: a node does not ping the node that pings it.
 fn timed<X: Protocol<ModelPeer>>() -> Case<X, ()> {
     let settings = Settings { period: Ticks(3), ..simple() };
-    let nodes = knowing(&[&[1], &[2], &[0]], 1, &alone(&settings, vec![]));
+    let nodes = with_views(&[&[1], &[2], &[0]], 1, &alone(&settings, vec![]));
     let setting =
         Setting { unordered: true, ..Setting::new(nodes, (), Scheduler::Timed { delay: 1 }) };
     let stays = Claim::new(STAYS, Notion::Always, all_full);
@@ -123,7 +123,7 @@ fn timed<X: Protocol<ModelPeer>>() -> Case<X, ()> {
 /// Views have two slots, but the target degree is one.
 fn leaving<X: Protocol<ModelPeer>>() -> Case<X, ()> {
     let settings = Settings { watchers: 2, ..simple() };
-    let nodes = knowing(&[&[1], &[2], &[0]], 2, &alone(&settings, vec![]));
+    let nodes = with_views(&[&[1], &[2], &[0]], 2, &alone(&settings, vec![]));
     let mut setting = Setting::new(nodes, (), Scheduler::Rounds);
     setting.unordered = true;
     let candidate = Request::Candidate(ModelPeer(0));
@@ -147,7 +147,7 @@ fn leaving<X: Protocol<ModelPeer>>() -> Case<X, ()> {
 /// Node 2 starts late and knows only node 0, which may crash and restart.
 fn joining<X: Protocol<ModelPeer>>() -> Case<X, ()> {
     let contacts = vec![ModelPeer(0)];
-    let nodes = knowing(&[&[1], &[0], &[]], 1, &alone(&simple(), contacts));
+    let nodes = with_views(&[&[1], &[0], &[]], 1, &alone(&simple(), contacts));
     let later_lives = later_life(&nodes[0]).into_iter().collect();
     let mut setting = Setting::new(nodes, (), Scheduler::Asynchronous { in_flight: 2 });
     setting.unordered = true;
@@ -168,7 +168,7 @@ fn joining<X: Protocol<ModelPeer>>() -> Case<X, ()> {
 
 fn adversary<X: Protocol<ModelPeer>>() -> Case<X, ()> {
     let settings = Settings { watchers: 1, ..simple() };
-    let nodes = knowing(&[&[1], &[0]], 2, &alone(&settings, vec![]));
+    let nodes = with_views(&[&[1], &[0]], 2, &alone(&settings, vec![]));
     let mut setting = Setting::new(nodes, (), Scheduler::Asynchronous { in_flight: 1 });
     setting.unordered = true;
     let strangers = [ModelPeer(9), ModelPeer(10)];
@@ -208,7 +208,7 @@ fn walking(degree: u32) -> Walking {
 
 /// Peer 9 is in every view, but does not exist.
 fn failed<X: Protocol<ModelPeer>>() -> Case<X, ()> {
-    let nodes = knowing(&[&[1, 9], &[2, 9], &[0, 9]], 2, &walking(2));
+    let nodes = with_views(&[&[1, 9], &[2, 9], &[0, 9]], 2, &walking(2));
     let mut setting = Setting::new(nodes, (), Scheduler::Rounds);
     setting.unordered = true;
     let restored = |at: &rumormill_models::world::Snapshot<'_, X, ()>| {
@@ -223,7 +223,7 @@ fn failed<X: Protocol<ModelPeer>>() -> Case<X, ()> {
 }
 
 fn crash<X: Protocol<ModelPeer>>() -> Case<X, ()> {
-    let nodes = knowing(&[&[1, 2], &[2, 3], &[3, 0], &[0, 1]], 2, &walking(2));
+    let nodes = with_views(&[&[1, 2], &[2, 3], &[3, 0], &[0, 1]], 2, &walking(2));
     let mut setting = Setting::new(nodes, (), Scheduler::Rounds);
     setting.unordered = true;
     setting.faults.crash = Fault::AtMost(1);

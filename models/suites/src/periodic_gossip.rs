@@ -10,12 +10,12 @@ use rumormill_models::explore::Notion;
 use rumormill_models::world::{Fault, Faults, Scheduler, Setting, Witness, group};
 
 use super::Suite;
-use super::candidates::{PeriodicGossip, pushing};
 use super::case::Case;
 use super::properties::{
     ALL_DELIVER, AT_MOST_ONCE, BOUNDED, COOLS, ONE_NEVER, ONLY_BROADCAST, all_deliver,
     at_most_once, bounded, cools, one_never_delivers, only_broadcast,
 };
+use super::spreaders::{PeriodicGossip, pushing};
 use crate::bugs;
 
 /// The copy of the protocol with seeded bugs.

@@ -5,7 +5,7 @@ use rumormill_models::ModelPeer;
 use rumormill_models::explore::{Notion, Property};
 use rumormill_models::world::{Local, Seen, Snapshot, Witness};
 
-use super::candidates::Spreads;
+use super::spreaders::Spreads;
 use super::views::is_within_bounds;
 
 pub(super) type Claim<X> = Property<X, Witness>;

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Suite;
 use super::case::Case;
-use super::views::{knowing, recast};
+use super::views::{recast, with_views};
 use crate::bugs;
 
 /// The copy of the protocol with seeded bugs.
@@ -132,7 +132,7 @@ fn setting<X: Protocol<ModelPeer>>(
     mode: Mode,
     scheduler: Scheduler,
 ) -> Setting<X, WalkLog> {
-    let nodes = knowing(views, 3, &Machine::new(settings.clone()));
+    let nodes = with_views(views, 3, &Machine::new(settings.clone()));
     let request = Request { tag: 7, distance: Distance::Usual, mode };
     Setting {
         first_requests: vec![(ModelPeer(0), recast(&request))],

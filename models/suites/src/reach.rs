@@ -17,7 +17,7 @@ use self::plain::Machine;
 use self::post::{Post, Way};
 use super::Suite;
 use super::case::Case;
-use super::views::{knowing, recast};
+use super::views::{recast, with_views};
 
 type Claim<X> = Property<X, Ledger>;
 
@@ -186,7 +186,7 @@ struct Entry {
     #[serde(serialize_with = "as_set")]
     counted: Vec<ModelPeer>,
     /// Whether a member was counted that was not asked.
-    is_strange: bool,
+    counts_unasked: bool,
     outcomes: u8,
     /// How many members have it according to [`Outcome::Met`].
     met: Option<u32>,
@@ -207,13 +207,13 @@ impl<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>> Application<X> for Ledg
             Notice::Reach(reach::Notice::Sent { reach, .. }) => known.sent.push(Entry {
                 reach: reach.clone(),
                 counted: Vec::new(),
-                is_strange: false,
+                counts_unasked: false,
                 outcomes: 0,
                 met: None,
             }),
             Notice::Reach(reach::Notice::Has { ticket, member }) => {
                 if let Some(entry) = known.sent.get_mut(*ticket as usize) {
-                    entry.is_strange |= !entry.reach.add(member);
+                    entry.counts_unasked |= !entry.reach.add(member);
                     entry.counted.push(*member);
                 }
             }
@@ -233,19 +233,19 @@ impl<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>> Application<X> for Ledg
 
 /// A delivery requirement. The share and the error probability are in percent.
 #[derive(Clone, Copy)]
-struct Wish {
+struct Requirement {
     share: u32,
     doubt: u32,
     within: u32,
 }
 
-const ALL: Wish = Wish { share: 100, doubt: 0, within: 2 };
+const ALL: Requirement = Requirement { share: 100, doubt: 0, within: 2 };
 
 /// Nodes with these views. Node 0 sends messages, with the tickets 0, 1, …
 fn setting<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>(
     views: &[&[u8]],
     (way, kept): (Way, u64),
-    (wish, messages): (Wish, u64),
+    (required, messages): (Requirement, u64),
     scheduler: Scheduler,
 ) -> Setting<X, Ledger> {
     let machine = Machine {
@@ -264,14 +264,14 @@ fn setting<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>(
     let members = (0..views.len() as u8).map(ModelPeer).collect();
     let among = if way == Way::Push { Among::These(members) } else { Among::Members };
     let percent = |share| Millionths(share * 10_000);
-    let Wish { share, doubt, within } = wish;
+    let Requirement { share, doubt, within } = required;
     let goal = Goal { share: percent(share), doubt: percent(doubt), within: Ticks(within) };
     let request = |ticket| {
         let (payload, among) = (Bytes::new(), among.clone());
         let request = reach::Request::Send { ticket, payload, among, goal };
         (ModelPeer(0), recast(&plain::Request::Reach(request)))
     };
-    let nodes = knowing(views, views.len() as u32, &machine);
+    let nodes = with_views(views, views.len() as u32, &machine);
     Setting {
         first_requests: (0..messages).map(request).collect(),
         ..Setting::new(nodes, Ledger, scheduler)
@@ -289,14 +289,14 @@ fn lossy<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>() -> Case<X, Ledger
     let forged = Message::Have { key: 1, first: 0, next: 1 };
     let forged = recast(&plain::Message::<ModelPeer>::Reach(forged));
     setting.forgeries = vec![(ModelPeer(2), ModelPeer(0), forged)];
-    Case { setting, properties: vec![tells_the_truth(), once()] }
+    Case { setting, properties: vec![outcome_is_sound(), once()] }
 }
 
 fn majority<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>() -> Case<X, Ledger> {
-    let wish = Wish { share: 60, ..ALL };
-    let mut setting = setting(&THREE, (Way::Fetch, 1), (wish, 1), Scheduler::Rounds);
+    let required = Requirement { share: 60, ..ALL };
+    let mut setting = setting(&THREE, (Way::Fetch, 1), (required, 1), Scheduler::Rounds);
     setting.symmetric = true;
-    Case { setting, properties: vec![tells_the_truth(), once()] }
+    Case { setting, properties: vec![outcome_is_sound(), once()] }
 }
 
 fn skipping<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>() -> Case<X, Ledger> {
@@ -304,7 +304,7 @@ fn skipping<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>() -> Case<X, Led
     let ends = Claim::new(ENDS, Notion::Surely, |at| {
         at.locals().flat_map(|local| &local.application.sent).all(|entry| entry.outcomes > 0)
     });
-    Case { setting, properties: vec![tells_the_truth(), once(), ends] }
+    Case { setting, properties: vec![outcome_is_sound(), once(), ends] }
 }
 
 /// The second message is sent at any time. After its restart, node 1 fetches both.
@@ -314,18 +314,18 @@ fn restart<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>() -> Case<X, Ledg
     setting.faults.crash = Fault::AtMost(1);
     setting.later_lives = later_life(&setting.nodes[1]).into_iter().collect();
     setting.restarts = 1;
-    Case { setting, properties: vec![tells_the_truth(), once()] }
+    Case { setting, properties: vec![outcome_is_sound(), once()] }
 }
 
 fn repeated<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>() -> Case<X, Ledger> {
-    let wish = Wish { within: 12, ..ALL };
-    let mut setting = setting(&TWO, (Way::Fetch, 1), (wish, 1), Scheduler::Rounds);
+    let required = Requirement { within: 12, ..ALL };
+    let mut setting = setting(&TWO, (Way::Fetch, 1), (required, 1), Scheduler::Rounds);
     setting.faults.loss = Fault::AtMost(2);
     setting.stop = Some(Box::new(has_outcome));
     let counted = Claim::new(COUNTED, Notion::Surely, |at| {
         at.locals().flat_map(|local| &local.application.sent).any(|entry| entry.met.is_some())
     });
-    Case { setting, properties: vec![tells_the_truth(), counted] }
+    Case { setting, properties: vec![outcome_is_sound(), counted] }
 }
 
 /// The sample is one of three. If it is the first one, the confirmation is false.
@@ -333,8 +333,8 @@ fn path<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>(
     scheduler: Scheduler,
 ) -> Case<X, Ledger> {
     let views: [&[u8]; 4] = [&[1], &[0, 2], &[1, 3], &[2]];
-    let wish = Wish { share: 75, doubt: 34, within: 12 };
-    calibrated(setting(&views, (Way::Push, 1), (wish, 1), scheduler), (2, 3))
+    let required = Requirement { share: 75, doubt: 34, within: 12 };
+    calibrated(setting(&views, (Way::Push, 1), (required, 1), scheduler), (2, 3))
 }
 
 /// Confirms that all but one member have the message, with the error probability that a sample of
@@ -345,16 +345,16 @@ fn sample<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>(nodes: u8) -> Case
     let views: Vec<Vec<u8>> = all.iter().map(|&me| others(me)).collect();
     let views: Vec<&[u8]> = views.iter().map(|view| &view[..]).collect();
     let (share, doubt, bound) = if nodes == 4 { (75, 34, (2, 3)) } else { (80, 17, (5, 6)) };
-    let wish = Wish { share, doubt, within: 12 };
-    calibrated(setting(&views, (Way::Push, 1), (wish, 1), Scheduler::Lockstep), bound)
+    let required = Requirement { share, doubt, within: 12 };
+    calibrated(setting(&views, (Way::Push, 1), (required, 1), Scheduler::Lockstep), bound)
 }
 
 /// A sample of one of two confirms that all three have the message, with error probability 1/2.
 fn scheduled<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>() -> Case<X, Ledger> {
-    let wish = Wish { share: 100, doubt: 50, within: 2 };
+    let required = Requirement { share: 100, doubt: 50, within: 2 };
     let scheduler = Scheduler::Asynchronous { in_flight: 2 };
     let views: [&[u8]; 3] = [&[1, 2], &[0, 2], &[0, 1]];
-    calibrated(setting(&views, (Way::Push, 1), (wish, 1), scheduler), (1, 2))
+    calibrated(setting(&views, (Way::Push, 1), (required, 1), scheduler), (1, 2))
 }
 
 /// A run ends with the outcome, which must be true with at least this probability.
@@ -385,7 +385,7 @@ fn has_outcome<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>(
 /// With an error probability of 0, `met` is true if it counts as many members as it reports, and as
 /// many as required. A crashed member may have had the message although its application never saw
 /// it.
-fn tells_the_truth<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>() -> Claim<X> {
+fn outcome_is_sound<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>() -> Claim<X> {
     Claim::new(TRUE, Notion::Always, |at| {
         let lacks = |member: ModelPeer, number| {
             let is_it = |local: &&Local<X, Entries>| local.node.me() == member;
@@ -393,7 +393,7 @@ fn tells_the_truth<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>() -> Clai
         };
         let is_true = |(number, entry): (u64, &Entry)| {
             let (counted, of) = (entry.counted.len() as u32 + 1, entry.reach.of);
-            !entry.is_strange
+            !entry.counts_unasked
                 && !entry.counted.iter().any(|&member| lacks(member, number))
                 && entry.met.is_none_or(|met| met <= counted && met * 5 >= of * 3)
         };

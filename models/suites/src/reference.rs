@@ -8,9 +8,9 @@ use rumormill_models::explore::Notion;
 use rumormill_models::world::{Fault, Scheduler, Setting, Witness, group};
 
 use super::Suite;
-use super::candidates::{PeriodicGossip, pushing};
 use super::case::Case;
 use super::properties::{ALL_DELIVER, AT_MOST_ONCE, all_deliver, at_most_once};
+use super::spreaders::{PeriodicGossip, pushing};
 use crate::bugs;
 
 /// The copy of the protocol with seeded bugs.

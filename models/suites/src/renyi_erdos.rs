@@ -9,13 +9,13 @@ use rumormill_models::explore::Notion;
 use rumormill_models::world::{Fault, Faults, Scheduler, Setting, Witness, group};
 
 use super::Suite;
-use super::candidates::{RenyiErdos, covering};
 use super::case::Case;
 use super::properties::{
     ALL_DELIVER, AT_MOST_ONCE, DELIVERED_AGAIN, ENDS, FEW_MESSAGES, FORWARDS_ONCE, ONLY_BROADCAST,
     all_deliver, at_most_once, bounded, delivered_again, ends, few_messages, forwards_once,
     one_never_delivers, only_broadcast,
 };
+use super::spreaders::{RenyiErdos, covering};
 use crate::bugs;
 
 /// The copy of the protocol with seeded bugs.

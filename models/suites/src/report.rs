@@ -115,6 +115,7 @@ pub struct Catch {
 
 /// A counterexample or witness, as text, trace and diagram.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
+#[doc(alias = "counterexample", alias = "witness")]
 pub struct Evidence {
     /// The steps of the run, line by line.
     pub story: Vec<String>,
@@ -130,6 +131,7 @@ pub struct Evidence {
 
 /// The result of a cross-check by the model checker stateright.
 #[derive(Clone, PartialEq, Debug, Serialize)]
+#[doc(alias = "cross-check")]
 pub struct SecondOpinion {
     /// Its search order: breadth first or depth first.
     pub search: &'static str,

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use self::walking::Machine;
 use super::Suite;
 use super::case::Case;
-use super::views::{knowing, recast};
+use super::views::{recast, with_views};
 
 type Claim<X> = Property<X, EstimateLog>;
 
@@ -162,7 +162,7 @@ fn setting<X: Protocol<ModelPeer>>(walks: u8, failures: u16) -> Setting<X, Estim
     Setting {
         first_requests: vec![(ModelPeer(0), recast(&request))],
         unordered: true,
-        ..Setting::new(knowing(&views, 2, &machine), EstimateLog, Scheduler::Rounds)
+        ..Setting::new(with_views(&views, 2, &machine), EstimateLog, Scheduler::Rounds)
     }
 }
 

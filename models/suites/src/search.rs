@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Suite;
 use super::case::Case;
-use super::views::{knowing, recast};
+use super::views::{recast, with_views};
 use crate::bugs;
 
 /// The copy of the protocol with seeded bugs.
@@ -165,7 +165,7 @@ fn setting<X: Protocol<ModelPeer>>(
     servers: &[u8],
     scheduler: Scheduler,
 ) -> Setting<X, SearchLog> {
-    let nodes = knowing(views, 2, &Machine::new(settings.clone()));
+    let nodes = with_views(views, 2, &Machine::new(settings.clone()));
     let request = Request::<ModelPeer>::Search { tag: 7, text: title(), mode };
     let log = SearchLog { servers: servers.iter().map(|&peer| ModelPeer(peer)).collect() };
     Setting {
@@ -267,8 +267,8 @@ fn has_no_other_hit<X: Protocol<ModelPeer>>(
     servers: &'static [u8],
 ) -> bool {
     let found = searched(at, 0).map_or(&[][..], |searched| &searched.found[..]);
-    let is_new = |place: usize| !found[..place].iter().any(|&(other, _)| other == found[place].0);
-    (0..found.len()).all(|place| servers.contains(&found[place].0.0) && is_new(place))
+    let is_new = |index: usize| !found[..index].iter().any(|&(other, _)| other == found[index].0);
+    (0..found.len()).all(|index| servers.contains(&found[index].0.0) && is_new(index))
 }
 
 fn all_asked<X: Protocol<ModelPeer>>(peers: &'static [u8]) -> Claim<X> {

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::Suite;
 use super::case::Case;
 use super::streams::tiny;
-use super::views::{knowing, recast};
+use super::views::{recast, with_views};
 use crate::bugs;
 
 type Machine = Streams<ModelPeer>;
@@ -113,7 +113,7 @@ impl Workload {
 
 /// Small views of the members keep the world small.
 fn setting<X: Protocol<ModelPeer>>(views: &[&[u8]], workload: Workload) -> Setting<X, Workload> {
-    let nodes = knowing(views, 2, &Machine::new(tiny()).with_stability(1));
+    let nodes = with_views(views, 2, &Machine::new(tiny()).with_stability(1));
     Setting::new(nodes, workload, Scheduler::Prompt { in_flight: 1 })
 }
 

@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use super::Suite;
 use super::case::Case;
 use super::member::{self, DELIVERED, FOUND, GUESS, MARGIN, Received, SAMPLED, SIZED, title};
-use super::views::{knowing, recast};
+use super::views::{recast, with_views};
 use crate::bugs;
 
 type Machine = Standard<ModelPeer>;
@@ -175,7 +175,7 @@ fn setting<X: Protocol<ModelPeer>>(
     machine: &Machine,
     requests: &[(u8, Request<ModelPeer>)],
 ) -> Setting<X, Caller> {
-    let nodes = knowing(views, views.len() as u32 - 1, machine);
+    let nodes = with_views(views, views.len() as u32 - 1, machine);
     let first_requests = requests.iter().map(|(me, request)| (ModelPeer(*me), recast(request)));
     let first_requests = first_requests.collect();
     Setting { first_requests, ..Setting::new(nodes, Caller, Scheduler::Lockstep) }

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Suite;
 use super::case::Case;
-use super::views::{knowing, recast};
+use super::views::{recast, with_views};
 use crate::bugs;
 
 type Machine = Streams<ModelPeer>;
@@ -180,7 +180,7 @@ fn long<X: Protocol<ModelPeer>>() -> Case<X, Listener> {
 
 fn relayed<X: Protocol<ModelPeer>>() -> Case<X, Listener> {
     let mut setting = setting(3, &[b"long"], Scheduler::Rounds);
-    setting.nodes = knowing(&[&[1], &[2], &[]], 1, &Machine::new(tiny()));
+    setting.nodes = with_views(&[&[1], &[2], &[]], 1, &Machine::new(tiny()));
     setting.stop = Some(Box::new(|at| have_all(1, at)));
     let all_receive = all_receive(Notion::AlmostSurelyIfFair, 1);
     Case { setting, properties: vec![in_order(), all_receive, bounded()] }
@@ -211,7 +211,7 @@ fn crash<X: Protocol<ModelPeer>>() -> Case<X, Listener> {
 /// The lost message lets the two subscriptions begin in different periods.
 fn unread<X: Protocol<ModelPeer>>() -> Case<X, Listener> {
     let mut setting = setting(3, &[b"a", b"b"], Scheduler::Rounds);
-    setting.nodes = knowing(&[&[1, 2], &[], &[]], 2, &Machine::new(tiny()));
+    setting.nodes = with_views(&[&[1, 2], &[], &[]], 2, &Machine::new(tiny()));
     setting.faults.loss = Fault::AtMost(1);
     let refusals = [1, 2].map(|node| (ModelPeer(node), recast(&Request::Accept(false))));
     setting.first_requests.extend(refusals);
@@ -264,11 +264,11 @@ fn in_order<X: Protocol<ModelPeer>>() -> Claim<X> {
     Claim::new(IN_ORDER, Notion::Always, |at| {
         at.locals().all(|local| {
             let delivered = &local.application.delivered;
-            let is_later = |&(origin, sequence): &(ModelPeer, u64), place: usize| {
-                let mut earlier = delivered[..place].iter();
+            let is_later = |&(origin, sequence): &(ModelPeer, u64), index: usize| {
+                let mut earlier = delivered[..index].iter();
                 earlier.all(|other| other.0 != origin || other.1 < sequence)
             };
-            delivered.iter().enumerate().all(|(place, message)| is_later(message, place))
+            delivered.iter().enumerate().all(|(index, message)| is_later(message, index))
         })
     })
 }

@@ -12,12 +12,12 @@
 mod broadcast;
 mod clocks;
 mod cyclon;
+mod fractions;
 mod membership;
 mod mongering;
 mod rounds;
 mod search;
 mod size;
-mod tiny;
 
 use std::fmt;
 use std::num::NonZeroUsize;
@@ -28,7 +28,9 @@ use rumormill_models::experiments::{
 };
 use serde::Serialize;
 
-pub use tiny::{Question, Tiny};
+#[doc(hidden)]
+pub use fractions::ExactRow as Tiny;
+pub use fractions::{ExactRow, Question};
 
 /// The significance level of a row: the probability that a normal variable is more than four
 /// standard deviations off. The row of an event fails with at most this probability if its
@@ -47,7 +49,7 @@ pub enum Entry {
     /// Estimates from random runs.
     Random(Trial),
     /// An exact fraction, which must equal the reference value.
-    Exact(Tiny),
+    Exact(ExactRow),
 }
 
 /// A configuration of an experiment, with its reference values.
@@ -253,7 +255,7 @@ pub fn table() -> Vec<Entry> {
         membership::trials(),
     ];
     let random = random.into_iter().flatten().map(Entry::Random);
-    random.chain(tiny::rows().into_iter().map(Entry::Exact)).collect()
+    random.chain(fractions::rows().into_iter().map(Entry::Exact)).collect()
 }
 
 impl Entry {
@@ -277,7 +279,7 @@ impl Entry {
     ) -> Result<Vec<Line>, Refused> {
         match self {
             Self::Random(trial) => trial.lines(effort, watch),
-            Self::Exact(tiny) => Ok(vec![tiny.line()]),
+            Self::Exact(row) => Ok(vec![row.line()]),
         }
     }
 }

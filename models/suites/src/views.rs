@@ -16,7 +16,7 @@ pub(super) fn recast<T: Serialize, U: DeserializeOwned>(value: &T) -> U {
 }
 
 /// Nodes with these views, each with `capacity` slots.
-pub(super) fn knowing<X: Protocol<ModelPeer>>(
+pub(super) fn with_views<X: Protocol<ModelPeer>>(
     views: &[&[u8]],
     capacity: u32,
     protocol: &impl Serialize,
@@ -38,10 +38,10 @@ pub(crate) fn connected<X: Protocol<ModelPeer>, A: Application<X>>(
     in_flight: impl Fn(&X::Message) -> Vec<ModelPeer>,
 ) -> bool {
     let alive: Vec<ModelPeer> = at.alive().map(|local| local.node.me()).collect();
-    let place = |peer| alive.iter().position(|&other| other == peer);
+    let index = |peer| alive.iter().position(|&other| other == peer);
     let mut lists = vec![Vec::new(); alive.len()];
     let mut link = |from, to| {
-        if let (Some(from), Some(to)) = (place(from), place(to)) {
+        if let (Some(from), Some(to)) = (index(from), index(to)) {
             lists[from].push(to as u32);
         }
     };

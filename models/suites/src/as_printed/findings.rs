@@ -68,7 +68,7 @@ fn group<X: Protocol<ModelPeer>>(
 /// The view of the node with this index.
 fn view<'a, X: Protocol<ModelPeer>, A: Application<X>>(
     at: &'a Snapshot<'_, X, A>,
-    place: u8,
+    index: u8,
 ) -> &'a [ModelPeer] {
-    at.locals().nth(place.into()).map_or(&[], |local| local.node.neighborhood.peers())
+    at.locals().nth(index.into()).map_or(&[], |local| local.node.neighborhood.peers())
 }

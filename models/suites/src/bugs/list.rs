@@ -2,6 +2,7 @@
 
 /// A seeded bug: one text replacement (a mutation) in a source file of the core.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[doc(alias = "mutation")]
 pub struct Bug {
     /// Its unique name.
     pub name: &'static str,

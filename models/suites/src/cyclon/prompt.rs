@@ -8,7 +8,7 @@ use rumormill_models::world::{Fault, Scheduler, Setting, later_life};
 
 use super::super::Suite;
 use super::super::case::Case;
-use super::super::views::{all_full, knowing, none_dead};
+use super::super::views::{all_full, none_dead, with_views};
 use super::{CONNECTED, Claim, FORGOTTEN, FULL, Machine, SOUND, Seeded, Shuffles};
 use super::{circle, forgotten, full, simple, sound, stays_connected, symmetric};
 
@@ -113,7 +113,7 @@ fn crash<X: Shuffles>() -> Case<X, ()> {
 
 fn join<X: Shuffles>() -> Case<X, ()> {
     let newcomer = ModelPeer(3);
-    let nodes = knowing(&[&[1, 2], &[2, 0], &[0, 1], &[0]], 2, &Machine::new(simple()));
+    let nodes = with_views(&[&[1, 2], &[2, 0], &[0, 1], &[0]], 2, &Machine::new(simple()));
     let latecomers = vec![newcomer];
     let setting = Setting { latecomers, unordered: true, ..Setting::new(nodes, (), PROMPT) };
     let welcome = Claim::new(WELCOME, Notion::PossibleFromEverywhere, move |at| {

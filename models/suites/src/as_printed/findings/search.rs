@@ -58,8 +58,8 @@ fn setting(views: &[&[u8]], settings: Settings, server: u8) -> Setting<Machine, 
 }
 
 /// The number of queries that the node with this index has received.
-fn received(at: &Snapshot<'_, Machine, Listener>, place: u8) -> usize {
-    at.locals().nth(place.into()).map_or(0, |local| local.node.protocol.received())
+fn received(at: &Snapshot<'_, Machine, Listener>, index: u8) -> usize {
+    at.locals().nth(index.into()).map_or(0, |local| local.node.protocol.received())
 }
 
 /// Whether the origin has reported a hit.

@@ -61,8 +61,8 @@ fn is_reported(at: &Snapshot<'_, RandomWalk, Listener>) -> bool {
 }
 
 /// Whether the walk ends at the node with this index.
-fn ends_at(at: &Snapshot<'_, RandomWalk, Listener>, place: u8) -> bool {
-    is_reported(at) && at.in_flight().any(|(_, from, _)| from == Some(ModelPeer(place)))
+fn ends_at(at: &Snapshot<'_, RandomWalk, Listener>, index: u8) -> bool {
+    is_reported(at) && at.in_flight().any(|(_, from, _)| from == Some(ModelPeer(index)))
 }
 
 fn ends() -> Claim {

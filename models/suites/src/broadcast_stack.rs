@@ -11,11 +11,11 @@ use rumormill_models::explore::Notion;
 use rumormill_models::world::{Fault, Faults, Scheduler, Setting, Witness, group};
 
 use super::Suite;
-use super::candidates::{Stacked, covering, pushing};
 use super::case::Case;
 use super::properties::{
     ALL_DELIVER, AT_MOST_ONCE, ONLY_BROADCAST, all_deliver, at_most_once, bounded, only_broadcast,
 };
+use super::spreaders::{Stacked, covering, pushing};
 use crate::bugs;
 
 /// The copy of the protocol with seeded bugs.

@@ -9,7 +9,7 @@ use crate::{ExactReport, Questions, catalogue};
 
 /// An exact reference value for a model that is small enough to explore.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Tiny {
+pub struct ExactRow {
     /// Its number in the project's list of reference values.
     pub id: &'static str,
     /// The name of the suite.
@@ -31,25 +31,25 @@ pub enum Question {
     ByRound(usize),
 }
 
-pub(super) fn rows() -> Vec<Tiny> {
+pub(super) fn rows() -> Vec<ExactRow> {
     rounds().into_iter().chain([false_alarm()]).collect()
 }
 
 /// A probe among three members, where each message is lost with probability 1/10.
-fn false_alarm() -> Tiny {
+fn false_alarm() -> ExactRow {
     let (suite, known) = ("membership-alarm-3", "65341/1000000");
-    Tiny { id: "A22", suite, question: Question::Probability, known }
+    ExactRow { id: "A22", suite, question: Question::Probability, known }
 }
 
 /// In lockstep, one node informed at the start, fanout 1.
-fn rounds() -> Vec<Tiny> {
+fn rounds() -> Vec<ExactRow> {
     let known = [
         ("lockstep-push-4", "485/152", ["0", "2/9", "58/81", "1990/2187"]),
         ("lockstep-pull-4", "105/38", ["1/27", "341/729", "16039/19683", "500669/531441"]),
         ("lockstep-push-pull-4", "121/60", ["1/9", "637/729", "58957/59049", ""]),
     ];
     let rows = known.into_iter().flat_map(|(suite, rounds, by_round)| {
-        let row = |question, known| Tiny { id: "A12", suite, question, known };
+        let row = |question, known| ExactRow { id: "A12", suite, question, known };
         let by_round = (1..).zip(by_round).filter(|(_, known)| !known.is_empty());
         let by_round = by_round.map(move |(round, known)| row(Question::ByRound(round), known));
         [row(Question::Rounds, rounds)].into_iter().chain(by_round).collect::<Vec<_>>()
@@ -57,7 +57,7 @@ fn rounds() -> Vec<Tiny> {
     rows.collect()
 }
 
-impl Tiny {
+impl ExactRow {
     /// Explores the model, and compares the result with the reference value.
     #[must_use]
     pub fn line(&self) -> Line {

@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Suite;
 use super::case::{Case, Partitioned};
-use super::membership::{acquainted, tiny};
+use super::membership::{converged, tiny};
 use super::standard::machine;
 use super::views::recast;
 use crate::bugs;
@@ -137,7 +137,7 @@ fn faulty<X: Protocol<ModelPeer>>(observer: Observer) -> Partitioned<X, Observer
     let stacked = |member: Node<ModelPeer, Membership<ModelPeer>>| {
         Node::new(member.neighborhood, recast(&machine(Provider::List(member.protocol))))
     };
-    let nodes = acquainted((2, 2), &settings).into_iter().map(stacked).collect();
+    let nodes = converged((2, 2), &settings).into_iter().map(stacked).collect();
     let mut setting = Setting::new(nodes, observer, Scheduler::Prompt { in_flight: 1 });
     let goal = Goal { share: Millionths::ONE, doubt: Millionths::ZERO, within: Ticks(3) };
     let send = Request::<ModelPeer>::send(0, "a".into(), Among::Members, goal);
