@@ -1,8 +1,10 @@
 //! Copies the core's protocols together with their seeded bugs; see `src/bugs.rs`.
 
-#[path = "src/bugs/list.rs"]
-#[expect(unreachable_pub, reason = "the library includes this file, too")]
-mod list;
+#[path = "src/bugs"]
+mod bugs {
+    #[expect(unreachable_pub, reason = "the library includes this file, too")]
+    pub(crate) mod list;
+}
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
@@ -11,11 +13,11 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
-use list::{BUGS, Bug};
+use bugs::list::{BUGS, Bug};
 use proc_macro2::{Delimiter, TokenStream, TokenTree};
 
 fn main() -> Result<(), Box<dyn Error>> {
-    println!("cargo:rerun-if-changed=src/bugs/list.rs");
+    println!("cargo:rerun-if-changed=src/bugs");
     let core = core_sources(Path::new(&env::var("CARGO_MANIFEST_DIR")?));
     let mut bugs = Bugs::new();
     for (number, bug) in BUGS.iter().enumerate() {
@@ -116,7 +118,7 @@ fn wrong_body(
     let misfit = |what: &str| {
         let Bug { name, right, file, .. } = bug;
         format!(
-            "the seeded bug `{name}` no longer fits: `{right}` {what} core/src/{file}; correct src/bugs/list.rs"
+            "the seeded bug `{name}` no longer fits: `{right}` {what} core/src/{file}; correct it in src/bugs/list/"
         )
     };
     if code.matches(bug.right).count() != 1 {

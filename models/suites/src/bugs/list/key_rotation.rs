@@ -1,0 +1,66 @@
+//! The seeded bugs of key rotation.
+
+use super::Bug;
+
+const KEY_ROTATION: &str = "protocols/key_rotation.rs";
+const KEY_COORDINATOR: &str = "protocols/key_rotation/coordinator.rs";
+const KEY_SURVEY: &str = "protocols/key_rotation/survey.rs";
+
+pub(super) const BUGS: &[Bug] = &[
+    Bug {
+        name: "stores_only_active_keys",
+        thought: "a key that is not in use yet need not be stored",
+        file: KEY_ROTATION,
+        right: "if change.is_some() &&",
+        wrong: "if matches!(change, Some(Change::Activate(_) | Change::Retire(_))) &&",
+    },
+    Bug {
+        name: "sends_commands_once",
+        thought: "a running member replies to the first command",
+        file: KEY_COORDINATOR,
+        right: "operation.retransmissions == TIMEOUTS.len()",
+        wrong: "operation.retransmissions == 1",
+    },
+    Bug {
+        name: "retires_before_all_have_stored",
+        thought: "a member with any stored key can restart",
+        file: KEY_SURVEY,
+        right: "self.stored.first() != Some(&next)",
+        wrong: "self.stored.is_empty()",
+    },
+    Bug {
+        name: "takes_a_timeout_for_success",
+        thought: "after a second, the application has surely stored the keys",
+        file: KEY_ROTATION,
+        right: "Timer::Store => self.stop_waiting(context)",
+        wrong: "Timer::Store => self.on_stored(context, self.keys.accepted.clone())",
+    },
+    Bug {
+        name: "waits_for_the_store_for_ever",
+        thought: "every application answers",
+        file: KEY_ROTATION,
+        right: "context.set_timer(STORE_TIMEOUT, Timer::Store);",
+        wrong: "",
+    },
+    Bug {
+        name: "stores_only_fresh_changes",
+        thought: "a repeated command changes nothing, so there is nothing to store",
+        file: KEY_ROTATION,
+        right: "(Change::Retire(_), None) => return true",
+        wrong: "(Change::Retire(_), None) => return false",
+    },
+    Bug {
+        name: "shares_only_active_keys",
+        thought: "other members need not learn of an inactive key",
+        file: KEY_SURVEY,
+        right: "self.latest == Some(id) && self.accepted.contains(&id)",
+        wrong: "self.accepted.first() == Some(&id)",
+    },
+    Bug {
+        name: "skips_silent_members",
+        thought: "a member that does not reply is gone",
+        file: KEY_SURVEY,
+        right: "keys.map_or(Progress::Silent,",
+        wrong: "keys.map_or(Progress::Done,",
+    },
+];

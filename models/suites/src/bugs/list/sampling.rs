@@ -1,0 +1,43 @@
+//! The seeded bugs of Sample & Collide.
+
+use super::Bug;
+
+const SAMPLE_AND_COLLIDE: &str = "protocols/sample_and_collide.rs";
+
+pub(super) const BUGS: &[Bug] = &[
+    Bug {
+        name: "remembers_it_again",
+        thought: "every sample is added to the list",
+        file: SAMPLE_AND_COLLIDE,
+        right: "            census.collisions += 1;\n",
+        wrong: "            census.collisions += 1;\n            census.seen.push(peer);\n",
+    },
+    Bug {
+        name: "waits_for_lost_walks",
+        thought: "only a completed walk frees a slot for another",
+        file: SAMPLE_AND_COLLIDE,
+        right: "                self.walks = self.walks.saturating_sub(1);\n                self.fail(context);\n",
+        wrong: "                self.fail(context);\n",
+    },
+    Bug {
+        name: "wants_one_more",
+        thought: "the collisions must exceed their target",
+        file: SAMPLE_AND_COLLIDE,
+        right: "if collisions >= wanted.max(1) ||",
+        wrong: "if collisions > wanted.max(1) ||",
+    },
+    Bug {
+        name: "samples_on",
+        thought: "more samples give a better estimate",
+        file: SAMPLE_AND_COLLIDE,
+        right: "        self.census = None;\n",
+        wrong: "",
+    },
+    Bug {
+        name: "keeps_its_timer",
+        thought: "an unused timer does no harm",
+        file: SAMPLE_AND_COLLIDE,
+        right: "        context.cancel_timer(Period);\n",
+        wrong: "",
+    },
+];

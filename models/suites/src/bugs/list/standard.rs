@@ -1,0 +1,53 @@
+//! The seeded bugs of the `Standard` stack and its inner stacks.
+
+use super::Bug;
+
+const STANDARD: &str = "stacks/standard.rs";
+const DELIVERY: &str = "stacks/delivery.rs";
+const PROVIDER: &str = "stacks/provider.rs";
+const CROWD: &str = "stacks/crowd.rs";
+
+pub(super) const BUGS: &[Bug] = &[
+    Bug {
+        name: "keeps_messages_to_itself",
+        thought: "the layer below has notified the application",
+        file: STANDARD,
+        right: "    Route::Application(Notice::Delivery(notice))\n",
+        wrong: "    match notice {\n        delivery::Notice::Broadcast(_) => Route::Nowhere,\n        other => Route::Application(Notice::Delivery(other)),\n    }\n",
+    },
+    Bug {
+        name: "keeps_the_proof_to_itself",
+        thought: "the application needs no outcome of a message that it has sent",
+        file: DELIVERY,
+        right: "        other => Route::Application(Notice::Reach(other)),\n",
+        wrong: "        _ => Route::Nowhere,\n",
+    },
+    Bug {
+        name: "answers_queries_itself",
+        thought: "a query does not concern the application",
+        file: STANDARD,
+        right: "    Route::Application(Notice::Search(notice))\n",
+        wrong: "    match notice {\n        search::Notice::Asked { .. } => Route::Nowhere,\n        other => Route::Application(Notice::Search(other)),\n    }\n",
+    },
+    Bug {
+        name: "drops_its_samples",
+        thought: "the end of a walk concerns the application alone",
+        file: CROWD,
+        right: "            Route::Layer(sampled(Sample::Sampled(at)))\n",
+        wrong: "            let _unused = at;\n            Route::Nowhere\n",
+    },
+    Bug {
+        name: "prefers_its_guess",
+        thought: "only the application needs the size",
+        file: CROWD,
+        right: "        census::Notice::Size(system_size::Notice::AtMost(size)) => {",
+        wrong: "        census::Notice::Size(system_size::Notice::AtMost(size)) if size == 0 => {",
+    },
+    Bug {
+        name: "counts_the_neighbours",
+        thought: "the number of neighbours is the cluster size",
+        file: PROVIDER,
+        right: "context.neighborhood().peers().len() as u32 + 1;",
+        wrong: "context.neighborhood().peers().len() as u32;",
+    },
+];

@@ -1,0 +1,75 @@
+//! The seeded bugs of streams and message stability.
+
+use super::Bug;
+
+const STREAMS: &str = "protocols/streams.rs";
+const STABILITY: &str = "protocols/streams/stability.rs";
+const REPORTING: &str = "protocols/streams/reporting.rs";
+const DELIVERING: &str = "protocols/streams/delivering.rs";
+const CATCHING_UP: &str = "protocols/streams/catching_up.rs";
+
+pub(super) const BUGS: &[Bug] = &[
+    Bug {
+        name: "relies_on_its_source",
+        thought: "the parent sends all segments that it has",
+        file: CATCHING_UP,
+        right: "supply.offer = Some(Offer { from, oldest });",
+        wrong: "",
+    },
+    Bug {
+        name: "believes_the_first_answer",
+        thought: "if one node has dropped a segment, no node has it",
+        file: CATCHING_UP,
+        right: "supply.failures >= self.most_failures()",
+        wrong: "supply.failures > 0",
+    },
+    Bug {
+        name: "trusts_the_numbers_of_messages",
+        thought: "new segments contain new messages",
+        file: DELIVERING,
+        right: "if stream.sequence == Some(sequence) {",
+        wrong: "if stream.sequence.is_some() {",
+    },
+    Bug {
+        name: "stores_one_too_many",
+        thought: "the store is full only above its limit",
+        file: STREAMS,
+        right: "stored < self.settings.store.into()",
+        wrong: "stored <= self.settings.store.into()",
+    },
+    Bug {
+        name: "waits_for_the_dead",
+        thought: "a slow child eventually acknowledges",
+        file: STREAMS,
+        right: "stream.subscribers.retain(|it| it.stalled / 2 <= u16::from(patience));",
+        wrong: "",
+    },
+    Bug {
+        name: "asks_for_patience_for_ever",
+        thought: "the parent removes a child that makes no progress",
+        file: STREAMS,
+        right: "let expects_room = self.accepts && *quiet < self.settings.patience;",
+        wrong: "let expects_room = *quiet <= self.settings.patience;",
+    },
+    Bug {
+        name: "follows_the_fastest",
+        thought: "one member's report shows that the segments are stable",
+        file: STABILITY,
+        right: ".fold(own.next, u64::min)",
+        wrong: ".fold(0, u64::max)",
+    },
+    Bug {
+        name: "keeps_its_reading_to_itself",
+        thought: "an application that accepts no messages has stopped reading",
+        file: STREAMS,
+        right: "if accepts || self.accepts { 0 } else { 2 }",
+        wrong: "0",
+    },
+    Bug {
+        name: "reports_although_unread",
+        thought: "a poll only asks for the number of the next segment",
+        file: REPORTING,
+        right: "poll.stable < poll.next && self.keeps_up(place)",
+        wrong: "poll.stable < poll.next",
+    },
+];
