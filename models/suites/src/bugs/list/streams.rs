@@ -42,7 +42,8 @@ pub(super) const BUGS: &[Bug] = &[
         thought: "a slow child eventually acknowledges",
         file: STREAMS,
         right: "stream.subscribers.retain(|it| it.stalled / 2 <= u16::from(patience));",
-        wrong: "",
+        // Without a limit, the counter alone would multiply the states by 32,768.
+        wrong: "stream.subscribers.iter_mut().for_each(|it| it.stalled = it.stalled.min(2));",
     },
     Bug {
         name: "asks_for_patience_for_ever",
