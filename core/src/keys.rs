@@ -48,7 +48,7 @@ pub enum KeyError {
         line: usize,
     },
     /// A key occurs twice.
-    #[error("the key {id} is there twice; remove one of them")]
+    #[error("the key {id} is listed twice; remove the duplicate")]
     Twice {
         /// The key.
         id: KeyId,
@@ -70,7 +70,7 @@ impl Key {
     #[must_use]
     pub fn generate() -> Self {
         let mut key = Self::from_bytes([0; 32]);
-        getrandom::fill(&mut key.0[..]).expect("the operating system has random numbers");
+        getrandom::fill(&mut key.0[..]).expect("the operating system provides random numbers");
         key
     }
 
@@ -220,7 +220,7 @@ impl From<KeyId> for String {
 
 /// A text is not the name of a key.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("the name of a key has 8 hexadecimal digits")]
+#[error("a key id must be 8 hexadecimal digits")]
 pub struct NotAnId;
 
 #[cfg(test)]

@@ -57,10 +57,10 @@ pub enum NotAdded {
         capacity: u32,
     },
     /// The view already holds the peer, or another life of it.
-    #[error("the peer, or another life of it, is in the view already")]
+    #[error("the view already has a peer at this address")]
     Present,
     /// The peer is this process, or another life of it.
-    #[error("a process is no neighbour of itself")]
+    #[error("a node cannot be its own neighbour")]
     Oneself,
     /// The peer has failed, and has sent nothing since.
     #[error("the peer has failed; it can be added again once a message from it arrives")]

@@ -72,13 +72,13 @@ pub struct Goal {
 #[derive(Clone, Copy, PartialEq, Debug, thiserror::Error)]
 pub enum OutOfRange {
     /// The share is not above 0 and up to 1.
-    #[error("a share is above 0 and at most 1, not {0}")]
+    #[error("the share must be above 0 and at most 1, not {0}")]
     Share(f64),
     /// The doubt is not a probability below 1.
-    #[error("a doubt is a probability from 0 to below 1, not {0}")]
+    #[error("the error probability must be at least 0 and below 1, not {0}")]
     Doubt(f64),
     /// There is no time.
-    #[error("a message needs time; `within` is above 0")]
+    #[error("the timeout (`within`) must be at least one tick")]
     NoTime,
 }
 
@@ -198,14 +198,17 @@ impl<P> fmt::Display for Reach<P> {
             return write!(f, "{have} of {of} members have it");
         }
         let percent = 100.0 * f64::from(*doubt);
-        write!(f, "at least {have} of {of} members have it, with a doubt of {percent} %")
+        write!(
+            f,
+            "at least {have} of {of} members have it, with an error probability of {percent} %"
+        )
     }
 }
 
 /// The outcome of a message. Each message has one.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound(serialize = "P: Serialize", deserialize = "P: Deserialize<'de>"))]
-#[must_use = "the message may not have reached the wanted share"]
+#[must_use = "the message may not have reached the required share"]
 pub enum Outcome<P> {
     /// The wanted share of the audience has the message.
     Met(Reach<P>),
@@ -259,10 +262,10 @@ mod tests {
     #[test]
     fn a_wish_in_ticks_is_never_weaker() {
         let wanted = |share, doubt| Wanted { share, doubt, within: 5 * TICK };
-        let goal = wanted(0.9, 0.001).in_ticks(TICK).expect("a wish");
+        let goal = wanted(0.9, 0.001).in_ticks(TICK).expect("a valid requirement");
         let exact = Goal { share: Millionths(900_000), doubt: Millionths(1000), within: Ticks(5) };
         assert_eq!((goal, goal.wanted(TICK)), (exact, wanted(0.9, 0.001)));
-        let goal = wanted(1.0 / 3.0, 1.0 / 3.0).in_ticks(TICK).expect("a wish");
+        let goal = wanted(1.0 / 3.0, 1.0 / 3.0).in_ticks(TICK).expect("a valid requirement");
         assert_eq!((goal.share, goal.doubt), (Millionths(333_334), Millionths(333_333)));
     }
 
@@ -306,7 +309,7 @@ mod tests {
     #[test]
     fn a_reach_is_a_sentence() {
         assert_eq!(reach(9, 0).to_string(), "9 of 10 members have it");
-        let doubtful = "at least 9 of 10 members have it, with a doubt of 0.1 %";
+        let doubtful = "at least 9 of 10 members have it, with an error probability of 0.1 %";
         assert_eq!(reach(9, 1000).to_string(), doubtful);
     }
 }

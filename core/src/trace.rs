@@ -190,7 +190,7 @@ pub enum ReplayError {
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Difference {
     /// It made other draws.
-    #[error("it made other draws than {recorded}")]
+    #[error("its random draws differ from the recorded {recorded}")]
     Draws {
         /// The draws of the trace.
         recorded: String,
@@ -204,7 +204,7 @@ pub enum Difference {
         replayed: String,
     },
     /// It ended in another state.
-    #[error("it ended as {replayed}, not as {recorded}")]
+    #[error("its final state is {replayed}, not {recorded}")]
     End {
         /// The state in the trace.
         recorded: String,

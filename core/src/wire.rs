@@ -89,19 +89,19 @@ pub struct Header {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, thiserror::Error)]
 pub enum Malformed {
     /// It does not begin with [`MAGIC`].
-    #[error("it does not begin with the magic of a frame")]
+    #[error("it lacks the magic number of a rumormill frame")]
     Foreign,
     /// It has another version of the format.
-    #[error("it is of version {version}, not {VERSION}")]
+    #[error("it has wire format version {version}, not {VERSION}")]
     Version {
         /// The version of the frame.
         version: u8,
     },
     /// It belongs to another cluster.
-    #[error("it bears the label of another cluster")]
+    #[error("it has the label of another cluster")]
     Label,
     /// It ends too early, or contains an invalid value.
-    #[error("it is cut short or garbled")]
+    #[error("it is truncated or malformed")]
     Garbled,
     /// A length exceeds the limit of its field.
     #[error("it announces a length of {claimed}; at most {limit} is allowed")]
@@ -118,7 +118,7 @@ pub enum Malformed {
         tag: u8,
     },
     /// It is longer than its message.
-    #[error("there are bytes after its end")]
+    #[error("it has trailing bytes")]
     Trailing,
 }
 

@@ -64,7 +64,8 @@ pub enum SendError {
     OutOfRange(#[from] OutOfRange),
     /// Too few members can be asked.
     #[error(
-        "this cannot be proven with the members that can be asked; a share of {} with a doubt of {} can",
+        "the delivery requirement cannot be confirmed with the members that can be asked; the nearest feasible one is \
+         a share of {} with an error probability of {}",
         nearest.share, nearest.doubt
     )]
     Infeasible {

@@ -8,7 +8,7 @@ pub fn warn_of_missing_key(address: SocketAddr) {
     if is_on_network(address) {
         tracing::warn!(
             "this node listens on {address} without a key, so any host that reaches it can read and forge messages; \
-             start all nodes of the group with the same key"
+             start all nodes of the cluster with the same key"
         );
     }
 }

@@ -61,12 +61,13 @@ pub struct Plan {
 pub enum Refused {
     /// There is no such group, or the wish is out of range.
     #[error(
-        "shares and probabilities lie between 0 and 1, and a group has a member that has not crashed"
+        "shares and probabilities must be between 0 and 1, and the cluster needs a live member"
     )]
     OutOfRange,
     /// The wish cannot be met.
     #[error(
-        "this cannot be proven; a share of {} with a doubt of {} within {:?} can",
+        "the delivery requirement cannot be confirmed; the nearest feasible one is a share of {} \
+         with an error probability of {} within {:?}",
         nearest.share, nearest.doubt, nearest.within
     )]
     Infeasible {

@@ -33,10 +33,10 @@ pub struct Group<T> {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Refused {
     /// Too few or too many processes.
-    #[error("a group has 1 to {MAX_SIZE} processes, not {0}")]
+    #[error("the cluster size must be 1 to {MAX_SIZE}, not {0}")]
     Size(u32),
     /// Every process has crashed.
-    #[error("{crashed} of {size} processes cannot be crashed: at least one must know the rumor")]
+    #[error("{crashed} of {size} nodes cannot be crashed: at least one must know the rumor")]
     Crashed {
         /// The number of processes.
         size: u32,
@@ -44,13 +44,13 @@ pub enum Refused {
         crashed: u32,
     },
     /// The loss is not a probability.
-    #[error("a loss is a probability, from 0 to 1")]
+    #[error("the loss rate must be between 0 and 1")]
     Loss,
     /// Too many targets.
-    #[error("a process chooses at most {MAX_TARGETS} targets, not {0}")]
+    #[error("the fanout must be at most {MAX_TARGETS}, not {0}")]
     Targets(usize),
     /// The weights are not between 0 and 1, or all are 0.
-    #[error("the weights of the numbers of targets lie between 0 and 1, and are not all 0")]
+    #[error("the fanout weights must be between 0 and 1, and not all 0")]
     Weights,
 }
 

@@ -54,10 +54,10 @@ pub enum Links {
 #[derive(Clone, Copy, PartialEq, Debug, thiserror::Error)]
 pub enum Refused {
     /// Too few processes.
-    #[error("a flood is among at least 3 processes, not {0}")]
+    #[error("a flood needs at least 3 nodes, not {0}")]
     Size(u32),
     /// The view is empty, or larger than the rest of the group.
-    #[error("in a group of {size}, a view has 1 peer to all others, not {view}")]
+    #[error("the view size must be at least 1 and below the cluster size {size}, not {view}")]
     View {
         /// The number of processes.
         size: u32,
@@ -65,10 +65,10 @@ pub enum Refused {
         view: u32,
     },
     /// The number of neighbours is 0 or too great.
-    #[error("a query is passed on to 1 to {MAX_FANOUT} neighbours, not {0}")]
+    #[error("the degree of a flood must be 1 to {MAX_FANOUT}, not {0}")]
     Degree(u32),
     /// The loss is not a probability.
-    #[error("a loss is a probability, from 0 to 1, not {0}")]
+    #[error("the loss rate must be between 0 and 1, not {0}")]
     Loss(f64),
 }
 

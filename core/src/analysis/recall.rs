@@ -114,7 +114,7 @@ pub enum Infeasible {
     )]
     Wanted,
     /// The number of holders is rounded to 0.
-    #[error("a share of {replicated} of {size} processes rounds to 0 holders; use a larger share")]
+    #[error("a share of {replicated} of {size} nodes rounds to 0 holders; use a larger share")]
     NobodyHasIt {
         /// The number of processes.
         size: u32,

@@ -92,7 +92,7 @@ impl Mismatch {
     }
 
     fn write_symptom(self, peer: SocketAddr, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let dropped = format_args!("dropped a datagram of {peer}");
+        let dropped = format_args!("dropped a datagram from {peer}");
         match self {
             Self::MaxDatagram { ours, theirs: None } => {
                 write!(f, "{dropped} that is longer than {ours} bytes")
@@ -107,19 +107,19 @@ impl Mismatch {
                 write!(f, "{peer} runs the overlay, and this node does not")
             }
             Self::Label => write!(f, "{dropped} with another label"),
-            Self::NotAuthentic => write!(f, "{dropped} that is not authentic"),
+            Self::NotAuthentic => write!(f, "{dropped} that failed authentication"),
             Self::Encryption { ours: true } => write!(f, "{dropped} that is not encrypted"),
             Self::Encryption { ours: false } => {
-                write!(f, "dropped an encrypted datagram of {peer}, since this node has no key")
+                write!(f, "dropped an encrypted datagram from {peer}, since this node has no key")
             }
             Self::Key { theirs } => {
-                write!(f, "{dropped} that was made with another key ({theirs})")
+                write!(f, "{dropped} that uses an unknown key ({theirs})")
             }
             Self::KeyRejected { ours } => {
                 write!(f, "{peer} does not have the key of this node ({ours})")
             }
             Self::Version { theirs } => {
-                write!(f, "{dropped} in version {theirs} of the format, not {VERSION}")
+                write!(f, "{dropped} with wire format version {theirs}, not {VERSION}")
             }
             Self::Limit { setting } => {
                 write!(f, "rejected a message from {peer} whose origin has another {setting}")
@@ -130,16 +130,18 @@ impl Mismatch {
 
     fn remedy(self) -> &'static str {
         match self {
-            Self::MaxDatagram { .. } => "set the same max-datagram on all nodes of the group",
-            Self::Overlay { .. } => "set overlay on all nodes of the group, or on none",
-            Self::Label | Self::NotAuthentic => "give all nodes of the group the same label",
-            Self::Encryption { ours: false } => "start it with the key of the group",
+            Self::MaxDatagram { .. } => "set the same max-datagram on all nodes of the cluster",
+            Self::Overlay { .. } => "set overlay on all nodes of the cluster, or on none",
+            Self::Label | Self::NotAuthentic => "give all nodes of the cluster the same label",
+            Self::Encryption { ours: false } => "start it with the key of the cluster",
             Self::Encryption { .. } | Self::Key { .. } | Self::KeyRejected { .. } => {
-                "give all nodes of the group the same key"
+                "give all nodes of the cluster the same key"
             }
-            Self::Version { .. } => "run the same release on all nodes of the group",
-            Self::Limit { .. } => "set the same value on all nodes of the group",
-            Self::Protocol => "run the same release of the same program on all nodes of the group",
+            Self::Version { .. } => "run the same release on all nodes of the cluster",
+            Self::Limit { .. } => "set the same value on all nodes of the cluster",
+            Self::Protocol => {
+                "run the same release of the same program on all nodes of the cluster"
+            }
         }
     }
 

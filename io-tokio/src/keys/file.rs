@@ -26,7 +26,7 @@ pub enum KeyFileError {
     },
     /// Its name is a key, and there is no such file. The error does not contain the key.
     #[error(
-        "a key was given as the name of a file; put it into a file that only you can read, and name that"
+        "a key was given instead of a path; put it into a file that only you can read, and give the path of that file"
     )]
     KeyAsPath,
     /// Other users may read or write it.
@@ -76,7 +76,7 @@ impl KeyRing {
         comments.for_each(|line| text.extend([line, "\n"]));
         text.push_str(&self.0.to_text());
         if text.len() > LARGEST {
-            return Err(io::Error::other("its comments leave no room for the keys"));
+            return Err(io::Error::other("the key file would exceed 64 KiB; shorten its comments"));
         }
         let folder = path.parent().unwrap_or(Path::new("."));
         // Only its owner can read it.
@@ -152,14 +152,12 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs root: cargo test -p rumormill-tokio --lib a_replaced_file_of_another_user -- --ignored"]
     fn a_replaced_file_of_another_user_is_secret() -> io::Result<()> {
         let file = tempfile::NamedTempFile::new()?;
         let ring = KeyRing::new(Key::generate());
         fs::write(&file, &*ring.keys()[0].to_text())?;
-        if chown(&file, Some(65534), None).is_err() {
-            // Only root can give a file away.
-            return Ok(());
-        }
+        chown(&file, Some(65534), None).expect("changing the owner of a file needs root");
         fs::set_permissions(&file, Permissions::from_mode(0o640))?;
         assert_eq!(KeyRing::read(file.path()).expect("the group may read it").ids(), ring.ids());
         ring.write(file.path())?;

@@ -11,7 +11,7 @@ use crate::keys::KeyId;
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, thiserror::Error)]
 pub enum OpenError {
     /// It is a Hello of this node, or comes from its address, or from one that no node can have.
-    #[error("it cannot come from another node")]
+    #[error("its source is this node, or an invalid address")]
     Source,
     /// It does not have the format of a node with a key.
     #[error(transparent)]
@@ -23,22 +23,22 @@ pub enum OpenError {
     #[error("it is not encrypted")]
     NotEncrypted,
     /// It was made with a key that this node does not have.
-    #[error("it was made with the key {id}, which this node does not have")]
+    #[error("it uses the key {id}, which this node does not have")]
     UnknownKey {
         /// The name of the key.
         id: KeyId,
     },
     /// It was changed on its way, or belongs to a cluster with the same key and another label.
-    #[error("it is not authentic")]
+    #[error("it failed authentication")]
     Forged,
     /// It has arrived before, or is too late to know.
-    #[error("it has arrived before")]
+    #[error("it is a replay, or older than the replay window")]
     Replayed,
     /// It belongs to a session that this node does not know, such as one of an earlier process at this address.
     #[error("it belongs to an unknown session")]
     NoSession,
     /// It answers no question of this node.
-    #[error("it answers no question of this node")]
+    #[error("it is an unsolicited handshake response")]
     Unsolicited,
 }
 
