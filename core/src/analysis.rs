@@ -1,13 +1,13 @@
-//! Predictions from theory.
+//! Analytical models of gossip: spread, search cost, sample sizes and cluster size.
 //!
-//! - [`logistic`]: the growth of a rumor in large groups with unsynchronised periods.
-//! - [`lockstep`] and [`infect_and_die`]: the exact distribution of informed processes, for groups
-//!   of up to [`MAX_SIZE`]. Results are exact up to rounding in `f64`, and fully exact with
-//!   fractions that implement [`Number`].
-//! - [`horizon`]: how many processes a search reaches. [`recall`] plans a search.
-//! - [`reach`]: how many members must be asked to prove that a message has spread. [`delivery`]
-//!   plans it, with its cost.
-//! - [`size`]: the size of a group, from counts or samples.
+//! - [`logistic`]: the growth of a rumor in large clusters with unsynchronised periods.
+//! - [`lockstep`] and [`infect_and_die`]: the exact distribution of informed nodes, for clusters of
+//!   up to [`MAX_SIZE`]. Results are exact up to rounding in `f64`, and fully exact with fractions
+//!   that implement [`Number`].
+//! - [`horizon`]: how many nodes a search reaches. [`recall`] plans a search.
+//! - [`reach`]: sample sizes for delivery confirmation. [`delivery`] plans a confirmed broadcast,
+//!   and predicts its cost.
+//! - [`size`]: confidence intervals for the cluster size, from averaging or sampling.
 
 pub mod delivery;
 mod group;

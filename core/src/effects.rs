@@ -1,4 +1,4 @@
-//! The input and the output of a machine: events and effects.
+//! The input and the output of a state machine: events and effects.
 
 use alloc::borrow::Cow;
 use alloc::collections::VecDeque;
@@ -10,11 +10,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Outbox, Peer, Protocol, Ticks};
 
-/// An event: the only thing that makes a machine act.
+/// An input of the state machine. Nothing else changes its state.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Event<P: Peer, X: Protocol<P>> {
-    /// The process starts. This is the first event, and comes once.
+    /// The node starts. This is the first event, and comes once.
     Start,
     /// A message arrived.
     Message {
@@ -29,7 +29,7 @@ pub enum Event<P: Peer, X: Protocol<P>> {
     Request(X::Request),
 }
 
-/// Something that the driver must do for the machine.
+/// An output of the state machine, which the driver must carry out.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Effect<'a, P: Peer, X: Protocol<P>> {
@@ -100,7 +100,7 @@ impl<P: Peer, X: Protocol<P>> Effects<P, X> {
         }
     }
 
-    /// Takes out the effects, one after the other, in their order.
+    /// Removes and returns the effects, in order.
     pub fn drain(&mut self) -> impl Iterator<Item = Effect<'_, P, X>> {
         let Self { order, messages, notices, destinations, .. } = self;
         let destinations = &destinations[..];
@@ -109,7 +109,7 @@ impl<P: Peer, X: Protocol<P>> Effects<P, X> {
         })
     }
 
-    /// Copies of the effects, in their order.
+    /// Returns copies of the effects, in order.
     pub fn iter(&self) -> impl Iterator<Item = Effect<'_, P, X>> {
         let mut messages = self.messages.iter().cloned();
         let mut notices = self.notices.iter().cloned();
@@ -125,7 +125,7 @@ impl<P: Peer, X: Protocol<P>> Effects<P, X> {
     }
 
     /// How often the step hit one of its limits ([`MAX_REQUESTS`](crate::MAX_REQUESTS),
-    /// [`MAX_CHANGES`](crate::MAX_CHANGES)), so that something was not done.
+    /// [`MAX_CHANGES`](crate::MAX_CHANGES)), and refused an operation.
     #[must_use]
     pub fn overflow(&self) -> u32 {
         self.overflow

@@ -1,4 +1,7 @@
-//! A node without I/O. [`Driver`] runs any protocol; the caller provides the socket and the clock.
+//! The sans-IO driver: framing, timers, sessions and counters for any [`Protocol`](crate::Protocol).
+//!
+//! [`Driver`] runs the protocol; the caller provides the socket and the clock. For a complete cluster node, use
+//! [`Endpoint`](crate::cluster::Endpoint).
 
 mod config;
 mod counters;

@@ -1,4 +1,4 @@
-//! The name of a rumor.
+//! Message ids.
 
 use core::fmt;
 
@@ -7,11 +7,11 @@ use serde::{Deserialize, Serialize};
 use crate::Peer;
 use crate::wire::{Malformed, Reader, Wire, Writer};
 
-/// The name of a rumor: the process that started it, and a number.
+/// The id of a broadcast message: its origin and its sequence number.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Id<P: Peer> {
-    /// The process that started the rumor.
+    /// The node that started the rumor.
     pub origin: P,
     /// How many rumors the origin had started before.
     pub sequence: u64,

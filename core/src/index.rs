@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 /// An index of a list that grows at its end, by the hashes of its items. It is derived from the
-/// list, so it is not part of a value.
+/// list, so its owners do not compare or hash it.
 ///
 /// Open addressing with linear probing. At most one slot in four is taken, so the first slot is
 /// usually the right one.
@@ -16,7 +16,7 @@ pub(crate) struct Index {
 /// An empty slot. No list is that long.
 const FREE: u32 = u32::MAX;
 
-/// One of this many slots may be taken.
+/// The inverse of the maximum load factor.
 const SPARSE: usize = 4;
 
 impl Index {

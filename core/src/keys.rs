@@ -16,16 +16,16 @@ use zeroize::Zeroizing;
 pub use changes::KeyRefused;
 pub(crate) use mac::Mac;
 
-/// The most keys of a ring.
+/// The maximum number of keys in a [`KeyRing`].
 pub const MAX_KEYS: usize = 16;
 
-/// A secret key that all nodes of a cluster have: 32 bytes, as text 64 hexadecimal digits.
+/// The shared secret key of a cluster: 32 bytes, written as 64 hexadecimal digits.
 ///
-/// It is removed from memory when it is dropped, and `Debug` prints only its [`KeyId`].
+/// It is zeroed on drop, and `Debug` prints only its [`KeyId`].
 #[derive(Clone)]
 pub struct Key(pub(crate) Zeroizing<[u8; 32]>);
 
-/// Names a key, and reveals nothing about it: the first bytes of a keyed hash.
+/// The fingerprint of a key: the first bytes of a keyed hash, which reveal nothing about the key.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub struct KeyId(pub(crate) [u8; 4]);
@@ -35,7 +35,7 @@ pub struct KeyId(pub(crate) [u8; 4]);
 #[derive(Clone, Debug)]
 pub struct KeyRing(Vec<Key>);
 
-/// Why a text is not a ring of keys. The text itself is not quoted.
+/// The error of parsing a [`KeyRing`]. It never quotes the input.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum KeyError {
     /// There is no key.
@@ -65,7 +65,7 @@ impl Key {
     /// is here so that all crates share one type of key. Without an operating system, use [`Key::from_bytes`].
     ///
     /// # Panics
-    /// If the operating system has none.
+    /// If the operating system provides no random numbers.
     #[cfg(feature = "os-rng")]
     #[must_use]
     pub fn generate() -> Self {
@@ -94,7 +94,7 @@ impl Key {
         Zeroizing::new(text.expect("two digits for each byte").into())
     }
 
-    /// Its name.
+    /// The fingerprint of the key.
     #[must_use]
     pub fn id(&self) -> KeyId {
         let hash = self.root().sign(&[b"id"]);
@@ -126,7 +126,7 @@ impl KeyRing {
         Self(vec![key])
     }
 
-    /// Of a node without a key.
+    /// The empty ring of an unencrypted node.
     pub(crate) fn none() -> Self {
         Self(Vec::new())
     }
@@ -147,7 +147,7 @@ impl KeyRing {
     }
 }
 
-/// Reads a key for each line. Blank lines and those that begin with `#` are ignored.
+/// Parses one key per line. Blank lines and lines that begin with `#` are ignored.
 impl FromStr for KeyRing {
     type Err = KeyError;
 
@@ -218,7 +218,7 @@ impl From<KeyId> for String {
     }
 }
 
-/// A text is not the name of a key.
+/// The error of parsing a [`KeyId`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("a key id must be 8 hexadecimal digits")]
 pub struct NotAnId;

@@ -1,13 +1,69 @@
-//! Gossip protocols as pure state machines.
+//! The sans-IO core of rumormill: gossip protocols as pure state machines, for `no_std` with
+//! `alloc`.
 //!
-//! To write a protocol, implement [`Protocol`]. Its handlers use the three interfaces of "The Art
-//! of Programming Gossip-based Systems" (Eugster, Felber, Le Fessant, 2007):
-//! [randomness](Randomness), the [neighbourhood](Neighborhood) and communication (the methods of
-//! [`Context`]).
+//! # Joining a cluster
 //!
-//! A [`Node`] is the state machine of one process: it takes one [`Event`] and returns its
-//! [`Effect`]s. It reads no clock, no socket and no global source of randomness. So the machine
-//! that runs on sockets is the one that the model checker explored.
+//! [`Endpoint`](cluster::Endpoint) is a complete node: SWIM membership, reliable broadcast, delivery
+//! confirmation and encryption. You provide the socket and the clock; its documentation has the
+//! event loop. With tokio, use `Cluster` of `rumormill_tokio`, which provides both.
+//!
+//! ```
+//! use std::time::Duration;
+//!
+//! use rumormill_core::cluster::Endpoint;
+//! use rumormill_core::{Epoch, SocketPeer};
+//!
+//! // A real node takes its epoch from the clock, and its entropy from a secure generator.
+//! let (id, entropy) = (SocketPeer::new("192.0.2.2:7101".parse()?, Epoch(1)), [7; 32]);
+//! let seed = "192.0.2.1:7101".parse()?;
+//! let mut node = Endpoint::builder().seeds([seed]).start(id, &entropy, Duration::ZERO)?;
+//! node.broadcast(Duration::ZERO, "hello")?;
+//! while let Some(transmit) = node.poll_transmit(1) {
+//!     println!("send {} bytes to {}", transmit.contents.len(), transmit.destination);
+//! }
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! # Writing a protocol
+//!
+//! Implement [`Protocol`]. Its handlers act through a [`Context`], which has the three interfaces of
+//! "The Art of Programming Gossip-based Systems" (Eugster, Felber, Le Fessant, 2007; *the paper* in
+//! these docs): [randomness](Randomness), the [view](Neighborhood) and communication.
+//!
+//! ```
+//! use rumormill_core::{Context, Never, Peer, Protocol};
+//! use serde::{Deserialize, Serialize};
+//!
+//! /// Forwards each new maximum to three random neighbours.
+//! #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+//! struct Maximum(u64);
+//!
+//! impl<P: Peer> Protocol<P> for Maximum {
+//!     type Message = u64;
+//!     type Timer = Never;
+//!     type Request = u64;
+//!     type Notice = u64;
+//!
+//!     fn on_request(&mut self, context: &mut Context<'_, P, Self>, value: u64) {
+//!         if value > self.0 {
+//!             self.0 = value;
+//!             context.notify(value);
+//!             context.send_to_neighbors(value, 3);
+//!         }
+//!     }
+//!
+//!     fn on_message(&mut self, context: &mut Context<'_, P, Self>, _from: P, value: u64) {
+//!         self.on_request(context, value);
+//!     }
+//! }
+//! ```
+//!
+//! A [`Node`] combines a protocol with its view. It takes one [`Event`] and emits its [`Effect`]s,
+//! and reads no clock, socket or global random generator. So the code that a
+//! [`Driver`](endpoint::Driver) runs on sockets is the code that the model checker explored.
+//!
+//! [`protocols`] has the built-in protocols, including the paper's algorithms, and [`stacks`]
+//! composes them. [`analysis`] predicts their behaviour.
 #![no_std]
 #![forbid(unsafe_code)]
 

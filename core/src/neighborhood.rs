@@ -1,38 +1,41 @@
-//! Interface 2 of the paper: the neighbourhood, a bounded partial view of the group.
+//! The view: the bounded set of peers that a node talks to (the paper's Interface 2).
 
 use alloc::vec::Vec;
 
 use hashbrown::HashSet;
 use serde::{Deserialize, Serialize};
 
-use crate::places::Places;
+use crate::places::PeerIndex;
 use crate::view::{List, ring};
 use crate::{Change, MAX_CHANGES, Peer, as_set};
 
-/// The most failed peers that a view remembers. A view with a smaller capacity remembers as many as
-/// its capacity, or all failures of one step.
+/// The maximum number of failed peers that a view remembers. A view with a smaller capacity
+/// remembers as many as its capacity, or all failures of one step.
 ///
 /// Our choice: views have a few dozen entries, so all neighbours may fail at once and be
 /// remembered.
 pub const MAX_FAILED: u32 = 64;
 
-/// The peers that a process knows and works with: at most `capacity`, never the process itself, and
-/// at most one life of each place. They are in order of arrival, which has no meaning.
+/// A node's view: the peers that it talks to, its *neighbours*.
 ///
-/// **A view remembers failed peers.** A peer that does not answer is removed, but other processes
-/// still hold pointers to it and pass them on. Without a memory, two processes can hand each other
-/// a pointer to a dead peer for ever: each removes it while the other holds a fresh copy. So
+/// It holds at most `capacity` peers, never the node itself, and at most one [epoch](Peer) of each
+/// address. They are in insertion order, which has no meaning.
+///
+/// **A view remembers failed peers.** A peer that does not answer is removed, but other nodes still
+/// hold pointers to it and pass them on. Without a memory, two nodes can hand each other a pointer
+/// to a dead peer for ever: each removes it while the other holds a fresh copy. So
 /// [`remove_failed`](Self::remove_failed) also records the peer, and [`add`](Self::add) refuses it
-/// until a message arrives from it or from a later life of it. The view keeps this memory, and not
-/// a protocol, since every layer adds to the view and any of them may detect a failure.
+/// until a message arrives from it or from a later epoch of its address. The view keeps this
+/// memory, and not a protocol, since every layer adds to the view and any of them may detect a
+/// failure.
 ///
 /// - The memory is bounded. When it is full, a new failure discards the failures of earlier steps.
 ///   It keeps those of the same step, so their order makes no difference.
-/// - If the view is empty, any peer can be added: this process may itself have been cut off.
-/// - A live peer that was taken for failed, because messages were lost, stays out of this one view
-///   until it sends a message.
-/// - Neighbour management pings the recorded peers, so that a group that was split becomes one
-///   again ([`neighbor_management`](crate::protocols::neighbor_management)).
+/// - If the view is empty, any peer can be added: this node may itself have been cut off.
+/// - A live peer that was wrongly declared failed, because messages were lost, stays out of this
+///   one view until it sends a message.
+/// - Neighbour management pings the recorded peers, so that a partition heals
+///   ([`neighbor_management`](crate::protocols::neighbor_management)).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "", try_from = "Unchecked<P>")]
 pub struct Neighborhood<P: Peer> {
@@ -42,9 +45,9 @@ pub struct Neighborhood<P: Peer> {
     /// The peers that have failed and have sent nothing since.
     #[serde(serialize_with = "as_set")]
     failed: Vec<P>,
-    /// Finds the earlier life of a message's sender in the view.
+    /// Indexes the peers by address, to find an earlier epoch of a message's sender.
     #[serde(skip)]
-    places: Places,
+    places: PeerIndex,
 }
 
 /// Why a peer was not added to a neighbourhood.
@@ -56,10 +59,10 @@ pub enum NotAdded {
         /// The capacity of the view.
         capacity: u32,
     },
-    /// The view already holds the peer, or another life of it.
+    /// The view already holds a peer at this address, in any epoch.
     #[error("the view already has a peer at this address")]
     Present,
-    /// The peer is this process, or another life of it.
+    /// The peer has this node's own address.
     #[error("a node cannot be its own neighbour")]
     Oneself,
     /// The peer has failed, and has sent nothing since.
@@ -71,28 +74,28 @@ pub enum NotAdded {
 }
 
 impl<P: Peer> Neighborhood<P> {
-    /// An empty view of the process `me`, with room for `capacity` peers.
+    /// An empty view of the node `me`, with a capacity of `capacity` peers.
     #[must_use]
     pub fn new(me: P, capacity: u32) -> Self {
         let (peers, failed) = (List::default(), Vec::new());
-        Self { me, capacity, peers, failed, places: Places::default() }
+        Self { me, capacity, peers, failed, places: PeerIndex::default() }
     }
 
-    /// A full view that holds `peers` without `me`. If several of them are lives of one place, it
-    /// holds the first.
+    /// A full view that holds `peers` without `me`. If several of them share an address, it holds
+    /// the first.
     #[must_use]
     pub fn of(me: P, peers: impl IntoIterator<Item = P>) -> Self {
         let mut view = Self::new(me, u32::MAX);
         let mut met = HashSet::new();
         for peer in peers.into_iter().filter(|&peer| met.insert(peer)) {
-            let _oneself_and_other_lives_are_left_out = view.add_stranger(peer);
+            let _duplicate_addresses_are_skipped = view.add_absent(peer);
         }
         view.capacity = view.peers().len() as u32;
         view
     }
 
-    /// The full views of a group in which each process knows all others, in the order of `peers`.
-    /// Duplicates are left out, and so are further lives of a place.
+    /// The full views of a cluster in which each node knows all others, in the order of `peers`.
+    /// Duplicates are left out, and so are further epochs of an address.
     ///
     /// The views share one list. A view that changes gets a copy of its own.
     pub fn complete(peers: impl IntoIterator<Item = P>) -> impl Iterator<Item = Self> {
@@ -104,19 +107,19 @@ impl<P: Peer> Neighborhood<P> {
             let ring = ring(&group);
             group.into_iter().enumerate().map(move |(place, me)| {
                 let peers = List::all_but(&ring, place);
-                let places = Places::of(peers.as_slice());
+                let places = PeerIndex::of(peers.as_slice());
                 Self { me, capacity, peers, failed: Vec::new(), places }
             })
         })
     }
 
-    /// The process that this view belongs to.
+    /// The node that this view belongs to.
     #[must_use]
     pub fn me(&self) -> P {
         self.me
     }
 
-    /// The most peers that the view can hold.
+    /// The maximum number of peers in the view.
     #[must_use]
     pub fn capacity(&self) -> u32 {
         self.capacity
@@ -139,20 +142,20 @@ impl<P: Peer> Neighborhood<P> {
         (self.peers()[place] == *peer).then_some(place)
     }
 
-    /// Whether the peer, or another life of it, is in the view.
+    /// Whether the view holds a peer at this address, in any epoch.
     #[must_use]
     pub fn knows(&self, peer: &P) -> bool {
         self.contains(peer) || self.places.other_life(self.peers(), peer).is_some()
     }
 
-    /// Whether a later life of the peer is in the view.
+    /// Whether the view holds a later epoch of the peer's address.
     #[must_use]
     pub fn knows_later(&self, peer: &P) -> bool {
         let other = self.places.other_life(self.peers(), peer);
         other.is_some_and(|place| self.peers()[place].supersedes(peer))
     }
 
-    /// Whether the peer is this process, or another life of it.
+    /// Whether the peer has this node's own address, in any epoch.
     #[must_use]
     pub fn is_oneself(&self, peer: &P) -> bool {
         self.me.shares_place_with(peer)
@@ -171,7 +174,7 @@ impl<P: Peer> Neighborhood<P> {
         self.failed.contains(peer)
     }
 
-    /// How many more peers fit into the view.
+    /// The remaining capacity.
     #[must_use]
     pub fn room(&self) -> usize {
         (self.capacity as usize).saturating_sub(self.peers().len())
@@ -179,19 +182,19 @@ impl<P: Peer> Neighborhood<P> {
 
     /// Adds a peer.
     ///
-    /// It does not replace another life of the peer. Only a message from the peer itself does
-    /// ([`Node::handle`](crate::Node::handle)): what other processes say about it may be old or
+    /// It does not replace another epoch of the same address. Only a message from the peer itself
+    /// does ([`Node::handle`](crate::Node::handle)): what other nodes say about it may be old or
     /// forged.
     ///
     /// # Errors
-    /// If the view is full, or holds the peer or another life of it; if the peer is this process;
-    /// if the peer has failed and the view is not empty.
+    /// If the view is full, or holds a peer at this address; if the peer is this node; if the peer
+    /// has failed and the view is not empty.
     pub fn add(&mut self, peer: P) -> Result<(), NotAdded> {
-        if self.contains(&peer) { Err(NotAdded::Present) } else { self.add_stranger(peer) }
+        if self.contains(&peer) { Err(NotAdded::Present) } else { self.add_absent(peer) }
     }
 
-    /// Adds a peer that is not in the view. Another life of it may be.
-    fn add_stranger(&mut self, peer: P) -> Result<(), NotAdded> {
+    /// Adds a peer that is not in the view. Another epoch of its address may be.
+    fn add_absent(&mut self, peer: P) -> Result<(), NotAdded> {
         if self.is_oneself(&peer) {
             Err(NotAdded::Oneself)
         } else if self.places.other_life(self.peers(), &peer).is_some() {
@@ -220,8 +223,8 @@ impl<P: Peer> Neighborhood<P> {
 
     /// Removes a peer that has failed, and remembers it. Returns whether it was in the view.
     ///
-    /// A contact is removed, but not remembered: it names an address, where another process may
-    /// start.
+    /// A [contact](Peer::is_contact) is removed, but not remembered: it is only an address, where
+    /// another node may start.
     pub fn remove_failed(&mut self, peer: &P) -> bool {
         self.remove_failed_in_step(peer, &[])
     }
@@ -238,14 +241,15 @@ impl<P: Peer> Neighborhood<P> {
         was_there
     }
 
-    /// A message from `sender` arrived, so neither it nor an earlier life of it has failed.
+    /// A message from `sender` arrived, so neither it nor an earlier epoch of its address has
+    /// failed.
     pub(crate) fn forget_failure(&mut self, sender: &P) {
         if !self.failed.is_empty() {
             self.failed.retain(|failed| !sender.answers_for(failed));
         }
     }
 
-    /// Replaces the earlier life of `sender`, or the contact for it, by `sender`. Returns what it
+    /// Replaces an earlier epoch of `sender`, or the contact for it, by `sender`. Returns what it
     /// replaced.
     pub(crate) fn renew(&mut self, sender: P) -> Option<P> {
         let place = self.places.other_life(self.peers(), &sender)?;

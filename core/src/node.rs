@@ -1,4 +1,4 @@
-//! The machine that is checked, simulated and run on sockets.
+//! The state machine that is model-checked, simulated and run on sockets.
 
 use core::cell::Cell;
 
@@ -7,25 +7,25 @@ use serde::{Deserialize, Serialize};
 use crate::protocol::Changes;
 use crate::{Change, Context, Effects, Event, Neighborhood, Peer, Protocol, Randomness};
 
-/// A process: its view of the group and its protocol. It is a plain value that changes only in
-/// [`Node::handle`].
+/// The state machine of one node: its view and its protocol. It is a plain value that changes only
+/// in [`Node::handle`].
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Node<P: Peer, X: Protocol<P>> {
-    /// The view of the group, and the identity of this process.
+    /// The view of the cluster, and the identity of this node.
     pub neighborhood: Neighborhood<P>,
     /// The protocol's state.
     pub protocol: X,
 }
 
 impl<P: Peer, X: Protocol<P>> Node<P, X> {
-    /// A process that has not started yet.
+    /// A node that has not started yet.
     #[must_use]
     pub fn new(neighborhood: Neighborhood<P>, protocol: X) -> Self {
         Self { neighborhood, protocol }
     }
 
-    /// The identity of this process.
+    /// The identity of this node.
     #[must_use]
     pub fn me(&self) -> P {
         self.neighborhood.me()
@@ -43,7 +43,7 @@ impl<P: Peer, X: Protocol<P>> Node<P, X> {
     /// timer is armed and its deadline has passed; the timer is then no longer armed. It must carry
     /// out the effects in their order. A message may be anything that decodes.
     ///
-    /// If the sender of a message is a later life of a neighbour, it replaces the neighbour before
+    /// If the sender of a message is a later epoch of a neighbour, it replaces the neighbour before
     /// the protocol handles the message ([`Peer::supersedes`]).
     pub fn handle(
         &mut self,
@@ -75,8 +75,7 @@ impl<P: Peer, X: Protocol<P>> Node<P, X> {
         effects.undone_changes = undone(&changes[renewed..], handled - renewed);
     }
 
-    /// A message from `sender` shows that it has not failed, and which life of its place is
-    /// running.
+    /// A message from `sender` shows that it has not failed, and which epoch runs at its address.
     fn note_alive(&mut self, sender: P, changes: &mut Changes<P>) {
         self.neighborhood.forget_failure(&sender);
         if let Some(earlier) = self.neighborhood.renew(sender) {

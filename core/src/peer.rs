@@ -1,4 +1,4 @@
-//! The identity of a process.
+//! Node identities.
 
 use core::fmt;
 use core::hash::Hash;
@@ -6,10 +6,11 @@ use core::net::{IpAddr, Ipv6Addr, SocketAddr};
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-/// The identity of a process in the group.
+/// The identity of a node.
 ///
-/// A process may stop and start again at the same address. Each run is a *life* of that address,
-/// and an identity of its own. An address without a known life is a *contact*.
+/// A node may restart at the same address. Each run has a new *epoch*, and is an identity of its
+/// own. An address without a known epoch, such as a seed, is a *contact*. In method names, a
+/// *place* is an address and a *life* is an epoch.
 ///
 /// A protocol may compare peers for equality, but must not prefer one by its value: otherwise two
 /// runs that differ only in the names of the peers would differ in behaviour, and a checker could
@@ -17,46 +18,46 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 pub trait Peer:
     Copy + Ord + Hash + fmt::Debug + Serialize + DeserializeOwned + Send + Sync + 'static
 {
-    /// Whether `self` is a later life of the same place as `earlier`, or a life where `earlier` is
-    /// a contact.
+    /// Whether `self` has the same address as `earlier` and a later epoch. Any known epoch
+    /// supersedes a contact.
     ///
     /// [`Node::handle`](crate::Node::handle) asks this about the sender of each message, and
-    /// replaces an earlier life in the view. So the rule is part of the machine, and is checked and
-    /// replayed with it. Nothing else replaces a neighbour: what a third process says about a peer
-    /// may be old or forged, and one forged datagram could otherwise remove that peer from every
-    /// view. A late message of an earlier life replaces nothing.
+    /// replaces an earlier epoch in the view. So the rule is part of the state machine, and is
+    /// checked and replayed with it. Nothing else replaces a neighbour: what a third node says
+    /// about a peer may be old or forged, and one forged datagram could otherwise remove that peer
+    /// from every view. A late message from an earlier epoch replaces nothing.
     ///
-    /// Identities without a place, such as integers, never supersede each other.
+    /// Identities without an address, such as integers, never supersede each other.
     fn supersedes(&self, earlier: &Self) -> bool {
         let _ = earlier;
         false
     }
 
-    /// Whether a message from `self` can answer a message to `asked`: `self` is the same process,
-    /// or supersedes it.
+    /// Whether a message from `self` can answer a message to `asked`: `self` is the same peer, or
+    /// supersedes it.
     fn answers_for(&self, asked: &Self) -> bool {
         self == asked || self.supersedes(asked)
     }
 
-    /// Whether both are lives of the same place, or equal.
+    /// Whether both have the same address, in any epochs.
     fn shares_place_with(&self, other: &Self) -> bool {
         self.answers_for(other) || other.supersedes(self)
     }
 
-    /// Whether another process can see this one as `seen`: the same life at another place, for example
-    /// behind a router that translates addresses.
+    /// Whether another node can see this one as `seen`: the same epoch at another address, for
+    /// example behind NAT.
     fn can_appear_as(&self, seen: &Self) -> bool {
         let _ = seen;
         false
     }
 
-    /// Whether this is a contact: it names a place, and no life of it.
+    /// Whether this is a contact: an address without a known epoch.
     fn is_contact(&self) -> bool {
         false
     }
 
-    /// The contact for the place of this peer; a message to it reaches any life there. For
-    /// identities without a place it is the peer itself.
+    /// The contact for this peer's address; a message to it reaches any epoch there. For identities
+    /// without an address it is the peer itself.
     #[must_use]
     fn to_contact(&self) -> Self {
         #[expect(deprecated, reason = "released implementations define the old name")]
@@ -70,8 +71,8 @@ pub trait Peer:
         *self
     }
 
-    /// Whether this names no process that other processes could use: it is a contact, or an address
-    /// at which no process can listen. Messages that pass on such a peer are refused.
+    /// Whether this is unusable as a member's identity: a contact, or an address at which no
+    /// process can listen. Messages that gossip such a peer are refused.
     fn names_no_process(&self) -> bool {
         #[expect(deprecated, reason = "released implementations define the old name")]
         self.is_nobody()
@@ -83,10 +84,9 @@ pub trait Peer:
         self.is_contact()
     }
 
-    /// A hash of the peer's place, with which a view finds the other life of a peer. All lives of a
-    /// place must have the same hint; different places should have different ones. Either all peers
-    /// of a type have a hint or none has; without hints the view compares the peer with each
-    /// neighbour.
+    /// A hash of the peer's address, by which a view indexes its peers. All epochs of an address
+    /// must have the same hint; different addresses should have different ones. Either all peers of
+    /// a type have a hint or none has; without hints the view does a linear search.
     fn place_hint(&self) -> Option<u32> {
         None
     }
@@ -97,17 +97,17 @@ impl Peer for u16 {}
 impl Peer for u32 {}
 impl Peer for u64 {}
 
-/// The number of a life of an address. Every restart has a greater one.
+/// Distinguishes the runs of a node at one address. Every restart has a greater epoch.
 ///
 /// The driver chooses it at start-up; milliseconds since 1970 will do. [`Epoch::UNKNOWN`] stands
-/// for any life.
+/// for any epoch.
 #[derive(
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize, Deserialize,
 )]
 pub struct Epoch(pub u64);
 
 impl Epoch {
-    /// The epoch of a contact: an address without a known life.
+    /// The epoch of a contact: an address whose current epoch is not known.
     pub const UNKNOWN: Self = Self(0);
 
     /// The greatest epoch of a [`SocketPeer`]. It has 48 bits, so milliseconds since 1970 fit until
@@ -115,10 +115,10 @@ impl Epoch {
     pub const LAST: Self = Self((1 << 48) - 1);
 }
 
-/// A process on a network: a socket address and the epoch of its life there.
+/// The identity of a node on a network: a socket address and an [`Epoch`].
 ///
 /// A process that reuses an address is therefore never mistaken for the previous one. With
-/// [`Epoch::UNKNOWN`] it is a contact: a message to it reaches any life at the address, and the
+/// [`Epoch::UNKNOWN`] it is a contact: a message to it reaches any epoch at the address, and the
 /// answer contains the epoch.
 ///
 /// An IPv4 address and its IPv6-mapped form are the same peer. Flow labels and scope identifiers of
@@ -135,8 +135,7 @@ pub struct SocketPeer {
 }
 
 impl SocketPeer {
-    /// The process at `address` with this epoch. A greater epoch than [`Epoch::LAST`] becomes that
-    /// one.
+    /// The peer at `address` with this epoch, which is clamped to [`Epoch::LAST`].
     #[must_use]
     pub fn new(address: SocketAddr, epoch: Epoch) -> Self {
         let ip = match address.ip() {
@@ -148,13 +147,13 @@ impl SocketPeer {
         Self { ip_high: (ip >> 64) as u64, ip_low: ip as u64, epoch_and_port }
     }
 
-    /// The contact for `address`, which reaches any life there.
+    /// The contact for `address`, which reaches any epoch there.
     #[must_use]
     pub fn contact(address: SocketAddr) -> Self {
         Self::new(address, Epoch::UNKNOWN)
     }
 
-    /// The address at which the process listens. An IPv6-mapped IPv4 address is returned as IPv4.
+    /// The address at which the node listens. An IPv6-mapped IPv4 address is returned as IPv4.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         let ip = u128::from(self.ip_high) << 64 | u128::from(self.ip_low);
@@ -173,7 +172,7 @@ impl SocketPeer {
         address.port() == 0 || address.ip().is_unspecified() || is_group
     }
 
-    /// The epoch of the process; [`Epoch::UNKNOWN`] for a contact.
+    /// The epoch of the node; [`Epoch::UNKNOWN`] for a contact.
     #[must_use]
     pub fn epoch(&self) -> Epoch {
         Epoch(self.epoch_and_port >> 16)
@@ -249,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn a_restart_supersedes_the_earlier_life_and_any_life_supersedes_a_contact() {
+    fn a_restart_supersedes_the_earlier_epoch_and_any_epoch_supersedes_a_contact() {
         let home = address("127.0.0.1:7000");
         let first = SocketPeer::new(home, Epoch(1));
         let second = SocketPeer::new(home, Epoch(2));

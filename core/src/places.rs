@@ -1,5 +1,5 @@
-//! Finds a peer, or another life of it, in a list of peers. The view has such an index, and so can
-//! protocols that keep long lists of their own.
+//! Indexes lists of peers by address. The view has such an index, and so can protocols that keep
+//! long lists of their own.
 
 use core::hash::{Hash, Hasher};
 
@@ -8,12 +8,15 @@ use hashbrown::HashMap;
 use crate::Peer;
 use crate::index::Index;
 
-/// An index of a list by the place hints of its peers. It is derived from the list, so it is not
-/// part of a value: all are equal.
+/// An index of a list of peers by [address](Peer::place_hint). It is derived from the list, so all
+/// indexes compare equal.
 #[derive(Clone, Debug, Default)]
-pub struct Places(Index);
+pub struct PeerIndex(Index);
 
-impl Places {
+#[doc(hidden)]
+pub use PeerIndex as Places;
+
+impl PeerIndex {
     /// Indexes a list of peers.
     #[must_use]
     pub fn of<P: Peer>(peers: &[P]) -> Self {
@@ -35,7 +38,7 @@ impl Places {
         }
     }
 
-    /// The position of the peer, or of another life of it. `peers` is the indexed list.
+    /// The position of the peer at this address, in any epoch. `peers` is the indexed list.
     pub fn position<P: Peer>(&self, peers: &[P], peer: &P) -> Option<usize> {
         let Some(hint) = peer.place_hint() else {
             return peers.iter().position(|known| known.shares_place_with(peer));
@@ -43,13 +46,14 @@ impl Places {
         self.0.find(spread(hint), |at| peers[at].shares_place_with(peer))
     }
 
-    /// The position of an earlier or later life of the peer. `peers` is the indexed list.
+    /// The position of an earlier or later epoch of the peer's address. `peers` is the indexed
+    /// list.
     pub fn other_life<P: Peer>(&self, peers: &[P], peer: &P) -> Option<usize> {
         let Some(hint) = peer.place_hint() else {
             let is_other = |known: &P| peer.supersedes(known) || known.supersedes(peer);
             return peers.iter().position(is_other);
         };
-        // A view holds one life of each place, so the first match is the only one.
+        // A view holds one epoch of each address, so the first match is the only one.
         let shares_place = |at: usize| peers[at].shares_place_with(peer);
         self.0.find(spread(hint), shares_place).filter(|&at| peers[at] != *peer)
     }
@@ -64,26 +68,26 @@ fn spread(hint: u32) -> u64 {
     u64::from(hint).wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }
 
-impl PartialEq for Places {
+impl PartialEq for PeerIndex {
     fn eq(&self, _: &Self) -> bool {
         true
     }
 }
 
-impl Eq for Places {}
+impl Eq for PeerIndex {}
 
-impl Hash for Places {
+impl Hash for PeerIndex {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
-/// An index of a list whose items each belong to another peer. It is derived from the list, so it is
-/// not part of a value: all are equal.
+/// An index of a list with one item per peer. It is derived from the list, so all indexes compare
+/// equal.
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Positions<P>(HashMap<P, u32>);
 
 impl<P: Peer> Positions<P> {
-    /// Lists of up to this length are searched.
+    /// Lists of up to this length are searched linearly.
     const SHORT: usize = 8;
 
     /// The position of the peer's item. Searches the list unless the index is up to date.

@@ -11,15 +11,15 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use crate::reach::Uncertainty;
 use crate::{Bias, MAX_FANOUT, Neighborhood, NotAdded, Peer, Randomness};
 
-/// A gossip protocol: a state that is a value, and a handler for each kind of event.
+/// A gossip protocol: a state, and a handler for each kind of event.
 ///
-/// A handler acts through the [`Context`]. What it does may depend on the state, the event and the
-/// draws, and on nothing else; it must not depend on the order of peers, nor prefer one peer by its
-/// value.
+/// A handler acts through the [`Context`]. It must be deterministic: what it does may depend only
+/// on the state, the event and the random draws. It must also be symmetric: it must not depend on
+/// the order of peers, nor prefer one peer by its value.
 pub trait Protocol<P: Peer>:
     Clone + Eq + Hash + Debug + Serialize + DeserializeOwned + Send + Sync + 'static
 {
-    /// The messages that processes send to each other.
+    /// The messages that nodes send to each other.
     type Message: Clone + Ord + Hash + Debug + Serialize + DeserializeOwned + Send + Sync + 'static;
     /// The timers. Each is a key that has at most one deadline.
     type Timer: Copy + Ord + Hash + Debug + Serialize + DeserializeOwned + Send + Sync + 'static;
@@ -28,13 +28,13 @@ pub trait Protocol<P: Peer>:
     /// What the protocol reports to the layer above, or to the application.
     type Notice: Clone + Eq + Hash + Debug + Serialize + DeserializeOwned + Send + Sync + 'static;
 
-    /// The process starts; its first neighbours are in the view.
+    /// The node starts; its first neighbours are in the view.
     ///
-    /// The driver spreads nodes that start at the same time: a timer that is set here fires after a
-    /// uniformly drawn part of its delay. So do not rely on the full delay to wait for an answer to
-    /// a message that is sent here; send it when the first timer fires. Timers that are set later
-    /// get their full delay. Protocols do not draw this delay themselves, since a checker would
-    /// have to explore every outcome.
+    /// The driver adds jitter, so that nodes that start together do not stay synchronised: a timer
+    /// that is set here fires after a uniformly random fraction of its delay. So do not rely on the
+    /// full delay to wait for an answer to a message that is sent here; send it when the first
+    /// timer fires. Timers that are set later get their full delay. Protocols do not draw this
+    /// delay themselves, since a checker would have to explore every outcome.
     fn on_start(&mut self, context: &mut Context<'_, P, Self>) {
         let _ = context;
     }
@@ -47,11 +47,12 @@ pub trait Protocol<P: Peer>:
         let _ = (context, timer);
     }
 
-    /// Whether the protocol can accept this request now. The driver then passes it on; otherwise it
-    /// keeps the request, and all later ones, and asks again after the next event.
+    /// Whether the protocol has capacity for this request now. The driver then passes it on;
+    /// otherwise it keeps the request, and all later ones, and asks again after the next event.
     ///
-    /// This slows down a fast application, and guarantees nothing: a request may also come without
-    /// room, from another layer or when the process ends. The protocol then refuses it by a notice.
+    /// This is backpressure on the application, not a guarantee: a request may still arrive without
+    /// capacity, from another layer or at shutdown. The protocol then refuses it by a notice.
+    #[doc(alias = "has_capacity")]
     fn has_room(&self, request: &Self::Request) -> bool {
         let _ = request;
         true
@@ -62,13 +63,13 @@ pub trait Protocol<P: Peer>:
         let _ = (context, request);
     }
 
-    /// The neighbourhood changed in this step. Every layer is informed, also the one that changed
-    /// it.
+    /// The view changed in this step. Every layer is notified, including the one that changed it.
     fn on_neighbor(&mut self, context: &mut Context<'_, P, Self>, change: Change<P>) {
         let _ = (context, change);
     }
 
-    /// Whether the process has seeds and does not know its cluster yet. Confirmed sends wait meanwhile.
+    /// Whether the node has seeds and has not joined its cluster yet. Confirmed sends wait
+    /// meanwhile.
     fn is_joining(&self, _view: &Neighborhood<P>) -> bool {
         false
     }
@@ -79,7 +80,7 @@ pub trait Protocol<P: Peer>:
         None
     }
 
-    /// Whether the application's messages would survive if the process stopped now. A shutdown waits
+    /// Whether the application's messages would survive if the node stopped now. A shutdown waits
     /// for this, for a limited time.
     fn is_flushed(&self, _view: &Neighborhood<P>) -> bool {
         true
@@ -108,13 +109,13 @@ pub trait Protocol<P: Peer>:
     }
 }
 
-/// A span of time in the protocol's own unit. The driver defines how long a tick lasts.
+/// A duration in the protocol's own unit. The driver defines how long a tick lasts.
 #[derive(
     Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize, Deserialize,
 )]
 pub struct Ticks(pub u32);
 
-/// For a protocol without messages, timers, requests or notices.
+/// The uninhabited type, for a protocol without messages, timers, requests or notices.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Never {}
 
@@ -137,7 +138,7 @@ impl<P: Copy> Change<P> {
     }
 }
 
-/// The most changes of the neighbourhood in one step. A further addition or removal is refused and
+/// The maximum number of view changes in one step. A further addition or removal is refused and
 /// counted ([`Effects::overflow`](crate::Effects::overflow)).
 ///
 /// Our choice: twice the length of a long CYCLON shuffle.
@@ -146,7 +147,7 @@ pub const MAX_CHANGES: usize = 32;
 /// The destinations of a message.
 pub type Peers<P> = ArrayVec<P, MAX_FANOUT>;
 
-/// The changes of the current step, of which all layers are informed.
+/// The changes of the current step, of which all layers are notified.
 pub(crate) type Changes<P> = ArrayVec<Change<P>, MAX_CHANGES>;
 
 /// Receives a protocol's effects: the node's buffer, or the stack, which wraps them and passes them
@@ -157,17 +158,20 @@ pub trait Outbox<P: Peer, X: Protocol<P>> {
     /// Sends one message to each of the destinations that were appended since the last call; there
     /// is at least one.
     fn send(&mut self, message: X::Message);
-    /// Arms `timer` to fire once, `after` so many ticks. This replaces an earlier deadline.
+    /// Arms `timer` to fire once, `after` ticks from now. This replaces an earlier deadline.
     fn arm(&mut self, timer: X::Timer, after: Ticks);
     /// Disarms `timer`.
     fn disarm(&mut self, timer: X::Timer);
     /// Reports something to the layer above.
     fn notify(&mut self, notice: X::Notice);
-    /// Counts a limit of this step that was hit, so that something was not done.
+    /// Counts an operation that was refused because the step hit a limit.
     fn overflowed(&mut self);
 }
 
-/// What a handler can do: the paper's Interfaces 1 to 3, within one step.
+/// A handler's access to randomness, the view, messaging and timers during one step.
+///
+/// These are the paper's Interfaces 1 to 3. A method that the paper defines begins with the paper's
+/// name for it.
 pub struct Context<'a, P: Peer, X: Protocol<P>> {
     pub(crate) neighborhood: &'a mut Neighborhood<P>,
     pub(crate) changes: &'a mut Changes<P>,
@@ -178,7 +182,7 @@ pub struct Context<'a, P: Peer, X: Protocol<P>> {
 }
 
 impl<P: Peer, X: Protocol<P>> Context<'_, P, X> {
-    /// The identity of this process.
+    /// The identity of this node.
     #[must_use]
     pub fn me(&self) -> P {
         self.neighborhood.me()
@@ -228,7 +232,7 @@ impl<P: Peer, X: Protocol<P>> Context<'_, P, X> {
         self.neighborhood
     }
 
-    /// `addNeighbor(peer)`. All layers are informed within this step.
+    /// `addNeighbor(peer)`. All layers are notified within this step.
     ///
     /// # Errors
     /// If the view refuses the peer ([`Neighborhood::add`]), or has changed [`MAX_CHANGES`] times
@@ -243,7 +247,7 @@ impl<P: Peer, X: Protocol<P>> Context<'_, P, X> {
         Ok(())
     }
 
-    /// `removeNeighbor(peer)`. All layers are informed within this step. Returns whether the peer
+    /// `removeNeighbor(peer)`. All layers are notified within this step. Returns whether the peer
     /// was removed: it was a neighbour, and the view has changed fewer than [`MAX_CHANGES`] times
     /// in this step.
     pub fn remove_neighbor(&mut self, peer: P) -> bool {
@@ -272,7 +276,7 @@ impl<P: Peer, X: Protocol<P>> Context<'_, P, X> {
     /// `send(msg) to dest`: sends one message to each peer in `to`. `to` must not contain
     /// duplicates. An empty `to` is a no-op.
     ///
-    /// Nothing is guaranteed: messages may be lost, and the process may crash between two
+    /// Nothing is guaranteed: messages may be lost, and the node may crash between two
     /// destinations.
     pub fn send(&mut self, message: X::Message, to: &[P]) {
         if !to.is_empty() {

@@ -1,4 +1,4 @@
-//! Interface 1 of the paper: randomness, as draws that can be recorded and enumerated.
+//! Random draws that can be recorded and enumerated (the paper's Interface 1).
 //!
 //! A draw has a known, finite set of outcomes with rational probabilities. At run time a random
 //! number generator answers it ([`FromRng`]); a model checker enumerates the outcomes; a replay
@@ -12,10 +12,10 @@ use arrayvec::ArrayVec;
 use rand::Rng;
 use serde::{Deserialize, Serialize};
 
-/// The most peers that one draw can select, and so the largest fanout.
+/// The maximum fanout: the number of peers that one draw can select.
 ///
-/// Our choice: with `ln 1e6 + 18 = 32` targets per node, a broadcast reaches all of a million
-/// processes with probability 1 - e^-18.
+/// Our choice: with `ln 1e6 + 18 = 32` targets per node, a broadcast reaches all of a million nodes
+/// with probability 1 - e^-18.
 pub const MAX_FANOUT: usize = 32;
 
 /// Positions in a list, ascending and distinct.
@@ -126,37 +126,37 @@ fn greatest_common_divisor(a: u32, b: u32) -> u32 {
     if b == 0 { a } else { greatest_common_divisor(b, a % b) }
 }
 
-/// A draw and its answer.
+/// A random draw and its outcome.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Draw {
     /// A number in `0..outcomes`.
     Below {
         /// The number of outcomes.
         outcomes: u32,
-        /// The answer.
+        /// The outcome.
         got: u32,
     },
     /// A subset of `0..of`.
     Subset {
         /// The number of positions.
         of: u32,
-        /// The answer.
+        /// The outcome.
         got: Positions,
     },
     /// A coin toss.
     Coin {
         /// The probability of `got` being true.
         bias: Bias,
-        /// The answer.
+        /// The outcome.
         got: bool,
     },
 }
 
-/// Answers draws with a random number generator.
+/// A [`Randomness`] backed by a random number generator.
 ///
-/// The same seed gives the same draws on every machine and with every version of the generator's
+/// The same seed gives the same draws on every platform and with every version of the generator's
 /// crate, if the generator implements a named algorithm: this type takes only 32 or 64 random bits
-/// at a time from it, and computes the answers itself.
+/// at a time from it, and computes the outcomes itself.
 #[derive(Clone, Debug)]
 pub struct FromRng<R>(pub R);
 
@@ -176,7 +176,7 @@ impl<R: Rng> FromRng<R> {
 
     /// Some rounds of Floyd's sampling with one random word: the upper half of each product is the
     /// answer, and the lower half serves as random bits for the next one (Brackett-Rozinsky and
-    /// Lemire 2024). It is exactly uniform, since words from the uneven rest are rejected.
+    /// Lemire 2024). It is exactly uniform, since the words that would bias it are rejected.
     fn sample(&mut self, already_chosen: u64, rounds: Range<u32>) -> u64 {
         loop {
             let (mut chosen, mut bits, mut outcomes) = (already_chosen, self.0.next_u64(), 1);
@@ -242,7 +242,7 @@ fn push_ones(mut word: u64, places: &mut Positions) {
     }
 }
 
-/// Forwards draws to a source, and records them with their answers.
+/// A [`Randomness`] that forwards draws to a source, and records their outcomes.
 pub struct Recorder<'a> {
     source: &'a mut dyn Randomness,
     draws: &'a mut Vec<Draw>,
@@ -275,7 +275,8 @@ impl Randomness for Recorder<'_> {
     }
 }
 
-/// Repeats recorded answers, and detects draws that differ from the recorded ones.
+/// A [`Randomness`] that replays recorded outcomes, and detects draws that differ from the recorded
+/// ones.
 #[derive(Clone, Debug)]
 pub struct Script<'a> {
     draws: &'a [Draw],
@@ -284,13 +285,13 @@ pub struct Script<'a> {
 }
 
 impl<'a> Script<'a> {
-    /// Repeats the answers of `draws` in their order.
+    /// Replays the outcomes of `draws` in order.
     #[must_use]
     pub fn new(draws: &'a [Draw]) -> Self {
         Self { draws, next: 0, departed: false }
     }
 
-    /// Whether the machine made exactly the recorded draws.
+    /// Whether the state machine made exactly the recorded draws.
     #[must_use]
     pub fn was_followed(&self) -> bool {
         !self.departed && self.next == self.draws.len()

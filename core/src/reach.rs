@@ -1,10 +1,11 @@
-//! What a caller requires of a message, and what it gets: how many members of an audience have it.
+//! Delivery requirements and their outcomes.
 //!
-//! A caller states a [`Wanted`] share, and gets an [`Outcome`] with the [`Reach`]: a lower bound on
-//! which it can rely. [`protocols::reach`](crate::protocols::reach) finds the outcome, and
-//! [`analysis::reach`](crate::analysis::reach) computes how many members must be asked for it.
+//! A sender states a [`DeliveryRequirement`], and gets an [`Outcome`] with the [`Reach`]: a lower
+//! bound on the recipients that have the message. [`protocols::reach`](crate::protocols::reach)
+//! collects the acknowledgements, and [`analysis::reach`](crate::analysis::reach) computes the
+//! sample sizes.
 //!
-//! A deterministic answer is the special case with a `doubt` of 0.
+//! Fields named `doubt` are error probabilities. With 0, the result is certain.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -14,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Ticks, as_set};
 
-/// Why a node cannot vouch for its member list.
+/// Why a node's member list may be incomplete.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Uncertainty {
@@ -45,45 +46,51 @@ pub enum Uncertainty {
     Isolated,
 }
 
-/// What a caller requires.
+/// A delivery requirement: which share of the recipients must have a message, with which
+/// confidence, and by when.
 #[derive(Clone, Copy, PartialEq, Debug)]
-pub struct Wanted {
-    /// The share of the audience that must have the message, above 0 and up to 1.
+pub struct DeliveryRequirement {
+    /// The share of the recipients that must have the message, above 0 and up to 1.
     pub share: f64,
-    /// The greatest probability that [`Outcome::Met`] is false, from 0 to below 1. With 0, each
-    /// member is counted.
+    /// The error probability: how likely [`Outcome::Met`] may be wrong, from 0 to below 1. With 0,
+    /// every recipient is asked.
+    #[doc(alias = "error_probability")]
     pub doubt: f64,
-    /// The time after which there is an outcome in any case.
+    /// The timeout, after which there is an outcome in any case.
+    #[doc(alias = "timeout")]
     pub within: Duration,
 }
 
-/// A [`Wanted`] as protocols keep it: without floating-point numbers, and in ticks.
+#[doc(hidden)]
+pub use DeliveryRequirement as Wanted;
+
+/// A [`DeliveryRequirement`] as protocols store it: in fixed-point numbers and ticks.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Goal {
-    /// The share of the audience that must have the message.
+    /// The share of the recipients that must have the message.
     pub share: Millionths,
-    /// The greatest probability that [`Outcome::Met`] is false.
+    /// The error probability: how likely [`Outcome::Met`] may be wrong.
     pub doubt: Millionths,
-    /// The time after which there is an outcome in any case.
+    /// The timeout, after which there is an outcome in any case.
     pub within: Ticks,
 }
 
-/// Why this cannot be wanted of any message.
+/// The error for an invalid delivery requirement.
 #[derive(Clone, Copy, PartialEq, Debug, thiserror::Error)]
 pub enum OutOfRange {
     /// The share is not above 0 and up to 1.
     #[error("the share must be above 0 and at most 1, not {0}")]
     Share(f64),
-    /// The doubt is not a probability below 1.
+    /// The error probability is negative, or not below 1.
     #[error("the error probability must be at least 0 and below 1, not {0}")]
     Doubt(f64),
-    /// There is no time.
+    /// The timeout is shorter than one tick.
     #[error("the timeout (`within`) must be at least one tick")]
     NoTime,
 }
 
-impl Wanted {
-    /// The same wish for a protocol whose ticks last so long. It is never weaker.
+impl DeliveryRequirement {
+    /// Converts the requirement for a protocol with this tick length. Rounding never weakens it.
     ///
     /// # Errors
     /// If a field is out of range.
@@ -108,11 +115,11 @@ impl Wanted {
 }
 
 impl Goal {
-    /// The same wish for people, if a tick lasts so long.
+    /// Converts the goal back into a requirement, given the tick length.
     #[must_use]
-    pub fn wanted(&self, tick: Duration) -> Wanted {
+    pub fn wanted(&self, tick: Duration) -> DeliveryRequirement {
         let within = tick.saturating_mul(self.within.0);
-        Wanted { share: self.share.into(), doubt: self.doubt.into(), within }
+        DeliveryRequirement { share: self.share.into(), doubt: self.doubt.into(), within }
     }
 }
 
@@ -128,9 +135,9 @@ const ROUNDING: f64 = 1e-3;
 pub struct Millionths(pub u32);
 
 impl Millionths {
-    /// Nothing, or never.
+    /// The value 0.
     pub const ZERO: Self = Self(0);
-    /// All, or always.
+    /// The value 1.
     pub const ONE: Self = Self(1_000_000);
 
     /// The smallest number of members that is at least this share of them.
@@ -147,38 +154,38 @@ impl From<Millionths> for f64 {
     }
 }
 
-/// How many members of an audience have a message: a lower bound, which never falls.
+/// How many recipients have a message: a lower bound, which never falls.
 ///
-/// A member that has it has delivered it. It may have crashed since.
+/// A member counts once it has delivered the message. It may have crashed since.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound(serialize = "P: Serialize", deserialize = "P: Deserialize<'de>"))]
 pub struct Reach<P> {
-    /// At least so many members have it.
+    /// A lower bound on the recipients that have the message.
     pub have: u32,
-    /// The size of the audience when the message was sent, including members that had crashed.
+    /// The number of recipients when the message was sent, including members that had crashed.
     pub of: u32,
-    /// The probability that `have` is too great. It is 0 if each of them was counted.
+    /// The error probability: how likely `have` is too great. It is 0 if every member was counted.
     pub doubt: Millionths,
-    /// The members that were asked, and are not known to have it.
+    /// The members that were asked, and have not acknowledged the message.
     #[serde(serialize_with = "as_set")]
     pub silent: Vec<P>,
 }
 
 impl<P: PartialEq> Reach<P> {
-    /// The share of the audience that has the message, from 0 to 1.
+    /// The share of the recipients that has the message, from 0 to 1.
     #[must_use]
     pub fn share(&self) -> f64 {
         if self.of == 0 { 1.0 } else { f64::from(self.have) / f64::from(self.of) }
     }
 
-    /// Whether at least this share of the audience has the message.
+    /// Whether at least this share of the recipients has the message.
     #[must_use]
     pub fn is_at_least(&self, share: f64) -> bool {
         self.share() >= share
     }
 
-    /// Takes note that a silent member has the message. Returns whether it was silent. If there is a
-    /// doubt, the member may be among those that have it already, so the bound stays.
+    /// Records the acknowledgement of a silent member. Returns whether it was silent. If the bound
+    /// comes from a sample, it may already include the member, so it stays.
     pub fn add(&mut self, member: &P) -> bool {
         let Some(place) = self.silent.iter().position(|silent| silent == member) else {
             return false;
@@ -205,16 +212,17 @@ impl<P> fmt::Display for Reach<P> {
     }
 }
 
-/// The outcome of a message. Each message has one.
+/// The outcome of a confirmed send. Each message gets exactly one.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound(serialize = "P: Serialize", deserialize = "P: Deserialize<'de>"))]
 #[must_use = "the message may not have reached the required share"]
 pub enum Outcome<P> {
-    /// The wanted share of the audience has the message.
+    /// The required share of the recipients has the message.
     Met(Reach<P>),
-    /// The time is over, and too many members have failed, have left, or have missed the message.
+    /// The timeout has passed, and too many recipients have failed, left or skipped the message.
     Missed(Reach<P>),
-    /// The time is over, and the message still spreads. It may reach the wanted share later.
+    /// The timeout has passed, and the message is still spreading. It may reach the required share
+    /// later.
     Open(Reach<P>),
 }
 
@@ -235,8 +243,8 @@ impl<P> Outcome<P> {
         }
     }
 
-    /// The outcome of a step that relies on an earlier one. Their doubts add: steps may fail
-    /// together, so probabilities must not be multiplied.
+    /// The outcome of a step that relies on an earlier one. Their error probabilities add: steps
+    /// may fail together, so probabilities must not be multiplied.
     pub fn after(mut self, earlier: &Reach<P>) -> Self {
         if let Self::Met(reach) = &mut self {
             let doubt = reach.doubt.0.saturating_add(earlier.doubt.0);
@@ -260,8 +268,8 @@ mod tests {
     }
 
     #[test]
-    fn a_wish_in_ticks_is_never_weaker() {
-        let wanted = |share, doubt| Wanted { share, doubt, within: 5 * TICK };
+    fn a_requirement_in_ticks_is_never_weaker() {
+        let wanted = |share, doubt| DeliveryRequirement { share, doubt, within: 5 * TICK };
         let goal = wanted(0.9, 0.001).in_ticks(TICK).expect("a valid requirement");
         let exact = Goal { share: Millionths(900_000), doubt: Millionths(1000), within: Ticks(5) };
         assert_eq!((goal, goal.wanted(TICK)), (exact, wanted(0.9, 0.001)));
@@ -270,8 +278,9 @@ mod tests {
     }
 
     #[test]
-    fn a_wish_out_of_range_is_refused() {
-        let wanted = |share, doubt, within| Wanted { share, doubt, within }.in_ticks(TICK);
+    fn a_requirement_out_of_range_is_refused() {
+        let wanted =
+            |share, doubt, within| DeliveryRequirement { share, doubt, within }.in_ticks(TICK);
         assert_eq!(wanted(0.0, 0.0, TICK), Err(OutOfRange::Share(0.0)));
         assert_eq!(wanted(1.1, 0.0, TICK), Err(OutOfRange::Share(1.1)));
         assert!(matches!(wanted(f64::NAN, 0.0, TICK), Err(OutOfRange::Share(_))));
@@ -297,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn the_doubts_of_dependent_steps_add_and_the_first_that_is_not_met_ends_them() {
+    fn the_error_probabilities_of_dependent_steps_add_and_the_first_that_is_not_met_ends_them() {
         let met = |doubt| Outcome::Met(reach(9, doubt));
         assert_eq!(met(1000).then(|_| met(500)), met(1500));
         assert_eq!(met(600_000).then(|_| met(500_000)), met(1_000_000));

@@ -11,19 +11,19 @@ use crate::wire::{Malformed, Reader, Wire, Writer};
 
 pub use crate::id::Id;
 
-/// The longest payload of a frame, in bytes: the capacity of one UDP datagram.
+/// The maximum payload of a frame, in bytes: the capacity of one UDP datagram.
 pub const MAX_PAYLOAD: usize = 65_507;
 
-/// The most bytes that a message needs for a rumor besides its payload: the name, and the length of
+/// The most bytes that a message needs for a rumor besides its payload: the id, and the length of
 /// the payload. It holds for peers that encode in at most 30 bytes, such as
 /// [`SocketPeer`](crate::SocketPeer).
 pub const RUMOR_OVERHEAD: usize = 30 + 10 + 3;
 
-/// A message of the application to the whole group. Copies share the payload.
+/// A broadcast message of the application. Clones share the payload.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Rumor<P: Peer> {
-    /// Its name.
+    /// The message id.
     pub id: Id<P>,
     /// The content.
     pub payload: Bytes,
@@ -56,17 +56,19 @@ pub enum Notice<P: Peer> {
     /// A rumor was not started, because its payload is too long.
     NotStarted(PayloadTooLong),
     /// A rumor was rejected, although it may be new.
+    #[doc(alias = "Rejected")]
     TurnedAway {
         /// The rumor.
         id: Id<P>,
         /// The reason.
         refusal: Refusal,
     },
-    /// This process does not spread the rumor any longer, or never did: newer ones took its place
-    /// in the buffer, or its payload is longer than a message of this process can hold.
+    /// The rumor was dropped from this node's gossip: newer ones evicted it from the buffer, or its
+    /// payload exceeds this node's limit.
+    #[doc(alias = "Evicted")]
     CrowdedOut(Id<P>),
-    /// Feedback of this process was ignored: no rumor was sent to it in this period, or too many
-    /// other processes were contacted.
+    /// Feedback from this peer was ignored: no rumor was sent to it in this period, or too many
+    /// other peers were contacted.
     FeedbackRefused(P),
 }
 
@@ -76,7 +78,7 @@ pub enum Notice<P: Peer> {
 pub struct PayloadTooLong {
     /// Its length in bytes.
     pub length: u64,
-    /// The most that fits, in bytes.
+    /// The maximum length in bytes.
     pub limit: u32,
 }
 

@@ -1,4 +1,4 @@
-//! The duplicate filter: each process delivers a message at most once.
+//! The duplicate filter: each node delivers a message at most once.
 //!
 //! The paper's `Received` grows without bound. Here each origin numbers its messages. The filter
 //! remembers a bounded number of origins, and for each of them a window of the [`WINDOW`] latest
@@ -33,13 +33,13 @@ use crate::index::Index;
 
 /// How many of the latest sequence numbers of each origin the filter can tell apart.
 ///
-/// Our choice: one machine word wide on the largest machines, and more than what a burst reorders.
+/// Our choice: the widest integer, and more than a burst reorders.
 pub const WINDOW: u32 = u128::BITS;
 
-/// How much a filter remembers.
+/// The capacity and the retention of a duplicate filter.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Memory {
-    /// The most origins that are remembered at the same time.
+    /// The maximum number of origins that are remembered at the same time.
     pub origins: u32,
     /// After how many silent periods a new origin may replace this one; `None`: never.
     pub forget_after: Option<u8>,
@@ -57,7 +57,7 @@ pub enum Refusal {
     NoRoom,
 }
 
-/// The messages that were received: a set of [`Id`]s in bounded memory.
+/// A duplicate filter: the set of received message [`Id`]s, in bounded memory.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound = "", try_from = "Unindexed<P>", into = "Unindexed<P>")]
 pub struct Seen<P: Peer> {
@@ -116,7 +116,7 @@ impl<P: Peer> Origin<P> {
 }
 
 /// Up to this number of origins, a linear search is faster than hashing.
-const LOOK_THROUGH: usize = 8;
+const MAX_LINEAR_SEARCH: usize = 8;
 
 impl<P: Peer> Seen<P> {
     /// An empty filter.
@@ -150,7 +150,7 @@ impl<P: Peer> Seen<P> {
             return self.origins[place].insert(id.sequence);
         }
         if self.is_full() {
-            self.forget_a_silent_one()?;
+            self.evict_silent_origin()?;
         }
         self.remember(Origin::first(id));
         Ok(())
@@ -171,7 +171,7 @@ impl<P: Peer> Seen<P> {
     }
 
     fn find(&self, peer: &P) -> Option<usize> {
-        if self.origins.len() <= LOOK_THROUGH {
+        if self.origins.len() <= MAX_LINEAR_SEARCH {
             return self.origins.iter().position(|origin| origin.peer == *peer);
         }
         let is_it = |place: usize| self.origins[place].peer == *peer;
@@ -184,14 +184,14 @@ impl<P: Peer> Seen<P> {
 
     fn remember(&mut self, origin: Origin<P>) {
         if self.origins.is_empty() {
-            // In many groups only one process starts messages.
+            // In many clusters only one node broadcasts.
             self.origins.reserve_exact(1);
         }
         self.origins.push(origin);
         self.index_last();
     }
 
-    fn forget_a_silent_one(&mut self) -> Result<(), Refusal> {
+    fn evict_silent_origin(&mut self) -> Result<(), Refusal> {
         let limit = self.memory.forget_after.ok_or(Refusal::NoRoom)?;
         let place = self.origins.iter().position(|origin| origin.silent >= limit);
         self.origins.remove(place.ok_or(Refusal::NoRoom)?);
@@ -200,7 +200,7 @@ impl<P: Peer> Seen<P> {
     }
 
     fn index_last(&mut self) {
-        if self.origins.len() > LOOK_THROUGH {
+        if self.origins.len() > MAX_LINEAR_SEARCH {
             let Self { origins, places, hasher, .. } = self;
             places.insert(origins.len() - 1, |place| hasher.hash_one(origins[place].peer));
         }
@@ -208,7 +208,7 @@ impl<P: Peer> Seen<P> {
 
     fn index_all(&mut self) {
         let Self { origins, places, hasher, .. } = self;
-        let indexed = if origins.len() > LOOK_THROUGH { origins.len() } else { 0 };
+        let indexed = if origins.len() > MAX_LINEAR_SEARCH { origins.len() } else { 0 };
         places.rebuild(indexed, |place| hasher.hash_one(origins[place].peer));
     }
 }

@@ -10,8 +10,8 @@ pub const SET: &str = "rumormill set";
 ///
 /// Mark every list of peers, or of values that contain peers, in a state or a message, unless the
 /// protocol acts on its order. This includes lists that are sorted by value. States that differ
-/// only in the order of such lists, or in the names of peers, can then count as one state when a
-/// world is explored.
+/// only in the order of such lists, or in the names of peers, can then count as one state in the
+/// model checker (symmetry reduction).
 ///
 /// The list itself stays in its order: sorting it would make a protocol that takes the first
 /// element prefer a peer by its value. Formats such as postcard and JSON write a marked list like

@@ -2,7 +2,7 @@
 //!
 //! A layer reports notices. The wiring of the stack turns each of them into a request to another
 //! layer, or into a notice to the application, so layers never refer to each other.
-//! [`stack!`](crate::stack!) writes the enumerations and the dispatch. The result is a [`Protocol`]
+//! [`stack!`](crate::stack!) generates the enums and the dispatch. The result is a [`Protocol`]
 //! like any other.
 
 use alloc::vec::Vec;
@@ -12,11 +12,11 @@ use arrayvec::ArrayVec;
 
 use crate::{Context, Outbox, Peer, Protocol, Ticks};
 
-/// The most requests between layers in one step. A further one is dropped and counted
+/// The maximum number of requests between layers in one step. A further one is dropped and counted
 /// ([`Effects::overflow`](crate::Effects::overflow)), so layers that keep asking each other cannot
-/// block the process.
+/// block the node.
 ///
-/// Our choice: the most rumors in one message
+/// Our choice: the maximum number of rumors in one message
 /// ([`MAX_RUMORS`](crate::protocols::periodic_gossip::MAX_RUMORS)), each of which may become a
 /// request.
 pub const MAX_REQUESTS: usize = 64;
@@ -32,7 +32,7 @@ pub enum Route<R, N> {
     Nowhere,
 }
 
-/// The requests between layers that wait until the current handler returns.
+/// The queue of requests between layers, handled when the current handler returns.
 #[derive(Clone, Debug)]
 pub struct Pending<R> {
     waiting: ArrayVec<R, MAX_REQUESTS>,
@@ -47,7 +47,7 @@ impl<R> Pending<R> {
     }
 }
 
-/// Takes out the requests, the oldest first. Further ones may be added in between.
+/// Removes the requests, the oldest first. Further ones may be added in between.
 impl<R> Iterator for Pending<R> {
     type Item = R;
 
@@ -169,7 +169,7 @@ impl<P: Peer, S: Protocol<P>> Context<'_, P, S> {
 /// use rumormill_core::{Peer, Route, stack};
 ///
 /// stack! {
-///     /// Broadcast that gets the size of the group from another layer.
+///     /// Broadcast that gets the size of the cluster from another layer.
 ///     pub struct Broadcast<P> notifies Notice<P> {
 ///         size: Size(FixedSize) => route_size,
 ///         broadcast: Broadcast(RenyiErdos<P>) => route_broadcast,
@@ -200,7 +200,7 @@ impl<P: Peer, S: Protocol<P>> Context<'_, P, S> {
 /// [`Effects::undone_changes`](crate::Effects::undone_changes) detects the conflict: it counts the
 /// changes that a layer has undone in its reaction, within the same step. It is 0 for all built-in
 /// stacks. Layers that undo each other's changes in later steps, for example in their timers, are
-/// not detected. A sign of them is a view that keeps changing while no process joins or fails.
+/// not detected. A sign of them is a view that keeps changing while no node joins or fails.
 #[macro_export]
 macro_rules! stack {
     (

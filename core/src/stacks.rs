@@ -1,4 +1,12 @@
-//! Stacks of protocols that work together.
+//! Protocols composed of several layers with [`stack!`](crate::stack!).
+//!
+//! - [`standard`] is the stack that [`Endpoint`](crate::cluster::Endpoint), `Cluster` and the agent
+//!   run. It consists of search, [`delivery`] (reliable broadcast and confirmation) and a
+//!   membership [`provider`].
+//! - [`crowd`] is the partial-view provider, built from [`overlay`] (CYCLON) and [`census`] (the
+//!   size estimator).
+//! - [`neighbors`] combines the paper's Algorithms 4 and 6.
+//! - [`broadcast`] and [`member`] are kept for compatibility. The node does not run them.
 
 pub mod broadcast;
 pub mod census;

@@ -1,6 +1,6 @@
-//! Traces: recorded runs that the same machine can replay.
+//! Recording and deterministic replay of state machines.
 //!
-//! A trace contains one machine, or several that ran together, with their steps in order:
+//! A trace contains one state machine, or several that ran together, with their steps in order:
 //!
 //! ```text
 //! "rumormill trace", the version, the name of the machine, a description
@@ -9,9 +9,9 @@
 //! End { node, state }                  for each machine
 //! ```
 //!
-//! Everything is written by postcard. [`replay`] passes the events to the machine again and gives
-//! the recorded answers to its draws. The draws, effects and end states must be the same, to the
-//! last byte. A machine that reads a clock, the environment or a state outside its value does not
+//! The encoding is postcard. [`replay`] passes the events to the machine again and gives its random
+//! draws the recorded outcomes. The draws, effects and end states must be the same, to the last
+//! byte. A machine that reads a clock, the environment or a state outside its value does not
 //! replay.
 
 use alloc::borrow::Cow;
@@ -26,17 +26,17 @@ use crate::{Draw, Effect, Effects, Event, Node, Peer, Protocol, Randomness, Reco
 const MAGIC: &str = "rumormill trace";
 const VERSION: u8 = 2;
 
-/// The title of a trace.
+/// The header of a trace.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Title {
     /// The name of the machine. The program that replays the trace finds the machine's type by it.
     pub machine: String,
-    /// A description for people.
+    /// A human-readable description.
     pub about: String,
 }
 
 #[derive(Serialize, Deserialize)]
-struct Opening {
+struct Preamble {
     magic: String,
     version: u8,
     title: Title,
@@ -54,7 +54,7 @@ pub enum Record<'a, P: Peer, X: Protocol<P>> {
         node: u32,
         /// The event.
         event: Cow<'a, Event<P, X>>,
-        /// The draws, with their answers.
+        /// The random draws, with their outcomes.
         draws: Cow<'a, [Draw]>,
         /// The effects.
         effects: Vec<Effect<'a, P, X>>,
@@ -72,7 +72,7 @@ impl Title {
     /// Appends the title, which begins a trace, to `out`.
     pub fn write(&self, out: &mut Vec<u8>) {
         let title = self.clone();
-        append(&Opening { magic: MAGIC.into(), version: VERSION, title }, out);
+        append(&Preamble { magic: MAGIC.into(), version: VERSION, title }, out);
     }
 
     /// Reads the title of a trace. Returns it with the rest of the trace.
@@ -80,12 +80,12 @@ impl Title {
     /// # Errors
     /// If this is not a trace, or one of another version.
     pub fn read(trace: &[u8]) -> Result<(Self, &[u8]), ReplayError> {
-        let opening: Result<(Opening, _), _> = postcard::take_from_bytes(trace);
-        match opening {
-            Ok((Opening { magic, version: VERSION, title }, rest)) if magic == MAGIC => {
+        let preamble: Result<(Preamble, _), _> = postcard::take_from_bytes(trace);
+        match preamble {
+            Ok((Preamble { magic, version: VERSION, title }, rest)) if magic == MAGIC => {
                 Ok((title, rest))
             }
-            Ok((Opening { magic, version, .. }, _)) if magic == MAGIC => {
+            Ok((Preamble { magic, version, .. }, _)) if magic == MAGIC => {
                 Err(ReplayError::Version { version })
             }
             _ => Err(ReplayError::NotATrace),
@@ -151,7 +151,7 @@ pub enum ReplayError {
         /// The version of the trace.
         version: u8,
     },
-    /// An entry is incomplete, or does not belong to this type of machine.
+    /// An entry is truncated, or belongs to another type of state machine.
     #[error("entry {entry} is cut short, or belongs to another kind of machine")]
     Garbled {
         /// The number of the entry, from 0.
@@ -189,13 +189,13 @@ pub enum ReplayError {
 /// How a machine differs from its trace.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Difference {
-    /// It made other draws.
+    /// It made different random draws.
     #[error("its random draws differ from the recorded {recorded}")]
     Draws {
         /// The draws of the trace.
         recorded: String,
     },
-    /// It had other effects.
+    /// It emitted different effects.
     #[error("it had the effects {replayed}, not {recorded}")]
     Effects {
         /// The effects of the trace.
@@ -203,7 +203,7 @@ pub enum Difference {
         /// The effects of the replay.
         replayed: String,
     },
-    /// It ended in another state.
+    /// Its final state differs.
     #[error("its final state is {replayed}, not {recorded}")]
     End {
         /// The state in the trace.

@@ -1,4 +1,4 @@
-//! The list of peers in a view: its own, or a part of a list that many views share.
+//! The storage of a view: an owned list of peers, or a slice of a list that many views share.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -20,7 +20,8 @@ pub(crate) enum List<P> {
     },
 }
 
-/// All peers of a group, twice in a row: the group without any one of its peers is a slice of it.
+/// All peers of a cluster, twice in a row: the cluster without any one of its peers is a slice of
+/// it.
 pub(crate) type Ring<P> = Arc<[P]>;
 
 pub(crate) fn ring<P: Peer>(group: &[P]) -> Ring<P> {

@@ -11,15 +11,16 @@
 //! | varint | the epoch of the addressee; 0 for a contact |
 //! | rest | the message, in its own [`Wire`] encoding |
 //!
-//! Small values are written by postcard. Payloads are written as they are, behind their length, at
-//! the place where they occur in the message. So encoding copies a payload once, and decoding
-//! copies nothing: it returns slices of the datagram's buffer. (Serde would copy every payload into
-//! a buffer of its own, and payloads at the end of the frame would need an index that every layer
-//! of a stack maintains.) A payload that is kept therefore keeps its whole datagram in memory.
+//! Small values are encoded with postcard. Payloads are length-prefixed raw bytes, written where
+//! they occur in the message. So encoding copies a payload once, and decoding copies nothing: it
+//! returns slices of the datagram's buffer. (Serde would copy every payload into a buffer of its
+//! own, and payloads at the end of the frame would need an index that every layer of a stack
+//! maintains.) A payload that is kept therefore keeps its whole datagram in memory.
 //!
 //! Every length is compared with the limit of its field and with the rest of the datagram before
-//! anything is allocated. There is no checksum beyond UDP's, and no authentication: a label
-//! separates clusters that share a network by accident, but does not protect them.
+//! anything is allocated. A frame has no checksum or authentication of its own: the label only
+//! separates clusters that share a network by accident. With a key, a
+//! [session](crate::endpoint::session) encrypts and authenticates each frame.
 
 use alloc::vec::Vec;
 
@@ -35,10 +36,10 @@ pub const MAGIC: [u8; 2] = *b"rm";
 /// The version of the format. A frame of another version is refused.
 pub const VERSION: u8 = 3;
 
-/// The longest label, in bytes.
+/// The maximum length of a label, in bytes.
 pub const MAX_LABEL: usize = 32;
 
-/// The most bytes that a frame needs besides its message.
+/// The maximum size of a frame header, in bytes.
 pub const MAX_OVERHEAD: usize = 2 + 1 + 1 + MAX_LABEL + 10 + 10;
 
 /// The largest datagram that a node sends or accepts unless it is configured otherwise, in bytes.
@@ -74,7 +75,7 @@ impl Label {
     }
 }
 
-/// The sender and the addressee, as far as a frame contains them.
+/// The header of a frame.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Header {
     /// The cluster's name.
@@ -100,7 +101,7 @@ pub enum Malformed {
     /// It belongs to another cluster.
     #[error("it has the label of another cluster")]
     Label,
-    /// It ends too early, or contains an invalid value.
+    /// It is truncated, or contains an invalid value.
     #[error("it is truncated or malformed")]
     Garbled,
     /// A length exceeds the limit of its field.
@@ -117,7 +118,7 @@ pub enum Malformed {
         /// The tag of the kind.
         tag: u8,
     },
-    /// It is longer than its message.
+    /// It has trailing bytes after its message.
     #[error("it has trailing bytes")]
     Trailing,
 }
@@ -239,7 +240,7 @@ pub(crate) fn decode_header<'a>(
     Ok((header, frame))
 }
 
-/// Writes the parts of a message.
+/// Encodes the fields of a message.
 pub struct Writer<'a> {
     out: &'a mut Vec<u8>,
 }
@@ -250,7 +251,7 @@ impl Writer<'_> {
         self.out.push(byte);
     }
 
-    /// A number. Small numbers take fewer bytes.
+    /// A varint.
     pub fn number(&mut self, number: u64) {
         self.value(&number);
     }
@@ -261,7 +262,7 @@ impl Writer<'_> {
         debug_assert!(written.is_ok(), "appending never fails, and values have a known length");
     }
 
-    /// A list, behind its length.
+    /// A length-prefixed list.
     pub fn list<T>(&mut self, list: &[T], mut write: impl FnMut(&mut Self, &T)) {
         self.number(list.len() as u64);
         for item in list {
@@ -269,14 +270,14 @@ impl Writer<'_> {
         }
     }
 
-    /// A payload, raw behind its length.
+    /// A length-prefixed payload.
     pub fn payload(&mut self, payload: &Bytes) {
         self.number(payload.len() as u64);
         self.out.extend_from_slice(payload);
     }
 }
 
-/// Reads the parts of a message.
+/// Decodes the fields of a message.
 pub struct Reader<'a> {
     datagram: &'a Bytes,
     at: usize,
@@ -308,10 +309,10 @@ impl<'a> Reader<'a> {
         Ok(self.take(1)?[0])
     }
 
-    /// A number.
+    /// A varint.
     ///
     /// # Errors
-    /// If there is none.
+    /// If the input is truncated or invalid.
     pub fn number(&mut self) -> Result<u64, Malformed> {
         self.value()
     }
@@ -319,7 +320,7 @@ impl<'a> Reader<'a> {
     /// A value of bounded length, as postcard writes it.
     ///
     /// # Errors
-    /// If there is none.
+    /// If the input is truncated or invalid.
     pub fn value<T: DeserializeOwned>(&mut self) -> Result<T, Malformed> {
         let rest = &self.datagram[self.at..];
         let (value, after) = postcard::take_from_bytes(rest).map_err(|_| Malformed::Garbled)?;

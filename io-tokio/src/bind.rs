@@ -1,4 +1,4 @@
-//! From a configuration to a running node.
+//! Binds a socket and spawns a node, for the low-level API.
 
 use std::io;
 use std::net::SocketAddr;
@@ -12,19 +12,19 @@ use rumormill_core::{Epoch, Node, Protocol, SocketPeer, Ticks};
 use tokio::runtime;
 use tokio::sync::{Semaphore, mpsc, watch};
 
-use crate::driver::{Ends, Task};
-use crate::intake::Intake;
+use crate::driver::{Channels, Task};
 use crate::keys::random;
+use crate::notice_queue::NoticeQueue;
 use crate::rotation::{self, Dispatcher};
 use crate::sealing::OVERHEAD;
-use crate::sent::{Followed, ViewStatus};
+use crate::sent::{Confirmations, ViewStatus};
 use crate::udp::Udp;
 use crate::{Config, Counters, Handle, KeyFileError, KeyRing, MAX_DATAGRAM, MIN_DATAGRAM, Notices};
 
 /// Why a node was not started.
 #[derive(Debug, thiserror::Error)]
 pub enum SpawnError {
-    /// The limit of datagrams is out of range.
+    /// The maximum datagram size is out of range.
     #[error(
         "the datagram limit {given} is out of range; choose {MIN_DATAGRAM} to {MAX_DATAGRAM} bytes, or {OVERHEAD} less \
          with a key"
@@ -42,25 +42,25 @@ pub enum SpawnError {
     /// Another socket listens on the address.
     #[error("{address} is in use; stop the program that uses it, or choose another port (0: any)")]
     InUse {
-        /// Where to listen.
+        /// The bind address.
         address: SocketAddr,
     },
     /// The host does not have the address.
     #[error("{address} is not an address of this host; choose one of its own")]
     NotHere {
-        /// Where to listen.
+        /// The bind address.
         address: SocketAddr,
     },
     /// The process may not listen on the address.
     #[error("this process may not listen on {address}; choose a port from 1024 on")]
     NotPermitted {
-        /// Where to listen.
+        /// The bind address.
         address: SocketAddr,
     },
     /// Any other error of the operating system, or a [`KeyFileError`] within `source`.
     #[error("cannot {} {address}", failed_step(source))]
     Socket {
-        /// Where to listen.
+        /// The bind address.
         address: SocketAddr,
         /// The error of the operating system.
         source: io::Error,
@@ -70,19 +70,19 @@ pub enum SpawnError {
         "a node that listens on {address} must advertise the address by which other nodes reach it"
     )]
     NothingToAdvertise {
-        /// Where it listens.
+        /// The bind address.
         address: SocketAddr,
     },
-    /// The address of the node stands for several hosts or for none, or has no port.
+    /// The advertised address is unspecified, multicast or broadcast, or has port 0.
     #[error("no node can be at {advertised}; choose an address of one host, and a port")]
     Nowhere {
         /// The address by which other nodes would reach it.
         advertised: SocketAddr,
     },
-    /// The machine was built for another identity.
+    /// The state machine was built for another identity.
     #[error("the machine was built for {machine}, but the socket is {bound}; build it for {bound}")]
     Identity {
-        /// The identity for which the machine was built.
+        /// The identity for which the state machine was built.
         machine: SocketPeer,
         /// The identity of the socket.
         bound: SocketPeer,
@@ -107,7 +107,7 @@ where
     bound.spawn(node)
 }
 
-/// A bound socket without a machine. It serves groups in which each node knows the addresses of the others
+/// A bound socket without a state machine. Use it for clusters in which each node knows the addresses of the others
 /// before it starts. Datagrams that arrive before the start wait in the socket's buffer.
 #[derive(Debug)]
 pub struct Bound {
@@ -145,8 +145,8 @@ impl Bound {
         Ok(Self { config, keys: None, key_file: None, udp, peer, runtime })
     }
 
-    /// Encrypts all datagrams of the future node, and refuses others ([`sealing`](crate::sealing)). All nodes of a group
-    /// need the same keys, or none.
+    /// Encrypts all datagrams of the future node, and refuses others ([`sealing`](crate::sealing)). All nodes of a
+    /// cluster need the same keys, or none.
     ///
     /// # Errors
     /// When the largest encrypted datagram would be longer than [`MAX_DATAGRAM`].
@@ -156,10 +156,9 @@ impl Bound {
         Ok(Self { keys, ..self })
     }
 
-    /// Names the key file. [`spawn`](Self::spawn) [reads](KeyRing::read) it, unless [`with_keys`](Self::with_keys) has
-    /// given the keys. When a
-    /// [`coordinator`](crate::rotation::Coordinator) changes the keys of the group, the future node changes them in this
-    /// file, too, so that it still reaches the group after a restart.
+    /// Sets the key file. [`spawn`](Self::spawn) [reads](KeyRing::read) it, unless [`with_keys`](Self::with_keys) has
+    /// given the keys. When a [`Coordinator`](crate::rotation::Coordinator) rotates the cluster's key, the node updates
+    /// this file, so that it can rejoin after a restart.
     #[must_use]
     pub fn with_key_file(self, file: impl Into<Option<PathBuf>>) -> Self {
         Self { key_file: file.into(), ..self }
@@ -174,7 +173,7 @@ impl Bound {
     /// Starts the node.
     ///
     /// # Errors
-    /// When the machine was built for another identity than [`peer`](Self::peer), or the key file cannot be read.
+    /// When the state machine was built for another identity than [`peer`](Self::peer), or the key file cannot be read.
     pub fn spawn<X: Protocol<SocketPeer>>(
         self,
         node: Node<SocketPeer, X>,
@@ -191,42 +190,42 @@ impl Bound {
             (keys, _) => keys,
         };
         let (requests, requested) = mpsc::channel(queue(config.requests));
-        let (questions, asked) = mpsc::channel(queue(config.requests));
-        let (notify, notices) = Intake::new(queue(config.notices));
+        let (commands, asked) = mpsc::channel(queue(config.requests));
+        let (notify, notices) = NoticeQueue::new(queue(config.notices));
         let subscribed = Arc::clone(&notify.subscribed);
         let (report_view, view) = watch::channel(ViewStatus::of(&node, Ticks(0)));
         let (count, counters) = watch::channel(Counters::default());
-        let ends = Ends {
+        let channels = Channels {
             requests: requested,
-            questions: asked,
+            commands: asked,
             notices: notify,
             view: report_view,
             tick: config.tick,
-            followed: Arc::new(Followed::new()),
+            confirmations: Arc::new(Confirmations::new()),
             counters: count,
         };
-        let (followed, tick) = (Arc::downgrade(&ends.followed), config.tick);
-        let weak_questions = questions.downgrade();
+        let (confirmations, tick) = (Arc::downgrade(&channels.confirmations), config.tick);
+        let weak_commands = commands.downgrade();
         let local_address = udp.address();
         let config = config.driver(keys);
-        // The machine starts within the task, so that `Handle::shutdown` reports its panic.
+        // The state machine starts within the task, so that `Handle::shutdown` reports its panic.
         let task = runtime.spawn(async move {
             let driver = Driver::new(&config, node, &random(), Duration::ZERO);
             let mut driver = driver.expect("the settings were checked");
-            let keys = Dispatcher::new(&mut driver, key_file, weak_questions);
-            Task::new(driver, udp, ends, keys).run().await
+            let keys = Dispatcher::new(&mut driver, key_file, weak_commands);
+            Task::new(driver, udp, channels, keys).run().await
         });
         let notices = Some(Notices { notices, counters: counters.clone() });
         Ok(Handle {
             peer,
             local_address,
             requests,
-            questions,
+            commands,
             notices,
             counters,
             subscribed,
             view,
-            followed,
+            confirmations,
             key_operations: rotation::slots(),
             tick,
             task,
@@ -259,7 +258,7 @@ fn check(config: &Config, keys: Option<KeyRing>) -> Result<(), SpawnError> {
     })
 }
 
-/// The nearest length that tokio allows for a queue.
+/// Clamps a queue length to what tokio allows.
 fn queue(length: usize) -> usize {
     length.clamp(1, Semaphore::MAX_PERMITS)
 }

@@ -1,49 +1,49 @@
-//! Catalogues: the titles that other nodes can find here.
+//! Search catalogues: the titles that other nodes can find on this one.
 //!
-//! The machine of [`search`](rumormill_core::protocols::search) passes each query to the application by a
-//! notice, and the application answers by a request. A [`Desk`] does this: it looks the query up in a
-//! [`Catalogue`] and counts. [`Memory`] is a catalogue of titles, [`Files`] one of the file names below a
-//! directory.
+//! The [`search`](rumormill_core::protocols::search) protocol passes each query to the application by a notice, and the
+//! application answers by a request. A [`QueryResponder`] does this: it looks the query up in a [`Catalogue`], and
+//! keeps counters. [`Memory`] is a catalogue of titles, [`Files`] one of the file names below a directory.
 //!
 //! ```
 //! use rumormill_core::bytes::Bytes;
 //! use rumormill_core::protocols::search::{Notice, Request};
 //! use rumormill_core::rumor::Id;
-//! use rumormill_tokio::catalogue::{Desk, Memory};
+//! use rumormill_tokio::catalogue::{QueryResponder, Memory};
 //!
-//! let mut desk = Desk::of(Memory::of(["Blue Train.flac", "A Love Supreme.flac"]));
+//! let mut responder = QueryResponder::of(Memory::of(["Blue Train.flac", "A Love Supreme.flac"]));
 //! let id = Id { origin: 7_u32, sequence: 0 };
 //! let asked = Notice::Asked { id, text: Bytes::from("FLAC train") };
 //! let results = vec![Bytes::from("Blue Train.flac")];
-//! assert_eq!(desk.hear(&asked), Some(Request::Matches { id, results }));
+//! assert_eq!(responder.hear(&asked), Some(Request::Matches { id, results }));
 //! ```
 //!
-//! Any peer can send any number of queries, so a query reads no file: [`Files`] scans its directory
-//! in the background, a minute after the previous scan. Notifications from the file system would
-//! differ between systems, and need the scan as well, for the events that they miss. Symbolic links
-//! are not followed, since a link out of the directory would share files by accident. A title
-//! matches if it contains all words of the query. An application that needs more, such as ranks or
-//! stems, implements [`Catalogue`].
+//! Any peer can send any number of queries, so a query reads no file: [`Files`] scans its directory in the background,
+//! a minute after the previous scan. Notifications from the file system would differ between systems, and need the scan
+//! as well, for the events that they miss. Symbolic links are not followed, since a link out of the directory would
+//! share files by accident. A title matches if it contains all words of the query. An application that needs more, such
+//! as ranking or stemming, implements [`Catalogue`].
 
-mod desk;
 mod files;
 mod memory;
+mod responder;
 mod scan;
 mod words;
 
 use bytes::Bytes;
 
-pub use desk::{Asked, Desk, RefusedQueries};
 pub use files::{Files, Limits, OpenError};
 pub use memory::{LeftOut, MAX_TITLES, Memory};
+#[doc(hidden)]
+pub use responder::{QueryCounters as Asked, QueryResponder as Desk};
+pub use responder::{QueryCounters, QueryResponder, RefusedQueries};
 pub use words::Words;
 
-/// The titles of a process.
+/// A searchable set of titles, from which a node answers queries.
 pub trait Catalogue: Send + Sync {
     /// Returns the titles that match the query, in any order: at most
     /// [`MAX_RESULTS`](rumormill_core::protocols::search::MAX_RESULTS) results of at most
-    /// [`MAX_RESULT`](rumormill_core::protocols::search::MAX_RESULT) bytes each. The machine drops results
-    /// beyond these limits and reports them by a notice.
+    /// [`MAX_RESULT`](rumormill_core::protocols::search::MAX_RESULT) bytes each. The state machine drops results beyond
+    /// these limits and reports them by a notice.
     ///
     /// Any host can send any number of queries with any content. So this function should be quick, and read no
     /// files.

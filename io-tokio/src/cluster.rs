@@ -52,7 +52,7 @@ pub use seed::{InvalidSeed, Seed};
 pub use sending::ConfirmedSend;
 use shared::Shared;
 
-/// How long [`Cluster::leave`] flushes: twice the default stall timeout.
+/// The flush timeout of [`Cluster::leave`]: twice the default stall timeout.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A running node. Clones share it; when the last one is dropped, the node [leaves](Self::leave) in the background.
@@ -64,11 +64,11 @@ pub struct Cluster {
     _owner: Option<Arc<Owner>>,
 }
 
-/// Ends the node with the last handle.
+/// Makes the node leave when the last handle is dropped.
 struct Owner(Arc<Shared>);
 
 impl Cluster {
-    /// Begins with the default [`Config`], no seeds and no key.
+    /// Returns a builder with the default [`Config`], no seeds and no key.
     pub fn builder() -> ClusterBuilder {
         ClusterBuilder::default()
     }
@@ -126,8 +126,8 @@ impl Cluster {
         self.shared.lock().endpoint.member(id)
     }
 
-    /// Lets the failed members with this name or address count as having left, on all nodes that this one reaches. Returns
-    /// them; none if they have left already. One that is running rejoins by itself.
+    /// Marks the failed members with this name or address as left, on all reachable nodes. Returns them; none if they
+    /// have left already. A member that is still running rejoins by itself.
     ///
     /// # Errors
     /// If there is no such member, or only a live one.
@@ -141,7 +141,7 @@ impl Cluster {
         self.shared.lock().endpoint.rtt(id)
     }
 
-    /// The neighbours, and their places in the broadcast trees.
+    /// The neighbours, and their roles in the broadcast trees.
     #[must_use]
     pub fn links(&self) -> BTreeMap<SocketPeer, Links> {
         self.shared.lock().endpoint.links()

@@ -10,7 +10,8 @@ use rumormill_core::wire::{DEFAULT_MAX_DATAGRAM, Label};
 
 use crate::KeyRing;
 
-/// The settings of the driver. The settings of the protocol belong to the machine.
+/// The settings of a node of the low-level API ([`spawn`](crate::spawn)). The settings of the protocol belong to its
+/// state machine.
 #[derive(Clone, Debug)]
 pub struct Config {
     /// The address on which the node listens. Port 0 chooses any free port.
@@ -33,22 +34,22 @@ pub struct Config {
     ///
     /// Encryption adds [`OVERHEAD`](crate::sealing::OVERHEAD) bytes, which are not part of this limit.
     pub max_datagram: usize,
-    /// The seed of the machine's random draws and of the phases of its timers. The nodes of a group need
+    /// The seed of the state machine's random draws and of the phases of its timers. The nodes of a cluster need
     /// different seeds; otherwise their draws are not independent.
     pub seed: u64,
-    /// The loss that is injected on purpose.
+    /// Injected packet loss, for experiments.
     pub loss: Loss,
-    /// How many requests may wait for the machine; 0 means 1. One more waits if the machine has no room for it
+    /// The capacity of the request queue; 0 means 1. One more request is held while the protocol has no capacity for it
     /// ([`Protocol::has_room`](rumormill_core::Protocol::has_room)).
     pub requests: usize,
-    /// How many notices may wait for the application; 0 means 1. Further ones are dropped and counted
+    /// The capacity of the notice queue; 0 means 1. Further notices are dropped and counted
     /// ([`Work::missed`](crate::Work::missed)).
     ///
     /// Once the application [holds the notices](crate::Handle::notices), those of
     /// [reliable](rumormill_core::Protocol::is_reliable) messages from other nodes are never dropped: the queue takes
     /// what is in flight, and the senders get backpressure.
     ///
-    /// While more than half of the places are taken, the node reads its socket more slowly: datagrams wait for the
+    /// While the queue is more than half full, the node reads its socket more slowly: datagrams wait for the
     /// application, for at most 100 ms. They do not wait for an application that has stopped taking notices.
     pub notices: usize,
     /// The trace to record, if any.

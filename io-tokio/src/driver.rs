@@ -11,16 +11,16 @@ use tokio::sync::{mpsc, watch};
 use tokio::task;
 use tokio::time::{Instant, sleep_until};
 
-use crate::handle::Question;
-use crate::intake::Intake;
+use crate::handle::Command;
+use crate::notice_queue::NoticeQueue;
 use crate::rotation::Dispatcher;
-use crate::sent::{Followed, ViewStatus};
+use crate::sent::{Confirmations, ViewStatus};
 use crate::udp::Udp;
 use crate::{Aborted, Counters, Finished, warn_of_missing_key};
 
 /// How many datagrams or requests are handled in a row before the other kinds have their turn.
 ///
-/// Our choice: a batch takes some hundred microseconds.
+/// Our choice: a batch takes a few hundred microseconds.
 const BATCH: usize = 64;
 
 /// How long a node that shuts down waits for its handshakes.
@@ -38,9 +38,9 @@ pub(crate) struct Task<X: Protocol<SocketPeer>> {
     /// The origin of the driver's time.
     start: Instant,
     udp: Udp,
-    ends: Ends<X>,
+    channels: Channels<X>,
     keys: Dispatcher,
-    /// The next request, while the machine has no capacity for it.
+    /// The next request, while the state machine has no capacity for it.
     next_request: Option<X::Request>,
     /// The requests by which this task has turned backpressure on.
     backpressure: Vec<X::Request>,
@@ -48,16 +48,16 @@ pub(crate) struct Task<X: Protocol<SocketPeer>> {
     own_requests: u64,
     /// When the wait for acknowledgements ends, if it has begun.
     flush_deadline: Option<Instant>,
-    /// Whether the node has left the cluster because that time was over.
+    /// Whether the node left the cluster because the flush timed out.
     left_unflushed: bool,
 }
 
-/// The task's ends of the channels to the handle.
-pub(crate) struct Ends<X: Protocol<SocketPeer>> {
+/// The task's side of the channels to the handle.
+pub(crate) struct Channels<X: Protocol<SocketPeer>> {
     pub(crate) requests: mpsc::Receiver<X::Request>,
-    pub(crate) questions: mpsc::Receiver<Question<X>>,
-    pub(crate) notices: Intake<X::Notice>,
-    pub(crate) followed: Arc<Followed<X>>,
+    pub(crate) commands: mpsc::Receiver<Command<X>>,
+    pub(crate) notices: NoticeQueue<X::Notice>,
+    pub(crate) confirmations: Arc<Confirmations<X>>,
     pub(crate) counters: watch::Sender<Counters>,
     /// The length of a tick.
     pub(crate) tick: Duration,
@@ -66,12 +66,17 @@ pub(crate) struct Ends<X: Protocol<SocketPeer>> {
 
 impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
     /// Takes a driver that was started at the time zero.
-    pub(crate) fn new(driver: Driver<X>, udp: Udp, ends: Ends<X>, keys: Dispatcher) -> Self {
+    pub(crate) fn new(
+        driver: Driver<X>,
+        udp: Udp,
+        channels: Channels<X>,
+        keys: Dispatcher,
+    ) -> Self {
         Self {
             driver,
             start: Instant::now(),
             udp,
-            ends,
+            channels,
             keys,
             next_request: None,
             backpressure: Vec::new(),
@@ -81,7 +86,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
         }
     }
 
-    /// Runs the machine until the handle is dropped and its last request is done.
+    /// Runs the state machine until the handle is dropped and its last request is done.
     ///
     /// `select!` picks at random among the kinds that are ready, so a flood of one kind cannot delay the others.
     pub(crate) async fn run(mut self) -> Result<Finished<X>, Aborted> {
@@ -94,17 +99,17 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
             self.publish();
             let deadline = self.deadline();
             let mut busy = tokio::select! {
-                question = self.ends.questions.recv() => {
-                    let Some(question) = question else { break };
-                    self.answer(question);
+                command = self.channels.commands.recv() => {
+                    let Some(command) = command else { break };
+                    self.answer(command);
                     false
                 }
-                Some(request) = self.ends.requests.recv(), if self.next_request.is_none() => {
+                Some(request) = self.channels.requests.recv(), if self.next_request.is_none() => {
                     self.next_request = Some(request);
                     false
                 }
-                () = self.ends.notices.ready(&self.udp) => self.take_datagrams(),
-                () = passing(deadline) => self.take_timers(),
+                () = self.channels.notices.ready(&self.udp) => self.take_datagrams(),
+                () = sleep_until_some(deadline) => self.take_timers(),
             };
             if self.next_request.is_some() {
                 busy |= self.take_requests(BATCH);
@@ -131,30 +136,30 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
         timer.into_iter().chain(self.flush_deadline.filter(|_| is_leaving)).min()
     }
 
-    fn answer(&mut self, question: Question<X>) {
+    fn answer(&mut self, command: Command<X>) {
         // The requests that were made before it come first.
-        self.take_requests(self.ends.requests.len());
-        match question {
-            Question::Look(look) => look(self.driver.node()),
-            Question::Request(request) => self.serve(request),
-            Question::Flush => _ = self.begin_flush(),
-            Question::Keys(change) if self.driver.is_encrypted() => {
+        self.take_requests(self.channels.requests.len());
+        match command {
+            Command::Look(look) => look(self.driver.node()),
+            Command::Request(request) => self.serve(request),
+            Command::Flush => _ = self.begin_flush(),
+            Command::Keys(change) if self.driver.is_encrypted() => {
                 self.driver.with_keys(self.now(), |keys| change(Some(keys)));
             }
-            Question::Keys(change) => change(None),
-            Question::Coordinate(task, members, caller) => {
+            Command::Keys(change) => change(None),
+            Command::Coordinate(task, members, caller) => {
                 let id = self
                     .driver
                     .with_keys(self.now(), |keys| keys.start(task, members, Duration::ZERO));
                 self.keys.register(id, caller);
             }
-            Question::Stored(stored) => {
+            Command::Stored(stored) => {
                 self.driver.with_keys(self.now(), |keys| keys.stored(stored));
             }
         }
     }
 
-    /// Passes requests to the machine while it has capacity. Returns whether more of them may be waiting.
+    /// Passes requests to the state machine while it has capacity. Returns whether more of them may be waiting.
     fn take_requests(&mut self, most: usize) -> bool {
         for _ in 0..most {
             let Some(request) = self.take_request() else { return false };
@@ -187,7 +192,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
     }
 
     fn take_request(&mut self) -> Option<X::Request> {
-        self.next_request.take().or_else(|| self.ends.requests.try_recv().ok())
+        self.next_request.take().or_else(|| self.channels.requests.try_recv().ok())
     }
 
     fn serve(&mut self, request: X::Request) {
@@ -200,7 +205,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
     /// Returns whether more of them may be waiting.
     fn take_datagrams(&mut self) -> bool {
         for _ in 0..BATCH {
-            if self.ends.notices.wait_until().is_some() {
+            if self.channels.notices.wait_until().is_some() {
                 return false;
             }
             match self.udp.try_receive() {
@@ -216,7 +221,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
                     self.after_event();
                 }
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
-                    self.ends.notices.caught_up();
+                    self.channels.notices.caught_up();
                     return false;
                 }
                 Err(error) => {
@@ -230,7 +235,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
 
     fn take_message(&mut self, now: Duration, from: SocketPeer, message: X::Message, bytes: usize) {
         let is_reliable = X::is_reliable(&message);
-        if is_reliable && !self.ends.notices.admit(bytes) {
+        if is_reliable && !self.channels.notices.admit(bytes) {
             return tracing::debug!(%from, "message left to retransmission: the application is behind");
         }
         self.driver.handle_message(now, from, message);
@@ -257,14 +262,14 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
 
     fn queue_notices(&mut self, are_reliable: bool) {
         while let Some(notice) = self.driver.poll_notice() {
-            if !self.ends.followed.take(&notice) {
-                self.ends.notices.push(notice, are_reliable);
+            if !self.channels.confirmations.take(&notice) {
+                self.channels.notices.push(notice, are_reliable);
             }
         }
     }
 
     fn update_backpressure(&mut self) {
-        let on = self.ends.notices.needs_backpressure();
+        let on = self.channels.notices.needs_backpressure();
         if !on && self.backpressure.pop().is_none() {
             return;
         }
@@ -278,7 +283,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
 
     /// The counters as the application sees them.
     fn counters(&self) -> Counters {
-        let mut counters = self.ends.notices.count(self.driver.counters());
+        let mut counters = self.channels.notices.count(self.driver.counters());
         counters.work.requests -= self.own_requests;
         counters
     }
@@ -298,11 +303,11 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
         while let Some((peer, mismatch)) = self.driver.poll_mismatch() {
             tracing::warn!("{}", mismatch.describe(peer));
         }
-        let uptime = self.start.elapsed().div_duration_f64(self.ends.tick) as u32;
+        let uptime = self.start.elapsed().div_duration_f64(self.channels.tick) as u32;
         let view = ViewStatus::of(self.driver.node(), Ticks(uptime));
-        self.ends.view.send_if_modified(|was| mem::replace(was, view) != view);
+        self.channels.view.send_if_modified(|was| mem::replace(was, view) != view);
         let counters = self.counters();
-        let before = self.ends.counters.send_replace(counters);
+        let before = self.channels.counters.send_replace(counters);
         let messages = counters.outgoing.too_long - before.outgoing.too_long;
         if messages > 0 {
             tracing::debug!(messages, "not sent: too long");
@@ -315,7 +320,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
         if let Some(end) = self.flush_deadline {
             self.run_while(end, |task| !task.is_flushed()).await;
         }
-        // Without capacity, the machine refuses them by a notice.
+        // Without capacity, the state machine refuses them by a notice.
         while let Some(request) = self.take_request() {
             self.left_unflushed |= X::is_leave(&request) && !self.is_flushed();
             self.serve(request);
@@ -329,7 +334,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
             self.publish();
             let deadline = self.deadline().map_or(end, |deadline| deadline.min(end));
             tokio::select! {
-                () = self.ends.notices.ready(&self.udp) => self.take_datagrams(),
+                () = self.channels.notices.ready(&self.udp) => self.take_datagrams(),
                 () = sleep_until(deadline) => self.take_timers(),
             };
             self.take_requests(usize::MAX);
@@ -345,7 +350,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
         let (trace, work) = (self.driver.take_trace(), self.counters().work);
         let (node, counters) = self.driver.finish();
         let counters = Counters { work, ..counters };
-        self.ends.counters.send_replace(counters);
+        self.channels.counters.send_replace(counters);
         tracing::info!(me = %node.me(), "stopped");
         if self.left_unflushed && !node.protocol.is_flushed(&node.neighborhood) {
             return Err(Aborted::UNFLUSHED);
@@ -355,7 +360,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
 }
 
 /// Waits until the deadline. Without a deadline it never returns.
-async fn passing(deadline: Option<Instant>) {
+async fn sleep_until_some(deadline: Option<Instant>) {
     match deadline {
         Some(deadline) => sleep_until(deadline).await,
         None => future::pending().await,

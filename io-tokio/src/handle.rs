@@ -15,22 +15,22 @@ use tokio::task::{JoinError, JoinHandle};
 use crate::driver::FLUSH_TIMEOUT;
 use crate::rotation::Caller;
 use crate::sealing::{KeyRefused, KeyState};
-use crate::sent::{Followed, ViewStatus};
+use crate::sent::{Confirmations, ViewStatus};
 use crate::{Counters, Key, KeyId, KeyRing};
 
-/// A running node. The node stops when its handle is dropped.
+/// A handle to a node of the low-level API ([`spawn`](crate::spawn)). The node stops when its handle is dropped.
 #[derive(Debug)]
 pub struct Handle<X: Protocol<SocketPeer>> {
     pub(crate) peer: SocketPeer,
     pub(crate) local_address: SocketAddr,
     pub(crate) requests: mpsc::Sender<X::Request>,
-    pub(crate) questions: mpsc::Sender<Question<X>>,
+    pub(crate) commands: mpsc::Sender<Command<X>>,
     pub(crate) notices: Option<Notices<X>>,
     pub(crate) counters: watch::Receiver<Counters>,
     /// Whether the application has taken `notices`.
     pub(crate) subscribed: Arc<AtomicBool>,
     pub(crate) view: watch::Receiver<ViewStatus>,
-    pub(crate) followed: Weak<Followed<X>>,
+    pub(crate) confirmations: Weak<Confirmations<X>>,
     /// Limits the operations of the coordinators.
     pub(crate) key_operations: Arc<Semaphore>,
     /// The length of a tick.
@@ -38,10 +38,10 @@ pub struct Handle<X: Protocol<SocketPeer>> {
     pub(crate) task: JoinHandle<Result<Finished<X>, Aborted>>,
 }
 
-/// What the driver does between two events.
-pub(crate) enum Question<X: Protocol<SocketPeer>> {
+/// A command from a handle, which the task executes between two events.
+pub(crate) enum Command<X: Protocol<SocketPeer>> {
     Look(Look<X>),
-    /// Passes a request to the machine, ahead of those that wait for room.
+    /// Passes a request to the state machine, ahead of those that wait for capacity.
     Request(X::Request),
     /// Lets the node wait for acknowledgements before it stops.
     Flush,
@@ -52,13 +52,13 @@ pub(crate) enum Question<X: Protocol<SocketPeer>> {
     Stored(Vec<KeyId>),
 }
 
-/// Reads the state of the machine.
+/// Reads the state of the state machine.
 type Look<X> = Box<dyn FnOnce(&Node<SocketPeer, X>) + Send>;
 
 /// Reads or changes the keys.
 type ChangeKeys = Box<dyn FnOnce(Option<&mut Keys<'_>>) + Send>;
 
-/// The notices of the machine to the application, in order. [`Config::notices`](crate::Config::notices) says what
+/// The notices of the state machine to the application, in order. [`Config::notices`](crate::Config::notices) says what
 /// happens when the application is slow.
 #[derive(Debug)]
 pub struct Notices<X: Protocol<SocketPeer>> {
@@ -66,10 +66,10 @@ pub struct Notices<X: Protocol<SocketPeer>> {
     pub(crate) counters: watch::Receiver<Counters>,
 }
 
-/// The remains of a node that has stopped.
+/// The final state of a node that has stopped.
 #[derive(Clone, Debug)]
 pub struct Finished<X: Protocol<SocketPeer>> {
-    /// The machine in its last state.
+    /// The state machine in its last state.
     pub node: Node<SocketPeer, X>,
     /// The final counters.
     pub counters: Counters,
@@ -107,8 +107,8 @@ pub enum KeysError {
     Stopped(#[from] Stopped),
 }
 
-/// The node did not shut down properly: its machine panicked, the runtime shut down first, or it left its cluster with
-/// messages that were not acknowledged.
+/// The node did not shut down properly: its state machine panicked, the runtime shut down first, or it left its cluster
+/// with messages that were not acknowledged.
 #[derive(Debug, thiserror::Error)]
 #[error(transparent)]
 pub struct Aborted(Cause);
@@ -150,8 +150,8 @@ impl<X: Protocol<SocketPeer>> Handle<X> {
         self.local_address
     }
 
-    /// Sends a request to the machine. Waits while the queue of requests is full. The machine gets them in order,
-    /// each when it has room for it ([`Protocol::has_room`]).
+    /// Sends a request to the state machine. Waits while the queue of requests is full. The state machine gets them in
+    /// order, each when it has capacity for it ([`Protocol::has_room`]).
     ///
     /// # Errors
     /// When the node has stopped.
@@ -159,7 +159,7 @@ impl<X: Protocol<SocketPeer>> Handle<X> {
         self.requests.send(request).await.map_err(|_| Stopped)
     }
 
-    /// Sends a request to the machine without waiting.
+    /// Sends a request to the state machine without waiting.
     ///
     /// # Errors
     /// When the queue of requests is full, or the node has stopped.
@@ -170,22 +170,22 @@ impl<X: Protocol<SocketPeer>> Handle<X> {
         })
     }
 
-    /// Sends a request that overtakes those that wait for room, and does not wait for room itself. Use it for requests
-    /// on which the room may depend, such as new contacts. Later calls of [`request`](Self::request) may overtake it.
+    /// Sends a request that overtakes those that wait for capacity, and does not wait for capacity itself. Use it for
+    /// requests that may free capacity, such as new seeds. Later calls of [`request`](Self::request) may overtake it.
     ///
     /// # Errors
     /// When the node has stopped.
     pub async fn request_now(&self, request: X::Request) -> Result<(), Stopped> {
-        self.questions.send(Question::Request(request)).await.map_err(|_| Stopped)
+        self.commands.send(Command::Request(request)).await.map_err(|_| Stopped)
     }
 
-    /// The number of requests in the queue. One more may wait for room in the machine.
+    /// The number of requests in the queue. One more may wait for capacity in the state machine.
     #[must_use]
     pub fn queued_requests(&self) -> usize {
         self.requests.max_capacity() - self.requests.capacity()
     }
 
-    /// Calls `look` with the state of the machine, after all earlier requests for which the machine has room. The node
+    /// Calls `look` with the state of the state machine, after all earlier requests for which it has capacity. The node
     /// does nothing else during the call, so `look` should be quick.
     ///
     /// # Errors
@@ -194,7 +194,7 @@ impl<X: Protocol<SocketPeer>> Handle<X> {
         &self,
         look: impl FnOnce(&Node<SocketPeer, X>) -> T + Send + 'static,
     ) -> Result<T, Stopped> {
-        Question::look(&self.questions, look).await
+        Command::look(&self.commands, look).await
     }
 
     /// The keys of the node, the active one first. [`KeyState::sessions`] shows which of them are still in use.
@@ -202,11 +202,11 @@ impl<X: Protocol<SocketPeer>> Handle<X> {
     /// # Errors
     /// When the node has no keys, or has stopped.
     pub async fn keys(&self) -> Result<Vec<KeyState>, KeysError> {
-        Question::keys(&self.questions, |keys| Ok(keys.states())).await
+        Command::keys(&self.commands, |keys| Ok(keys.states())).await
     }
 
-    /// Lets the node accept another key, too. [`coordinator`](Self::coordinator) replaces the key of a whole group. Without
-    /// it, to replace the key without losses:
+    /// Adds a key that the node accepts. [`coordinator`](Self::coordinator) replaces the key of a whole cluster.
+    /// Without it, to replace the key without losses:
     ///
     /// 1. install the next key on all nodes;
     /// 2. activate it on all nodes, and wait until no session has the previous key ([`KeyState::sessions`]);
@@ -215,15 +215,15 @@ impl<X: Protocol<SocketPeer>> Handle<X> {
     /// # Errors
     /// When the node has no keys or too many, or has stopped.
     pub async fn install_key(&self, key: Key) -> Result<(), KeysError> {
-        Question::keys(&self.questions, move |keys| keys.install(&key)).await
+        Command::keys(&self.commands, move |keys| keys.install(&key)).await
     }
 
-    /// Lets the node encrypt with an installed key.
+    /// Makes an installed key the one with which the node encrypts.
     ///
     /// # Errors
     /// When the node does not have this key, or has stopped.
     pub async fn activate_key(&self, id: KeyId) -> Result<(), KeysError> {
-        Question::keys(&self.questions, move |keys| keys.activate(id)).await
+        Command::keys(&self.commands, move |keys| keys.activate(id)).await
     }
 
     /// Removes a key that is not active.
@@ -231,19 +231,19 @@ impl<X: Protocol<SocketPeer>> Handle<X> {
     /// # Errors
     /// When the node does not have this key, or encrypts with it, or has stopped.
     pub async fn retire_key(&self, id: KeyId) -> Result<(), KeysError> {
-        Question::keys(&self.questions, move |keys| keys.retire(id)).await
+        Command::keys(&self.commands, move |keys| keys.retire(id)).await
     }
 
-    /// The keys themselves, for an application that stores them elsewhere than in a [file](crate::Bound::with_key_file).
+    /// The key ring, for an application that stores them elsewhere than in a [file](crate::Bound::with_key_file).
     ///
     /// # Errors
     /// When the node has no keys, or has stopped.
     pub async fn key_ring(&self) -> Result<KeyRing, KeysError> {
-        Question::keys(&self.questions, |keys| Ok(keys.ring().clone().into())).await
+        Command::keys(&self.commands, |keys| Ok(keys.ring().clone().into())).await
     }
 
-    /// Lets the node have these keys, as after a restart with them. They count as stored: a
-    /// [`coordinator`](Self::coordinator) retires the previous key only when all members have stored the next one.
+    /// Replaces the keys of the node, as a restart would. They count as stored: a [`coordinator`](Self::coordinator)
+    /// retires the previous key only when all members have stored the next one.
     ///
     /// # Errors
     /// When the node has no keys, or has stopped.
@@ -252,10 +252,10 @@ impl<X: Protocol<SocketPeer>> Handle<X> {
             own.replace(&keys.into());
             Ok(())
         };
-        Question::keys(&self.questions, replace).await
+        Command::keys(&self.commands, replace).await
     }
 
-    /// The notices of the machine since its start. The second call returns `None`. After an application has
+    /// The notices of the state machine since its start. The second call returns `None`. After an application has
     /// dropped its notices, none are counted as missed. Only while it holds them can it slow down other nodes.
     pub fn notices(&mut self) -> Option<Notices<X>> {
         self.subscribed.store(true, Ordering::Relaxed);
@@ -277,24 +277,24 @@ impl<X: Protocol<SocketPeer>> Handle<X> {
     }
 
     /// Stops the node. It first waits, for at most 5 s, until other nodes have acknowledged its messages
-    /// ([`Protocol::is_flushed`]), and logs a warning if they have not. Then the machine gets the requests that are left,
-    /// even without room for them. Dropping the handle stops the node without this wait.
+    /// ([`Protocol::is_flushed`]), and logs a warning if they have not. Then the state machine gets the requests that
+    /// are left, even without capacity for them. Dropping the handle stops the node without this wait.
     ///
     /// # Errors
-    /// When the machine panicked, or the runtime has stopped the task. Also when a [`request`](Self::request) to leave
-    /// has waited for the acknowledgements in vain; one by [`request_now`](Self::request_now) does not wait.
+    /// When the state machine panicked, or the runtime has stopped the task. Also when a [`request`](Self::request) to
+    /// leave has timed out waiting for the acknowledgements; one by [`request_now`](Self::request_now) does not wait.
     pub async fn shutdown(self) -> Result<Finished<X>, Aborted> {
         // If the node has stopped, its task has the cause.
-        let _stopped = self.questions.send(Question::Flush).await;
-        drop((self.requests, self.questions));
+        let _stopped = self.commands.send(Command::Flush).await;
+        drop((self.requests, self.commands));
         self.task.await?
     }
 }
 
-impl<X: Protocol<SocketPeer>> Question<X> {
+impl<X: Protocol<SocketPeer>> Command<X> {
     /// As [`Handle::look`].
     pub(crate) async fn look<T: Send + 'static>(
-        questions: &mpsc::Sender<Self>,
+        commands: &mpsc::Sender<Self>,
         look: impl FnOnce(&Node<SocketPeer, X>) -> T + Send + 'static,
     ) -> Result<T, Stopped> {
         let (answer, answered) = oneshot::channel();
@@ -302,13 +302,13 @@ impl<X: Protocol<SocketPeer>> Question<X> {
             // The caller may have stopped waiting.
             let _unwanted = answer.send(look(node));
         };
-        questions.send(Self::Look(Box::new(look))).await.map_err(|_| Stopped)?;
+        commands.send(Self::Look(Box::new(look))).await.map_err(|_| Stopped)?;
         answered.await.map_err(|_| Stopped)
     }
 
     /// Reads or changes the keys.
     pub(crate) async fn keys<T: Send + 'static>(
-        questions: &mpsc::Sender<Self>,
+        commands: &mpsc::Sender<Self>,
         change: impl FnOnce(&mut Keys<'_>) -> Result<T, KeyRefused> + Send + 'static,
     ) -> Result<T, KeysError> {
         let (answer, answered) = oneshot::channel();
@@ -317,7 +317,7 @@ impl<X: Protocol<SocketPeer>> Question<X> {
             // The caller may have stopped waiting.
             let _unwanted = answer.send(changed);
         };
-        questions.send(Self::Keys(Box::new(change))).await.map_err(|_| Stopped)?;
+        commands.send(Self::Keys(Box::new(change))).await.map_err(|_| Stopped)?;
         answered.await.map_err(|_| Stopped)?
     }
 }
@@ -333,7 +333,7 @@ impl<X: Protocol<SocketPeer>> Notices<X> {
         self.notices.try_recv().ok()
     }
 
-    /// How many notices are waiting. An application that lets many wait may ask its machine for fewer.
+    /// How many notices are waiting. An application that lets many wait may ask its state machine for fewer.
     #[must_use]
     pub fn waiting(&self) -> usize {
         self.notices.len()

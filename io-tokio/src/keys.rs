@@ -1,4 +1,4 @@
-//! What [`rumormill_core::keys`] needs of the operating system: files and random numbers.
+//! Key files and random numbers for [`rumormill_core::keys`].
 
 mod file;
 mod secrecy;
@@ -63,7 +63,7 @@ impl KeyRing {
     }
 }
 
-/// Reads a key for each line. Blank lines and those that begin with `#` are ignored.
+/// Parses one key per line. Blank lines and lines that begin with `#` are ignored.
 impl FromStr for KeyRing {
     type Err = KeyError;
 

@@ -1,16 +1,35 @@
-//! Runs a rumormill machine on a UDP socket, with tokio.
+//! Runs rumormill nodes on UDP sockets, with tokio.
 //!
-//! Applications use [`Cluster`]. The rest of this page is about the low-level API, for a protocol of your own.
+//! # Joining a cluster
 //!
-//! [`spawn`] binds a socket and starts one task that owns the machine, its timers and the socket. The
-//! [`Handle`] passes requests to the machine and returns its [`Notices`] and the [`Counters`]. [`Handle::send`]
-//! proves how far a message has spread.
+//! Applications use [`Cluster`]: a complete node with SWIM membership, reliable broadcast, delivery confirmation and
+//! encryption. It adds a socket, DNS and a key file to the sans-IO [`Endpoint`](cluster::Endpoint). For tests,
+//! [`MemoryNetwork`](cluster::MemoryNetwork) replaces the socket.
 //!
-//! The protocol is decided in `rumormill_core` alone. The driver decides when timers fire, which datagrams
-//! reach the machine ([`Gate`]), and what happens when a queue is full: requests wait, senders of reliable
-//! messages get backpressure, and other notices are dropped and counted.
-//! Nodes greet each other before the first message, and encrypt all messages if they have a key
-//! ([`sealing`], [`Bound::with_keys`]). [`Handle::coordinator`] replaces the key of the group ([`rotation`]).
+//! ```no_run
+//! use rumormill_tokio::Cluster;
+//!
+//! # async fn run() -> Result<(), Box<dyn std::error::Error>> {
+//! let cluster = Cluster::builder().name("web-1").key_file("group.key").seed("seed.example:7101").join().await?;
+//! println!("{}", cluster.send("cache v42 is void").await?.reach());
+//! cluster.leave().await?;
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! # Running your own protocol
+//!
+//! The low-level API runs any [`Protocol`](rumormill_core::Protocol).
+//!
+//! [`spawn`] binds a socket and starts one task that owns the state machine, its timers and the socket. The [`Handle`]
+//! passes requests to the state machine and returns its [`Notices`] and the [`Counters`]. [`Handle::send`] broadcasts
+//! with delivery confirmation.
+//!
+//! All protocol logic is in `rumormill_core`. The driver decides when timers fire, which datagrams reach the state
+//! machine ([`Gate`]), and what happens when a queue is full: requests wait, senders of reliable messages get
+//! backpressure, and other notices are dropped and counted. Nodes complete a handshake before the first message, and
+//! encrypt all messages if they have a key ([`Bound::with_keys`]). [`Handle::coordinator`] rotates the cluster's key
+//! ([`rotation`]). This example runs the paper's infect-and-die broadcast:
 //!
 //! ```no_run
 //! use rumormill_core::protocols::renyi_erdos::{RenyiErdos, Request, Settings};
@@ -46,8 +65,8 @@ pub mod cluster;
 mod config;
 mod driver;
 mod handle;
-mod intake;
 mod keys;
+mod notice_queue;
 pub mod rotation;
 pub mod sealing;
 mod sent;
@@ -66,6 +85,8 @@ pub use rumormill_core::endpoint::{
     Counters, Gate, Incoming, Loss, MAX_DATAGRAM, MIN_DATAGRAM, Outgoing, Recording, Refusals,
     Refused, SendFailures, Work,
 };
-pub use sent::{Proving, SendError, Sent};
+#[doc(hidden)]
+pub use sent::ConfirmDelivery as Proving;
+pub use sent::{ConfirmDelivery, SendError, Sent};
 pub use text::{NotText, decode_text};
 pub use warnings::warn_of_missing_key;

@@ -1,5 +1,5 @@
-//! Replaces the key of a cluster through a [`Handle`]. [`key_rotation`](rumormill_core::protocols::key_rotation) describes
-//! the protocol.
+//! Key rotation through a low-level [`Handle`]. [`key_rotation`](rumormill_core::protocols::key_rotation) describes the
+//! protocol. With a `Cluster`, use [`rotate_key`](crate::Cluster::rotate_key).
 //!
 //! ```no_run
 //! use std::time::Duration;
@@ -37,7 +37,7 @@ use rumormill_core::wire::Wire;
 use rumormill_core::{Protocol, SocketPeer};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
-use crate::handle::Question;
+use crate::handle::Command;
 use crate::keys::KeyFile;
 use crate::{Handle, Key, KeyId, KeysError, Stopped};
 
@@ -47,17 +47,17 @@ pub use rumormill_core::protocols::key_rotation::{MemberKeys, Progress, Survey, 
 #[derive(Debug)]
 pub struct Coordinator<X: Protocol<SocketPeer>> {
     me: SocketPeer,
-    /// The node ends when its handle is dropped, whether this exists or not.
-    questions: mpsc::WeakSender<Question<X>>,
+    /// Weak, so that the node stops when its handle is dropped.
+    commands: mpsc::WeakSender<Command<X>>,
     slots: Arc<Semaphore>,
 }
 
 impl<X: Protocol<SocketPeer>> Handle<X> {
-    /// What changes the key of the whole cluster.
+    /// Returns a coordinator that rotates the key of the whole cluster.
     #[must_use]
     pub fn coordinator(&self) -> Coordinator<X> {
-        let (questions, slots) = (self.questions.downgrade(), Arc::clone(&self.key_operations));
-        Coordinator { me: self.peer, questions, slots }
+        let (commands, slots) = (self.commands.downgrade(), Arc::clone(&self.key_operations));
+        Coordinator { me: self.peer, commands, slots }
     }
 }
 
@@ -70,23 +70,23 @@ impl<X: Protocol<SocketPeer>> Coordinator<X> {
         self.run(Task::Survey, members).await
     }
 
-    /// Installs the next key on this node only, and stores it if the node has a file for its keys. Returns its name for
+    /// Installs the next key on this node only, and stores it if the node has a file for its keys. Returns its id for
     /// [`advance`](Self::advance).
     ///
     /// # Errors
     /// When the node has no keys or too many, or has stopped.
     pub async fn begin(&self, next: Key) -> Result<KeyId, KeysError> {
         let id = next.id();
-        let questions = self.questions.upgrade().ok_or(Stopped)?;
-        Question::keys(&questions, move |keys| keys.install(&next)).await?;
-        drop(questions);
+        let commands = self.commands.upgrade().ok_or(Stopped)?;
+        Command::keys(&commands, move |keys| keys.install(&next)).await?;
+        drop(commands);
         self.run(Task::Install(id), &[self.me]).await?;
         Ok(id)
     }
 
-    /// Takes the next step to this key with all members for which it is time, and returns what they have then. To be
-    /// called until [`Survey::progress`] is [`Progress::Done`]. `members` are all nodes of the cluster, this one included:
-    /// a member that is left out loses the contact with the others at the end.
+    /// Takes the next step of the rotation to this key on all members that are ready for it, and returns their keys
+    /// afterwards. Call it until [`Survey::progress`] is [`Progress::Done`]. `members` are all nodes of the cluster,
+    /// this one included: a member that is left out is cut off from the others at the end.
     ///
     /// # Errors
     /// When this node does not have the key, and gets it from no member; when it has no keys, or has stopped. A member
@@ -98,8 +98,8 @@ impl<X: Protocol<SocketPeer>> Coordinator<X> {
     async fn run(&self, task: Task, members: &[SocketPeer]) -> Result<Survey, KeysError> {
         let slot = Arc::clone(&self.slots).acquire_owned().await.map_err(|_| Stopped)?;
         let (result, finished) = oneshot::channel();
-        let question = Question::Coordinate(task, members.to_vec(), Caller { result, _slot: slot });
-        self.questions.upgrade().ok_or(Stopped)?.send(question).await.map_err(|_| Stopped)?;
+        let command = Command::Coordinate(task, members.to_vec(), Caller { result, _slot: slot });
+        self.commands.upgrade().ok_or(Stopped)?.send(command).await.map_err(|_| Stopped)?;
         finished.await.map_err(|_| Stopped)?
     }
 }
@@ -125,13 +125,13 @@ impl Dispatcher {
     pub(crate) fn new<X: Protocol<SocketPeer, Message: Wire>>(
         driver: &mut Driver<X>,
         file: Option<PathBuf>,
-        questions: mpsc::WeakSender<Question<X>>,
+        commands: mpsc::WeakSender<Command<X>>,
     ) -> Self {
         let report = move |stored| {
-            let questions = questions.upgrade();
+            let commands = commands.upgrade();
             async move {
-                let Some(questions) = questions else { return };
-                let _stopped = questions.send(Question::Stored(stored)).await;
+                let Some(commands) = commands else { return };
+                let _stopped = commands.send(Command::Stored(stored)).await;
             }
         };
         if file.is_some() {

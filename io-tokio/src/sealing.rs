@@ -1,4 +1,7 @@
-//! The handshake and the encryption of [`rumormill_core::endpoint::session`], with a secret from the operating system.
+//! Sessions: the handshake and the encryption of [`rumormill_core::endpoint::session`], with a secret from the
+//! operating system.
+//!
+//! Kept for compatibility. New code uses [`Sessions`] directly.
 
 use std::net::SocketAddr;
 
@@ -10,11 +13,13 @@ use crate::keys::random;
 use crate::{Key, KeyId, KeyRing};
 
 pub use rumormill_core::endpoint::session::{
-    HandshakeDatagram as Greeting, KeyState, OVERHEAD, OpenError as Barred, Opened, Sealed,
+    HandshakeDatagram, KeyState, OVERHEAD, OpenError, Opened, Sealed,
 };
+#[doc(hidden)]
+pub use rumormill_core::endpoint::session::{HandshakeDatagram as Greeting, OpenError as Barred};
 pub use rumormill_core::keys::KeyRefused;
 
-/// The [`Sessions`] of a node with others.
+/// A wrapper of [`Sessions`], kept for compatibility.
 #[derive(Debug)]
 pub struct Sealing(Sessions);
 
@@ -25,7 +30,7 @@ impl Sealing {
         Self::with_secret(keys, label, &random())
     }
 
-    /// As [`new`](Self::new), with a secret that no other process has, and no earlier one had.
+    /// As [`new`](Self::new), with a given secret, which must be unpredictable and never reused.
     #[must_use]
     pub fn with_secret(keys: &KeyRing, label: Label, secret: &[u8; 32]) -> Self {
         Self(Sessions::new(Some(&keys.0), label, secret).expect("this crate enables encryption"))
@@ -37,10 +42,10 @@ impl Sealing {
         Self(Sessions::new(None, label, &random()).expect("it needs no encryption"))
     }
 
-    /// What to send back for a datagram with [`Barred::NoSession`].
+    /// What to send back for a datagram with [`OpenError::NoSession`].
     #[must_use]
-    pub fn unknown(datagram: &[u8]) -> Option<Greeting> {
-        Sessions::error_reply(datagram, Barred::NoSession)
+    pub fn unknown(datagram: &[u8]) -> Option<HandshakeDatagram> {
+        Sessions::error_reply(datagram, OpenError::NoSession)
     }
 
     /// See [`Sessions::has_key`].
@@ -55,7 +60,7 @@ impl Sealing {
     }
 
     /// See [`Sessions::connect`].
-    pub fn greet(&mut self, to: SocketPeer) -> Option<Greeting> {
+    pub fn greet(&mut self, to: SocketPeer) -> Option<HandshakeDatagram> {
         self.0.connect(to)
     }
 
@@ -83,7 +88,7 @@ impl Sealing {
     }
 
     /// See [`Sessions::tick`].
-    pub fn tick(&mut self, mut send: impl FnMut(SocketPeer, &Greeting)) -> usize {
+    pub fn tick(&mut self, mut send: impl FnMut(SocketPeer, &HandshakeDatagram)) -> usize {
         self.0.tick(|to, due| {
             if let Due::Handshake(datagram) = due {
                 send(to, datagram);
@@ -92,7 +97,7 @@ impl Sealing {
     }
 
     /// See [`Sessions::open`].
-    pub fn open(&mut self, datagram: &mut [u8], source: SocketAddr) -> Result<Opened, Barred> {
+    pub fn open(&mut self, datagram: &mut [u8], source: SocketAddr) -> Result<Opened, OpenError> {
         self.0.open(datagram, source)
     }
 

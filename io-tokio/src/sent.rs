@@ -1,7 +1,8 @@
-//! Messages whose reach is proven: [`Handle::send`] returns a [`Sent`] for each.
+//! Confirmed sends: [`Handle::send`] returns a [`Sent`] for each message.
 //!
 //! The notices about such a message do not pass through the queue of the application. The driver hands them to the
-//! [`Sent`] within the step of the machine, so none is lost, and the application reads its other [`Notices`] as ever.
+//! [`Sent`] within the step of the state machine, so none is lost, and the application reads its other [`Notices`] as
+//! usual.
 //!
 //! [`Notices`]: crate::Notices
 
@@ -11,7 +12,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rumormill_core::protocols::reach::{Among, Notice, Refusal, Request};
-use rumormill_core::reach::{Millionths, OutOfRange, Outcome, Reach, Uncertainty, Wanted};
+use rumormill_core::reach::{
+    DeliveryRequirement, Millionths, OutOfRange, Outcome, Reach, Uncertainty,
+};
 use rumormill_core::stacks::delivery::{self, Delivery};
 use rumormill_core::stacks::standard::{self, Standard};
 use rumormill_core::{Node, Protocol, SocketPeer, Ticks};
@@ -20,17 +23,17 @@ use tokio::time::{Instant, timeout};
 
 use crate::{Handle, Stopped};
 
-/// A machine with [proof of delivery](rumormill_core::protocols::reach). Implement it for a stack that contains
+/// A protocol with [delivery confirmation](rumormill_core::protocols::reach). Implement it for a stack that contains
 /// [`Delivery`], to use [`Handle::send`].
-pub trait Proving: Protocol<SocketPeer> {
-    /// Addresses a request to the layer that proves.
+pub trait ConfirmDelivery: Protocol<SocketPeer> {
+    /// Wraps a request to the confirmation layer.
     fn to_prover(request: Request<SocketPeer>) -> Self::Request;
 
-    /// The notice, if it is one of this layer.
+    /// Returns the notice if it comes from the confirmation layer.
     fn of_prover(notice: &Self::Notice) -> Option<&Notice<SocketPeer>>;
 }
 
-impl Proving for Delivery<SocketPeer> {
+impl ConfirmDelivery for Delivery<SocketPeer> {
     fn to_prover(request: Request<SocketPeer>) -> Self::Request {
         delivery::Request::Reach(request)
     }
@@ -43,7 +46,7 @@ impl Proving for Delivery<SocketPeer> {
     }
 }
 
-impl Proving for Standard<SocketPeer> {
+impl ConfirmDelivery for Standard<SocketPeer> {
     fn to_prover(request: Request<SocketPeer>) -> Self::Request {
         standard::Request::Delivery(Delivery::to_prover(request))
     }
@@ -59,10 +62,10 @@ impl Proving for Standard<SocketPeer> {
 /// Why a message was not sent.
 #[derive(Clone, Copy, PartialEq, Debug, thiserror::Error)]
 pub enum SendError {
-    /// No message can be wanted like this.
+    /// Invalid delivery requirement.
     #[error(transparent)]
     OutOfRange(#[from] OutOfRange),
-    /// Too few members can be asked.
+    /// The requirement cannot be confirmed, because too few members can be asked.
     #[error(
         "the delivery requirement cannot be confirmed with the members that can be asked; the nearest feasible one is \
          a share of {} with an error probability of {}",
@@ -70,9 +73,9 @@ pub enum SendError {
     )]
     Infeasible {
         /// The nearest requirement that can be confirmed.
-        nearest: Wanted,
+        nearest: DeliveryRequirement,
     },
-    /// The machine has not taken it.
+    /// The protocol rejected the message.
     #[error(transparent)]
     Refused(Refusal),
     /// The node has stopped.
@@ -80,13 +83,13 @@ pub enum SendError {
     Stopped(#[from] Stopped),
 }
 
-/// A message on its way. Without it, the message spreads on, and nothing is reported about it.
+/// The progress of a confirmed send. If this is dropped, the message still spreads, but nothing is reported about it.
 #[derive(Debug)]
 pub struct Sent {
     progress: watch::Receiver<Progress>,
     /// When it was sent.
     since: Instant,
-    /// For how long answers are counted.
+    /// For how long acknowledgements are counted.
     counted_for: Duration,
     _ticket: Option<Ticket>,
 }
@@ -97,12 +100,12 @@ struct Progress {
     number: u64,
     /// The members that were counted one by one.
     counted: Reach<SocketPeer>,
-    /// How many members have it according to a sample, and the doubt.
+    /// How many members have it according to a sample, and the error probability.
     shown: Option<(u32, Millionths)>,
     outcome: Option<Outcome<SocketPeer>>,
 }
 
-/// Whether the view of a machine is fit to define "all members".
+/// Whether the view is complete enough to define "all members".
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub(crate) enum ViewStatus {
     Joining,
@@ -119,30 +122,31 @@ impl ViewStatus {
     }
 }
 
-impl<X: Proving> Handle<X> {
+impl<X: ConfirmDelivery> Handle<X> {
     /// Why [`send`](Self::send) waits although the node has joined, if it does.
     #[must_use]
     pub fn uncertainty(&self) -> Option<Uncertainty> {
         if let ViewStatus::Uncertain(why) = *self.view.borrow() { Some(why) } else { None }
     }
 
-    /// Sends a message to the whole group, and follows how far it spreads. Waits until the machine has room for it.
-    /// It first waits until the node has joined and [can vouch](Self::uncertainty) for its member list; that is part
-    /// of the wanted time. [`Among::These`] needs no list.
+    /// Broadcasts a message with delivery confirmation. Waits until the protocol has capacity for it. It first waits
+    /// until the node has joined and its member list is not [uncertain](Self::uncertainty); this counts towards the
+    /// timeout. [`Among::These`] needs no list.
     ///
     /// The future does not borrow the handle, so it can run as a task of its own. If it is dropped, the message may be
     /// sent nevertheless.
     ///
     /// # Errors
     /// When the requirement cannot be confirmed, with the nearest one that can; when the message is too long; when that
-    /// wait outlasts the wanted time ([`Refusal::NoAudience`]); and when it has stopped.
+    /// wait outlasts the timeout ([`Refusal::NoAudience`]); and when the node has stopped.
     pub fn send(
         &self,
         message: Bytes,
         among: Among<SocketPeer>,
-        wanted: Wanted,
+        wanted: DeliveryRequirement,
     ) -> impl Future<Output = Result<Sent, SendError>> + Send + use<X> {
-        let (requests, followed, tick) = (self.requests.clone(), self.followed.clone(), self.tick);
+        let (requests, confirmations, tick) =
+            (self.requests.clone(), self.confirmations.clone(), self.tick);
         let mut view = self.view.clone();
         async move {
             let mut goal = wanted.in_ticks(tick)?;
@@ -153,16 +157,16 @@ impl<X: Proving> Handle<X> {
                     .map_err(|_| SendError::Refused(Refusal::NoAudience))?
                     .map_err(|_| Stopped)?;
                 let within = wanted.within.saturating_sub(start.elapsed()).max(tick);
-                goal = Wanted { within, ..wanted }.in_ticks(tick)?;
+                goal = DeliveryRequirement { within, ..wanted }.in_ticks(tick)?;
             }
-            let (ticket, answer) = Followed::follow(&followed).ok_or(Stopped)?;
+            let (ticket, answer) = Confirmations::follow(&confirmations).ok_or(Stopped)?;
             let request = Request::Send { ticket: ticket.number, payload: message, among, goal };
             requests.send(X::to_prover(request)).await.map_err(|_| Stopped)?;
             match answer.await.map_err(|_| Stopped)? {
                 Ok(progress) => Ok(Sent {
                     progress,
                     since: Instant::now(),
-                    // The machine counts late answers for as long again.
+                    // The protocol counts late acknowledgements for one more timeout.
                     counted_for: goal.wanted(tick).within.saturating_mul(2),
                     _ticket: Some(ticket),
                 }),
@@ -187,20 +191,20 @@ impl Sent {
         (Self { progress, since: Instant::now(), counted_for, _ticket: None }, reporter)
     }
 
-    /// Its number among the messages of this node.
+    /// The sequence number of the message.
     #[must_use]
     pub fn number(&self) -> u64 {
         self.progress.borrow().number
     }
 
-    /// How many members have it by now, at least.
+    /// The current lower bound on the recipients that have the message.
     #[must_use]
     pub fn reach(&self) -> Reach<SocketPeer> {
         self.progress.borrow().reach()
     }
 
-    /// Waits until this share of the audience has it. Returns `false` if no further answer will be counted: twice the
-    /// wanted time has passed, or the node has stopped.
+    /// Waits until this share of the recipients has the message. Returns `false` if no further acknowledgement will be
+    /// counted: twice the timeout has passed, or the node has stopped.
     pub async fn at(&self, share: f64) -> bool {
         let mut progress = self.progress.clone();
         let reached = async {
@@ -210,7 +214,7 @@ impl Sent {
         timeout(left, reached).await.unwrap_or(false)
     }
 
-    /// Waits for the outcome, which comes within the wanted time. If the node stops before, the outcome is open.
+    /// Waits for the outcome, which comes within the timeout. If the node stops first, it is [`Outcome::Open`].
     pub async fn outcome(&self) -> Outcome<SocketPeer> {
         let mut progress = self.progress.clone();
         let ended = progress.wait_for(|progress| progress.outcome.is_some()).await;
@@ -257,9 +261,10 @@ impl Reporter {
     }
 }
 
-/// The notices of a machine that are for a [`Sent`]. Only the driver keeps it, so all messages end with the driver.
-pub(crate) struct Followed<X: Protocol<SocketPeer>> {
-    /// [`Proving::of_prover`], from the first message on.
+/// Routes the notices about confirmed sends to their [`Sent`]. Only the driver owns it, so all of them end with the
+/// driver.
+pub(crate) struct Confirmations<X: Protocol<SocketPeer>> {
+    /// [`ConfirmDelivery::of_prover`], from the first message on.
     of_prover: OnceLock<OfProver<X>>,
     messages: Arc<Messages>,
 }
@@ -267,7 +272,7 @@ pub(crate) struct Followed<X: Protocol<SocketPeer>> {
 type OfProver<X> =
     for<'a> fn(&'a <X as Protocol<SocketPeer>>::Notice) -> Option<&'a Notice<SocketPeer>>;
 
-/// The messages that are followed.
+/// The confirmed sends in progress.
 #[derive(Default, Debug)]
 struct Messages(Mutex<Table>);
 
@@ -276,15 +281,15 @@ struct Messages(Mutex<Table>);
 struct Table {
     /// The number of tickets so far.
     tickets: u64,
-    /// Those that the machine has not taken yet.
+    /// Those that the state machine has not taken yet.
     requested: HashMap<u64, oneshot::Sender<Taken>>,
     sent: HashMap<u64, Reporter>,
 }
 
-/// What the machine answers to a request.
+/// What the state machine answers to a request.
 type Taken = Result<watch::Receiver<Progress>, Refusal>;
 
-/// The place of a message, which is free again when this is dropped.
+/// The slot of a message, released on drop.
 #[derive(Debug)]
 struct Ticket {
     number: u64,
@@ -294,7 +299,7 @@ struct Ticket {
 /// The first ticket of [`Handle::send`]. Smaller ones are those of requests that the application makes itself.
 const FIRST: u64 = 1 << 63;
 
-impl<X: Protocol<SocketPeer>> Followed<X> {
+impl<X: Protocol<SocketPeer>> Confirmations<X> {
     pub(crate) fn new() -> Self {
         Self { of_prover: OnceLock::new(), messages: Arc::default() }
     }
@@ -306,8 +311,8 @@ impl<X: Protocol<SocketPeer>> Followed<X> {
     }
 }
 
-impl<X: Proving> Followed<X> {
-    /// A place for another message; `None` if the driver has ended.
+impl<X: ConfirmDelivery> Confirmations<X> {
+    /// Allocates a slot for another message; `None` if the driver has stopped.
     fn follow(this: &Weak<Self>) -> Option<(Ticket, oneshot::Receiver<Taken>)> {
         let this = this.upgrade()?;
         this.of_prover.get_or_init(|| X::of_prover);

@@ -1,11 +1,11 @@
-//! The text files of users: keys, settings and lists.
+//! Decodes user-written text files: keys, settings and lists.
 
 use zeroize::Zeroizing;
 
-/// Why the bytes of a file are not a text.
+/// The error of [`decode_text`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum NotText {
-    /// There are NUL bytes, which no text has.
+    /// The file contains NUL bytes, as UTF-16 without a byte-order mark does.
     #[error(
         "line {line} has a NUL byte: the file seems to be in UTF-16 without a byte-order mark; save it as UTF-8"
     )]
@@ -29,9 +29,8 @@ pub enum NotText {
     },
 }
 
-/// The text of a file in UTF-8, or in UTF-16 with a byte-order mark. It has no byte-order mark, and its lines end with
-/// `\n`, even if those of the file end with `\r\n` or `\r`. It may be a secret, so it is removed from memory when it is
-/// dropped.
+/// Decodes UTF-8, or UTF-16 with a byte-order mark. Strips the mark, and converts the line endings `\r\n` and `\r` to
+/// `\n`. The result may be a secret, so it is zeroed on drop.
 ///
 /// # Errors
 /// When a line is in another encoding.
@@ -56,7 +55,7 @@ fn from_utf8(bytes: &[u8]) -> Result<Zeroizing<String>, NotText> {
 
 fn from_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<Zeroizing<String>, NotText> {
     let (units, rest) = bytes.as_chunks();
-    // A byte that is left over is half a unit, which is as wrong as half a pair.
+    // A leftover byte is half a code unit, which is as invalid as an unpaired surrogate.
     let rest = rest.iter().map(|_| 0xd800);
     let characters = char::decode_utf16(units.iter().map(|&pair| unit(pair)).chain(rest));
     let mut is_valid = true;
@@ -70,8 +69,8 @@ fn from_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<Zeroizing<String
     if is_valid { Ok(text) } else { Err(NotText::Utf16 { line: last_line(&text) }) }
 }
 
-/// The text of these characters, in which each line ends with `\n`. It has at most so many bytes, so it never grows, and
-/// no copy of it remains in memory.
+/// Collects the characters, and normalises the line endings. `most` bounds the length, so the buffer never reallocates
+/// and leaves no copy in memory.
 fn with_newlines(characters: impl Iterator<Item = char>, most: usize) -> Zeroizing<String> {
     let mut text = Zeroizing::new(String::with_capacity(most));
     let mut last = None;

@@ -1,4 +1,4 @@
-//! The UDP socket: it sends and receives without waiting.
+//! The non-blocking UDP socket.
 
 mod buffers;
 
@@ -11,7 +11,7 @@ use socket2::{Domain, Protocol, Socket, Type};
 use tokio::io::Interest;
 use tokio::net::UdpSocket;
 
-/// No datagram is larger, nor is a batch that one system call receives, in bytes.
+/// An upper bound on a datagram, and on a batch that one system call receives, in bytes.
 const LARGEST: usize = 1 << 16;
 
 /// A UDP socket that sends and receives in batches, where the system has segmentation offload.

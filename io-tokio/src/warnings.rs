@@ -2,8 +2,7 @@
 
 use std::net::SocketAddr;
 
-/// Logs a warning if a node without a key listens on this address, and other hosts can reach it. Such a node does so
-/// when it starts.
+/// Logs a warning if other hosts can reach this address. A node without a key calls it when it starts.
 pub fn warn_of_missing_key(address: SocketAddr) {
     if is_on_network(address) {
         tracing::warn!(

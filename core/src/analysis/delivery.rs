@@ -1,30 +1,30 @@
-//! The parameters and the expected cost of a message whose reach is proven.
+//! Plans a confirmed broadcast, and predicts its cost.
 //!
-//! [`plan`] takes what is wanted and a group, and returns the number of members to ask, the fanout
-//! of the broadcast, and the expected time and messages:
+//! [`plan`] takes a delivery requirement and a cluster, and returns the sample size, the fanout of
+//! the broadcast, and the expected time and messages:
 //!
 //! - **Fanout.** With a mean of `ln size + c` targets that are reached, a broadcast reaches all
-//!   members with probability `exp(-exp(-c))`; `c` is 2. Lost messages and crashed members are made
-//!   up for by more targets.
-//! - **Time.** The broadcast grows as a [flood](super::horizon) in which each process sends to so many
-//!   others. Members that it misses get the message from a neighbour, about a period later.
-//!   Questions travel meanwhile. Each question has an answer with probability `(1 - loss)²`, and is
-//!   repeated after [some periods](gap). If all members are asked, the first question comes with the
-//!   message.
+//!   members with probability `exp(-exp(-c))`; `c` is 2. A higher fanout compensates for lost
+//!   messages and crashed members.
+//! - **Time.** The broadcast grows as a [flood](super::horizon) in which each node sends to that
+//!   many others. Members that it misses get the message from a neighbour, about a period later.
+//!   Acknowledgement requests travel meanwhile. Each is acknowledged with probability
+//!   `(1 - loss)²`, and is repeated after [some periods](gap). If all members are asked, the first
+//!   request is piggybacked on the message.
 //!
 //! Assumptions: members know each other; losses are independent; crashed members are uniform among
-//! all. Source: our derivation; expected values are computed from expected values, so short times in
-//! small groups are approximate.
+//! all. Source: our derivation; expected values are computed from expected values, so short times
+//! in small clusters are approximate.
 
 use core::time::Duration;
 
 use super::horizon::{Flood, Links};
-use super::reach::{Question, few_are_silent, most_shown, question};
+use super::reach::{SampleSize, few_are_silent, most_shown, question};
 use crate::MAX_FANOUT;
 use crate::protocols::reach::poll::gap;
-use crate::reach::{Millionths, Wanted};
+use crate::reach::{DeliveryRequirement, Millionths};
 
-/// A group of members that know each other.
+/// A cluster in which every node has the full member list.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Group {
     /// The number of members, including crashed ones, at least 1.
@@ -33,58 +33,59 @@ pub struct Group {
     pub crashed: f64,
     /// The probability that a message between two members is lost, from 0 to below 1.
     pub loss: f64,
-    /// The time that a message between two members takes.
+    /// The one-way latency between two members.
     pub latency: Duration,
-    /// The least time between two questions to the same member.
+    /// The minimum interval between two acknowledgement requests to the same member.
     pub period: Duration,
 }
 
-/// How a message is sent and proven, and the expected cost.
+/// The parameters and the expected cost of a confirmed broadcast.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Plan {
-    /// The members to ask.
-    pub question: Question,
-    /// How often a member can be asked in the given time.
+    /// The sample of members that are asked for an acknowledgement.
+    pub question: SampleSize,
+    /// How many acknowledgement requests to one member fit into the timeout.
     pub tries: u32,
-    /// To how many members each member sends the message on average.
+    /// The mean fanout of the broadcast.
     pub fanout: f64,
-    /// The expected time until the goal is met, if it is met.
+    /// The expected time until the requirement is met, if it is met.
     pub time: Duration,
     /// The expected number of messages of the broadcast: copies and acknowledgements.
     pub broadcast: f64,
-    /// The expected number of questions and answers.
+    /// The expected number of messages of the confirmation: acknowledgement requests and
+    /// acknowledgements.
     pub proof: f64,
 }
 
-/// Why there is no plan.
+/// The error of [`plan`].
 #[derive(Clone, Copy, PartialEq, Debug, thiserror::Error)]
 pub enum Refused {
-    /// There is no such group, or the wish is out of range.
+    /// The cluster or the delivery requirement is invalid.
     #[error(
         "shares and probabilities must be between 0 and 1, and the cluster needs a live member"
     )]
     OutOfRange,
-    /// The wish cannot be met.
+    /// The delivery requirement cannot be met.
     #[error(
         "the delivery requirement cannot be confirmed; the nearest feasible one is a share of {} \
          with an error probability of {} within {:?}",
         nearest.share, nearest.doubt, nearest.within
     )]
     Infeasible {
-        /// The nearest wish that can be met.
-        nearest: Wanted,
+        /// The nearest requirement that can be met.
+        nearest: DeliveryRequirement,
     },
 }
 
 /// The `c` in `ln size + c`, as in the settings of the broadcast layers.
 const MARGIN: f64 = 2.0;
 
-/// The plan for this wish.
+/// Plans a broadcast that meets this delivery requirement.
 ///
 /// # Errors
-/// If the group cannot meet it: too many members have crashed, or the time is too short for a message
-/// and an answer.
-pub fn plan(wanted: &Wanted, group: &Group) -> Result<Plan, Refused> {
+/// If the cluster cannot meet it: too many members have crashed, or the timeout is shorter than a
+/// round trip.
+pub fn plan(wanted: &DeliveryRequirement, group: &Group) -> Result<Plan, Refused> {
     let goal = wanted.in_ticks(Duration::from_nanos(1)).map_err(|_| Refused::OutOfRange)?;
     let &Group { size, crashed, loss, latency, period } = group;
     let is_share = |number: f64| (0.0..1.0).contains(&number);
@@ -104,7 +105,9 @@ pub fn plan(wanted: &Wanted, group: &Group) -> Result<Plan, Refused> {
         let most = most.min(1 + most_shown(others, wanted.doubt, silence, others));
         let share = wanted.share.min(f64::from(most) / f64::from(size));
         let within = wanted.within.max(shortest);
-        return Err(Refused::Infeasible { nearest: Wanted { share, within, ..*wanted } });
+        return Err(Refused::Infeasible {
+            nearest: DeliveryRequirement { share, within, ..*wanted },
+        });
     };
     let message_asks = question.asked == others;
     let unanswered = |tries: u32| match tries {
@@ -136,7 +139,7 @@ pub fn plan(wanted: &Wanted, group: &Group) -> Result<Plan, Refused> {
     })
 }
 
-/// How many questions to a member fit into this time, up to [`MOST_TRIES`].
+/// How many acknowledgement requests to a member fit into this time, up to [`MOST_TRIES`].
 fn tries(time: Duration, period: Duration) -> u32 {
     let mut at = Duration::ZERO;
     let fits = |tries: &u32| {
@@ -146,7 +149,7 @@ fn tries(time: Duration, period: Duration) -> u32 {
     1 + (1..MOST_TRIES).take_while(fits).count() as u32
 }
 
-/// More questions change nothing.
+/// Further requests do not change the result.
 const MOST_TRIES: u32 = 100;
 
 /// How a broadcast spreads.
@@ -185,7 +188,8 @@ impl Plan {
         libm::ceil(64.0 * (self.fanout - libm::log(f64::from(size.max(1))))) as i16
     }
 
-    /// The expected share of members that stay silent, as the settings of the proof contain it.
+    /// The fraction of missing acknowledgements to tolerate, as the confirmation layer's settings
+    /// contain it.
     #[must_use]
     pub fn silence(&self) -> Millionths {
         let share = f64::from(self.question.silent) / f64::from(self.question.asked.max(1));
@@ -203,14 +207,14 @@ mod tests {
         Group { size, crashed, loss, latency: MILLISECOND, period: 200 * MILLISECOND }
     }
 
-    fn wanted(share: f64, doubt: f64) -> Wanted {
-        Wanted { share, doubt, within: Duration::from_secs(10) }
+    fn wanted(share: f64, doubt: f64) -> DeliveryRequirement {
+        DeliveryRequirement { share, doubt, within: Duration::from_secs(10) }
     }
 
     #[test]
     fn without_losses_each_member_answers_once() {
         let plan = plan(&wanted(1.0, 0.0), &group(1000, 0.0, 0.0)).expect("a plan");
-        assert_eq!((plan.question, plan.tries), (Question { asked: 999, silent: 0 }, 16));
+        assert_eq!((plan.question, plan.tries), (SampleSize { asked: 999, silent: 0 }, 16));
         assert!((plan.proof - 999.0).abs() < 1e-9, "{plan:?}");
         assert!((plan.fanout - 8.907_755).abs() < 1e-5, "{plan:?}");
         assert_eq!(plan.margin(1000), 128);
@@ -220,18 +224,18 @@ mod tests {
     fn losses_cost_time_and_messages() {
         let of = |loss| plan(&wanted(0.9, 0.001), &group(1000, loss, 0.0)).expect("a plan");
         let (sound, lossy) = (of(0.0), of(0.2));
-        assert_eq!(sound.question, Question { asked: 63, silent: 0 });
+        assert_eq!(sound.question, SampleSize { asked: 63, silent: 0 });
         assert!(lossy.time > sound.time && lossy.proof > sound.proof, "{sound:?} {lossy:?}");
         assert!(lossy.fanout > sound.fanout);
     }
 
     #[test]
-    fn a_wish_that_the_group_cannot_meet_is_refused_with_the_nearest() {
+    fn a_requirement_that_the_cluster_cannot_meet_is_refused_with_the_nearest() {
         let refused = plan(&wanted(0.9, 0.0), &group(1000, 0.0, 0.2)).expect_err("a fifth is gone");
         assert_eq!(refused, Refused::Infeasible { nearest: wanted(0.8, 0.0) });
         assert!(plan(&wanted(0.8, 0.0), &group(1000, 0.0, 0.2)).is_ok());
-        let hasty = Wanted { within: MILLISECOND, ..wanted(1.0, 0.0) };
-        let nearest = Wanted { within: 2 * MILLISECOND, ..hasty };
+        let hasty = DeliveryRequirement { within: MILLISECOND, ..wanted(1.0, 0.0) };
+        let nearest = DeliveryRequirement { within: 2 * MILLISECOND, ..hasty };
         let refused = plan(&hasty, &group(10, 0.0, 0.0)).expect_err("no time for an answer");
         assert_eq!(refused, Refused::Infeasible { nearest });
         let nonsense = plan(&wanted(2.0, 0.0), &group(10, 0.0, 0.0));

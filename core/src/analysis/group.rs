@@ -1,4 +1,4 @@
-//! The group for which a rumor is predicted, and the effect of one sender.
+//! The cluster model of the exact analyses, and the effect of one sender.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -6,44 +6,44 @@ use alloc::vec::Vec;
 use super::{Number, sum};
 use crate::protocols::renyi_erdos;
 
-/// The largest group. With [`MAX_TARGETS`] targets, a prediction for it takes 100 MB.
+/// The maximum cluster size. With [`MAX_TARGETS`] targets, a prediction for it takes 100 MB.
 pub const MAX_SIZE: u32 = 100_000;
 
-/// The most targets that a process can choose at a time.
+/// The maximum fanout.
 pub const MAX_TARGETS: usize = 64;
 
-/// A group in which one process knows a rumor at the start.
+/// A cluster in which one node knows a rumor at the start.
 ///
-/// Assumptions: every process knows all others; it chooses its targets uniformly among them,
-/// without repetition, anew each time; losses are independent of each other and of the choices;
-/// crashed processes crashed before the start, and are still chosen.
+/// Assumptions: every node knows all others; it chooses its targets uniformly among them, without
+/// repetition, anew each time; losses are independent of each other and of the choices; crashed
+/// nodes crashed before the start, and are still chosen.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Group<T> {
-    /// The number of processes, including crashed ones, from 1 to [`MAX_SIZE`].
+    /// The number of nodes, including crashed ones, from 1 to [`MAX_SIZE`].
     pub size: u32,
-    /// The number of crashed processes, less than `size`.
+    /// The number of crashed nodes, less than `size`.
     pub crashed: u32,
-    /// How many others a process chooses at a time; all of them if there are fewer.
+    /// The fanout: how many others a node chooses at a time; all of them if there are fewer.
     pub targets: Targets<T>,
     /// The probability that a message is lost, from 0 to 1.
     pub loss: T,
 }
 
-/// Why there is no prediction.
+/// The error for invalid parameters of a prediction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Refused {
-    /// Too few or too many processes.
+    /// Too few or too many nodes.
     #[error("the cluster size must be 1 to {MAX_SIZE}, not {0}")]
     Size(u32),
-    /// Every process has crashed.
+    /// Every node has crashed.
     #[error("{crashed} of {size} nodes cannot be crashed: at least one must know the rumor")]
     Crashed {
-        /// The number of processes.
+        /// The number of nodes.
         size: u32,
-        /// The number of crashed processes.
+        /// The number of crashed nodes.
         crashed: u32,
     },
-    /// The loss is not a probability.
+    /// The loss rate is not between 0 and 1.
     #[error("the loss rate must be between 0 and 1")]
     Loss,
     /// Too many targets.
@@ -55,7 +55,7 @@ pub enum Refused {
 }
 
 impl<T: Number> Group<T> {
-    /// The number of processes that have not crashed.
+    /// The number of nodes that have not crashed.
     pub(super) fn alive(&self) -> Result<usize, Refused> {
         let Self { size, crashed, loss, .. } = *self;
         if size == 0 || size > MAX_SIZE {
@@ -75,9 +75,9 @@ impl<T: Number> Group<T> {
         T::from(1) - self.loss
     }
 
-    /// The probabilities that 0, 1, 2, … targets of a process belong to a given set and are
-    /// reached, if each target is reached with the probability `reached`. There is a row for each
-    /// size of the set, from 0 to all processes that are alive.
+    /// The probabilities that 0, 1, 2, … targets of a node belong to a given set and are reached,
+    /// if each target is reached with the probability `reached`. There is a row for each size of
+    /// the set, from 0 to all nodes that are alive.
     pub(super) fn hits(&self, reached: T) -> Vec<Vec<T>> {
         let others = self.size as usize - 1;
         let arriving = self.targets.arriving(others, reached);
@@ -86,12 +86,12 @@ impl<T: Number> Group<T> {
     }
 }
 
-/// The number of targets that a process chooses at a time, as a probability for each number.
+/// A fanout distribution: the probability of each number of targets that a node chooses at a time.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Targets<T>(Vec<T>);
 
 impl<T: Number> Targets<T> {
-    /// Always this number.
+    /// A constant fanout.
     ///
     /// # Errors
     /// If there are more than [`MAX_TARGETS`].
@@ -99,7 +99,7 @@ impl<T: Number> Targets<T> {
         Self::or_one_more(targets, T::from(0))
     }
 
-    /// This number, or with the probability `chance` one more.
+    /// A fanout of `targets`, or of one more with the probability `chance`.
     ///
     /// # Errors
     /// If there may be more than [`MAX_TARGETS`], or `chance` does not lie between 0 and 1.
@@ -151,7 +151,7 @@ impl<T: Number> Targets<T> {
         arriving
     }
 
-    /// The distribution of the number of targets in a group with this many others.
+    /// The distribution of the number of targets in a cluster with this many others.
     fn within(&self, others: usize) -> Vec<T> {
         let mut within = vec![T::from(0); others.min(self.0.len() - 1) + 1];
         for (targets, &probability) in self.0.iter().enumerate() {
@@ -209,7 +209,7 @@ fn draw_one_more<T: Number>(drawn: &mut [T], before: usize, others: usize, among
     }
 }
 
-/// Converts a number of processes, which is at most [`MAX_SIZE`].
+/// Converts a number of nodes, which is at most [`MAX_SIZE`].
 pub(super) fn count<T: Number>(processes: usize) -> T {
     T::from(processes as u32)
 }

@@ -1,41 +1,40 @@
-//! How many processes a flood reaches in each hop: Algorithm 7, in expectation.
+//! How many nodes a flood reaches in each hop: Algorithm 7, in expectation.
 //!
-//! While a flood reaches only new processes, it reaches `d` in the first hop, and `d - 1` times as
-//! many in each further one: the [tree]. In a finite group it increasingly reaches processes that
-//! were asked before. [`Flood`] takes this into account by a recursion on expected numbers (*mean
-//! field*): in each hop, the processes that were asked in the previous hop pass the query on, and
-//! each other process is missed by all of them with some probability.
+//! While a flood reaches only new nodes, it reaches `d` in the first hop, and `d - 1` times as many
+//! in each further one: the [tree]. In a finite cluster it increasingly reaches nodes that were
+//! asked before. [`Flood`] takes this into account by a recursion on expected numbers (*mean
+//! field*): in each hop, the nodes that were asked in the previous hop forward the query, and each
+//! other node is missed by all of them with some probability.
 //!
-//! - If views are [one-way](Links::OneWay), they are independent. If `f` processes send, and each
-//!   of them to a given process with the probability `c`, they miss it with `(1 - c)^f`.
-//! - If views are [symmetric](Links::Symmetric), each process has `view` ends of links, and the
-//!   ends are joined at random. An end is *free* until a message was sent over its link. If
-//!   messages are sent over `m` of `p` free ends, each free end is reached with `m / p`. If the
-//!   ends of a process are free with probability `q`, it is missed with `(1 - q m / p)^view`. A
-//!   process that several neighbours have reached has fewer free ends, and sends to all neighbours
-//!   but the first.
+//! - If views are [one-way](Links::OneWay), they are independent. If `f` nodes send, and each of
+//!   them to a given node with the probability `c`, they miss it with `(1 - c)^f`.
+//! - If views are [symmetric](Links::Symmetric), each node has `view` ends of links, and the ends
+//!   are joined at random. An end is *free* until a message was sent over its link. If messages are
+//!   sent over `m` of `p` free ends, each free end is reached with `m / p`. If the ends of a node
+//!   are free with probability `q`, it is missed with `(1 - q m / p)^view`. A node that several
+//!   neighbours have reached has fewer free ends, and sends to all neighbours but the first.
 //!
-//! A lost message reaches no process. Source: our derivation; the tree is the known horizon of
+//! A lost message reaches no node. Source: our derivation; the tree is the known horizon of
 //! Gnutella.
 //!
 //! Assumptions: views are uniform, and do not change during the flood; losses are independent; no
-//! process refuses a query. The expected number of each hop is computed from the expected number of
-//! the previous one. In small groups, or if one of the first messages may be lost, single runs
+//! node refuses a query. The expected number of each hop is computed from the expected number of
+//! the previous one. In small clusters, or if one of the first messages may be lost, single runs
 //! differ much from it; [`recall`](super::recall) takes this into account.
 
 use crate::MAX_FANOUT;
 
-/// A flood in a group, as [`Search`](crate::protocols::search::Search) sends it.
+/// A flood in a cluster, as [`Search`](crate::protocols::search::Search) sends it.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Flood {
-    /// The number of processes, at least 3.
+    /// The number of nodes, at least 3.
     pub size: u32,
-    /// The number of neighbours of each process, from 1 to all others.
+    /// The number of neighbours of each node, from 1 to all others.
     pub view: u32,
     /// Whether neighbours are mutual.
     pub links: Links,
-    /// To how many neighbours a process passes the query on, from 1 to [`MAX_FANOUT`]; to all if it
-    /// has fewer. It never sends the query back.
+    /// To how many neighbours a node forwards the query, from 1 to [`MAX_FANOUT`]; to all if it has
+    /// fewer. It never sends the query back.
     pub degree: u32,
     /// The probability that a message is lost, from 0 to 1.
     pub loss: f64,
@@ -50,16 +49,16 @@ pub enum Links {
     OneWay,
 }
 
-/// Why there is no prediction.
+/// The error for invalid parameters of a flood.
 #[derive(Clone, Copy, PartialEq, Debug, thiserror::Error)]
 pub enum Refused {
-    /// Too few processes.
+    /// Too few nodes.
     #[error("a flood needs at least 3 nodes, not {0}")]
     Size(u32),
-    /// The view is empty, or larger than the rest of the group.
+    /// The view is empty, or larger than the rest of the cluster.
     #[error("the view size must be at least 1 and below the cluster size {size}, not {view}")]
     View {
-        /// The number of processes.
+        /// The number of nodes.
         size: u32,
         /// The size of the view.
         view: u32,
@@ -67,21 +66,21 @@ pub enum Refused {
     /// The number of neighbours is 0 or too great.
     #[error("the degree of a flood must be 1 to {MAX_FANOUT}, not {0}")]
     Degree(u32),
-    /// The loss is not a probability.
+    /// The loss rate is not between 0 and 1.
     #[error("the loss rate must be between 0 and 1, not {0}")]
     Loss(f64),
 }
 
-/// The expected numbers of a hop.
+/// The expected cost and gain of one hop.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Hop {
     /// The number of messages, including lost ones.
     pub messages: f64,
-    /// The number of processes that are asked for the first time.
+    /// The number of nodes that receive the query for the first time.
     pub asked: f64,
 }
 
-/// The number of processes within `ttl` hops if each is reached only once: the sum of
+/// The number of nodes within `ttl` hops if each is reached only once: the sum of
 /// `d (d - 1)^(i - 1)` over the hops `i`. It is at most `u64::MAX`.
 #[must_use]
 pub fn tree(degree: u32, ttl: u8) -> u64 {
@@ -98,7 +97,7 @@ impl Flood {
     /// The expected numbers of the first hop, the second, and so on without end.
     ///
     /// # Errors
-    /// If there is no such flood.
+    /// If a parameter of the flood is out of range.
     pub fn hops(&self) -> Result<impl Iterator<Item = Hop> + use<>, Refused> {
         self.check()?;
         let sender = Sender {
@@ -110,10 +109,10 @@ impl Flood {
         Ok(Spread { flood: *self, left: self.others(), senders: 1.0, sender, ends })
     }
 
-    /// The expected number of processes that are asked within `ttl` hops, without the origin.
+    /// The expected number of nodes that are asked within `ttl` hops, without the origin.
     ///
     /// # Errors
-    /// If there is no such flood.
+    /// If a parameter of the flood is out of range.
     pub fn asked(&self, ttl: u8) -> Result<f64, Refused> {
         Ok(self.hops()?.take(ttl.into()).map(|hop| hop.asked).sum())
     }
@@ -121,7 +120,7 @@ impl Flood {
     /// The expected number of queries within `ttl` hops, including lost ones. Hits are not counted.
     ///
     /// # Errors
-    /// If there is no such flood.
+    /// If a parameter of the flood is out of range.
     pub fn messages(&self, ttl: u8) -> Result<f64, Refused> {
         Ok(self.hops()?.take(ttl.into()).map(|hop| hop.messages).sum())
     }
@@ -143,7 +142,7 @@ impl Flood {
         Ok(())
     }
 
-    /// The number of processes besides the origin.
+    /// The number of nodes besides the origin.
     pub(super) fn others(&self) -> f64 {
         f64::from(self.size) - 1.0
     }
@@ -157,8 +156,8 @@ impl Flood {
         1.0 - self.loss
     }
 
-    /// A process that passes the query on. With symmetric links, the previous sender is in its
-    /// view; with one-way links, it may be.
+    /// A node that forwards the query. With symmetric links, the previous sender is in its view;
+    /// with one-way links, it may be.
     fn sender(&self) -> Sender {
         let others = f64::from(self.view - 1);
         let messages = f64::from(self.degree).min(others);
@@ -171,12 +170,12 @@ impl Flood {
     }
 }
 
-/// A process that sends the query.
+/// A node that sends the query.
 #[derive(Clone, Copy)]
 struct Sender {
     /// The number of its messages.
     messages: f64,
-    /// The probability that it sends to a given other process.
+    /// The probability that it sends to a given other node.
     each: f64,
     /// The probability that it sends to a given neighbour, other than the previous sender.
     part: f64,
@@ -185,11 +184,11 @@ struct Sender {
 /// The state of a flood.
 struct Spread {
     flood: Flood,
-    /// How many processes have not been asked.
+    /// How many nodes have not been asked.
     left: f64,
-    /// How many processes send in the next hop.
+    /// How many nodes send in the next hop.
     senders: f64,
-    /// One of these processes.
+    /// One of these nodes.
     sender: Sender,
     ends: Ends,
 }
@@ -211,16 +210,16 @@ impl Iterator for Spread {
 
 /// The free ends of symmetric links: no message was sent over them.
 struct Ends {
-    /// The share of free ends at processes that have not been asked.
+    /// The share of free ends at nodes that have not been asked.
     free: f64,
     /// The number of free ends at the next senders.
     of_senders: f64,
-    /// The number of free ends at processes that have sent.
+    /// The number of free ends at nodes that have sent.
     of_others: f64,
 }
 
 impl Ends {
-    /// Computes the next hop. Returns the probability that a process that has not been asked is
+    /// Computes the next hop. Returns the probability that a node that has not been asked is
     /// missed.
     fn hop(&mut self, flood: &Flood, left: f64, sender: Sender) -> f64 {
         let view = f64::from(flood.view);

@@ -1,29 +1,26 @@
-//! How many processes a rumor reaches if each forwards it once: the exact final size of
-//! infect-and-die.
+//! How many nodes a rumor reaches if each forwards it once: the exact final size of infect-and-die.
 //!
-//! This is Rényi-Erdős broadcast: each informed process sends to its targets once. The order in
-//! which they send does not change the final number, so let them send one after the other. The next
+//! This is Rényi-Erdős broadcast: each informed node sends to its targets once. The order in which
+//! they send does not change the final number, so let them send one after the other. The next
 //! sender reaches some of the `alive - informed` others: as many as a uniform subset of all others
-//! contains, without lost messages. It ends when all informed processes have sent.
+//! contains, without lost messages. It ends when all informed nodes have sent.
 //!
-//! Source: our derivation. Kermarrec, Massoulié, Ganesh (2003) give the limit for large groups:
-//! with a mean of `ln size + c` targets, all processes are reached with probability
-//! `exp(-exp(-c))`.
+//! Source: our derivation. Kermarrec, Massoulié, Ganesh (2003) give the limit for large clusters:
+//! with a mean of `ln size + c` targets, all nodes are reached with probability `exp(-exp(-c))`.
 //!
-//! With `n` processes alive and at most `f` targets, it takes `n^2 f / 2` multiplications, and
-//! memory for `n f` numbers. Nothing is truncated, and probabilities are only added and multiplied.
-//! So in `f64` each has a relative error of at most about `n f / 2^50`; those below 1e-300 may
-//! become 0.
+//! With `n` nodes alive and at most `f` targets, it takes `n^2 f / 2` multiplications, and memory
+//! for `n f` numbers. Nothing is truncated, and probabilities are only added and multiplied. So in
+//! `f64` each has a relative error of at most about `n f / 2^50`; those below 1e-300 may become 0.
 
 use alloc::vec;
 
 use super::sender::Sender;
 use super::{Group, Number, Reached, Refused};
 
-/// The number of processes that the rumor reaches, including its origin.
+/// The number of nodes that the rumor reaches, including its origin.
 ///
 /// # Errors
-/// If there is no such group, or it is too large.
+/// If the cluster is invalid or too large.
 pub fn final_size<T: Number>(group: &Group<T>) -> Result<Reached<T>, Refused> {
     let alive = group.alive()?;
     let sender = Sender::new(group);

@@ -1,35 +1,34 @@
-//! Synchronous gossip of one rumor: an exact Markov chain on the number of informed processes.
+//! Synchronous gossip of one rumor: an exact Markov chain on the number of informed nodes.
 //!
-//! In each round, every process acts on the state at the start of the round, and answers from that
+//! In each round, every node acts on the state at the start of the round, and answers from that
 //! state. This is what [`PeriodicGossip`] does under the scheduler *lockstep*, if the rumor stays
 //! hot:
 //!
-//! - *push*: each informed process sends the rumor to its targets, with one message.
-//! - *pull*: every process asks its targets. Informed targets answer uninformed processes. Request
-//!   and answer can both be lost.
-//! - *push-pull*: every process sends the rumor to its targets if it knows it, and asks for it if
-//!   not.
+//! - *push*: each informed node sends the rumor to its targets, with one message.
+//! - *pull*: every node asks its targets. Informed targets answer uninformed nodes. Request and
+//!   answer can both be lost.
+//! - *push-pull*: every node sends the rumor to its targets if it knows it, and asks for it if not.
 //!
-//! **The chain** (our derivation). Processes differ only in whether they are informed, so their
-//! number is a Markov chain. Let `i` processes be informed at the start of a round.
-//! - An uninformed process learns nothing by pulling if no informed process is in a uniform subset
-//!   of all others, where an element stays in the subset if request and answer arrive. This has the
-//!   same probability for each process, and processes pull independently. So the number of
-//!   processes that learn the rumor by pulling is binomial.
-//! - The `i` informed processes push one after the other. Each reaches some of the remaining
-//!   processes, as in [`infect_and_die`](super::infect_and_die). If `M` is the transition matrix of
-//!   one sender, a round of pushes multiplies by its `i`th power.
-//! - In push-pull both happen, with different messages of different processes, so the order makes
-//!   no difference.
+//! **The chain** (our derivation). Nodes differ only in whether they are informed, so their number
+//! is a Markov chain. Let `i` nodes be informed at the start of a round.
+//! - An uninformed node learns nothing by pulling if no informed node is in a uniform subset of all
+//!   others, where an element stays in the subset if request and answer arrive. This has the same
+//!   probability for each node, and nodes pull independently. So the number of nodes that learn the
+//!   rumor by pulling is binomial.
+//! - The `i` informed nodes push one after the other. Each reaches some of the remaining nodes, as
+//!   in [`infect_and_die`](super::infect_and_die). If `M` is the transition matrix of one sender, a
+//!   round of pushes multiplies by its `i`th power.
+//! - In push-pull both happen, with different messages of different nodes, so the order makes no
+//!   difference.
 //!
-//! Let `x_i` be the probability of `i` informed processes, and `B_i` the distribution after their
-//! round of pulls. The next round has the distribution `x_1 B_1 M + x_2 B_2 M^2 + …`. Horner's rule
+//! Let `x_i` be the probability of `i` informed nodes, and `B_i` the distribution after their round
+//! of pulls. The next round has the distribution `x_1 B_1 M + x_2 B_2 M^2 + …`. Horner's rule
 //! evaluates it with one multiplication by `M` for each `i`.
 //!
-//! With `n` processes alive and at most `f` targets, a round takes up to `n^2 f / 2`
-//! multiplications for pushes, up to `n^2` for pulls, and memory for `n f` numbers. Nothing is
-//! truncated, and probabilities are only added and multiplied. So in `f64` each has a relative
-//! error of at most about `n f / 2^50` a round; those below 1e-300 may become 0.
+//! With `n` nodes alive and at most `f` targets, a round takes up to `n^2 f / 2` multiplications
+//! for pushes, up to `n^2` for pulls, and memory for `n f` numbers. Nothing is truncated, and
+//! probabilities are only added and multiplied. So in `f64` each has a relative error of at most
+//! about `n f / 2^50` a round; those below 1e-300 may become 0.
 //!
 //! [`PeriodicGossip`]: crate::protocols::periodic_gossip::PeriodicGossip
 
@@ -41,26 +40,26 @@ use super::sender::Sender;
 use super::{Group, Number, Reached, Refused, sum};
 use crate::protocols::periodic_gossip::Mode;
 
-/// The chain.
+/// The Markov chain of the number of informed nodes.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Lockstep<T> {
     alive: usize,
-    /// A process that pushes; `None` in the mode pull.
+    /// A node that pushes; `None` in the mode pull.
     push: Option<Sender<T>>,
-    /// The result of a pull, for each number of informed processes from 0 to all but one. Empty in
-    /// the mode push.
+    /// The result of a pull, for each number of informed nodes from 0 to all but one. Empty in the
+    /// mode push.
     pulls: Vec<Pull<T>>,
 }
 
-/// The probability that an uninformed process learns the rumor by pulling, and that it does not.
-/// Both are stored, since computing one from the other would lose digits in `f64`.
+/// The probability that an uninformed node learns the rumor by pulling, and that it does not. Both
+/// are stored, since computing one from the other would lose digits in `f64`.
 #[derive(Clone, Copy, PartialEq, Debug)]
 struct Pull<T> {
     hears: T,
     misses: T,
 }
 
-/// Two bounds of a number.
+/// A lower and an upper bound of a number.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Between<T> {
     /// The lower bound.
@@ -70,10 +69,10 @@ pub struct Between<T> {
 }
 
 impl<T: Number> Lockstep<T> {
-    /// The chain of a group that gossips in this mode.
+    /// The chain of a cluster that gossips in this mode.
     ///
     /// # Errors
-    /// If there is no such group, or it is too large.
+    /// If the cluster is invalid or too large.
     pub fn new(mode: Mode, group: &Group<T>) -> Result<Self, Refused> {
         let alive = group.alive()?;
         let push = (mode != Mode::Pull).then(|| Sender::new(group));
@@ -87,27 +86,27 @@ impl<T: Number> Lockstep<T> {
         Ok(Self { alive, push, pulls })
     }
 
-    /// The distribution after 0, 1, 2, … rounds, without end. At the start one process is informed.
+    /// The distribution after 0, 1, 2, … rounds, without end. At the start one node is informed.
     pub fn rounds(&self) -> impl Iterator<Item = Reached<T>> {
         let start = Reached::certainly(1, self.alive);
         core::iter::successors(Some(start), |informed| Some(self.round(informed)))
     }
 
-    /// The transition probabilities from this number of informed processes; `None` if it is 0, or
-    /// greater than the number of processes alive.
+    /// The transition probabilities from this number of informed nodes; `None` if it is 0, or
+    /// greater than the number of nodes alive.
     #[must_use]
     pub fn transitions(&self, informed: usize) -> Option<Reached<T>> {
         let possible = (1..=self.alive).contains(&informed);
         possible.then(|| self.round(&Reached::certainly(informed, self.alive)))
     }
 
-    /// The expected number of rounds until at least `until` processes are informed, from the first
+    /// The expected number of rounds until at least `until` nodes are informed, from the first
     /// `rounds` rounds. It computes fewer if more would not change the result.
     ///
     /// The expectation is the sum, over all rounds from 0 on, of the probability that fewer are
     /// informed. Let `seen` be this sum up to some round, and `late` the probability in that round.
     /// The rest is at most `late` times the expectation, since it does not take longer from more
-    /// than one informed process. So the expectation lies between `seen` and `seen / (1 - late)`.
+    /// than one informed node. So the expectation lies between `seen` and `seen / (1 - late)`.
     #[must_use]
     pub fn expected_rounds(&self, until: usize, rounds: u32) -> Between<T> {
         let mut seen = T::from(0);
@@ -143,7 +142,7 @@ impl<T: Number> Lockstep<T> {
     }
 
     /// Adds to `after` the distribution after the pulls of a round, which begins with `informed`
-    /// processes with this probability.
+    /// nodes with this probability.
     fn pull(&self, informed: usize, probability: T, after: &mut [T]) {
         let Some(pull) = self.pulls.get(informed) else {
             after[informed] = after[informed] + probability;
@@ -162,10 +161,9 @@ impl<T: Number> Pull<T> {
         Self { hears: sum(answers.iter().copied().skip(1)), misses: answers[0] }
     }
 
-    /// The distribution of the number of processes that learn the rumor by pulling. It is binomial,
-    /// and given in proportion to its largest probability, so that no relevant one underflows in
-    /// `f64`. Returns the smallest number with a probability above 0, and the probabilities from
-    /// there on.
+    /// The distribution of the number of nodes that learn the rumor by pulling. It is binomial, and
+    /// given in proportion to its largest probability, so that no relevant one underflows in `f64`.
+    /// Returns the smallest number with a probability above 0, and the probabilities from there on.
     fn binomial(self, pulling: usize) -> (usize, Vec<T>) {
         let more = |hearing: usize| count::<T>(pulling - hearing) * self.hears;
         let fewer = |hearing: usize| count::<T>(hearing) * self.misses;

@@ -1,26 +1,26 @@
-//! The logistic law of periodic push gossip (the second text; Demers et al. 1987).
+//! The logistic law of periodic push gossip (Demers et al. 1987).
 //!
 //! It holds for *unsynchronised periods*: the periods of all nodes have the same length, but begin
-//! at different times. For groups of 1,000 and more, its half-life is then accurate to 1 to 7 %. In
-//! lockstep rounds the growth is `(1 + f)^t` and not `e^(f t)`, so the law is too fast by
+//! at different times. For clusters of 1,000 and more, its half-life is then accurate to 1 to 7 %.
+//! In lockstep rounds the growth is `(1 + f)^t` and not `e^(f t)`, so the law is too fast by
 //! `f / ln(1 + f)`.
 //!
-//! Assumptions: targets are uniform among all other processes, and drawn anew in every period;
-//! losses are independent; the rumor stays hot. independent; rumors that stay hot.
+//! Assumptions: targets are uniform among all other nodes, and drawn anew in every period; losses
+//! are independent; the rumor stays hot.
 
-/// A group in which one process knows a rumor at time 0.
+/// A cluster in which one node knows a rumor at time 0.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Logistic {
-    /// The number of processes, at least 2.
+    /// The number of nodes, at least 2.
     pub size: u32,
-    /// The number of peers to which an informed process sends in each period.
+    /// The number of peers to which an informed node sends in each period.
     pub fanout: f64,
     /// The probability that a message is lost, from 0 to 1.
     pub loss: f64,
 }
 
 impl Logistic {
-    /// The expected share of informed processes, from 0 to 1, after `periods`.
+    /// The expected share of informed nodes, from 0 to 1, after `periods`.
     #[must_use]
     pub fn informed(&self, periods: f64) -> f64 {
         let others = f64::from(self.size) - 1.0;
@@ -34,8 +34,8 @@ impl Logistic {
         libm::log(others * share / (1.0 - share)) / self.growth()
     }
 
-    /// Lost messages act like a smaller fanout. A process never sends to itself, so the rate of
-    /// contacts between two given processes is `fanout / (size - 1)`, and not `fanout / size`.
+    /// Lost messages act like a smaller fanout. A node never sends to itself, so the rate of
+    /// contacts between two given nodes is `fanout / (size - 1)`, and not `fanout / size`.
     fn growth(&self) -> f64 {
         let size = f64::from(self.size);
         self.fanout * (1.0 - self.loss) * size / (size - 1.0)
@@ -46,8 +46,8 @@ impl Logistic {
 mod tests {
     use super::*;
 
-    /// The text: T_1/2 = ln(N - 1) / f and T_99 = (ln(N - 1) + ln 99) / f, up to its `f / N` for
-    /// `f / (N - 1)`.
+    /// The published formulas: T_1/2 = ln(N - 1) / f and T_99 = (ln(N - 1) + ln 99) / f, up to
+    /// their `f / N` for `f / (N - 1)`.
     #[test]
     fn half_life_and_the_last_percent_are_those_of_the_text() {
         for (size, fanout, half, most) in

@@ -1,19 +1,20 @@
-//! How many members to ask, so that their answers prove the reach of a message.
+//! Sample sizes for delivery confirmation.
 //!
-//! Some members are drawn at random before the message leaves. If nearly all of them have it, at
-//! least a certain share of the group has it. [`doubt`] is the probability that this is false:
+//! A random sample of members is drawn before the message is sent. If nearly all of them have it,
+//! at least a certain share of the cluster has it. [`doubt`] is the error probability of this
+//! claim:
 //!
 //! - Members keep the message, so the number of those that have it only grows. The claim is false
-//!   only if enough answers come while it is still too small, and then enough of the asked members
-//!   are among the *last* number that is too small. This is one event, however often answers are
-//!   counted.
+//!   only if enough acknowledgements arrive while it is still too small, and then enough of the
+//!   asked members are among the *last* number that is too small. This is one event, however often
+//!   acknowledgements are counted.
 //! - The draw does not influence the spread, so the members that have the message at that moment
 //!   are a fixed set for the draw, and the number of asked ones among them is hypergeometric.
 //!
-//! A silent member counts as one without the message. If some may be silent, more must be asked;
-//! [`question`] chooses the cheapest combination. [`missed`] is the same probability seen from the
-//! other side: a reader asks some members for something that others have (probabilistic quorums:
-//! Malkhi, Reiter, Wool, Wright 2001).
+//! A member that does not acknowledge is *silent*, and counts as lacking the message. Tolerating
+//! silent members needs a larger sample; [`question`] chooses the cheapest combination. [`missed`]
+//! is the same probability seen from the other side: a reader asks some members for something that
+//! others have (probabilistic quorums: Malkhi, Reiter, Wool, Wright 2001).
 //!
 //! Source: our derivation. Assumptions: members answer honestly; they are drawn uniformly.
 
@@ -23,23 +24,27 @@ use alloc::vec::Vec;
 use super::recall::ln_subsets;
 use super::{Number, sum};
 
-/// The members to ask.
+/// The size of an acknowledgement sample.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Question {
-    /// How many members are asked.
+pub struct SampleSize {
+    /// How many members are asked for an acknowledgement.
     pub asked: u32,
-    /// How many of them may be silent.
+    /// How many missing acknowledgements are tolerated.
     pub silent: u32,
 }
 
-/// With this probability few enough members are silent, if all others have the message.
+#[doc(hidden)]
+pub use SampleSize as Question;
+
+/// The probability with which a sample must succeed if all its members have the message.
 ///
-/// Our choice: a higher one makes each question dearer, and a failure only costs time.
+/// Our choice: a higher one needs larger samples, and a failure only costs time.
 const SURE: f64 = 0.99;
 
-/// The greatest probability of a false claim: `asked` of `others` are drawn, at most `silent` of
-/// these lack the message, and yet only `informed` of the others have it.
+/// The error probability of a sample: the probability that `asked` of `others` are drawn, at most
+/// `silent` of these lack the message, and yet only `informed` of the others have it.
 #[must_use]
+#[doc(alias = "error_probability")]
 pub fn doubt<T: Number>(others: u32, informed: u32, asked: u32, silent: u32) -> T {
     let mut drawn = Drawn::new(others, informed, silent);
     (0..asked.min(others)).for_each(|_| drawn.draw());
@@ -53,10 +58,11 @@ pub fn missed<T: Number>(of: u32, have: u32, read: u32) -> T {
     doubt(of, of.saturating_sub(have), read, 0)
 }
 
-/// The least number of members to ask, at most `most`, so that at least `needed` of `others` have
-/// the message except with this doubt, if at most `silent` of the asked members lack it. `None` if
-/// more are necessary.
+/// The minimum sample size that confirms that at least `needed` of `others` have the message, with
+/// the error probability `doubt` and tolerating `silent` missing acknowledgements. `None` if it
+/// would exceed `most`.
 #[must_use]
+#[doc(alias = "sample_size")]
 pub fn to_ask(others: u32, needed: u32, silent: u32, doubt: f64, most: u32) -> Option<u32> {
     let Some(too_few) = needed.checked_sub(1) else { return Some(0) };
     let mut drawn = Drawn::<f64>::new(others, too_few, silent);
@@ -69,16 +75,22 @@ pub fn to_ask(others: u32, needed: u32, silent: u32, doubt: f64, most: u32) -> O
     None
 }
 
-/// A question that shows that at least `needed` of `others` have a message, except with this doubt.
-/// At most `most` members are asked. `silence` is the probability that a member does not answer,
-/// although it is asked repeatedly. `None` if no such question shows it.
+/// Chooses a sample of at most `most` members that confirms that at least `needed` of `others` have
+/// a message, with the error probability `doubt`. `silence` is the probability that a member does
+/// not acknowledge despite retries. `None` if there is no such sample.
 ///
-/// If all members are asked there is no doubt, and all that are not needed may be silent.
+/// If all members are asked, the error probability is 0, and all that are not needed may be silent.
 #[must_use]
-pub fn question(others: u32, needed: u32, doubt: f64, silence: f64, most: u32) -> Option<Question> {
-    let all = Question { asked: others, silent: others.checked_sub(needed)? };
+pub fn question(
+    others: u32,
+    needed: u32,
+    doubt: f64,
+    silence: f64,
+    most: u32,
+) -> Option<SampleSize> {
+    let all = SampleSize { asked: others, silent: others.checked_sub(needed)? };
     if needed == 0 {
-        return Some(Question { asked: 0, silent: 0 });
+        return Some(SampleSize { asked: 0, silent: 0 });
     }
     let sample = if doubt > 0.0 {
         sample((others, needed), doubt, silence, most.min(others - 1))
@@ -88,19 +100,19 @@ pub fn question(others: u32, needed: u32, doubt: f64, silence: f64, most: u32) -
     sample.or_else(|| (others <= most).then_some(all))
 }
 
-/// The first question with enough answers, if more and more members may be silent.
-fn sample((others, needed): (u32, u32), doubt: f64, silence: f64, most: u32) -> Option<Question> {
+/// Tolerates more and more silent members, and returns the first sample that is likely to succeed.
+fn sample((others, needed): (u32, u32), doubt: f64, silence: f64, most: u32) -> Option<SampleSize> {
     let mut silent = 0;
     loop {
         let asked = to_ask(others, needed, silent, doubt, most)?;
         if few_are_silent(asked, silent, silence) >= SURE {
-            return Some(Question { asked, silent });
+            return Some(SampleSize { asked, silent });
         }
         silent += silent / 8 + 1;
     }
 }
 
-/// The greatest number of `others` of which a [`question`] shows that they have a message.
+/// The greatest number of `others` for which a [sample](question()) can confirm delivery.
 #[must_use]
 pub fn most_shown(others: u32, doubt: f64, silence: f64, most: u32) -> u32 {
     let (mut shown, mut too_many) = (0, others + 1);
@@ -184,8 +196,8 @@ mod tests {
         near(few_are_silent(3, 1, 0.5), 0.5);
     }
 
-    /// The table of the documentation: a doubt of 0.1 %, and none or one of the members silent. The
-    /// sender has its message, and is not asked.
+    /// The table of the documentation: an error probability of 0.1 %, and none or one of the
+    /// members silent. The sender has its message, and is not asked.
     #[test]
     fn the_numbers_of_members_to_ask() {
         let table = [
@@ -217,24 +229,24 @@ mod tests {
     }
 
     #[test]
-    fn without_a_doubt_all_are_asked_and_those_that_are_not_needed_may_be_silent() {
-        assert_eq!(question(9, 7, 0.0, 0.1, 9), Some(Question { asked: 9, silent: 2 }));
+    fn for_certainty_all_are_asked_and_those_that_are_not_needed_may_be_silent() {
+        assert_eq!(question(9, 7, 0.0, 0.1, 9), Some(SampleSize { asked: 9, silent: 2 }));
         assert_eq!(question(9, 7, 0.0, 0.1, 8), None);
-        assert_eq!(question(9, 0, 0.0, 0.1, 0), Some(Question { asked: 0, silent: 0 }));
+        assert_eq!(question(9, 0, 0.0, 0.1, 0), Some(SampleSize { asked: 0, silent: 0 }));
         assert_eq!(question(9, 10, 0.5, 0.0, 9), None);
     }
 
     #[test]
     fn more_are_asked_if_some_may_be_silent() {
         let asked = |silence| question(999, 499, 0.001, silence, 999).expect("enough members");
-        assert_eq!(asked(0.0), Question { asked: 10, silent: 0 });
-        assert_eq!(asked(0.01), Question { asked: 14, silent: 1 });
+        assert_eq!(asked(0.0), SampleSize { asked: 10, silent: 0 });
+        assert_eq!(asked(0.01), SampleSize { asked: 14, silent: 1 });
         let many = asked(0.2);
         assert!(few_are_silent(many.asked, many.silent, 0.2) >= SURE, "{many:?}");
         assert!(doubt::<f64>(999, 498, many.asked, many.silent) <= 0.001, "{many:?}");
     }
 
-    /// With 30 answers and a doubt of 5 %, nine tenths of a large group are shown.
+    /// 30 acknowledgements confirm nine tenths of a large cluster with 95 % confidence.
     #[test]
     fn the_greatest_share_that_can_be_shown() {
         let shown = most_shown(99_999, 0.05, 0.0, 30);

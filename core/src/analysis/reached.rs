@@ -1,4 +1,4 @@
-//! How many processes a rumor has reached.
+//! How many nodes a rumor has reached.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -6,8 +6,7 @@ use alloc::vec::Vec;
 use super::group::count;
 use super::{Number, sum};
 
-/// The distribution of the number of processes that know the rumor. Crashed processes are not
-/// counted.
+/// The distribution of the number of nodes that know the rumor. Crashed nodes are not counted.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Reached<T>(Vec<T>);
 
@@ -23,7 +22,7 @@ impl<T: Number> Reached<T> {
         Self(probabilities)
     }
 
-    /// The probabilities of 0, 1, 2, … informed processes, up to all that are alive.
+    /// The probabilities of 0, 1, 2, … informed nodes, up to all that are alive.
     #[must_use]
     pub fn probabilities(&self) -> &[T] {
         &self.0
@@ -47,7 +46,7 @@ impl<T: Number> Reached<T> {
         sum(self.0.iter().copied().take(informed))
     }
 
-    /// The probability that all processes that are alive are informed.
+    /// The probability that all nodes that are alive are informed.
     #[must_use]
     pub fn all(&self) -> T {
         self.exactly(self.0.len() - 1)
@@ -60,14 +59,14 @@ impl<T: Number> Reached<T> {
         self.all()
     }
 
-    /// The expected number of informed processes.
+    /// The expected number of informed nodes.
     #[must_use]
     pub fn mean(&self) -> T {
         let numbered = self.0.iter().enumerate();
         sum(numbered.map(|(informed, &probability)| count::<T>(informed) * probability))
     }
 
-    /// The expected share of informed processes among those that are alive, from 0 to 1.
+    /// The expected share of informed nodes among those that are alive, from 0 to 1.
     #[must_use]
     pub fn coverage(&self) -> T {
         self.mean() / count(self.0.len() - 1)

@@ -1,18 +1,18 @@
-//! The planner of floods: how far and how wide to search.
+//! Plans the TTL and the degree of a search flood for a required recall.
 //!
-//! "Find at least nine tenths of the holders, with a probability of 0.99, if one process in a
-//! hundred is a holder": [`plan`] chooses the TTL and the degree that need the fewest messages, and
+//! "Find at least nine tenths of the holders, with a probability of 0.99, if one node in a hundred
+//! is a holder": [`plan`] chooses the TTL and the degree that need the fewest messages, and
 //! computes what they reach. [`Search`](crate::protocols::search::Search) floods with them. A
-//! *holder* is a process that has what is searched for.
+//! *holder* is a node that has what is searched for.
 //!
 //! Three things may go wrong:
-//! - **The flood reaches too few processes.** In a large group the number is close to its
+//! - **The flood reaches too few nodes.** In a large cluster the number is close to its
 //!   [expectation](super::horizon), except in the first hops, from which all others grow. So a plan
-//!   uses a lower bound for each hop, which holds with high probability. Processes beyond the bound
-//!   are ignored; asking more never finds less. The bounds of all hops fail together with at most a
+//!   uses a lower bound for each hop, which holds with high probability. Nodes beyond the bound are
+//!   ignored; asking more never finds less. The bounds of all hops fail together with at most a
 //!   [tenth](SPREAD) of the allowed probability.
-//! - **Too few holders are asked.** The holders are uniform among all processes but the origin, so
-//!   the number of those that are asked is hypergeometric.
+//! - **Too few holders are asked.** The holders are uniform among all nodes but the origin, so the
+//!   number of those that are asked is hypergeometric.
 //! - **Hits are lost.** From a distance of `h` hops a hit arrives with probability `(1 - loss)^h`.
 //!   The number of hits is computed as if all holders that are asked had the mean of this
 //!   probability, independently. (Their distances are drawn without replacement, so the true number
@@ -22,51 +22,55 @@
 //! `P(X <= a) <= exp(-n KL(a/n, p))`:
 //! - Each sender sends `degree` messages, one after the other. Whatever happened before, a message
 //!   is wasted with a probability of at most `loss + (1 - loss) known / (size - degree)`, where
-//!   `known` processes were asked before, or were reached by another sender in this hop. This bound
-//!   is sharp while few processes were asked.
-//! - Each remaining process is reached with the same probability. If some are reached, others
-//!   become less likely (they are negatively associated: Joag-Dev, Proschan 1983), and the bound
-//!   holds as for independent trials. It is sharp when most processes are asked.
+//!   `known` nodes were asked before, or were reached by another sender in this hop. This bound is
+//!   sharp while few nodes were asked.
+//! - Each remaining node is reached with the same probability. If some are reached, others become
+//!   less likely (they are negatively associated: Joag-Dev, Proschan 1983), and the bound holds as
+//!   for independent trials. It is sharp when most nodes are asked.
 //!
 //! Source: our derivation. Assumptions: views are uniform and [one-way](super::horizon::Links), and
-//! do not change during the search; losses are independent; no process refuses a query, and no
-//! limit on hits or results is reached. Views of CYCLON are nearly like this. Their in-degrees are
-//! more even, so floods reach slightly more.
+//! do not change during the search; losses are independent; no node refuses a query, and no limit
+//! on hits or results is reached. Views of CYCLON are nearly like this. Their in-degrees are more
+//! even, so floods reach slightly more.
 
 use super::horizon::{Flood, Links, Refused};
 use crate::reach;
 
-/// The share of the allowed failures that is reserved for floods that reach too few processes.
+/// The share of the allowed failures that is reserved for floods that reach too few nodes.
 ///
 /// Our choice: the bounds depend only on its logarithm, so a greater share gains little.
 pub const SPREAD: f64 = 0.1;
 
-/// The goal of a search.
+/// The recall that a search must achieve, and with which probability.
 #[derive(Clone, Copy, PartialEq, Debug)]
-pub struct Wanted {
+pub struct RequiredRecall {
     /// The share of the holders that the origin must find, above 0 and up to 1.
     pub recall: f64,
-    /// The least probability of this, above 0 and below 1.
+    /// The minimum probability of achieving this recall, above 0 and below 1.
     pub probability: f64,
-    /// The share of holders among all processes. Their number is rounded; the origin is not one of
+    /// The share of holders among all nodes. Their number is rounded; the origin is not one of
     /// them.
     pub replicated: f64,
 }
 
-impl Wanted {
-    /// To find this share of the holders, except with this doubt. The time does not matter.
+#[doc(hidden)]
+pub use RequiredRecall as Wanted;
+
+impl RequiredRecall {
+    /// Converts a delivery requirement: its share becomes the recall, and its confidence the
+    /// probability. The timeout is ignored.
     #[must_use]
-    pub fn of_holders(wanted: &reach::Wanted, replicated: f64) -> Self {
+    pub fn of_holders(wanted: &reach::DeliveryRequirement, replicated: f64) -> Self {
         Self { recall: wanted.share, probability: 1.0 - wanted.doubt, replicated }
     }
 }
 
-/// The group that is searched.
+/// The cluster that is searched.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Overlay {
-    /// The number of processes, at least 3.
+    /// The number of nodes, at least 3.
     pub size: u32,
-    /// The number of neighbours of each process, from 1 to all others.
+    /// The number of neighbours of each node, from 1 to all others.
     pub view: u32,
     /// The probability that a message is lost, from 0 to 1.
     pub loss: f64,
@@ -75,10 +79,10 @@ pub struct Overlay {
 /// The limits of a search.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Limits {
-    /// The most hops.
+    /// The maximum TTL, in hops.
     pub ttl: u8,
-    /// The most neighbours to which a query is passed on. It is also limited by the view and by
-    /// [`MAX_FANOUT`](crate::MAX_FANOUT).
+    /// The maximum number of neighbours to which a query is forwarded. It is also limited by the
+    /// view and by [`MAX_FANOUT`](crate::MAX_FANOUT).
     pub degree: u8,
 }
 
@@ -87,13 +91,13 @@ pub struct Limits {
 pub struct Plan {
     /// The number of hops.
     pub ttl: u8,
-    /// To how many neighbours each process passes the query on.
+    /// To how many neighbours each node forwards the query.
     pub degree: u8,
-    /// The least probability that the origin finds as many holders as wanted.
+    /// A lower bound on the probability of achieving the required recall.
     pub probability: f64,
     /// The expected share of holders that the origin finds.
     pub recall: f64,
-    /// The expected number of processes that are asked.
+    /// The expected number of nodes that are asked.
     pub asked: f64,
     /// The expected number of queries, including lost ones.
     pub queries: f64,
@@ -101,10 +105,10 @@ pub struct Plan {
     pub hits: f64,
 }
 
-/// Why there is no plan.
+/// The error of [`plan`].
 #[derive(Clone, Copy, PartialEq, Debug, thiserror::Error)]
 pub enum Infeasible {
-    /// There is no such group.
+    /// The overlay is invalid.
     #[error(transparent)]
     Refused(#[from] Refused),
     /// The recall, the probability or the share of holders is out of range.
@@ -116,7 +120,7 @@ pub enum Infeasible {
     /// The number of holders is rounded to 0.
     #[error("a share of {replicated} of {size} nodes rounds to 0 holders; use a larger share")]
     NobodyHasIt {
-        /// The number of processes.
+        /// The number of nodes.
         size: u32,
         /// The share of holders.
         replicated: f64,
@@ -143,8 +147,8 @@ impl Plan {
 /// The flood that reaches the goal with the fewest expected messages.
 ///
 /// # Errors
-/// If no flood within the limits reaches the goal, there is no holder, or there is no such group.
-pub fn plan(wanted: Wanted, overlay: Overlay, limits: Limits) -> Result<Plan, Infeasible> {
+/// If no flood within the limits reaches the goal, there is no holder, or the overlay is invalid.
+pub fn plan(wanted: RequiredRecall, overlay: Overlay, limits: Limits) -> Result<Plan, Infeasible> {
     let task = Task::new(wanted, overlay, limits)?;
     let widest = limits.degree.min(crate::MAX_FANOUT as u8);
     let widest = u32::from(widest).min(overlay.view) as u8;
@@ -164,9 +168,9 @@ pub fn plan(wanted: Wanted, overlay: Overlay, limits: Limits) -> Result<Plan, In
     cheapest.ok_or(Infeasible::Limits { best })
 }
 
-/// The goal and the group of a plan.
+/// The goal and the cluster of a plan.
 struct Task {
-    wanted: Wanted,
+    wanted: RequiredRecall,
     overlay: Overlay,
     limits: Limits,
     /// The number of holders.
@@ -176,8 +180,8 @@ struct Task {
 }
 
 impl Task {
-    fn new(wanted: Wanted, overlay: Overlay, limits: Limits) -> Result<Self, Infeasible> {
-        let Wanted { recall, probability, replicated } = wanted;
+    fn new(wanted: RequiredRecall, overlay: Overlay, limits: Limits) -> Result<Self, Infeasible> {
+        let RequiredRecall { recall, probability, replicated } = wanted;
         let is_positive = recall > 0.0 && probability > 0.0;
         let is_possible = recall <= 1.0 && probability < 1.0 && (0.0..=1.0).contains(&replicated);
         if !is_positive || !is_possible {
@@ -258,7 +262,7 @@ pub fn needed(holders: u32, recall: f64) -> u32 {
     libm::ceil(recall * f64::from(holders) - ROUNDING) as u32
 }
 
-/// A lower bound for the number of processes that are asked in each hop. The bound of hop `h` fails
+/// A lower bound for the number of nodes that are asked in each hop. The bound of hop `h` fails
 /// with a probability of at most `spread / (h (h + 1))`, so the first hops get most of it.
 struct LowerBounds {
     flood: Flood,
@@ -266,9 +270,9 @@ struct LowerBounds {
     spread: f64,
     /// The number of the last hop.
     hops: f64,
-    /// How many processes were asked, including the origin.
+    /// How many nodes were asked, including the origin.
     asked: f64,
-    /// How many processes send in the next hop, and to how many each.
+    /// How many nodes send in the next hop, and to how many each.
     senders: f64,
     copies: f64,
 }
@@ -317,7 +321,7 @@ fn lower_bound(trials: f64, chance: f64, nats: f64) -> f64 {
     sure
 }
 
-/// Kullback and Leibler's divergence of a coin from another one.
+/// The Kullback-Leibler divergence between two Bernoulli distributions.
 fn divergence(coin: f64, other: f64) -> f64 {
     let part = |one: f64, other: f64| if one > 0.0 { one * libm::log(one / other) } else { 0.0 };
     part(coin, other) + part(1.0 - coin, 1.0 - other)
@@ -326,7 +330,7 @@ fn divergence(coin: f64, other: f64) -> f64 {
 /// How many hits the origin receives.
 struct Hits {
     flood: Flood,
-    /// The number of processes that are asked.
+    /// The number of nodes that are asked.
     asked: f64,
     /// How many of these would reach the origin with a hit, on average.
     expected: f64,
@@ -339,7 +343,7 @@ impl Hits {
         Self { flood, asked: 0.0, expected: 0.0, back: 1.0 }
     }
 
-    /// Adds the processes that are asked in the next hop.
+    /// Adds the nodes that are asked in the next hop.
     fn add(&mut self, asked: f64) {
         self.back *= 1.0 - self.flood.loss;
         self.asked += asked;
@@ -432,9 +436,10 @@ mod tests {
 
     #[test]
     fn a_search_can_be_wanted_like_any_reach() {
-        let wanted = reach::Wanted { share: 0.9, doubt: 0.25, within: Default::default() };
-        let same = Wanted { recall: 0.9, probability: 0.75, replicated: 0.1 };
-        assert_eq!(Wanted::of_holders(&wanted, 0.1), same);
+        let wanted =
+            reach::DeliveryRequirement { share: 0.9, doubt: 0.25, within: Default::default() };
+        let same = RequiredRecall { recall: 0.9, probability: 0.75, replicated: 0.1 };
+        assert_eq!(RequiredRecall::of_holders(&wanted, 0.1), same);
     }
 
     /// Of ten, four special, three are drawn: 1/30, 3/10, 1/2 and 1/6 by hand.

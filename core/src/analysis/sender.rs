@@ -1,14 +1,14 @@
-//! The effect of one process that sends the rumor to its targets.
+//! The effect of one node that sends the rumor to its targets.
 
 use alloc::vec::Vec;
 
 use super::{Group, Number};
 
-/// An informed process that sends the rumor to its targets once.
+/// An informed node that sends the rumor to its targets once.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct Sender<T> {
-    /// For each number of uninformed processes, the probabilities that the sender reaches 0, 1, 2,
-    /// … of them.
+    /// For each number of uninformed nodes, the probabilities that the sender reaches 0, 1, 2, … of
+    /// them.
     hits: Vec<Vec<T>>,
 }
 
@@ -17,8 +17,8 @@ impl<T: Number> Sender<T> {
         Self { hits: group.hits(group.arrives()) }
     }
 
-    /// Applies the sender to the distribution of the number of informed processes, which is at
-    /// least 1 and at least `fewest`.
+    /// Applies the sender to the distribution of the number of informed nodes, which is at least 1
+    /// and at least `fewest`.
     pub(super) fn send(&self, informed: &mut [T], fewest: usize) {
         for before in (fewest..informed.len()).rev() {
             let probability = core::mem::replace(&mut informed[before], T::from(0));

@@ -1,4 +1,4 @@
-//! The size of a group, as an interval with its confidence.
+//! Confidence intervals for the cluster size.
 //!
 //! [`counted`] uses the counts of averaging, [`sampled`] the collisions among uniform samples
 //! (Sample & Collide: Massoulié, Le Merrer, Kermarrec, Ganesh 2006). Both return an interval. If
@@ -6,9 +6,9 @@
 
 use alloc::vec;
 
-use crate::reach::Wanted;
+use crate::reach::DeliveryRequirement;
 
-/// An interval for the size of a group.
+/// A confidence interval for the cluster size.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Size {
     /// The lower end.
@@ -17,27 +17,27 @@ pub struct Size {
     pub likely: f64,
     /// The upper end; `None` if there is no upper bound.
     pub high: Option<u64>,
-    /// The least probability that the interval contains the size.
+    /// A lower bound on the probability that the interval contains the size.
     pub confidence: f64,
 }
 
 impl Size {
-    /// Whether the interval is as precise as wanted: its lower end is at least this share of its upper
-    /// end, and it misses the size with at most this doubt.
+    /// Whether the interval is precise enough: its lower end is at least `wanted.share` of its
+    /// upper end, and its error probability is at most `wanted.doubt`.
     #[must_use]
-    pub fn is_precise(&self, wanted: &Wanted) -> bool {
+    pub fn is_precise(&self, wanted: &DeliveryRequirement) -> bool {
         let is_narrow = |high| self.low as f64 >= wanted.share * high as f64;
         self.high.is_some_and(is_narrow) && 1.0 - self.confidence <= wanted.doubt
     }
 }
 
-/// The size of a group, from the parts of `unit` that a process holds of its counts. The `trim`
-/// smallest and the `trim` greatest parts are discarded. `None` if no count remains, or a remaining
-/// part is 0.
+/// Estimates the cluster size by averaging. `parts` are a node's shares of `unit`, one for each
+/// independent count. The `trim` smallest and the `trim` greatest are discarded. `None` if no count
+/// remains, or a remaining part is 0.
 ///
-/// The mean part of a count is `unit / n`. An exchange that was given up makes it greater or
-/// smaller with the same probability. So each of `m` counts errs upwards with probability 1/2. The
-/// size lies between the estimates of rank `trim + 1` and `m - trim`, except with probability
+/// The mean part of a count is `unit / n`. An abandoned exchange makes it greater or smaller with
+/// the same probability. So each of `m` counts errs upwards with probability 1/2. The size lies
+/// between the estimates of rank `trim + 1` and `m - trim`, except with probability
 /// `2 P(B <= trim)`, where `B` is binomial with `m` and 1/2. This assumes no distribution of the
 /// errors.
 ///
@@ -64,8 +64,8 @@ pub fn counted(parts: &[u64], unit: u64, trim: usize) -> Option<Size> {
     })
 }
 
-/// The least probability that the size lies between the estimates that remain if `trim` of the
-/// counts are discarded at each end. A value of 0 or less promises nothing.
+/// A lower bound on the probability that the size lies between the estimates that remain if `trim`
+/// of the counts are discarded at each end. A value of 0 or less promises nothing.
 #[must_use]
 pub fn confidence(counts: usize, trim: usize) -> f64 {
     1.0 - 2.0 * tail(counts, trim)
@@ -87,23 +87,23 @@ fn tail(count: usize, most: usize) -> f64 {
     sum
 }
 
-/// The most samples that [`sampled`] accepts. This many take about a billion steps.
+/// The maximum number of samples that [`sampled`] accepts. This many take about a billion steps.
 pub const MAX_SAMPLES: u32 = 1 << 16;
 
-/// The size of a group from which `samples` were drawn, of which `collisions` had been drawn
+/// The size of a cluster from which `samples` were drawn, of which `collisions` had been drawn
 /// before. The interval has this `confidence`, between 0 and 1. `None` if there are no samples,
 /// more than [`MAX_SAMPLES`], or impossibly many collisions.
 ///
 /// The most likely size is the maximum-likelihood estimate: the `n` for which `Σ_{i<D} i/(n - i)`
 /// equals the number of collisions, where `D` samples were different. (`C²/2l` is too large by 5 %
-/// with 200 collisions in a group of 20,000.) The interval contains every size for which neither so
-/// few nor so many collisions are too improbable. The distribution of the number of different
+/// with 200 collisions in a cluster of 20,000.) The interval contains every size for which neither
+/// so few nor so many collisions are too improbable. The distribution of the number of different
 /// samples is exact (the occupancy of `n` cells by `samples` balls). It does not matter whether
 /// sampling ended with a number of collisions or of samples.
 ///
-/// Assumptions: samples are independent, and uniform among all processes. If some processes are
-/// drawn more often, there are more collisions, and the group seems smaller by the square of the
-/// coefficient of variation.
+/// Assumptions: samples are independent, and uniform among all nodes. If some nodes are drawn more
+/// often, there are more collisions, and the cluster seems smaller by the square of the coefficient
+/// of variation.
 #[must_use]
 pub fn sampled(samples: u32, collisions: u32, confidence: f64) -> Option<Size> {
     let is_possible = samples > 0 && samples <= MAX_SAMPLES && collisions < samples;
@@ -112,7 +112,7 @@ pub fn sampled(samples: u32, collisions: u32, confidence: f64) -> Option<Size> {
     }
     let different = u64::from(samples - collisions);
     let doubt = (1.0 - confidence) / 2.0;
-    // In larger groups there are fewer collisions.
+    // In larger clusters there are fewer collisions.
     let may_be_so_few = |size| at_most(collisions, samples, size) >= doubt;
     let may_be_so_many = |size| 1.0 - before(collisions, samples, size) >= doubt;
     let low = first(different, may_be_so_few);
@@ -125,7 +125,7 @@ fn before(collisions: u32, samples: u32, size: u64) -> f64 {
     collisions.checked_sub(1).map_or(0.0, |fewer| at_most(fewer, samples, size))
 }
 
-/// The probability of at most this many collisions in a group of this size.
+/// The probability of at most this many collisions in a cluster of this size.
 fn at_most(collisions: u32, samples: u32, size: u64) -> f64 {
     let size = size as f64;
     // The probability of each number of collisions after some samples.
@@ -200,9 +200,10 @@ mod tests {
     }
 
     #[test]
-    fn an_interval_is_precise_if_its_ends_and_its_doubt_are_small_enough() {
+    fn an_interval_is_precise_if_its_ends_and_its_error_probability_are_small_enough() {
         let size = Size { low: 90, likely: 95.0, high: Some(100), confidence: 0.99 };
-        let wanted = |share, doubt| Wanted { share, doubt, within: Default::default() };
+        let wanted =
+            |share, doubt| DeliveryRequirement { share, doubt, within: Default::default() };
         assert!(size.is_precise(&wanted(0.9, 0.02)));
         assert!(!size.is_precise(&wanted(0.91, 0.02)) && !size.is_precise(&wanted(0.9, 0.0)));
         assert!(!Size { high: None, ..size }.is_precise(&wanted(0.1, 0.02)));
@@ -216,7 +217,7 @@ mod tests {
         assert_eq!(counted(&[0, 2, 3], 1000, 0), None);
     }
 
-    /// Of three samples in a group of two, by hand: 1 collides with probability 3/4, 2 with 1/4.
+    /// Of three samples in a cluster of two, by hand: 1 collides with probability 3/4, 2 with 1/4.
     #[test]
     fn the_distribution_of_collisions_matches_hand_computed_values() {
         for (collisions, chance) in [(0, 0.0), (1, 0.75), (2, 1.0)] {
@@ -231,7 +232,7 @@ mod tests {
         let size = sampled(3, 1, 0.9).expect("samples");
         // 1/(n - 1) = 1
         assert!((size.likely - 2.0).abs() < 1e-6);
-        // If two samples are equal, the most likely group has one process.
+        // If two samples are equal, the most likely cluster has one node.
         assert!((sampled(2, 1, 0.9).expect("samples").likely).abs() < 1e-6);
     }
 

@@ -14,7 +14,7 @@ pub const MIN_DATAGRAM: usize = MAX_OVERHEAD + 1;
 /// The largest value of [`DriverConfig::max_datagram`], in bytes: the largest payload of a UDP datagram over IPv4.
 pub const MAX_DATAGRAM: usize = 65_507;
 
-/// The settings of a [`Driver`](super::Driver). The settings of the protocol belong to the machine.
+/// The settings of a [`Driver`](super::Driver). The settings of the protocol belong to the state machine.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct DriverConfig {
@@ -25,9 +25,9 @@ pub struct DriverConfig {
     /// The largest frame that is sent or accepted, in bytes, from [`MIN_DATAGRAM`] to [`MAX_DATAGRAM`]. Encryption
     /// adds [`OVERHEAD`] bytes. Defaults to [`DEFAULT_MAX_DATAGRAM`].
     pub max_datagram: usize,
-    /// Seeds the machine's random draws and the phases of its timers. Give each node a different value.
+    /// Seeds the state machine's random draws and the phases of its timers. Give each node a different value.
     pub rng_seed: u64,
-    /// The loss that is injected on purpose.
+    /// Injected packet loss, for experiments.
     pub loss: Loss,
     /// The trace to record, if any.
     pub recording: Option<Recording>,
@@ -79,7 +79,7 @@ impl DriverConfig {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum DriverError {
-    /// The limit of datagrams is out of range.
+    /// The maximum datagram size is out of range.
     #[error(
         "the datagram limit {given} is out of range; choose {MIN_DATAGRAM} to {MAX_DATAGRAM} bytes, or {OVERHEAD} less \
          with a key"
@@ -105,8 +105,8 @@ pub enum DriverError {
 pub struct Loss {
     /// The probability that a datagram is lost.
     pub probability: Bias,
-    /// The seed that determines which datagrams are lost. The nodes of a group need different seeds; otherwise
-    /// their losses are not independent.
+    /// The seed that determines which datagrams are lost. The nodes of a cluster need different seeds; otherwise their
+    /// losses are not independent.
     pub seed: u64,
 }
 
@@ -118,11 +118,11 @@ impl Loss {
 /// A trace to be recorded, for [`replay`](crate::trace::replay).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Recording {
-    /// The machine and the description that the trace names.
+    /// The header of the trace: the name of the state machine, and a description.
     pub title: Title,
     /// The size in bytes at which recording ends. The trace up to there replays; later steps are counted
-    /// ([`Work::unrecorded`](super::Work::unrecorded)). The trace is kept in memory and exceeds the limit by at
-    /// most one step and the state of the machine.
+    /// ([`Work::unrecorded`](super::Work::unrecorded)). The trace is kept in memory and exceeds the limit by at most
+    /// one step and the state of the state machine.
     pub limit: usize,
 }
 

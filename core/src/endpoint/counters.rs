@@ -13,7 +13,7 @@ pub struct Counters {
     pub incoming: Incoming,
     /// Sent datagrams.
     pub outgoing: Outgoing,
-    /// Steps of the machine.
+    /// Steps of the state machine.
     pub work: Work,
 }
 
@@ -24,11 +24,12 @@ pub struct Incoming {
     pub datagrams: u64,
     /// Their bytes.
     pub bytes: u64,
-    /// Datagrams with a message that was passed to the machine, and those of key rotation.
+    /// Datagrams with a message that was passed to the state machine, and those of key rotation.
     pub accepted: u64,
     /// Datagrams that were dropped, by reason.
     pub refused: Refusals,
-    /// Handshake datagrams ([`session`](super::session)). They are not in `datagrams`.
+    /// Handshake datagrams ([`session`](super::session)). Not included in `datagrams`.
+    #[doc(alias = "handshakes")]
     pub greetings: u64,
     /// Errors of the socket while receiving.
     pub failures: u64,
@@ -39,37 +40,37 @@ pub struct Incoming {
 pub struct Refusals {
     /// Larger than [`DriverConfig::max_datagram`](super::DriverConfig::max_datagram).
     pub oversized: u64,
-    /// Not a frame of rumormill.
+    /// Without the magic number of rumormill.
     pub foreign: u64,
     /// Frames of another version of the format.
     pub version: u64,
     /// Frames of another cluster.
     pub label: u64,
-    /// Cut off, or with an invalid value.
+    /// Truncated, or with an invalid value.
     pub garbled: u64,
     /// With a length above the limit of its field.
     pub too_long: u64,
     /// With a message of an unknown kind.
     pub unknown_kind: u64,
-    /// With further bytes after the message.
+    /// With trailing bytes after the message.
     pub trailing: u64,
     /// Without the epoch of the sender.
     pub no_sender: u64,
-    /// Addressed to an earlier or later process at this address.
+    /// Addressed to another epoch of this address: an earlier or later process.
     pub another_epoch: u64,
-    /// From the address of this node, or from one that no node can have.
+    /// From this node's own address, or from an invalid one.
     pub source: u64,
     /// Encrypted, and this node has no key.
     pub encrypted: u64,
     /// Not encrypted, and this node has a key.
     pub not_encrypted: u64,
-    /// Made with a key that this node does not have.
+    /// Using a key that this node does not have.
     pub unknown_key: u64,
-    /// Not authentic: changed on the way, or of a cluster with the same key and another label.
+    /// Failed authentication: modified in transit, or from a cluster with the same key and another label.
     pub forged: u64,
-    /// Repetitions of a datagram that has arrived before.
+    /// Replays of a datagram that was already accepted.
     pub replayed: u64,
-    /// Of a session that this node does not know, or of an address that has not answered. Their senders are notified.
+    /// From an unknown session or an unvalidated address. Their senders are notified.
     pub no_session: u64,
     /// Handshake responses that this node did not ask for.
     pub unsolicited: u64,
@@ -83,15 +84,15 @@ pub struct Outgoing {
     pub sent: u64,
     /// Their bytes.
     pub bytes: u64,
-    /// Datagrams that were lost on purpose ([`Loss`](super::Loss)).
+    /// Datagrams dropped by injected [`Loss`](super::Loss).
     pub lost: u64,
     /// Messages that were not sent, once for each destination, because their frame exceeds
     /// [`DriverConfig::max_datagram`](super::DriverConfig::max_datagram).
     pub too_long: u64,
-    /// Messages that were not sent because their destination has not answered, or has another key
-    /// ([`session`](super::session)).
+    /// Messages that were not sent because the handshake did not complete: the destination has not answered, or has
+    /// another key ([`session`](super::session)).
     pub unanswered: u64,
-    /// Handshake datagrams. They are in no other counter.
+    /// Handshake datagrams. Not included in any other counter.
     pub greetings: u64,
     /// Datagrams that the operating system refused, by reason.
     pub failures: SendFailures,
@@ -108,7 +109,7 @@ pub struct SendFailures {
     pub other: u64,
 }
 
-/// Steps of the machine, and the limits that it reached.
+/// Steps of the state machine, and the limits that it reached.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct Work {
     /// Requests that were passed to it.
@@ -117,7 +118,7 @@ pub struct Work {
     pub timers: u64,
     /// Periods of timers that were skipped because the node was late by more than a period.
     pub skipped_periods: u64,
-    /// Notices of the machine.
+    /// Notices of the state machine.
     pub notices: u64,
     /// Notices that were dropped because the queue of the application was full.
     pub missed: u64,
@@ -182,7 +183,7 @@ impl Refusals {
 }
 
 impl Outgoing {
-    /// Datagrams that the machine asked to send.
+    /// Datagrams that the state machine asked to send.
     #[must_use]
     pub fn attempted(&self) -> u64 {
         self.sent + self.lost + self.too_long + self.unanswered + self.failures.total()

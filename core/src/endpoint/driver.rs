@@ -1,4 +1,4 @@
-//! Runs a machine without I/O: datagrams, requests and the time go in; datagrams, a deadline and notices come out.
+//! The sans-IO driver: datagrams, requests and the time go in; datagrams, a deadline and notices come out.
 
 mod inbound;
 
@@ -26,13 +26,13 @@ use crate::{Effect, Effects, Event, FromRng, Node, Protocol, SocketPeer};
 
 pub use inbound::Dropped;
 
-/// The most timers that fire in one call, so that a timer without a delay cannot starve other events.
+/// The maximum number of timers that fire in one call, so that a timer without a delay cannot starve other events.
 const MAX_TIMERS: usize = 64;
 
-/// The most notices that wait to be polled. Our choice: far more than one step reports.
+/// The capacity of the notice queue. Our choice: far more than one step reports.
 const MAX_NOTICES: usize = 1 << 20;
 
-/// The number of diverted messages from which they should be sent. Our choice: they fill the transmit queue.
+/// The high-water mark of diverted messages. Our choice: that many fill the transmit queue.
 const MAX_DIVERTED: usize = 256;
 
 /// The time between two calls of [`Sessions::tick`].
@@ -69,9 +69,9 @@ pub struct Driver<X: Protocol<SocketPeer>> {
 }
 
 impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
-    /// Starts the machine.
+    /// Starts the state machine.
     ///
-    /// Take `secret` from a cryptographic random generator, for each start anew: the keys of sessions depend on it.
+    /// Take `secret` from a cryptographic random generator, anew for each start: the keys of sessions depend on it.
     ///
     /// # Errors
     /// When a setting or the node's epoch is invalid.
@@ -92,7 +92,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
                 .recording
                 .as_ref()
                 .map(|recording| TraceRecorder::new(recording, &node)),
-            // Another stream than the machine's, so that the machine's draws do not depend on its timers.
+            // Another stream than the state machine's, so that the state machine's draws do not depend on its timers.
             timers: Timers::new(config.tick, !config.rng_seed),
             sessions: Sessions::from_config(config, gate, secret)?,
             handshake_deadline: None,
@@ -119,7 +119,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         }
     }
 
-    /// Passes a message that [`receive`](Self::receive) has returned to the machine.
+    /// Passes a message that [`receive`](Self::receive) has returned to the state machine.
     pub fn handle_message(&mut self, now: Duration, from: SocketPeer, message: X::Message) {
         if let Some(setting) = self.node.protocol.exceeded_limit(&message) {
             self.mismatches.report(now, from.address(), Mismatch::Limit { setting });
@@ -127,19 +127,20 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         self.step(now, Event::Message { from, message }, Step::Other);
     }
 
-    /// Passes a request to the machine. Check [`Node::has_room`] first; otherwise the machine may refuse it by a notice.
+    /// Passes a request to the state machine. Check [`Node::has_room`] first; otherwise the state machine may refuse it
+    /// by a notice.
     pub fn handle_request(&mut self, now: Duration, request: X::Request) {
         self.counters.work.requests += 1;
         self.step(now, Event::Request(request), Step::Other);
     }
 
-    /// Sends a message that the machine has not produced.
+    /// Sends a message that the state machine has not produced.
     pub(crate) fn send(&mut self, now: Duration, to: &[SocketPeer], message: &impl Wire) {
         self.outbound.send(&mut self.sessions, MAGIC, to, message, &mut self.counters.outgoing);
         self.arm_handshake_timer(now);
     }
 
-    /// From now on, these messages of the machine go to [`poll_diverted`](Self::poll_diverted).
+    /// From now on, these messages of the state machine go to [`poll_diverted`](Self::poll_diverted).
     pub(crate) fn divert(&mut self, is_diverted: fn(&X::Message) -> bool) {
         self.is_diverted = is_diverted;
     }
@@ -175,13 +176,14 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         self.outbound.queue.pop(max_datagrams, &mut self.counters.outgoing)
     }
 
-    /// Whether so much is queued that a caller that batches events should transmit before the next one.
+    /// Whether the transmit queue is above its high-water mark. A caller that batches events should then transmit
+    /// before handling the next one.
     #[must_use]
     pub fn should_transmit(&self) -> bool {
         self.outbound.queue.is_above_high_water() || self.diverted.len() >= MAX_DIVERTED
     }
 
-    /// Corrects the counters after the last [`Transmit`] has failed. To the machine, its datagrams are lost.
+    /// Corrects the counters after the last [`Transmit`] has failed. To the state machine, its datagrams are lost.
     pub fn transmit_failed(&mut self, failure: SendFailure) {
         self.outbound.queue.fail(failure, &mut self.counters.outgoing);
     }
@@ -191,7 +193,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         self.counters.incoming.failures += 1;
     }
 
-    /// The next notice of the machine.
+    /// The next notice of the state machine.
     pub fn poll_notice(&mut self) -> Option<X::Notice> {
         self.notices.pop_front()
     }
@@ -245,7 +247,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         self.rotation.notices.pop_front()
     }
 
-    /// The machine.
+    /// The state machine.
     #[must_use]
     pub fn node(&self) -> &Node<SocketPeer, X> {
         &self.node
@@ -262,14 +264,14 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         self.recorder.take().map(|recorder| recorder.finish(&self.node))
     }
 
-    /// Returns the machine and the final counters. Frames that still wait for a session count as unanswered.
+    /// Returns the state machine and the final counters. Frames that still wait for a session count as unanswered.
     #[must_use]
     pub fn finish(mut self) -> (Node<SocketPeer, X>, Counters) {
         self.counters.outgoing.unanswered += self.sessions.waiting() as u64;
         (self.node, self.counters)
     }
 
-    /// Passes an event to the machine and carries out its effects in order.
+    /// Passes an event to the state machine and carries out its effects in order.
     fn step(&mut self, now: Duration, event: Event<SocketPeer, X>, step: Step<X::Timer>) {
         let Self { node, random, effects, outbound, sessions, timers, notices, .. } = self;
         let Counters { outgoing, work, .. } = &mut self.counters;

@@ -1,4 +1,4 @@
-//! The filter between the network and the machine: it turns a datagram into a message or a reason to drop it.
+//! The filter between the network and the state machine: it turns a datagram into a message or a reason to drop it.
 
 use core::net::SocketAddr;
 
@@ -7,7 +7,7 @@ use bytes::Bytes;
 use crate::wire::{Label, Malformed, Wire, decode_frame};
 use crate::{Epoch, SocketPeer};
 
-/// Checks the datagrams that arrive at a node.
+/// Validates and decodes incoming frames.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Gate {
     /// The node's cluster.
@@ -18,7 +18,7 @@ pub struct Gate {
     pub max_datagram: usize,
 }
 
-/// Why a datagram is not passed on to the machine.
+/// Why a datagram is not passed on to the state machine.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, thiserror::Error)]
 pub enum Refused {
     /// It is larger than [`Gate::max_datagram`].

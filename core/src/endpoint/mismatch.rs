@@ -1,4 +1,4 @@
-//! Wrong settings, as dropped datagrams and refused handshakes show them.
+//! Detects configuration mismatches from dropped datagrams and rejected handshakes.
 
 use alloc::vec::Vec;
 use core::fmt::{self, Display};
@@ -14,7 +14,7 @@ use crate::wire::{Malformed, VERSION};
 /// The shortest time between two reports of the same kind about the same peer.
 const INTERVAL: Duration = Duration::from_secs(60);
 
-/// The most peers with the same kind of mismatch that are reported in this time.
+/// The maximum number of peers that are reported in this time for one kind of mismatch.
 ///
 /// Our choice: enough to see that there are several, and too few to fill a log.
 const MAX_PEERS: usize = 4;
@@ -23,7 +23,7 @@ const MAX_PEERS: usize = 4;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Mismatch {
-    /// The limits of datagrams differ.
+    /// The maximum datagram sizes differ.
     MaxDatagram {
         /// The limit of this node, in bytes.
         ours: usize,

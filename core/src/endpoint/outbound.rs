@@ -85,7 +85,7 @@ impl Outbound {
         }
     }
 
-    /// Repeats the handshake datagrams that were not answered.
+    /// Retransmits the handshake datagrams that were not answered.
     pub(super) fn retransmit_handshakes(&mut self, sessions: &mut Sessions, count: &mut Outgoing) {
         let mut peers = Vec::new();
         let expired = sessions.tick(|to, due| match due {
@@ -108,7 +108,7 @@ impl Outbound {
     }
 }
 
-/// Chooses the datagrams that are lost on purpose.
+/// Draws the injected loss.
 struct Lossy {
     probability: Bias,
     random: FromRng<Xoshiro256PlusPlus>,

@@ -1,4 +1,4 @@
-//! Records the steps of a machine in a trace.
+//! Records the steps of a state machine in a trace.
 
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
@@ -7,18 +7,18 @@ use super::Recording;
 use crate::trace::Record;
 use crate::{Effects, Event, Node, Protocol, Randomness, SocketPeer};
 
-/// A trace of one machine. It can be [finished](TraceRecorder::finish) after any step, and then replays.
+/// A trace of one state machine. It can be [finished](TraceRecorder::finish) after any step, and then replays.
 pub(super) struct TraceRecorder {
     trace: Vec<u8>,
     limit: usize,
     full: bool,
 }
 
-/// The only machine of the trace.
+/// The only state machine of the trace.
 const NODE: u32 = 0;
 
 impl TraceRecorder {
-    /// Begins a trace with the current state of the machine.
+    /// Begins a trace with the current state of the state machine.
     pub(super) fn new<X: Protocol<SocketPeer>>(
         recording: &Recording,
         node: &Node<SocketPeer, X>,
@@ -29,7 +29,7 @@ impl TraceRecorder {
         Self { trace, limit: recording.limit, full: false }
     }
 
-    /// Passes an event to the machine. Returns whether the step was recorded.
+    /// Passes an event to the state machine. Returns whether the step was recorded.
     pub(super) fn step<X: Protocol<SocketPeer>>(
         &mut self,
         node: &mut Node<SocketPeer, X>,

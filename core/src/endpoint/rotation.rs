@@ -1,4 +1,5 @@
-//! Hosts [`KeyRotation`] beside a driver's machine. The protocol decides with key ids; the secrets stay in the sessions.
+//! Hosts [`KeyRotation`] beside a driver's state machine. The protocol decides with key ids; the secrets stay in the
+//! sessions.
 
 pub(super) mod frame;
 
@@ -21,7 +22,7 @@ use crate::protocols::key_rotation::{
 use crate::{Effect, Effects, Event, FromRng, Neighborhood, Node, SocketPeer, Ticks};
 use frame::{KEY_MAGIC, KeyFrame};
 
-/// The most notices that wait to be polled. Beyond it the oldest is dropped, and counted.
+/// The capacity of the notice queue. On overflow the oldest notice is dropped, and counted.
 const MAX_NOTICES: usize = 1024;
 
 type Machine = KeyRotation<SocketPeer>;
@@ -57,7 +58,7 @@ pub struct Keys<'a> {
 }
 
 impl Keys<'_> {
-    /// The keys themselves.
+    /// The key ring.
     #[must_use]
     pub fn ring(&self) -> &KeyRing {
         self.sessions.key_ring()
@@ -69,15 +70,15 @@ impl Keys<'_> {
         self.sessions.keys()
     }
 
-    /// Lets this node accept another key, too.
+    /// Adds a key that this node accepts.
     ///
     /// # Errors
-    /// When it has too many.
+    /// If the key ring is full.
     pub fn install(&mut self, key: &Key) -> Result<(), KeyRefused> {
         self.change(Change::Install(key.id()), Some(key))
     }
 
-    /// Lets this node encrypt with an installed key.
+    /// Makes an installed key the one with which this node encrypts.
     ///
     /// # Errors
     /// When it does not have the key.

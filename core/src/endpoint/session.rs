@@ -11,8 +11,8 @@
 //!
 //! # Without a key
 //!
-//! Nodes without a key use the same handshake, with codes that any host can make. So they validate their addresses, and
-//! nothing else. Then they send frames as they are.
+//! Nodes without a key use the same handshake, with MACs that any host can compute. So they validate their addresses,
+//! and nothing else. Then they send frames in plaintext.
 
 mod aead;
 mod backlog;
@@ -50,10 +50,10 @@ pub use outcome::{Due, OpenError, Opened, Sealed};
 pub use parameters::Parameters;
 pub use rotation::KeyState;
 
-/// By how many bytes an encrypted datagram is longer than its frame.
+/// The encryption overhead of a datagram, in bytes.
 pub const OVERHEAD: usize = HEADER + TAG;
 
-/// Our choice: more peers than a list of members can have, in some MiB; five Hellos in 1.6 seconds.
+/// Our choice: more peers than a member list can hold, in a few MiB; five Hellos in 1.6 seconds.
 const LIMITS: Limits = Limits { peers: 8192, timeout: 16 };
 
 /// A node was given keys, and this build cannot encrypt.
@@ -70,7 +70,7 @@ pub struct Sessions {
     backlog: Backlog,
     /// Only a node without a key can have one.
     unvalidated: Option<Budget>,
-    /// What the latest datagram has shown.
+    /// The mismatch that the latest datagram revealed.
     mismatch: Option<(SocketPeer, Mismatch)>,
 }
 
@@ -148,14 +148,15 @@ impl Sessions {
         self.handshake.connect(to.to_contact()).as_ref().map(format::encode)
     }
 
-    /// Lets a frame wait for the handshake. Returns false if there is none, or too many bytes wait.
+    /// Queues a frame until the handshake completes. Returns false if no handshake is in progress, or the queue is
+    /// full.
     #[must_use]
     pub fn wait(&mut self, to: SocketPeer, frame: &[u8]) -> bool {
         let to = to.to_contact();
         self.handshake.is_connecting(to) && self.backlog.push(to, frame)
     }
 
-    /// The frames that have waited for this peer, and can be [sealed](Self::seal) now.
+    /// Removes the queued frames for this peer that can now be [sent](Self::seal).
     pub fn take_waiting(&mut self, to: SocketPeer) -> Vec<Vec<u8>> {
         let to = to.to_contact();
         match &self.unvalidated {
@@ -166,7 +167,7 @@ impl Sessions {
         }
     }
 
-    /// The number of frames that wait.
+    /// The number of frames queued for handshakes.
     #[must_use]
     pub fn waiting(&self) -> usize {
         self.backlog.len()
@@ -204,7 +205,7 @@ impl Sessions {
     /// Decrypts a datagram in place, if it is encrypted.
     ///
     /// # Errors
-    /// When it is not authentic, or not a datagram for this process, or has arrived before.
+    /// If it fails authentication, is not addressed to this process, or is a replay.
     pub fn open(&mut self, datagram: &mut [u8], source: SocketAddr) -> Result<Opened, OpenError> {
         let from = SocketPeer::contact(source);
         let reply = match Kind::of(datagram)? {

@@ -1,8 +1,8 @@
-//! The deadlines of a machine. The caller passes the current time, so nothing here reads a clock.
+//! The deadlines of a state machine. The caller passes the current time, so nothing here reads a clock.
 //!
-//! Nodes that are started together must not act together in every period: their bursts would meet, and
-//! results for unsynchronised periods would not apply. So a timer that is armed in the step of
-//! [`Event::Start`](crate::Event::Start) fires after a uniform part of its delay. The driver does this
+//! Nodes that are started together must not act together in every period: their bursts would coincide, and results for
+//! unsynchronised periods would not apply. So a timer that is armed in the step of
+//! [`Event::Start`](crate::Event::Start) fires after a uniformly random fraction of its delay. The driver does this
 //! because a protocol that drew its first delay would multiply the states of the model checker.
 //!
 //! A protocol that waits for an answer must not rely on a delay that was armed at the start: it sends its message
@@ -19,7 +19,7 @@ use crate::Ticks;
 /// Longer delays are cut to this one, about ten years, which every clock can represent.
 const LONGEST_DELAY: Duration = Duration::from_secs(10 * 365 * 24 * 60 * 60);
 
-/// At most one deadline for each timer. A machine has few timers, so a list is enough.
+/// At most one deadline for each timer. A state machine has few timers, so a list is enough.
 pub(super) struct Timers<T> {
     tick: Duration,
     phases: Xoshiro256PlusPlus,
@@ -33,10 +33,10 @@ pub(super) struct Fired<T> {
     pub(super) deadline: Duration,
 }
 
-/// The step of the machine in which a timer is armed.
+/// The step of the state machine in which a timer is armed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Step<T> {
-    /// At the start of the machine.
+    /// At the start of the state machine.
     Start,
     /// The step that handles this timer.
     Timer(Fired<T>),
@@ -52,8 +52,8 @@ impl<T: Copy + PartialEq> Timers<T> {
 
     /// Arms `timer` and returns how many periods were skipped.
     ///
-    /// - If it is armed at the start, it fires after a uniform part of the delay. A timer that is armed later
-    ///   may wait for an answer, so it always has its whole delay.
+    /// - If it is armed at the start, it fires after a uniformly random fraction of the delay. A timer that is armed
+    ///   later may wait for an answer, so it always has its whole delay.
     /// - If it is armed in the step that handles it, its period does not drift: the next deadline is counted
     ///   from the last one, not from the current time. Periods that have ended by now are skipped.
     pub(super) fn arm(&mut self, timer: T, after: Ticks, now: Duration, step: Step<T>) -> u64 {
@@ -86,7 +86,7 @@ impl<T: Copy + PartialEq> Timers<T> {
         Some(self.armed.remove(place))
     }
 
-    /// A uniform part of the delay, never zero.
+    /// A uniformly random fraction of the delay, never zero.
     fn phase(&mut self, delay: Duration) -> Duration {
         let most = delay.as_nanos() as u64;
         if most == 0 { delay } else { Duration::from_nanos(self.phases.random_range(1..=most)) }

@@ -9,10 +9,10 @@ use hashbrown::HashMap;
 use super::{MAX_DATAGRAM, Outgoing};
 use crate::SocketPeer;
 
-/// The size from which the queue should be emptied before the next event, in bytes.
+/// The high-water mark in bytes: above it, the queue should be drained before the next event.
 const HIGH_WATER: usize = 256 << 10;
 
-/// The size from which datagrams are dropped, in bytes. Our choice: far more than one step sends.
+/// The capacity in bytes; further datagrams are dropped. Our choice: far more than one step sends.
 const CAPACITY: usize = 64 << 20;
 
 /// The group of handshake datagrams. They are sent first, one by one.

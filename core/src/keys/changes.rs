@@ -1,4 +1,4 @@
-//! Changes of a ring of keys.
+//! Installing, activating and retiring keys.
 
 use alloc::vec::Vec;
 
@@ -7,16 +7,16 @@ use super::{Key, KeyId, KeyRing, MAX_KEYS};
 /// Why the keys of a node were not changed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum KeyRefused {
-    /// It does not have this key.
+    /// The node does not have this key.
     #[error("the node does not have the key {id}; install it first")]
     Unknown {
-        /// The name of the key.
+        /// The id of the key.
         id: KeyId,
     },
     /// The node encrypts with this key.
     #[error("the key {id} is active; activate another one first")]
     Active {
-        /// The name of the key.
+        /// The id of the key.
         id: KeyId,
     },
     /// The node has [`MAX_KEYS`] keys.
@@ -25,13 +25,13 @@ pub enum KeyRefused {
 }
 
 impl KeyRing {
-    /// The names of the keys, that of the active one first.
+    /// The ids of the keys, the active one first.
     #[must_use]
     pub fn ids(&self) -> Vec<KeyId> {
         self.0.iter().map(Key::id).collect()
     }
 
-    /// The key with this name.
+    /// The key with this id.
     #[must_use]
     pub fn key(&self, id: KeyId) -> Option<&Key> {
         self.0.iter().find(|key| key.id() == id)

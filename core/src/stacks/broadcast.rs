@@ -1,4 +1,8 @@
-//! Reliable broadcast: a fast flood, and gossip that repairs its losses.
+//! The paper's infect-and-die broadcast (Algorithm 5), with periodic gossip that repairs its
+//! losses.
+//!
+//! Kept for compatibility. The node runs [`standard`](crate::stacks::standard), and broadcasts with
+//! [`streams`](crate::protocols::streams).
 //!
 //! ```text
 //!      application
@@ -9,9 +13,9 @@
 //!      forward: RenyiErdos ◄── size: FixedSize
 //! ```
 //!
-//! The flood of the upper layer reaches most processes within a few network delays. Each message
-//! that it delivers goes to the gossip layer, which spreads it for as long as it is hot. Only the
-//! gossip layer delivers to the application, so a message that arrives on both ways is delivered
+//! The flood of the upper layer reaches most nodes within a few network delays. Each message that
+//! it delivers goes to the gossip layer, which spreads it for as long as it is hot. Only the gossip
+//! layer delivers to the application, so a message that arrives through both layers is delivered
 //! once.
 
 use bytes::Bytes;
@@ -23,7 +27,8 @@ use crate::rumor::Notice;
 use crate::{Peer, Route, stack};
 
 stack! {
-    /// Rényi-Erdős broadcast in a group of known size, repaired by periodic gossip.
+    /// Rényi-Erdős broadcast in a cluster of known size, repaired by periodic gossip. Kept for
+    /// compatibility; the node runs [`Standard`](crate::stacks::standard::Standard).
     pub struct Broadcast<P> notifies Notice<P> {
         size: Size(FixedSize) => route_size,
         forward: Forward(RenyiErdos<P>) => route_forward,
@@ -32,8 +37,8 @@ stack! {
 }
 
 impl<P: Peer> Broadcast<P> {
-    /// A node that has received nothing, in a group of `size` processes. Payloads are limited to
-    /// what both layers can carry, even if `forward.max_payload` is greater.
+    /// A node that has received nothing, in a cluster of `size` nodes. Payloads are limited to what
+    /// both layers can carry, even if `forward.max_payload` is greater.
     #[must_use]
     pub fn new(
         size: u32,
@@ -50,9 +55,9 @@ impl<P: Peer> Broadcast<P> {
 }
 
 impl<P: Peer> Request<P> {
-    /// Sends a message to the whole group. Use only this request to start messages: the layers
-    /// number their messages separately, so one that is published by the repair layer could have
-    /// the name of another.
+    /// Broadcasts a message. Use only this request to start messages: the layers number their
+    /// messages separately, so one that is published by the repair layer could have the id of
+    /// another.
     #[must_use]
     pub fn broadcast(payload: Bytes) -> Self {
         Self::Forward(renyi_erdos::Request::Broadcast(payload))

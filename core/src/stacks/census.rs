@@ -1,4 +1,5 @@
-//! The size of the group, and the mean of a value: the paper's `ApproximateSystemSize()`.
+//! The size estimator: the cluster size and the mean of a value (the paper's
+//! `ApproximateSystemSize()`).
 //!
 //! ```text
 //!              application
@@ -9,9 +10,9 @@
 //!                                         │ wanted ▼   (walks of the overlay)
 //! ```
 //!
-//! Averaging counts the group all the time, with one exchange in each period. Layers that draw a
-//! fanout from the size use the upper end of its interval. Sample & Collide counts on request, by
-//! random walks alone, and so gives an independent second estimate.
+//! Push-pull averaging estimates the size continuously, with one exchange in each period. Layers
+//! that draw a fanout from the size use the upper end of its interval. Sample & Collide estimates
+//! it on request, by random walks alone, and so gives an independent second estimate.
 
 use core::num::NonZeroU32;
 
@@ -23,13 +24,16 @@ use crate::protocols::system_size::{self, SystemSize};
 use crate::{Peer, Route, Ticks, stack};
 
 stack! {
-    /// Averaging, which also counts the group, and Sample & Collide.
-    pub struct Census<P> notifies Notice<P> {
+    /// Estimates the cluster size by push-pull averaging, and by Sample & Collide.
+    pub struct SizeEstimator<P> notifies Notice<P> {
         averaging: Averaging(Averaging<P>) => route_averaging,
         size: Size(SystemSize) => route_size,
         sampling: Sampling(SampleAndCollide<P>) => route_sampling,
     }
 }
+
+#[doc(hidden)]
+pub use SizeEstimator as Census;
 
 /// What the layers report.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -54,36 +58,36 @@ pub struct Settings {
     pub sampling: sample_and_collide::Settings,
 }
 
-/// The whole of a count. Our choice: in a group of a million each process holds 2^28 of it, so the
-/// rounding errors of a hundred exchanges are far below a millionth.
+/// The total mass of a count. Our choice: in a cluster of a million each node holds 2^28 of it, so
+/// the rounding errors of a hundred exchanges are far below a millionth.
 const UNIT: u64 = 1 << 48;
 
 impl Settings {
-    /// One exchange and up to four walks in each `period`, in a group of at most `most` processes.
-    /// A period must be several times as long as an answer takes.
+    /// One exchange and up to four walks in each `period`, in a cluster of at most `most` nodes. A
+    /// period must be several times as long as a round trip.
     #[must_use]
     pub fn every(period: Ticks, most: u32) -> Self {
         let digits = libm::log(f64::from(most.max(2)));
-        // All processes know of an epoch by then: push-pull takes log3 n + log2 ln n rounds.
+        // All nodes know of an epoch by then: push-pull takes log3 n + log2 ln n rounds.
         let young = 4 + libm::ceil(0.5 * digits + libm::log2(digits.max(1.0))) as u16;
-        // At the start the variance is that of one process among all. It falls to 0.303 of itself
-        // in each period, or to a half if many messages are lost.
+        // At the start the variance is that of one node among all. It falls to 0.303 of itself in
+        // each period, or to a half if many messages are lost.
         let rounds = young + 10 + libm::ceil(1.5 * digits) as u16;
         Self {
             averaging: averaging::Settings {
                 period,
                 answer: Ticks((period.0 / 4).max(1)),
-                // With a fifth of the messages lost, a process gives up one exchange in three
+                // With a fifth of the messages lost, a node abandons one exchange in three
                 // thousand.
                 tries: 8,
                 patience: 3,
-                // A process that is in a view is contacted in each period with probability 1 - 1/e.
+                // A node that is in a view is contacted in each period with probability 1 - 1/e.
                 listens: 10,
                 young,
                 rounds,
                 rest: 5,
                 epochs: NonZeroU32::MAX,
-                // On average each process is the partner in one exchange of a period.
+                // On average each node is the partner in one exchange of a period.
                 met: 3 * (rounds + 5),
                 counts: 12,
                 tickets: u32::MAX,
@@ -95,7 +99,7 @@ impl Settings {
                 // A relative error of a tenth.
                 collisions: 100,
                 walks: 4,
-                // In a group of 84,000, a hundred samples collide among as many different ones.
+                // In a cluster of 84,000, a hundred samples collide among as many different ones.
                 seen: 4096,
                 failures: 400,
             },
@@ -103,8 +107,8 @@ impl Settings {
     }
 }
 
-impl<P: Peer> Census<P> {
-    /// A process with this value that knows no epoch yet.
+impl<P: Peer> SizeEstimator<P> {
+    /// A node with this value that knows no epoch yet.
     #[must_use]
     pub fn new(settings: Settings, value: i64) -> Self {
         Self {
@@ -114,7 +118,7 @@ impl<P: Peer> Census<P> {
         }
     }
 
-    /// A process that is not counted.
+    /// An observer: a node that is not counted.
     #[must_use]
     pub fn aside(settings: Settings) -> Self {
         let averaging = Averaging::aside(settings.averaging.clone());

@@ -1,19 +1,19 @@
-//! A group that is too large for a list of its members: each process knows a random part of it, and
-//! the group counts itself.
+//! Partial-view membership, for clusters that are too large for a full member list: each node knows
+//! a random sample of the others, and estimates the cluster size.
 //!
 //! ```text
 //!                     application
 //!        leave │  ▲ ended    supply, │  ▲ counted,     ▲ at most
-//!              │  │         estimate ▼  │ averaged      │ so many
-//!              │  │            census: Census ──────────┤
+//!              │  │         estimate ▼  │ averaged      │ n nodes
+//!              │  │            census: SizeEstimator ───┤
 //!              │  │            ▲ sampled │ wanted       │
 //!              ▼  │            │         ▼ (walks)      │
 //!           overlay: Overlay ──┴─────────┘     size: FixedSize
 //! ```
 //!
-//! Other layers assume a configured size until the group has counted itself. From then on they use
-//! the upper end of the measured size. It passes through the [`rendezvous`], which joins overlays
-//! that share a contact.
+//! Other layers assume a configured size until the first estimate. From then on they use the upper
+//! end of the measured size. It passes through the [`rendezvous`], which merges overlays that share
+//! a seed.
 
 use alloc::vec::Vec;
 
@@ -23,46 +23,49 @@ use crate::protocols::fixed_size::{self, FixedSize};
 use crate::protocols::rendezvous::{self, Rendezvous};
 use crate::protocols::sample_and_collide::{self, Request as Sample};
 use crate::protocols::{averaging, random_walk, system_size};
-use crate::stacks::census::{self, Census};
+use crate::stacks::census::{self, SizeEstimator};
 use crate::stacks::member::LAST_TAG;
 use crate::stacks::overlay::{self, Overlay};
 use crate::{Peer, Route, stack};
 
 stack! {
-    /// The overlay, and the census and the rendezvous over its view.
-    pub struct Crowd<P> notifies Notice<P> {
+    /// The partial view: the CYCLON overlay, with the size estimator and the rendezvous on top.
+    pub struct PartialView<P> notifies Notice<P> {
         overlay: Overlay(Overlay<P>) => route_overlay,
         size: Size(FixedSize) => route_size,
-        census: Census(Census<P>) => route_census,
+        census: Census(SizeEstimator<P>) => route_census,
         rendezvous: Rendezvous(Rendezvous<P>) => route_rendezvous,
     }
 }
 
-/// What is reported.
+#[doc(hidden)]
+pub use PartialView as Crowd;
+
+/// What the layers report.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Notice<P: Peer> {
     /// The view, and random walks.
     Overlay(overlay::Notice<P>),
-    /// The size of the group, and averages.
+    /// The size of the cluster, and averages.
     Census(census::Notice<P>),
-    /// For other layers: the group has at most so many processes.
+    /// For other layers: an upper bound on the cluster size.
     AtMost(u32),
-    /// This contact has never answered. It is called again for ever.
+    /// This seed has never answered. It is retried indefinitely.
     SilentContact(P),
 }
 
-/// The tag of the walks that sample for the census. The application uses other tags.
+/// The tag of the walks that sample for the size estimator. The application uses other tags.
 const SAMPLE: u8 = LAST_TAG + 1;
 
-impl<P: Peer> Crowd<P> {
-    /// A process with these layers. `size` is the approximate number of processes, used
-    /// until the group has counted itself.
+impl<P: Peer> PartialView<P> {
+    /// A node with these layers. `size` is the approximate number of nodes, used until the first
+    /// estimate.
     #[must_use]
     pub fn new(
         size: u32,
         overlay: Overlay<P>,
-        census: Census<P>,
+        census: SizeEstimator<P>,
         rendezvous: Rendezvous<P>,
     ) -> Self {
         Self { overlay, size: FixedSize { size }, census, rendezvous }
@@ -77,26 +80,27 @@ impl<P: Peer> Request<P> {
         Self::Overlay(overlay::Request::random_node(tag.min(LAST_TAG)))
     }
 
-    /// Sets the value of this process. Later epochs report the mean, the least and the greatest
-    /// value of the group.
+    /// Sets the value of this node. Later epochs report the mean, the least and the greatest value
+    /// of the cluster.
     #[must_use]
     pub fn supply(value: i64) -> Self {
         Self::Census(census::Request::Averaging(averaging::Request(value)))
     }
 
-    /// Estimates the size of the group by samples, in addition to the continuous count.
+    /// Estimates the size of the cluster by samples, in addition to the continuous count.
     #[must_use]
     pub fn estimate_size() -> Self {
         sampled(Sample::Estimate)
     }
 
-    /// Replaces the contacts that the rendezvous calls.
+    /// Replaces the seeds that the rendezvous contacts.
     #[must_use]
     pub fn contacts(contacts: Vec<P>) -> Self {
         Self::Rendezvous(rendezvous::Request::Contacts(contacts))
     }
 
-    /// This process leaves: informs the processes that know it. Stop the process afterwards.
+    /// Leaves the cluster, and announces it to the nodes that know this one. Stop the node
+    /// afterwards.
     #[must_use]
     pub fn leave() -> Self {
         Self::Overlay(overlay::Request::leave())

@@ -1,4 +1,4 @@
-//! Reliable broadcast with proof of delivery.
+//! Reliable broadcast with delivery confirmation.
 //!
 //! ```text
 //!                  application
@@ -9,8 +9,9 @@
 //!              └─────── broadcast ───────┘
 //! ```
 //!
-//! The reach is that of messages that are sent through the upper layer. Others need no proof, and can
-//! be sent directly. All processes of a group must run this stack, so that they answer questions.
+//! Only messages that are sent through the `reach` layer are confirmed; others are broadcast
+//! directly. All nodes of a cluster must run this stack, so that they answer acknowledgement
+//! requests.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -21,25 +22,25 @@ use crate::reach::Goal;
 use crate::{Peer, Route, stack};
 
 stack! {
-    /// Streams, and the proof that their messages have arrived.
+    /// Reliable broadcast, with delivery confirmation on top.
     pub struct Delivery<P> notifies Notice<P> {
         streams: Streams(Streams<P>) => route_streams,
         reach: Reach(Prover<P>) => route_reach,
     }
 }
 
-/// What the application is informed of.
+/// What the stack reports to the application.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Notice<P: Peer> {
     /// Messages that arrive.
     Broadcast(streams::Notice<P>),
-    /// The reach of the messages of this process.
+    /// The confirmations of this node's messages.
     Reach(reach::Notice<P>),
 }
 
 impl<P: Peer> Delivery<P> {
-    /// A process that has received nothing.
+    /// A node that has received nothing.
     #[must_use]
     pub fn new(streams: streams::Settings, reach: reach::Settings) -> Self {
         Self { streams: Streams::new(streams).reporting(), reach: Prover::new(reach) }
@@ -47,14 +48,14 @@ impl<P: Peer> Delivery<P> {
 }
 
 impl<P: Peer> Request<P> {
-    /// Sends a message to the whole group.
+    /// Broadcasts a message.
     #[must_use]
     pub fn broadcast(payload: Bytes) -> Self {
         Self::Streams(streams::Request::Broadcast(payload))
     }
 
-    /// Sends a message to the whole group, and follows it until this goal is met, or its time is
-    /// over. The ticket is in each notice about the message.
+    /// Broadcasts a message, and collects acknowledgements until the goal is met or times out. Each
+    /// notice about the message carries the ticket.
     #[must_use]
     pub fn send(ticket: u64, payload: Bytes, among: Among<P>, goal: Goal) -> Self {
         Self::Reach(reach::Request::Send { ticket, payload, among, goal })

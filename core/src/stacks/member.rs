@@ -1,12 +1,14 @@
-//! A member of a self-organising group: the paper's Figure 1. Broadcast and search draw their targets
-//! from the view that the overlay maintains.
+//! The paper's Figure 1: broadcast and search, which draw their targets from the view that the
+//! overlay maintains.
+//!
+//! Kept for compatibility. The node runs [`standard`](crate::stacks::standard).
 //!
 //! ```text
 //!                             application
 //!   broadcast │  ▲ delivered   search, │  ▲ asked, hit,   │ supply,    ▲ size
 //!             ▼  │             matches ▼  │ ended          ▼ estimate   │
-//!      broadcast: Broadcast       search: Search         census: Census
-//!             │       ▲ at most so many │                   │    │ wanted ▼ sampled
+//!      broadcast: Broadcast       search: Search         census: SizeEstimator
+//!             │       ▲ size, at most n │                   │    │ wanted ▼ sampled
 //!             │       └─────────────────│───────────────────┘    │
 //!             └────────────┬────────────┘                        │
 //!                          ▼ neighbours                          ▼ walks
@@ -15,8 +17,8 @@
 //!
 //! Broadcast draws its fanout from the upper end of the measured size.
 //!
-//! All nodes of a group must run the same stack, since a message contains the tags of the stacks
-//! around its layer. `rumormill run` runs [`standard`](crate::stacks::standard).
+//! All nodes of a cluster must run the same stack, since a message contains the tags of the stacks
+//! around its layer.
 
 use alloc::vec::Vec;
 
@@ -30,21 +32,22 @@ use crate::protocols::search::{self, Mode, Search};
 use crate::protocols::{averaging, system_size};
 use crate::rumor::Id;
 use crate::stacks::broadcast::{self, Broadcast};
-use crate::stacks::census::{self, Census};
+use crate::stacks::census::{self, SizeEstimator};
 use crate::stacks::overlay::{self, Overlay};
 use crate::{Peer, Route, rumor, stack};
 
 stack! {
-    /// The overlay, with broadcast, search and the census over its view.
+    /// The overlay, with broadcast, search and the size estimator on top. Kept for compatibility;
+    /// the node runs [`Standard`](crate::stacks::standard::Standard).
     pub struct Member<P> notifies Notice<P> {
         overlay: Overlay(Overlay<P>) => route_overlay,
         broadcast: Broadcast(Broadcast<P>) => route_broadcast,
         search: Search(Search<P>) => route_search,
-        census: Census(Census<P>) => route_census,
+        census: Census(SizeEstimator<P>) => route_census,
     }
 }
 
-/// What the application is informed of.
+/// What the stack reports to the application.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Notice<P: Peer> {
@@ -52,33 +55,33 @@ pub enum Notice<P: Peer> {
     Overlay(overlay::Notice<P>),
     /// Broadcast messages.
     Rumor(rumor::Notice<P>),
-    /// Searches of this process and of others.
+    /// Searches of this node and of others.
     Search(search::Notice<P>),
-    /// The size of the group, and averages.
+    /// The size of the cluster, and averages.
     Census(census::Notice<P>),
 }
 
-/// The tag of the walks that sample for the census. The application uses other tags.
+/// The tag of the walks that sample for the size estimator. The application uses other tags.
 const SAMPLE: u8 = u8::MAX;
 
 /// The greatest tag that the application may give to a walk.
 pub const LAST_TAG: u8 = SAMPLE - 1;
 
 impl<P: Peer> Member<P> {
-    /// A process that broadcasts, searches and counts over the view of the overlay.
+    /// A node that broadcasts, searches and estimates the size over the view of the overlay.
     #[must_use]
     pub fn new(
         overlay: Overlay<P>,
         broadcast: Broadcast<P>,
         search: Search<P>,
-        census: Census<P>,
+        census: SizeEstimator<P>,
     ) -> Self {
         Self { overlay, broadcast, search, census }
     }
 }
 
 impl<P: Peer> Request<P> {
-    /// Sends a message to the whole group.
+    /// Broadcasts a message.
     #[must_use]
     pub fn broadcast(payload: Bytes) -> Self {
         Self::Broadcast(broadcast::Request::broadcast(payload))
@@ -91,7 +94,7 @@ impl<P: Peer> Request<P> {
         Self::Search(search::Request::Search { tag, text, mode })
     }
 
-    /// Answers a [`search::Notice::Asked`]: this process has these results.
+    /// Answers a [`search::Notice::Asked`]: this node has these results.
     #[must_use]
     pub fn matches(id: Id<P>, results: Vec<Bytes>) -> Self {
         Self::Search(search::Request::Matches { id, results })
@@ -104,20 +107,21 @@ impl<P: Peer> Request<P> {
         Self::Overlay(overlay::Request::random_node(tag.min(LAST_TAG)))
     }
 
-    /// Sets the value of this process. Later epochs report the mean, the least and the greatest
-    /// value of the group.
+    /// Sets the value of this node. Later epochs report the mean, the least and the greatest value
+    /// of the cluster.
     #[must_use]
     pub fn supply(value: i64) -> Self {
         Self::Census(census::Request::Averaging(averaging::Request(value)))
     }
 
-    /// Estimates the size of the group by samples, in addition to the continuous count.
+    /// Estimates the size of the cluster by samples, in addition to the continuous count.
     #[must_use]
     pub fn estimate_size() -> Self {
         sampled(Sample::Estimate)
     }
 
-    /// This process leaves: informs the processes that know it. Stop the process afterwards.
+    /// Leaves the cluster, and announces it to the nodes that know this one. Stop the node
+    /// afterwards.
     #[must_use]
     pub fn leave() -> Self {
         Self::Overlay(overlay::Request::leave())

@@ -1,4 +1,5 @@
-//! Algorithm 4 over Algorithm 6: a process keeps its degree by random walks, without shuffles.
+//! The paper's Algorithm 4 over Algorithm 6: a node keeps its degree by random walks, without
+//! shuffles.
 //!
 //! ```text
 //!   neighbors: NeighborManagement ── wanted ──► walk: RandomWalk

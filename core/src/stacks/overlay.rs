@@ -1,4 +1,4 @@
-//! The overlay: a process that knows one address gets a random view of the group, and keeps it.
+//! The CYCLON overlay: a node that knows one seed obtains a random partial view, and maintains it.
 //!
 //! ```text
 //!   shuffle: Cyclon        shuffles the view, and removes failed neighbours
@@ -7,10 +7,9 @@
 //!        └──────────── candidate, not found ◄─────┴──────────◄────────────────────┘ not found
 //! ```
 //!
-//! A process with an empty view begins with its contacts. While neighbours are missing, it takes
-//! random walks, and asks the process at the end of each walk for adoption. So the contacts do not
-//! become better known than others. Then CYCLON shuffles the views, and failed neighbours are
-//! replaced.
+//! A node with an empty view begins with its seeds. While neighbours are missing, it takes random
+//! walks, and asks the node at the end of each walk for adoption. So the seeds do not get a higher
+//! in-degree than others. Then CYCLON shuffles the views, and failed neighbours are replaced.
 
 use alloc::vec::Vec;
 use core::num::NonZeroU16;
@@ -48,13 +47,13 @@ pub struct Settings {
 
 /// The length of a walk that searches for a neighbour.
 ///
-/// Our choice: longer than the distance of any two processes in a random graph of a million with
-/// twenty neighbours each, ln 1e6 / ln 20 = 4.6.
+/// Our choice: longer than the distance of any two nodes in a random graph of a million with twenty
+/// neighbours each, ln 1e6 / ln 20 = 4.6.
 const DISTANCE: u8 = 8;
 
 impl Settings {
     /// A view of `view` neighbours, which are pinged once in each `period`; one of them is shuffled
-    /// with. A period must be several times as long as an answer takes.
+    /// with. A period must be several times as long as a round trip.
     #[must_use]
     pub fn keeping(view: u32, period: Ticks) -> Self {
         let often = Ticks((period.0 / 4).max(1));
@@ -92,13 +91,14 @@ impl Settings {
     }
 }
 
-/// How many pinging processes are remembered for each place of a view.
+/// How many pinging nodes are remembered for each slot of a view.
 ///
 /// Our choice: pings are remembered for three periods. In this time shuffles move pointers, so more
-/// processes have pinged this one than have it in their views at any one time.
+/// nodes have pinged this one than have it in their views at any one time.
 const WATCHERS: u64 = 4;
 
-/// The most searches for neighbours at the same time, so that a newcomer does not flood the group.
+/// The maximum number of searches for neighbours at the same time, so that a newcomer does not
+/// flood the cluster.
 ///
 /// Our choice: a view of twenty is full within three periods.
 const MOST_SEARCHES: u8 = 8;
@@ -123,12 +123,13 @@ const SEARCH: u8 = 0;
 /// The smallest tag that the application may give to a walk.
 pub const FIRST_TAG: u8 = SEARCH + 1;
 
-/// The most searches at the same time. All may begin and fail in one step, with two requests each.
+/// The maximum number of searches at the same time. All may begin and fail in one step, with two
+/// requests each.
 pub const MAX_SEARCHES: u8 = (MAX_REQUESTS / 2) as u8;
 
 impl<P: Peer> Overlay<P> {
-    /// A process that begins with these contacts if its view is empty. It runs at most
-    /// [`MAX_SEARCHES`] searches at the same time, even if `neighbors.searches` is greater.
+    /// A node that begins with these seeds if its view is empty. It runs at most [`MAX_SEARCHES`]
+    /// searches at the same time, even if `neighbors.searches` is greater.
     #[must_use]
     pub fn new(settings: Settings, contacts: Vec<P>) -> Self {
         let Settings { mut neighbors, walk, adoption, shuffle } = settings;
@@ -151,7 +152,8 @@ impl<P: Peer> Request<P> {
         Self::Walk(random_walk::Request { tag, distance, mode })
     }
 
-    /// This process leaves: informs the processes that know it. Stop the process afterwards.
+    /// Leaves the cluster, and announces it to the nodes that know this one. Stop the node
+    /// afterwards.
     #[must_use]
     pub fn leave() -> Self {
         Self::Neighbors(neighbor_management::Request::Leave)

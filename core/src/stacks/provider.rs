@@ -1,15 +1,14 @@
-//! The neighbourhood from one of two providers, as the paper's Interface 2 allows: the whole group,
-//! or a random part of it.
+//! Membership providers: the full member list or a partial view, behind the paper's Interface 2.
 //!
 //! | provider | the neighbourhood | for |
 //! |---|---|---|
-//! | [`Provider::List`] | all members ([`membership`]) | up to a few thousand processes |
-//! | [`Provider::Overlay`] | a random part ([`crowd`]) | larger groups |
-//! | [`Provider::Guest`] | a copy of the list ([`guest`]) | a process that does not join |
+//! | [`Provider::List`] | all members ([`membership`]) | up to a few thousand nodes |
+//! | [`Provider::Overlay`] | a random sample ([`crowd`]) | larger clusters |
+//! | [`Provider::Guest`] | a copy of the list ([`guest`]) | a client, which does not join |
 //!
-//! Layers above work with each of them, and learn the size of the group by [`Notice::Size`]. All
-//! processes of a group need the same provider. One that receives a message of another provider says
-//! so to the sender, and both report it.
+//! Layers above work with each of them, and learn the size of the cluster by [`Notice::Size`]. All
+//! nodes of a cluster need the same provider. A node that receives a message of another provider
+//! notifies the sender, and both report it.
 
 use alloc::vec::Vec;
 
@@ -18,28 +17,29 @@ use serde::{Deserialize, Serialize};
 use crate::protocols::membership::guest::{self, Guest};
 use crate::protocols::membership::{self, Membership};
 use crate::reach::Uncertainty;
-use crate::stacks::crowd::{self, Crowd};
+use crate::stacks::crowd::{self, PartialView};
 use crate::wire::{Malformed, Reader, Wire, Writer};
 use crate::{Change, Context, Neighborhood, Never, Peer, Pending, Protocol, Route, Ticks, Wiring};
 
-/// What provides the neighbourhood.
+/// The membership protocol that maintains the view.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 #[expect(clippy::large_enum_variant, reason = "a process has one of them")]
 pub enum Provider<P: Peer> {
-    /// The list of all members.
+    /// The full member list (SWIM).
     List(Membership<P>),
-    /// The overlay of a group that is too large for a list.
-    Overlay(Crowd<P>),
-    /// The process copies the list, and is no member.
+    /// A partial view (CYCLON), for a cluster that is too large for a list.
+    Overlay(PartialView<P>),
+    /// A client: it copies the member list, and is not a member.
+    #[doc(alias = "Client")]
     Guest(Guest<P>),
 }
 
-/// The messages between processes.
+/// The messages between nodes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Message<P: Peer> {
-    /// Of the list.
+    /// Of the member list.
     List(membership::Message<P>),
     /// Of the overlay.
     Overlay(crowd::Message<P>),
@@ -51,11 +51,11 @@ pub enum Message<P: Peer> {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Timer<P: Peer> {
-    /// Of the list.
+    /// Of the member list.
     List(membership::Timer),
     /// Of the overlay.
     Overlay(crowd::Timer<P>),
-    /// Of a guest.
+    /// Of a client.
     Guest(guest::Period),
 }
 
@@ -67,27 +67,27 @@ pub enum Request<P: Peer> {
     List(membership::Request<P>),
     /// To the overlay.
     Overlay(crowd::Request<P>),
-    /// This process leaves: informs the group. Stop the process afterwards.
+    /// Leaves the cluster, and announces it. Stop the node afterwards.
     Leave,
-    /// Replaces the contacts of the list, or of the overlay.
+    /// Replaces the seeds.
     Contacts(Vec<P>),
 }
 
-/// What is reported.
+/// What the provider reports.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Notice<P: Peer> {
-    /// For other layers: the group has at most so many processes.
+    /// For other layers: an upper bound on the cluster size.
     Size(u32),
-    /// Changes of the list.
+    /// Membership updates.
     List(membership::Notice<P>),
     /// From the overlay.
     Overlay(crowd::Notice<P>),
-    /// This process has another provider than the sender, so they ignore each other.
+    /// This peer runs another provider, so the two nodes ignore each other.
     OtherProvider(P),
 }
 
-/// The first byte of the messages. Earlier releases have smaller ones in this place.
+/// The tags of the messages. Earlier releases use smaller values in this byte.
 const LIST: u8 = 4;
 const OVERLAY: u8 = 5;
 const OTHER_PROVIDER: u8 = 6;
@@ -128,7 +128,7 @@ fn list<P: Peer>(
 
 fn overlay<P: Peer>(
     context: &mut Context<'_, P, Provider<P>>,
-    act: impl FnOnce(&mut Context<'_, P, Crowd<P>>),
+    act: impl FnOnce(&mut Context<'_, P, PartialView<P>>),
 ) {
     let route = |notice| match notice {
         crowd::Notice::AtMost(size) => Route::Application(Notice::Size(size)),
@@ -148,8 +148,9 @@ fn guest<P: Peer>(
 }
 
 impl<P: Peer> Provider<P> {
-    /// The sender has another provider. Any message makes it a neighbour if it replaces one.
-    fn part_from(&mut self, context: &mut Context<'_, P, Self>, from: P, knows_it: bool) {
+    /// Drops a sender that runs another provider. Its message has made it a neighbour if it
+    /// superseded one.
+    fn drop_other_provider(&mut self, context: &mut Context<'_, P, Self>, from: P, knows_it: bool) {
         if !knows_it {
             context.send(Message::OtherProvider, &[from]);
         }
@@ -186,7 +187,9 @@ impl<P: Peer> Protocol<P> for Provider<P> {
             (Self::Guest(it), Message::List(message)) => {
                 guest(context, |context| it.on_message(context, from, message));
             }
-            (this, message) => this.part_from(context, from, message == Message::OtherProvider),
+            (this, message) => {
+                this.drop_other_provider(context, from, message == Message::OtherProvider)
+            }
         }
     }
 

@@ -1,4 +1,5 @@
-//! The standard stack: all layers of a node of `rumormill run`.
+//! The standard stack, which `Endpoint`, `Cluster` and the agent run: membership, reliable
+//! broadcast, confirmation and search.
 //!
 //! ```text
 //!                              application
@@ -11,10 +12,10 @@
 //!                      └───────────────────────── neighbors: Provider ───┘
 //! ```
 //!
-//! The [provider] is the list of all members, or an overlay for groups that
-//! are too large for it. The other layers are the same, and learn the size of the group from it.
+//! The [provider] is the full member list (SWIM), or a partial view (CYCLON) for clusters that are
+//! too large for it. The other layers are the same, and learn the size of the cluster from it.
 //!
-//! All nodes of a group must run the same stack with the same provider.
+//! All nodes of a cluster must run the same stack with the same provider.
 
 use alloc::vec::Vec;
 
@@ -33,7 +34,7 @@ use crate::stacks::provider::{self, Provider};
 use crate::{Peer, Route, stack};
 
 stack! {
-    /// A neighbourhood, and over it reliable broadcast with proof of delivery, and search.
+    /// Membership, with reliable broadcast, delivery confirmation and search on top.
     pub struct Standard<P> notifies Notice<P> {
         neighbors: Neighbors(Provider<P>) => route_neighbors,
         delivery: Delivery(Delivery<P>) => route_delivery,
@@ -41,20 +42,20 @@ stack! {
     }
 }
 
-/// What the application is informed of.
+/// What the stack reports to the application.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Notice<P: Peer> {
-    /// The members, or the overlay.
+    /// Membership updates, from the member list or the overlay.
     Neighbors(provider::Notice<P>),
-    /// Messages that arrive, and the reach of those of this process.
+    /// Received messages, and the confirmations of this node's messages.
     Delivery(delivery::Notice<P>),
-    /// Searches of this process and of others.
+    /// Searches of this node and of others.
     Search(search::Notice<P>),
 }
 
 impl<P: Peer> Standard<P> {
-    /// A process that broadcasts and searches over the neighbourhood of this provider.
+    /// A node that broadcasts and searches over the neighbourhood of this provider.
     #[must_use]
     pub fn new(neighbors: Provider<P>, delivery: Delivery<P>, search: Search<P>) -> Self {
         Self { neighbors, delivery, search }
@@ -62,14 +63,14 @@ impl<P: Peer> Standard<P> {
 }
 
 impl<P: Peer> Request<P> {
-    /// Sends a message to the whole group.
+    /// Broadcasts a message.
     #[must_use]
     pub fn broadcast(payload: Bytes) -> Self {
         Self::Delivery(delivery::Request::broadcast(payload))
     }
 
-    /// Sends a message to the whole group, and follows it until this goal is met, or its time is
-    /// over. The ticket is in each notice about the message.
+    /// Broadcasts a message, and collects acknowledgements until the goal is met or times out. Each
+    /// notice about the message carries the ticket.
     #[must_use]
     pub fn send(ticket: u64, payload: Bytes, among: Among<P>, goal: Goal) -> Self {
         Self::Delivery(delivery::Request::send(ticket, payload, among, goal))
@@ -88,37 +89,37 @@ impl<P: Peer> Request<P> {
         Self::Search(search::Request::Search { tag, text, mode })
     }
 
-    /// Answers a [`search::Notice::Asked`]: this process has these results.
+    /// Answers a [`search::Notice::Asked`]: this node has these results.
     #[must_use]
     pub fn matches(id: Id<P>, results: Vec<Bytes>) -> Self {
         Self::Search(search::Request::Matches { id, results })
     }
 
-    /// With the list: sets the name and the tags of this process.
+    /// With the member list: sets the name and the tags of this node.
     #[must_use]
     pub fn describe(profile: Profile) -> Self {
         Self::Neighbors(provider::Request::List(membership::Request::Describe(profile)))
     }
 
-    /// Replaces the contacts, for example after their host names were resolved again.
+    /// Replaces the seeds, for example after their host names were resolved again.
     #[must_use]
     pub fn contacts(contacts: Vec<P>) -> Self {
         Self::Neighbors(provider::Request::Contacts(contacts))
     }
 
-    /// With the overlay: sets the value of this process ([`crowd::Request::supply`]).
+    /// With the overlay: sets the value of this node ([`crowd::Request::supply`]).
     #[must_use]
     pub fn supply(value: i64) -> Self {
         Self::Neighbors(provider::Request::Overlay(crowd::Request::supply(value)))
     }
 
-    /// With the overlay: estimates the size of the group by samples, too.
+    /// With the overlay: estimates the size of the cluster by samples, too.
     #[must_use]
     pub fn estimate_size() -> Self {
         Self::Neighbors(provider::Request::Overlay(crowd::Request::estimate_size()))
     }
 
-    /// This process leaves: informs the group. Stop the process afterwards.
+    /// Leaves the cluster, and announces it. Stop the node afterwards.
     #[must_use]
     pub fn leave() -> Self {
         Self::Neighbors(provider::Request::Leave)

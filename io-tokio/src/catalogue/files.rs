@@ -27,14 +27,14 @@ pub struct Files {
 pub struct Limits {
     /// The maximum number of files.
     pub files: usize,
-    /// The maximum depth of nested folders below the directory.
+    /// The maximum depth of nested directories below the directory.
     pub depth: usize,
-    /// The pause between two scans.
+    /// The interval between the end of a scan and the start of the next.
     pub rescan: Duration,
 }
 
 impl Default for Limits {
-    /// [`MAX_TITLES`] files, 16 nested folders, and a pause of a minute.
+    /// [`MAX_TITLES`] files, 16 nested directories, and a pause of a minute.
     fn default() -> Self {
         Self { files: MAX_TITLES, depth: 16, rescan: Duration::from_secs(60) }
     }
@@ -80,7 +80,7 @@ impl Files {
         self.scanned.borrow().titles()
     }
 
-    /// What the last scan left out.
+    /// The entries that the last scan skipped.
     #[must_use]
     pub fn left_out(&self) -> LeftOut {
         self.scanned.borrow().left_out()

@@ -9,7 +9,7 @@ use serde::Serialize;
 use super::words::{Words, fold};
 use super::{Catalogue, Found, QueryError};
 
-/// The most titles in a catalogue.
+/// The maximum number of titles in a catalogue.
 ///
 /// Our choice: a query of so large a catalogue takes some milliseconds.
 pub const MAX_TITLES: usize = 50_000;
@@ -29,7 +29,7 @@ struct Title {
     folded: Box<str>,
 }
 
-/// The titles that were left out of a catalogue, by reason.
+/// The number of titles that a catalogue skipped, by reason.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct LeftOut {
     /// Titles that are not text in UTF-8. A folder with such a name counts as one title.

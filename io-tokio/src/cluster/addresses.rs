@@ -1,10 +1,10 @@
-//! Which addresses a socket can use.
+//! Validates seeds and advertised addresses against the bind address.
 
 use std::net::{IpAddr, SocketAddr, SocketAddrV6, UdpSocket};
 
 use rumormill_core::SocketPeer;
 
-/// A seed or an advertised address that does not suit the socket.
+/// A seed or an advertised address that is unusable with the bind address.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("cannot {action} {address} from {bind}: {advice}")]
 pub struct AddressError {

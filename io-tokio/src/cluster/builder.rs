@@ -1,4 +1,4 @@
-//! From settings to a node that has joined.
+//! Configures and starts a [`Cluster`].
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -59,10 +59,10 @@ pub enum JoinError {
     /// This address to bind or to advertise is malformed.
     #[error("`{0}` is not a socket address; give an IP address and a port, such as 192.0.2.7:7101")]
     InvalidAddress(String),
-    /// An address does not suit the socket.
+    /// A seed or the advertised address is unusable with the bind address.
     #[error(transparent)]
     Address(#[from] AddressError),
-    /// No seed has an address to which there is a route. This is one of them.
+    /// No seed resolves to a routable address. Contains one of the seeds.
     #[error("cannot look up or reach the seed {0}")]
     Resolve(String, #[source] io::Error),
     /// The socket cannot be bound.
@@ -74,7 +74,7 @@ pub enum JoinError {
     NotJoined {
         /// The seeds.
         seeds: Vec<String>,
-        /// What the node found.
+        /// Why the node is not ready.
         reason: NotReady,
     },
 }
@@ -127,8 +127,8 @@ impl ClusterBuilder {
         Self { advertise: Some(address.to_string()), ..self }
     }
 
-    /// Adds a member to join through: an IP address or a host name, and a port. A node without seeds founds a cluster.
-    /// Its own address is ignored.
+    /// Adds a member to join through: an IP address or a host name, and a port. A node without seeds bootstraps a new
+    /// cluster. Its own address is ignored.
     pub fn seed(self, seed: impl ToString) -> Self {
         self.seeds([seed])
     }
@@ -139,8 +139,8 @@ impl ClusterBuilder {
         self
     }
 
-    /// Lets a [client](Config::client) copy the list of a seed that cannot vouch for it yet. This suits a search; a
-    /// confirmation may then overlook members.
+    /// Lets a [client](Config::client) copy the list of a seed whose list may still be incomplete. This suits a search;
+    /// a confirmation may then overlook members.
     pub fn trust_seeds(self) -> Self {
         Self { endpoint: self.endpoint.trust_seeds(), ..self }
     }
@@ -186,7 +186,7 @@ impl ClusterBuilder {
         Self { network: Network::Memory(network.clone()), ..self }
     }
 
-    /// Records up to 64 MiB of the machine's steps under this description; see [`Cluster::take_trace`].
+    /// Records up to 64 MiB of the state machine's steps under this description; see [`Cluster::take_trace`].
     pub fn record(self, about: &str) -> Self {
         Self { endpoint: self.endpoint.record(about), ..self }
     }
@@ -212,8 +212,8 @@ impl ClusterBuilder {
         parse(&self.bind)?.map_or(Ok(()), |bind| self.check_addresses(bind))
     }
 
-    /// Starts the node, and waits until it has the member list and is on those of the others. A [client](Config::client) adopts the `max_datagram` of
-    /// the cluster.
+    /// Starts the node, and waits until it has the member list and is on the lists of the others. A
+    /// [client](Config::client) adopts the `max_datagram` of the cluster.
     ///
     /// # Errors
     /// If the node cannot [start](Self::start), no seed answers in time, or a setting differs from that of the seeds.
@@ -272,7 +272,7 @@ impl ClusterBuilder {
         }
         let mut socket = self.network.bind(bind).await.map_err(|error| refusal(bind, error))?;
 
-        let (epoch, entropy) = self.network.new_life();
+        let (epoch, entropy) = self.network.new_epoch();
         let id = SocketPeer::new(advertise.unwrap_or(socket.address()), epoch);
         let endpoint = endpoint.seeds(resolver.addresses(Some(bind)));
         let endpoint = endpoint.start(id, &entropy, Duration::ZERO)?;

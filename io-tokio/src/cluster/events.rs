@@ -17,7 +17,7 @@ use super::shared::{Shared, lock};
 /// The limit of a queue without backpressure, in bytes: twice what the others store for a node that joins.
 const OBSERVED: usize = 16 << 20;
 
-/// The task learns of a shrinking backlog in steps of this number of bytes.
+/// The node's task is woken each time a backlog shrinks by this many bytes.
 const STEP: usize = 1 << 18;
 
 /// The events of a node, as a [`Stream`]. It ends when the node has stopped, and all events are read.
@@ -114,7 +114,7 @@ impl Stream for Events {
     type Item = Event;
 
     fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Event>> {
-        // A long backlog must not keep the node's task from a runtime's only thread.
+        // A long backlog must not starve the node's task on a single-threaded runtime.
         let budget = ready!(coop::poll_proceed(context));
         let event = ready!(self.pop(context.waker()));
         budget.made_progress();

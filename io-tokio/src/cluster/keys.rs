@@ -89,13 +89,13 @@ impl RotateKey {
         Self { next: Some(NextKey::Installed(id)), ..self }
     }
 
-    /// Leaves out these members, which must have failed or left. They cannot rejoin with their keys.
+    /// Excludes these members, which must have failed or left. They cannot rejoin with their keys.
     pub fn without(mut self, members: impl IntoIterator<Item = SocketAddr>) -> Self {
         self.options.without.extend(members);
         self
     }
 
-    /// Leaves out all members that have failed or left. By default the rotation waits for them.
+    /// Excludes all members that have failed or left. By default the rotation waits for them.
     pub fn without_failed(mut self, without_failed: bool) -> Self {
         self.options.without_failed = without_failed;
         self

@@ -18,7 +18,7 @@ use super::shared::lock;
 /// The system time at which every network begins: 1 January 2026.
 const BEGINNING: Duration = Duration::from_secs(1_767_225_600);
 
-/// The most datagrams on their way to one node. Further ones are dropped, as by a full socket buffer.
+/// The maximum number of datagrams in flight to one node. Further ones are dropped, as by a full socket buffer.
 const CAPACITY: usize = 1 << 14;
 
 /// Longer latencies are cut to this one, which every clock can represent.
@@ -98,13 +98,13 @@ impl MemoryNetwork {
         })))
     }
 
-    /// Delays each datagram by `latency` and a uniform part of `jitter`. Jitter reorders datagrams.
+    /// Delays each datagram by `latency` and a uniformly random fraction of `jitter`. Jitter reorders datagrams.
     pub fn set_latency(&self, latency: Duration, jitter: Duration) {
         let [latency, jitter] = [latency, jitter].map(|time| time.min(LONGEST_LATENCY));
         lock(&self.0).latency = latency..=latency + jitter;
     }
 
-    /// Drops each datagram with this probability: none up to 0, and all from 1 on.
+    /// Drops each datagram with this probability, clamped to the range from 0 to 1.
     pub fn set_loss(&self, probability: f64) {
         lock(&self.0).loss = probability;
     }
@@ -169,7 +169,7 @@ impl MemoryNetwork {
         lock(&self.0).names.get(name).cloned().ok_or_else(unknown)
     }
 
-    pub(super) fn new_life(&self) -> (Epoch, [u8; 32]) {
+    pub(super) fn new_epoch(&self) -> (Epoch, [u8; 32]) {
         let now = self.system_time().as_millis() as u64;
         let mut state = lock(&self.0);
         state.last_epoch = now.max(state.last_epoch + 1);

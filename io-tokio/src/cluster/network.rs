@@ -1,4 +1,4 @@
-//! What a node takes from its surroundings: from the operating system, or from an in-memory network.
+//! Sockets, DNS, the clock and entropy, from the operating system or from an in-memory network.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -62,10 +62,10 @@ impl Network {
     }
 
     /// The epoch and the entropy of a node that starts. Epochs grow even if a node restarts within a millisecond.
-    pub(super) fn new_life(&self) -> (Epoch, [u8; 32]) {
+    pub(super) fn new_epoch(&self) -> (Epoch, [u8; 32]) {
         static NEXT: AtomicU64 = AtomicU64::new(0);
         if let Self::Memory(network) = self {
-            return network.new_life();
+            return network.new_epoch();
         }
         NEXT.fetch_max(epoch_now().0, Ordering::Relaxed);
         (Epoch(NEXT.fetch_add(1, Ordering::Relaxed)), random())

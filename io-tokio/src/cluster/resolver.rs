@@ -1,4 +1,4 @@
-//! Resolves the host names of seeds, again and again.
+//! Periodically resolves the host names of seeds.
 
 use std::io;
 use std::net::SocketAddr;
@@ -13,10 +13,10 @@ use super::addresses::check_seed;
 use super::network::Network;
 use super::shared::{Shared, State};
 
-/// The pause after the first lookup. Each further one is twice as long.
+/// The initial backoff between lookups. It doubles after each one.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 
-/// The longest pause. Our choice: an address that has changed is known within a minute.
+/// The maximum backoff. Our choice: an address that has changed is known within a minute.
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 
 /// How long the start waits for the other names if it has an address.
@@ -130,7 +130,7 @@ impl Resolver {
 }
 
 impl Name {
-    /// While it does not resolve, it keeps its addresses.
+    /// A failed lookup keeps the previous addresses.
     fn update(&mut self, found: io::Result<Vec<SocketAddr>>, bind: Option<SocketAddr>) {
         let error = match found {
             Ok(mut addresses) if addresses.iter().any(|&address| is_usable(address, bind)) => {

@@ -10,7 +10,7 @@ use rumormill_core::protocols::search::{Failure, Mode};
 use tokio::sync::mpsc;
 
 use super::Cluster;
-use crate::catalogue::Asked;
+use crate::catalogue::QueryCounters;
 
 /// The hits of a search, as a [`Stream`]. It ends with the search, after about eight probe intervals.
 #[derive(Debug)]
@@ -18,8 +18,8 @@ use crate::catalogue::Asked;
 pub struct Search(mpsc::UnboundedReceiver<Hit>);
 
 impl Cluster {
-    /// Searches the [catalogues](super::ClusterBuilder::catalogue) of the other nodes, by a flood of seven hops to seven
-    /// neighbours each, as in the paper.
+    /// Searches the [catalogues](super::ClusterBuilder::catalogue) of the other nodes, by a flood with a TTL of 7 and a
+    /// fanout of 7, as in the paper.
     ///
     /// # Errors
     /// If the query is longer than 128 bytes, four searches run already, or the node has no neighbour.
@@ -41,9 +41,9 @@ impl Cluster {
         })
     }
 
-    /// The counters of the searches that other nodes have made here.
+    /// The counters of the queries that this node has received.
     #[must_use]
-    pub fn catalogue_metrics(&self) -> Asked {
+    pub fn catalogue_metrics(&self) -> QueryCounters {
         self.shared.lock().asked
     }
 }

@@ -1,4 +1,4 @@
-//! Seeds as users write them.
+//! Parses seed addresses.
 
 use std::fmt::{self, Display};
 use std::net::{IpAddr, SocketAddr};
@@ -20,7 +20,7 @@ pub enum Seed {
     Name(String),
 }
 
-/// A text that is not a seed. It displays how to correct it.
+/// The error of parsing a [`Seed`]. Its message says how to correct the input.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct InvalidSeed(String);

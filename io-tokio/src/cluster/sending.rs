@@ -36,8 +36,8 @@ impl Cluster {
         self.in_turn(|state, now| state.endpoint.broadcast(now, payload.clone())).await
     }
 
-    /// Sends a message to all members, and finds out who has it. By default, [all](Recipients::all) members must
-    /// acknowledge it within ten seconds.
+    /// Broadcasts a message with delivery confirmation. By default, [all](Recipients::all) members must acknowledge it
+    /// within ten seconds.
     ///
     /// An error means that the message was not sent. After any outcome, it may still spread. Up to 1,000 confirmations
     /// are in progress at a time; further calls wait.
@@ -113,8 +113,8 @@ impl ConfirmedSend {
         self
     }
 
-    /// Counts the recipients on the member list even if the node has not joined, or [cannot vouch](super::Uncertainty) for
-    /// the list.
+    /// Counts the recipients on the member list even if the node has not joined, or the list [may be
+    /// incomplete](super::Uncertainty).
     pub fn trust_member_list(mut self) -> Self {
         self.requirement.trust_member_list = true;
         self
@@ -159,7 +159,7 @@ impl ConfirmedSend {
             Ok(sent)
         };
         let mut obstacle = SendError::Blocked;
-        // While the node joins, broadcasts have their turns.
+        // While the node joins, this releases the lock between attempts, so that broadcasts can proceed.
         let sending = async {
             loop {
                 let progress = cluster.shared.progress.notified();

@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use super::events::Subscribers;
 use super::keys::KeyOperations;
 use super::network::Network;
-use crate::catalogue::Asked;
+use crate::catalogue::QueryCounters;
 use crate::sent::Reporter;
 
 pub(super) struct Shared {
@@ -31,9 +31,9 @@ pub(super) struct Shared {
     state: Mutex<State>,
     /// Under a lock of their own, so that a consumer does not wait for system calls. Taken after `state`.
     pub(super) subscribers: Mutex<Subscribers>,
-    /// Senders wait for capacity in turn, so that short messages do not starve a long one.
+    /// Senders wait for capacity in FIFO order, so that short messages do not starve a long one.
     pub(super) turn: sync::Mutex<()>,
-    /// Confirmed sends wait for a slot in turn. Meanwhile they delay no broadcast.
+    /// Confirmed sends wait for a slot in FIFO order. Meanwhile they delay no broadcast.
     pub(super) confirmation_turn: sync::Mutex<()>,
     /// Wakes the task.
     pub(super) work: Notify,
@@ -49,7 +49,7 @@ pub(super) struct State {
     /// The protocol limits the hits of a search.
     pub(super) searches: BTreeMap<SearchId, mpsc::UnboundedSender<Hit>>,
     pub(super) key_operations: KeyOperations,
-    pub(super) asked: Asked,
+    pub(super) asked: QueryCounters,
     /// The task that resolves the seeds, if any has a host name. It ends when this is dropped.
     pub(super) resolver: JoinSet<()>,
     pub(super) resolved: BTreeMap<String, Vec<SocketAddr>>,
@@ -73,7 +73,7 @@ impl Shared {
                 confirmations: BTreeMap::new(),
                 searches: BTreeMap::new(),
                 key_operations: KeyOperations::new(),
-                asked: Asked::default(),
+                asked: QueryCounters::default(),
                 resolver: JoinSet::new(),
                 resolved: BTreeMap::new(),
             }),

@@ -12,10 +12,10 @@ use tokio::time::sleep_until;
 use super::keys::KeyStore;
 use super::network::Socket;
 use super::shared::{Shared, State, lock};
-use crate::catalogue::{Catalogue, Desk};
+use crate::catalogue::{Catalogue, QueryResponder};
 use crate::rotation::log_change;
 
-/// The most datagrams in a turn. Our choice: a turn takes some hundred microseconds.
+/// The maximum number of datagrams in a turn. Our choice: a turn takes a few hundred microseconds.
 const BATCH: usize = 64;
 
 /// The log target of both drivers. Released filters name it.
@@ -24,7 +24,7 @@ const TARGET: &str = "rumormill_tokio::driver";
 pub(super) struct Task {
     /// Released before the handles learn that the node has stopped.
     socket: Socket,
-    responder: Desk<Arc<dyn Catalogue>>,
+    responder: QueryResponder<Arc<dyn Catalogue>>,
     key_store: KeyStore,
     /// The events that call the application's catalogue or its logger, which must not happen under the lock.
     deferred: Vec<Event>,
@@ -41,7 +41,7 @@ impl Task {
         catalogue: Arc<dyn Catalogue>,
         key_store: KeyStore,
     ) -> Self {
-        let responder = Desk::of(catalogue);
+        let responder = QueryResponder::of(catalogue);
         Self { socket, responder, key_store, deferred: Vec::new(), closer: Closer(shared) }
     }
 

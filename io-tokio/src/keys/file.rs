@@ -1,4 +1,4 @@
-//! Keys in files to which no other user has access.
+//! Reads and writes key files, which must be private to their owner.
 
 use std::fs::{File, Metadata};
 use std::io::{self, ErrorKind, Read, Write};
@@ -10,10 +10,10 @@ use zeroize::Zeroizing;
 use super::{KeyError, KeyRing, NotSecret, check_secrecy};
 use crate::decode_text;
 
-/// The largest file of keys, in bytes.
+/// The maximum size of a key file, in bytes.
 const LARGEST: usize = 1 << 16;
 
-/// Why the keys of a file are not used.
+/// The error of reading a key file.
 #[derive(Debug, thiserror::Error)]
 pub enum KeyFileError {
     /// It cannot be read.
@@ -24,7 +24,7 @@ pub enum KeyFileError {
         /// The error of the operating system.
         source: io::Error,
     },
-    /// Its name is a key, and there is no such file. The error does not contain the key.
+    /// The path does not exist, and is itself a key. The error does not contain the key.
     #[error(
         "a key was given instead of a path; put it into a file that only you can read, and give the path of that file"
     )]
@@ -32,7 +32,7 @@ pub enum KeyFileError {
     /// Other users may read or write it.
     #[error(transparent)]
     NotSecret(#[from] NotSecret),
-    /// It contains no ring of keys.
+    /// It does not contain a valid key ring.
     #[error("cannot use the keys in {}", path.display())]
     Unusable {
         /// The file.
@@ -46,7 +46,7 @@ impl KeyRing {
     /// Reads a [text file](decode_text) with a key in each line. One that is [not secret](check_secrecy) is refused.
     ///
     /// # Errors
-    /// When the file cannot be read, is not secret, or contains no ring of keys.
+    /// When the file cannot be read, is not secret, or does not contain a valid key ring.
     pub fn read(path: &Path) -> Result<Self, KeyFileError> {
         let unreadable = |source| KeyFileError::Unreadable { path: path.into(), source };
         let unusable = |source| KeyFileError::Unusable { path: path.into(), source };
@@ -58,14 +58,13 @@ impl KeyRing {
         contents(file).map_err(unreadable)?.parse().map_err(unusable)
     }
 
-    /// Replaces the keys in a file at once: a process that reads it finds all keys from before, or all of these. Comments
-    /// move to the beginning. The file belongs to the user of this process then. If it belonged to another one, only its
-    /// owner can read it.
+    /// Atomically replaces the keys in a file. Comments move to the beginning. Afterwards the file belongs to the user
+    /// of this process; if it belonged to another user, it becomes readable only by its owner.
     ///
     /// # Errors
     /// When the file cannot be read or replaced.
     pub fn write(&self, path: &Path) -> io::Result<()> {
-        // A link remains, and its target is replaced.
+        // A symbolic link remains, and its target is replaced.
         let path = path.canonicalize()?;
         let before = File::open(&path)?;
         let about = before.metadata()?;
@@ -111,13 +110,13 @@ fn is_of_same_user(_: &Metadata, _: &Metadata) -> bool {
     true
 }
 
-/// Lets a replaced file survive a sudden end of the host.
+/// Makes the rename durable across a crash of the host.
 #[cfg(unix)]
 fn sync_folder(folder: &Path) -> io::Result<()> {
     File::open(folder)?.sync_all()
 }
 
-/// Other systems cannot open a folder.
+/// Other systems cannot open a directory.
 #[cfg(not(unix))]
 fn sync_folder(_: &Path) -> io::Result<()> {
     Ok(())

@@ -1,15 +1,15 @@
-//! Which files can contain a secret.
+//! Checks the permissions of files that contain secrets.
 
 use std::fs::Metadata;
 use std::path::{Path, PathBuf};
 
-/// Why a file cannot contain a secret.
+/// Why a file is not safe for a secret.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum NotSecret {
-    /// It is a folder or a device.
+    /// It is a directory or a device.
     #[error("{} is not a file", path.display())]
     NoFile {
-        /// What it is not.
+        /// The path.
         path: PathBuf,
     },
     /// Other users may read or write it.
@@ -22,13 +22,13 @@ pub enum NotSecret {
         path: PathBuf,
         /// Its permissions.
         mode: u32,
-        /// The permissions that it may have.
+        /// The permissions that would be safe.
         safe: u32,
     },
 }
 
 /// Refuses a file with a secret if other users have access to it. On Unix, the group may read a file that belongs to
-/// another user than that of the process: so systemd and Kubernetes pass secrets to it.
+/// another user than that of the process: this is how systemd and Kubernetes pass secrets.
 ///
 /// # Errors
 /// When it is exposed, or is not a file.

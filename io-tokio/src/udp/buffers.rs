@@ -1,4 +1,4 @@
-//! The buffers of a socket in the operating system. Datagrams that find no room in them are lost.
+//! The kernel buffers of a socket. Datagrams are lost when they overflow.
 
 use std::sync::Once;
 use std::{io, iter};
@@ -8,7 +8,7 @@ use tokio::net::UdpSocket;
 
 /// The size that each buffer should have, in bytes.
 ///
-/// Our choice: some thousand datagrams, which is more than a group sends while a node does not run for a moment.
+/// Our choice: a few thousand datagrams, more than a cluster sends while a node is briefly descheduled.
 const WANTED: usize = 4 << 20;
 
 /// Makes both buffers as large as the system allows, up to [`WANTED`].
@@ -35,7 +35,7 @@ pub(super) fn warn_of_limits(socket: &UdpSocket) {
 /// Sets the largest size that is allowed.
 fn largest(set: impl Fn(usize) -> io::Result<()>, get: impl Fn() -> io::Result<usize>) {
     let before = usable(get().unwrap_or(0));
-    // Linux cuts a size that is too large. Other systems refuse it.
+    // Linux clamps a size that is too large. Other systems refuse it.
     let sizes = iter::successors(Some(WANTED), |size| Some(size / 2));
     let _allowed = sizes.take_while(|&size| size > before).find(|&size| set(size).is_ok());
 }

@@ -17,11 +17,11 @@ use crate::{Peer, Protocol, SocketPeer};
 /// application keeps holds no more memory than its frame, or than one of default length.
 const SHARED: usize = DEFAULT_MAX_DATAGRAM;
 
-/// Why a datagram did not reach the machine.
+/// Why a datagram did not reach the state machine.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Dropped {
-    /// It belongs to no session or handshake.
+    /// The session layer rejected it.
     #[error(transparent)]
     Session(OpenError),
     /// It contains no valid frame for this node.

@@ -6,7 +6,7 @@ use core::mem;
 
 use crate::SocketPeer;
 
-/// The most bytes that wait, for all peers together.
+/// The capacity for all peers together, in bytes.
 const CAPACITY: usize = 4 << 20;
 
 #[derive(Debug, Default)]
@@ -50,7 +50,7 @@ impl Backlog {
         taken
     }
 
-    /// Notes a timeout. Returns whether frames wait for the peer, and it is the first one since they do.
+    /// Records a timeout. Returns whether it is the first one of a non-empty queue.
     pub(super) fn note_timeout(&mut self, to: SocketPeer) -> bool {
         self.queues.get_mut(&to).is_some_and(|queue| !mem::replace(&mut queue.has_timed_out, true))
     }

@@ -41,14 +41,14 @@ pub trait Crypto {
     /// Checks that a packet was signed with one of the keys.
     ///
     /// # Errors
-    /// When the key is unknown, or the code is wrong.
+    /// When the key is unknown, or the MAC is wrong.
     fn verify(&self, packet: &Signed<Self>) -> Result<(), OpenError>;
 
     /// Derives the key of a session, if frames are encrypted.
     fn cipher(&self, key: KeyId, tokens: [Self::Token; 2]) -> Option<Self::Cipher>;
 }
 
-/// Distinguishes the sessions of two nodes.
+/// The identifier of a session between two nodes.
 pub type SessionId = [u8; 4];
 
 /// A message of the handshake. The first token is the initiator's, the second the responder's.
@@ -58,24 +58,24 @@ pub enum Message<T> {
     Hello(T, Extensions),
     /// Asks the initiator to prove its address.
     Challenge(T, T),
-    /// Proves it.
+    /// Proves the initiator's address.
     Answer(T, T),
     /// Refuses a Hello, with the responder's parameters.
     Reject(T, Extensions),
 }
 
-/// A message with its authentication.
+/// A handshake message with its MAC.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Packet<T, M> {
-    /// The key of the code.
+    /// The id of the key that signed it.
     pub key: KeyId,
     /// The message.
     pub message: Message<T>,
-    /// The code.
+    /// The message authentication code.
     pub mac: M,
 }
 
-/// A packet with the tokens and codes of `C`.
+/// A packet with the tokens and MACs of `C`.
 pub type Signed<C> = Packet<<C as Crypto>::Token, <C as Crypto>::Mac>;
 
 /// The role of a node in the handshake of a session.
@@ -87,11 +87,11 @@ pub enum Side {
     Responder,
 }
 
-/// What must differ between any two datagrams of a session.
+/// The nonce of a datagram, unique within its session.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Nonce {
     /// The sender.
     pub side: Side,
-    /// How many datagrams it has sent before.
+    /// The packet number: how many datagrams the sender has sent before.
     pub number: u64,
 }

@@ -4,9 +4,9 @@
 //!
 //! | kind | what follows |
 //! |---|---|
-//! | Sealed | session id (4), number of the datagram (8), encrypted frame, tag (16) |
-//! | Hello, Reject | key id (4), token a (16), [`Extensions`] (16), code (32) |
-//! | Challenge, Answer | key id (4), tokens a and b (32), code (32) |
+//! | Sealed | session id (4), packet number (8), encrypted frame, tag (16) |
+//! | Hello, Reject | key id (4), token a (16), [`Extensions`] (16), MAC (32) |
+//! | Challenge, Answer | key id (4), tokens a and b (32), MAC (32) |
 //! | Unknown | session id (4) and number (8) of the datagram that cannot be opened; nothing for a plain one |
 //! | Hint | token a (16), reason (1) |
 
@@ -21,10 +21,10 @@ const MAGIC: [u8; 2] = *b"rs";
 /// The length of the magic, the version and the kind.
 pub(super) const PREFIX: usize = 4;
 
-/// The length of the header of a sealed datagram.
+/// The length of the header of an encrypted datagram.
 pub(super) const HEADER: usize = 16;
 
-/// The length of the tag that authenticates a sealed datagram.
+/// The length of the tag that authenticates an encrypted datagram.
 pub(super) const TAG: usize = 16;
 
 /// A datagram of the handshake. It is no longer than the one to which it responds.
@@ -104,7 +104,7 @@ pub(super) fn datagram(kind: Kind, parts: &[&[u8]]) -> HandshakeDatagram {
     kind.prefix().iter().chain(parts.iter().copied().flatten()).copied().collect()
 }
 
-/// What the code of a message covers.
+/// The fields that the MAC of a message covers.
 pub(super) fn fields(message: Message<Token>) -> (Kind, Token, [u8; 16]) {
     match message {
         Message::Hello(a, extensions) => (Kind::Hello, a, extensions.0),

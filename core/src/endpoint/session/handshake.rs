@@ -16,7 +16,7 @@
 //! ```
 //!
 //! All messages but Unknown are authenticated with the cluster's key. A token is a number that the process uses once,
-//! and a code of it under the secret of the process. The key of a session is derived from the cluster's key and both
+//! and a MAC of it under the secret of the process. The key of a session is derived from the cluster's key and both
 //! tokens.
 //!
 //! # Why replays change nothing
@@ -72,7 +72,7 @@ pub struct Handshake<C: Crypto> {
 /// The bounds of the state.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Limits {
-    /// The most validated peers, and the most attempts. At least 1.
+    /// The maximum number of validated peers, and of attempts. At least 1.
     pub peers: usize,
     /// The ticks after which an attempt times out.
     pub timeout: u8,
@@ -103,7 +103,7 @@ struct Attempt<T, M> {
 /// How to send a frame.
 #[derive(Debug)]
 pub enum Protection<'a, K> {
-    /// As it is.
+    /// In plaintext.
     Plain,
     /// Encrypted.
     Sealed {
@@ -118,7 +118,7 @@ pub enum Protection<'a, K> {
     },
 }
 
-/// The results of an authentic packet.
+/// The result of handling an authentic packet.
 #[derive(Debug)]
 pub struct Received<C: Crypto> {
     /// What to send back to its source.
@@ -169,7 +169,7 @@ impl<C: Crypto> Handshake<C> {
     /// Handles a packet.
     ///
     /// # Errors
-    /// When it is not authentic, is a replay, or responds to nothing.
+    /// If it fails authentication, is a replay, or is unsolicited.
     pub fn on_packet(
         &mut self,
         from: C::Peer,

@@ -8,10 +8,10 @@ use super::Sessions;
 use super::crypto::Crypto as _;
 use crate::keys::{Key, KeyId, KeyRefused, KeyRing};
 
-/// A key of a running node.
+/// The status of one key of a running node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct KeyState {
-    /// The name of the key.
+    /// The id of the key.
     pub id: KeyId,
     /// Whether this node encrypts with it.
     pub is_active: bool,
@@ -32,18 +32,18 @@ impl Sessions {
         self.handshake.crypto.ids().map(state).collect()
     }
 
-    /// The keys themselves.
+    /// The key ring.
     pub(crate) fn key_ring(&self) -> &KeyRing {
         &self.ring
     }
 
-    /// With how many of these nodes the latest session has another key than the active one.
+    /// The number of these nodes whose latest session does not use the active key.
     pub(crate) fn outdated(&self, nodes: &[SocketPeer]) -> usize {
         let keys = nodes.iter().filter_map(|node| self.handshake.session_key(node.to_contact()));
         keys.filter(|key| *key != self.handshake.crypto.active_key()).count()
     }
 
-    /// Accepts another key, too.
+    /// Adds a key that this node accepts.
     ///
     /// # Errors
     /// When there are [`MAX_KEYS`](crate::keys::MAX_KEYS) keys.
@@ -66,7 +66,7 @@ impl Sessions {
         Ok(())
     }
 
-    /// Forgets a key, and the sessions with it.
+    /// Removes a key, and closes the sessions that use it.
     ///
     /// # Errors
     /// When the node does not have the key, or encrypts with it.
@@ -76,7 +76,7 @@ impl Sessions {
         Ok(())
     }
 
-    /// Has these keys from now on, as after a restart. Sessions with others end.
+    /// Replaces the key ring, as a restart would. Sessions that use other keys are closed.
     pub fn replace(&mut self, keys: &KeyRing) {
         self.ring = keys.clone();
         self.use_ring();

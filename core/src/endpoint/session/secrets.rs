@@ -1,4 +1,4 @@
-//! The cryptography of the handshake on a network: HMAC-SHA-256 for codes, tokens and the keys of sessions.
+//! The cryptography of the handshake on a network: HMAC-SHA-256 for MACs, tokens and session keys.
 
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -13,7 +13,7 @@ use crate::SocketPeer;
 use crate::keys::{KeyId, KeyRing, Mac};
 use crate::wire::{Label, Malformed};
 
-/// Stands for the key of nodes without one, which is no secret.
+/// The id of the well-known key that unencrypted nodes use.
 const NO_KEY: KeyId = KeyId([0; 4]);
 
 #[derive(Debug)]

@@ -1,4 +1,4 @@
-//! The byte budget of a node without a key towards drivers that have no handshake.
+//! The anti-amplification budget of an unencrypted node towards drivers that have no handshake.
 //!
 //! ```text
 //! a valid frame arrives from an address that is not validated:
@@ -31,10 +31,10 @@ const FACTOR: usize = 3;
 /// so this is no validation. Our choice: a digest of 20 bytes pays for a full datagram.
 const ECHO_FACTOR: usize = 64;
 
-/// The most credit of an address, in bytes.
+/// The maximum credit of an address, in bytes.
 const MAX_CREDIT: usize = 256 << 10;
 
-/// The most addresses with credit. The one with the least is evicted.
+/// The maximum number of addresses with credit. The one with the least is evicted.
 const MAX_ADDRESSES: usize = 1024;
 
 #[derive(Debug)]

@@ -27,8 +27,8 @@ impl<K> Session<K> {
         Self { id, key, cipher, side, sent: 0, received: Window::default() }
     }
 
-    /// Whether another one should replace it: it has encrypted too many datagrams, or this node has chosen its key and
-    /// has another active one now. If both nodes insisted on their active keys, they would replace it without end.
+    /// Whether the session needs renewal: it has encrypted too many datagrams, or this node initiated it and has since
+    /// activated another key. If both nodes insisted on their active keys, they would renew it endlessly.
     pub(super) fn is_stale(&self, active: KeyId) -> bool {
         self.sent >= CONFIDENTIALITY_LIMIT || (self.side == Side::Initiator && self.key != active)
     }

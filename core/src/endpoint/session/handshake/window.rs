@@ -1,9 +1,9 @@
-//! Which of the latest datagrams of a session have arrived (RFC 6479).
+//! The anti-replay window of a session (RFC 6479).
 
 use serde::{Deserialize, Serialize};
 
-/// The number of words, each for 64 datagrams. One of them is in use again while it still contains older numbers, so
-/// a datagram may be late by 960 others.
+/// The number of words, each for 64 datagrams. One of them is reused while it still contains older numbers, so a
+/// datagram may be reordered by up to 960 others.
 const WORDS: usize = 16;
 
 const LATEST: u64 = 64 * (WORDS as u64 - 1);
@@ -24,7 +24,7 @@ impl Window {
         self.next - number <= LATEST && self.words[index(number / 64)] >> (number % 64) & 1 == 0
     }
 
-    /// Notes a number that is new.
+    /// Records a new number.
     pub(super) fn insert(&mut self, number: u64) {
         let untouched = self.next.div_ceil(64);
         for word in (untouched..=number / 64).take(WORDS) {

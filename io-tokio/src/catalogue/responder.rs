@@ -8,19 +8,19 @@ use super::{Catalogue, Found, QueryError};
 
 /// Answers the queries of other nodes from a catalogue, and counts them.
 #[derive(Clone, Debug)]
-pub struct Desk<C> {
+pub struct QueryResponder<C> {
     catalogue: C,
-    asked: Asked,
+    asked: QueryCounters,
 }
 
-/// The counters of a [`Desk`].
+/// The counters of a [`QueryResponder`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
-pub struct Asked {
+pub struct QueryCounters {
     /// Received queries.
     pub queries: u64,
     /// Queries that were answered because a title matched.
     pub answered: u64,
-    /// Matching titles that were passed to the machine.
+    /// Matching titles that were passed to the state machine.
     pub results: u64,
     /// Matching titles that were not sent because there were too many, or because they came too late.
     pub left_out: u64,
@@ -31,7 +31,7 @@ pub struct Asked {
 /// Invalid queries, by reason: see [`QueryError`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct RefusedQueries {
-    /// Not text in UTF-8.
+    /// Not valid UTF-8.
     pub not_text: u64,
     /// Without words.
     pub no_words: u64,
@@ -45,14 +45,14 @@ impl RefusedQueries {
     }
 }
 
-impl<C: Catalogue> Desk<C> {
-    /// A desk that answers from this catalogue.
+impl<C: Catalogue> QueryResponder<C> {
+    /// Creates a responder that answers from this catalogue.
     #[must_use]
     pub fn of(catalogue: C) -> Self {
-        Self { catalogue, asked: Asked::default() }
+        Self { catalogue, asked: QueryCounters::default() }
     }
 
-    /// Handles a notice of the machine. Returns the request to send to the machine, if any.
+    /// Handles a notice of the state machine. Returns the request to send to the state machine, if any.
     pub fn hear<P: Peer>(&mut self, notice: &Notice<P>) -> Option<Request<P>> {
         match notice {
             Notice::Asked { id, text } => {
@@ -70,7 +70,7 @@ impl<C: Catalogue> Desk<C> {
         }
     }
 
-    /// Counts results that the machine did not send.
+    /// Counts results that the state machine did not send.
     pub(crate) fn leave_out(&mut self, results: u32) {
         self.asked.left_out += u64::from(results);
     }
@@ -93,7 +93,7 @@ impl<C: Catalogue> Desk<C> {
 
     /// The current counters.
     #[must_use]
-    pub fn asked(&self) -> Asked {
+    pub fn asked(&self) -> QueryCounters {
         self.asked
     }
 }
@@ -114,17 +114,19 @@ mod tests {
 
     #[test]
     fn queries_are_answered_if_a_title_matches_and_all_are_counted() {
-        let mut desk = Desk::of(Memory::of((0..10).map(|number| format!("song {number}"))));
+        let mut responder =
+            QueryResponder::of(Memory::of((0..10).map(|number| format!("song {number}"))));
         let results = vec![Bytes::from("song 4")];
-        assert_eq!(desk.hear(&asked(b"4")), Some(Request::Matches { id: ID, results }));
-        assert!(desk.hear(&asked(b"song")).is_some());
+        assert_eq!(responder.hear(&asked(b"4")), Some(Request::Matches { id: ID, results }));
+        assert!(responder.hear(&asked(b"song")).is_some());
         for unanswered in [asked(b"dance"), asked(b"\xff"), asked(b""), asked(b" ")] {
-            assert_eq!(desk.hear(&unanswered), None);
+            assert_eq!(responder.hear(&unanswered), None);
         }
-        assert_eq!(desk.hear(&Notice::LeftOut { id: ID, results: 8 }), None);
-        assert_eq!(desk.hear(&Notice::<u32>::Ended { tag: 1, servers: 0 }), None);
+        assert_eq!(responder.hear(&Notice::LeftOut { id: ID, results: 8 }), None);
+        assert_eq!(responder.hear(&Notice::<u32>::Ended { tag: 1, servers: 0 }), None);
         let refused = RefusedQueries { not_text: 1, no_words: 2 };
-        let expected = Asked { queries: 6, answered: 2, results: 9, left_out: 2 + 8, refused };
-        assert_eq!(desk.asked(), expected);
+        let expected =
+            QueryCounters { queries: 6, answered: 2, results: 9, left_out: 2 + 8, refused };
+        assert_eq!(responder.asked(), expected);
     }
 }

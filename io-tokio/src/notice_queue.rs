@@ -1,7 +1,7 @@
 //! The queue of notices to the application, and what happens when the application is slow.
 //!
-//! 1. While the queue is more than half full, datagrams wait in the socket's buffer, for at most [`LONGEST_WAIT`]. Unless
-//!    the protocol has flow control, they wait on if the application has taken a good part of the notices in this time.
+//! 1. While the queue is more than half full, datagrams wait in the socket's buffer, for at most [`LONGEST_WAIT`].
+//!    Unless the protocol has flow control, they keep waiting if the application has made enough progress in this time.
 //!    Otherwise all that have arrived are read, since there may be a ping among them. They do not wait again before the
 //!    application has taken a notice.
 //! 2. A full queue drops notices, and counts them. But [reliable](rumormill_core::Protocol::is_reliable) messages are
@@ -20,12 +20,12 @@ use crate::udp::Udp;
 
 /// The longest time that a datagram waits for the application.
 ///
-/// Our choice: a tenth of the default upkeep period, so that no neighbour misses an answer.
+/// Our choice: a tenth of the default probe interval, so that no neighbour misses an answer.
 const LONGEST_WAIT: Duration = Duration::from_millis(100);
 
-/// Datagrams wait on if the application has taken this part of the places in [`LONGEST_WAIT`]. So half of them are free
-/// after at most 1.6 s.
-const GOOD_PART: usize = 32;
+/// Datagrams keep waiting if the application has consumed `1 / PROGRESS_DIVISOR` of the capacity in [`LONGEST_WAIT`].
+/// So the queue is half empty after at most 1.6 s.
+const PROGRESS_DIVISOR: usize = 32;
 
 /// The limits of an overflow: its notices, and the bytes of their datagrams. One step may exceed them.
 ///
@@ -33,7 +33,7 @@ const GOOD_PART: usize = 32;
 const OVERFLOW_NOTICES: usize = 1 << 17;
 const OVERFLOW_BYTES: usize = 16 << 20;
 
-pub(crate) struct Intake<N> {
+pub(crate) struct NoticeQueue<N> {
     /// Its permits only measure the length of the queue.
     notices: mpsc::Sender<N>,
     capacity: usize,
@@ -61,10 +61,10 @@ struct Overflow {
     others: usize,
 }
 
-impl<N> Intake<N> {
+impl<N> NoticeQueue<N> {
     pub(crate) fn new(capacity: usize) -> (Self, mpsc::Receiver<N>) {
         let (notices, receiver) = mpsc::channel(Semaphore::MAX_PERMITS);
-        let intake = Self {
+        let queue = Self {
             notices,
             capacity,
             subscribed: Arc::default(),
@@ -75,10 +75,10 @@ impl<N> Intake<N> {
             deadline: None,
             taken: None,
         };
-        (intake, receiver)
+        (queue, receiver)
     }
 
-    /// Whether the machine may handle a reliable message of this length.
+    /// Whether the state machine may handle a reliable message of this length.
     pub(crate) fn admit(&mut self, bytes: usize) -> bool {
         let Some(overflow) = &mut self.overflow else { return true };
         overflow.bytes = overflow.bytes.saturating_add(bytes);
@@ -148,7 +148,7 @@ impl<N> Intake<N> {
             return None;
         }
         let taken = self.queued - self.len() as u64;
-        let good = if self.deadline.is_some() { self.capacity / GOOD_PART } else { 0 };
+        let good = if self.deadline.is_some() { self.capacity / PROGRESS_DIVISOR } else { 0 };
         if self.taken.is_some_and(|before| taken < before + good.max(1) as u64) {
             return None;
         }
@@ -181,17 +181,17 @@ mod tests {
     #[test]
     fn an_overflow_is_bounded_whatever_the_senders_do() {
         for (bytes, overflow) in [(1, OVERFLOW_NOTICES), (OVERFLOW_BYTES / 10, 11)] {
-            let (mut intake, mut notices) = Intake::new(4);
-            intake.subscribed.store(true, Ordering::Relaxed);
-            while intake.admit(bytes) {
-                intake.push((), true);
+            let (mut queue, mut notices) = NoticeQueue::new(4);
+            queue.subscribed.store(true, Ordering::Relaxed);
+            while queue.admit(bytes) {
+                queue.push((), true);
             }
-            (0..10).for_each(|_| intake.push((), false));
-            assert_eq!((notices.len(), intake.missed), (4 + overflow + 4, 6));
-            while intake.needs_backpressure() {
+            (0..10).for_each(|_| queue.push((), false));
+            assert_eq!((notices.len(), queue.missed), (4 + overflow + 4, 6));
+            while queue.needs_backpressure() {
                 notices.try_recv().expect("one is left");
             }
-            assert!(notices.len() == 2 && intake.admit(bytes));
+            assert!(notices.len() == 2 && queue.admit(bytes));
         }
     }
 }
