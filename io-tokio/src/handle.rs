@@ -52,7 +52,7 @@ pub(crate) enum Command<X: Protocol<SocketPeer>> {
     Stored(Vec<KeyId>),
 }
 
-/// Reads the state of the state machine.
+/// Reads the state machine.
 type Look<X> = Box<dyn FnOnce(&Node<SocketPeer, X>) + Send>;
 
 /// Reads or changes the keys.
@@ -185,7 +185,7 @@ impl<X: Protocol<SocketPeer>> Handle<X> {
         self.requests.max_capacity() - self.requests.capacity()
     }
 
-    /// Calls `look` with the state of the state machine, after all earlier requests for which it has capacity. The node
+    /// Calls `look` with the state machine, after all earlier requests for which it has capacity. The node
     /// does nothing else during the call, so `look` should be quick.
     ///
     /// # Errors

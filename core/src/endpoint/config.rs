@@ -122,7 +122,7 @@ pub struct Recording {
     pub title: Title,
     /// The size in bytes at which recording ends. The trace up to there replays; later steps are counted
     /// ([`Work::unrecorded`](super::Work::unrecorded)). The trace is kept in memory and exceeds the limit by at most
-    /// one step and the state of the state machine.
+    /// one step and the final state.
     pub limit: usize,
 }
 

@@ -18,7 +18,7 @@ pub(super) struct TraceRecorder {
 const NODE: u32 = 0;
 
 impl TraceRecorder {
-    /// Begins a trace with the current state of the state machine.
+    /// Begins a trace with the current state.
     pub(super) fn new<X: Protocol<SocketPeer>>(
         recording: &Recording,
         node: &Node<SocketPeer, X>,
