@@ -67,7 +67,7 @@ fn nodes_with_the_key_understand_each_other_and_others_are_reported() {
     c.env("RUMORMILL_KEY", key.trim_end());
     let mut c = Running::of(c);
     let (mut stranger, _) = node(&["--join", &at_a]);
-    a.says_aside("that is not encrypted; give all nodes of the group the same key");
+    a.says_aside("that is not encrypted; give all nodes of the cluster the same key");
     stranger.hears(b"an intruder\n");
     stranger.says_aside("waiting for a peer");
     stranger.end("TERM");

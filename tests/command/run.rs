@@ -75,7 +75,7 @@ fn messages_of_another_cluster_are_ignored() {
     let (mut stranger, _) = node(&strangers);
     stranger.hears(b"an intruder\n");
     there.says("an intruder");
-    here.says_aside("with another label; give all nodes of the group the same label");
+    here.says_aside("with another label; give all nodes of the cluster the same label");
     stranger.end("TERM");
     let (mut friend, _) = node(&["--join", &at_here]);
     friend.hears(b"a friend\n");

@@ -133,8 +133,8 @@ async fn a_datagram_that_is_too_long_causes_a_warning_once_a_minute() {
     let long = [&[b'r', b'm', VERSION][..], &[0; DEFAULT_MAX_DATAGRAM]].concat();
     causes_a_warning_once_a_minute(config(), &long, |refused| refused.oversized, |source| {
         format!(
-            "dropped a datagram of {source} that is longer than 1200 bytes; set the same max-datagram on all nodes of \
-             the group"
+            "dropped a datagram from {source} that is longer than 1200 bytes; set the same max-datagram on all nodes of \
+             the cluster"
         )
     })
     .await;
@@ -144,16 +144,16 @@ async fn a_datagram_that_is_too_long_causes_a_warning_once_a_minute() {
 async fn a_datagram_of_another_release_causes_a_warning_once_a_minute() {
     causes_a_warning_once_a_minute(config(), b"rm\xff\0", |refused| refused.version, |source| {
         format!(
-            "dropped a datagram of {source} in version 255 of the format, not {VERSION}; run the same release on all nodes of \
-             the group"
+            "dropped a datagram from {source} with wire format version 255, not {VERSION}; run the same release on all nodes of \
+             the cluster"
         )
     })
     .await;
     let unknown = [&[b'r', b'm', VERSION][..], b"\x05tests\x01\0\xff"].concat();
     causes_a_warning_once_a_minute(config(), &unknown, |refused| refused.unknown_kind, |source| {
         format!(
-            "dropped a datagram of {source} with a message of an unknown kind; run the same release of the same \
-             program on all nodes of the group"
+            "dropped a datagram from {source} with a message of an unknown kind; run the same release of the same \
+             program on all nodes of the cluster"
         )
     })
     .await;
@@ -164,28 +164,28 @@ async fn a_datagram_with_another_key_or_label_causes_a_warning_once_a_minute() {
     let hello = |id: [u8; 4]| [&[b'r', b's', VERSION, 1][..], &id, &[0; 64]].concat();
     causes_a_warning_once_a_minute(config(), &hello([1; 4]), |refused| refused.encrypted, |source| {
         format!(
-            "dropped an encrypted datagram of {source}, since this node has no key; start it with the key of the group"
+            "dropped an encrypted datagram from {source}, since this node has no key; start it with the key of the cluster"
         )
     })
     .await;
     let other_label = hello([0; 4]);
     causes_a_warning_once_a_minute(config(), &other_label, |refused| refused.label, |source| {
         format!(
-            "dropped a datagram of {source} with another label; give all nodes of the group the same label"
+            "dropped a datagram from {source} with another label; give all nodes of the cluster the same label"
         )
     })
     .await;
     let plain = [b'r', b'm', VERSION, 0, 1, 0, 0xff];
     causes_a_warning_once_a_minute(with_key(1), &plain, |refused| refused.not_encrypted, |source| {
         format!(
-            "dropped a datagram of {source} that is not encrypted; give all nodes of the group the same key"
+            "dropped a datagram from {source} that is not encrypted; give all nodes of the cluster the same key"
         )
     })
     .await;
     let other = hello([0xab, 0, 0, 1]);
     causes_a_warning_once_a_minute(with_key(1), &other, |refused| refused.unknown_key, |source| {
         format!(
-            "dropped a datagram of {source} that was made with another key (ab000001); give all nodes of the group the \
+            "dropped a datagram from {source} that uses an unknown key (ab000001); give all nodes of the cluster the \
              same key"
         )
     })
@@ -194,7 +194,7 @@ async fn a_datagram_with_another_key_or_label_causes_a_warning_once_a_minute() {
     let id = u32::from_str_radix(&id, 16).expect("digits").to_be_bytes();
     causes_a_warning_once_a_minute(with_key(1), &hello(id), |refused| refused.forged, |source| {
         format!(
-            "dropped a datagram of {source} that is not authentic; give all nodes of the group the same label"
+            "dropped a datagram from {source} that failed authentication; give all nodes of the cluster the same label"
         )
     })
     .await;

@@ -84,7 +84,7 @@ fn a_wish_that_cannot_be_met_is_refused_with_the_reason() {
     let (_node, at) = nodes.node(&[]);
     for (flags, reason) in [
         (&["--share", "2"][..], "at most 1"),
-        (&["--doubt", "-1"], "a doubt is a probability"),
+        (&["--doubt", "-1"], "the error probability must be"),
         (&["--within", "10"], "such as 500ms"),
         (&["--tag", "role"], "such as role=web"),
         (&["--tag", "role=web"], "no live member has the tag role=web"),
