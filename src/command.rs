@@ -54,7 +54,7 @@ use clap::Subcommand;
 pub(crate) use output::aside::finish_aside;
 pub(crate) use output::fail_aside;
 
-/// How a subcommand ended, which decides on the exit code.
+/// How a subcommand ended, which determines the exit code.
 pub(crate) enum Outcome {
     /// Everything held.
     Holds,

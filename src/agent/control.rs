@@ -26,16 +26,16 @@ use crate::cluster::{Cluster, Event, Events, Rotation, RotationError};
 use crate::node::KeyRing;
 use socket::{Socket, SocketError};
 
-/// The most clients at the same time.
+/// The maximum number of concurrent clients.
 const CLIENTS: usize = 64;
 
-/// How long the node waits for a client that does not write its request, or does not read the answer.
+/// How long the node waits for a client to write its request or read the response.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long to wait after an error, such as too many open files, before the next client is accepted.
+/// The back-off after an accept error, such as too many open files.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// How often the node checks that a waiting client is still there, and the file of its socket.
+/// How often the node checks that a waiting client is still connected, and that the socket file still exists.
 const BETWEEN_CHECKS: Duration = Duration::from_secs(1);
 
 /// How long the clients of a stopped node have to read their last events.
@@ -52,11 +52,11 @@ pub struct ControlSocket {
 
 /// Serves the control socket until the node stops, and then removes it. Only this user and root can connect.
 ///
-/// It is where the command looks for it: in `$RUMORMILL_SOCKETS`, or else in `$XDG_RUNTIME_DIR/rumormill`, or else in a
-/// temporary folder of this user.
+/// The socket is created where the `rumormill` command looks for it: in `$RUMORMILL_SOCKETS`, or else in
+/// `$XDG_RUNTIME_DIR/rumormill`, or else in a temporary directory of this user.
 ///
 /// # Errors
-/// If the socket cannot be created, or other users have access to its folder.
+/// If the socket cannot be created, or other users have access to its directory.
 ///
 /// # Panics
 /// Outside a tokio runtime.
@@ -64,10 +64,10 @@ pub fn serve_control_socket(cluster: &Cluster) -> Result<ControlSocket, SocketEr
     serve_control_socket_in(cluster, socket::folder())
 }
 
-/// As [`serve_control_socket`], in this folder. The command finds it through `RUMORMILL_SOCKETS`.
+/// Like [`serve_control_socket`], but in the given directory. Point the command at it with `RUMORMILL_SOCKETS`.
 ///
 /// # Errors
-/// If the socket cannot be created, or other users have access to its folder.
+/// If the socket cannot be created, or other users have access to its directory.
 pub fn serve_control_socket_in(
     cluster: &Cluster,
     folder: impl AsRef<Path>,
@@ -86,7 +86,7 @@ pub fn serve_control_socket_in(
 }
 
 impl ControlSocket {
-    /// The file of the socket.
+    /// The path of the socket.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
@@ -103,7 +103,7 @@ async fn accept(mut socket: Socket, service: &Service, slots: &Arc<Semaphore>) {
     loop {
         let Ok(accepted) = timeout(BETWEEN_CHECKS, socket.listener.accept()).await else {
             if let Err(error) = socket.restore() {
-                tracing::debug!(%error, "cannot restore the local socket");
+                tracing::debug!(%error, "cannot restore the control socket");
             }
             continue;
         };
@@ -124,7 +124,7 @@ async fn accept(mut socket: Socket, service: &Service, slots: &Arc<Semaphore>) {
             };
             match served {
                 Err(error) if error.is::<Elapsed>() => count_slow(),
-                // The client has gone, or got the reason.
+                // The client has disconnected, or has received the error.
                 _ => {}
             }
         });
@@ -142,11 +142,13 @@ impl Client {
         Self { input: BufReader::new(input), output }
     }
 
-    /// Answers requests until the client goes.
+    /// Serves requests until the client disconnects.
     async fn serve(&mut self, service: &Service) -> Result<()> {
         let user = self.output.as_ref().peer_cred()?.uid();
         if user != geteuid().as_raw() && user != 0 {
-            return self.refuse("only the user of the node and root can ask it").await;
+            return self
+                .refuse("only the user of the node and root may use its control socket")
+                .await;
         }
         while let Some(line) = self.next_line().await? {
             if line.len() > LONGEST {
@@ -169,7 +171,7 @@ impl Client {
         Ok(())
     }
 
-    /// Returns when the client can read no answer any more. The end of its requests does not mean this.
+    /// Returns when the client has closed its reading half. Closing only its writing half does not count.
     async fn has_gone(&self) -> Result<()> {
         loop {
             sleep(BETWEEN_CHECKS).await;
@@ -187,7 +189,7 @@ impl Client {
         Ok((!line.is_empty()).then_some(line))
     }
 
-    /// Writes each event when it happens, until the client goes or the node ends.
+    /// Streams events until the client disconnects or the node shuts down.
     async fn pass_on_events(&mut self, service: &Service) -> Result<()> {
         let mut events = service.cluster.observe();
         self.write(&Record::Listening).await?;
@@ -230,7 +232,7 @@ impl Client {
     }
 }
 
-/// The answer to a request; `None` if events are to follow.
+/// The response to a request; `None` if an event stream follows.
 async fn answer(service: &Service, request: Request) -> Result<Option<Answer<Status>>> {
     Ok(Some(match request {
         Request::Members(_) => Answer::Members(service.members()),
@@ -275,7 +277,7 @@ async fn rotate(cluster: &Cluster, request: Rotate) -> Result<Rotation> {
     })
 }
 
-/// The lines of an event and of those behind it, or the number of events that the stream has dropped.
+/// Encodes an event and those queued behind it, or returns the number of events that the stream has dropped.
 fn batch(cluster: &Cluster, first: Event, events: &mut Events) -> Result<String, u64> {
     let (encoder, mut lines, mut next) = (Encoder::new(cluster), String::new(), Some(first));
     while let Some(event) = next {
@@ -309,7 +311,7 @@ mod tests {
         Ok(())
     }
 
-    /// The clock jumps while nothing else happens.
+    /// The paused clock advances whenever the runtime is idle.
     #[tokio::test(start_paused = true)]
     async fn a_client_that_pauses_within_a_request_is_cut_off() -> Result<()> {
         let cluster = Cluster::builder().start().await?;

@@ -1,4 +1,4 @@
-//! The HTTP server of a node: probes, metrics, and a page for operators.
+//! The HTTP server of a node: health probes, metrics and a status page.
 
 pub(super) mod guard;
 mod metrics;

@@ -1,9 +1,8 @@
-//! How many nodes are expected to have a message of this node by now.
+//! Predicts how many nodes have a message of this node by now.
 //!
-//! The first message of a node is [flooded](Flood), and later ones take the same ways. The time of a hop has two parts:
-//! half of the longest round trip, which the preset says, and a period, after which a lost datagram is repeated. On most
-//! networks it is much faster. So a message that lags behind the prediction has met many losses, or nodes that do not
-//! keep up.
+//! A node's first message is [flooded](Flood), and later ones follow the same paths. A hop is assumed to take half of
+//! the preset's maximum round-trip time, plus one gossip interval, after which a lost datagram is retransmitted. Most
+//! networks are much faster, so a message that lags behind the prediction indicates heavy loss or slow nodes.
 
 use std::time::Duration;
 
@@ -12,16 +11,16 @@ use crate::analysis::horizon::{Flood, Links};
 use crate::cluster::Config;
 use crate::protocols::renyi_erdos::Fanout;
 
-/// After the time of so many hops, the nodes that the flood has missed have the message from a neighbour.
+/// After this many hop times, the nodes that the flood missed have fetched the message from a neighbour.
 ///
-/// Our choice: a flood among the most members takes half as many, and neighbours compare what they have meanwhile.
+/// Our choice: a flood in the largest cluster takes half as many, and neighbours exchange digests meanwhile.
 const MOST_HOPS: u128 = 8;
 
 /// What a prediction depends on, besides the message.
 pub(super) struct Prediction {
     /// The c of the fanout ln N + c, in 64ths.
     margin: i16,
-    /// The longest time of a hop.
+    /// The maximum time of a hop.
     hop: Duration,
 }
 

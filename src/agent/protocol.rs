@@ -1,6 +1,6 @@
 //! The protocol of the control socket, shared with the command. The JSON is stable; these types are not.
 //!
-//! There is one JSON object in each line, with one key.
+//! Each line is a JSON object with one key.
 //!
 //! ```text
 //! {"members":{}}              {"members":[…]}
@@ -15,7 +15,7 @@
 //! anything else               {"error":"…"}
 //! ```
 //!
-//! A field that the node does not know is an error, so no condition of a request is ignored.
+//! An unknown field is an error, so no condition of a request is silently ignored.
 
 pub mod confirmation;
 pub mod events;
@@ -30,7 +30,7 @@ use confirmation::Proof;
 use keys::{Keys, Rotation};
 use status::Member;
 
-/// The answer to a [request], except for `events`.
+/// The response to a [request] other than `events`.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Answer<S> {
@@ -44,12 +44,12 @@ pub enum Answer<S> {
     Error(String),
 }
 
-/// A message that the node has accepted. It knows of no other node that has the message.
+/// A message that the node has accepted, without confirmation that another node has it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Sent {
     /// The node: its address, `#` and its epoch.
     pub origin: String,
-    /// The number of the message.
+    /// The sequence number of the message.
     pub sequence: u64,
     /// The number of neighbours. Without any, the message is kept until there is one.
     pub neighbors: usize,

@@ -1,4 +1,4 @@
-//! What both servers do with a node: report its status, and send the messages of clients.
+//! The operations that both servers share: reporting the status, and sending messages for clients.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -16,7 +16,7 @@ use crate::cluster::{self, Cluster, NotReady, RecentMessage};
 /// How many clients of a server may wait with a message. Its other slots remain for queries.
 const SENDERS: usize = 48;
 
-/// The lines that the log of this process has dropped.
+/// The number of log lines that this process has dropped.
 pub static DROPPED_LOG_LINES: AtomicU64 = AtomicU64::new(0);
 /// All servers of the process count together, so that the metrics include the clients of the control socket.
 static SLOW_CLIENTS: AtomicU64 = AtomicU64::new(0);

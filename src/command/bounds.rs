@@ -9,10 +9,10 @@ use super::output::progress::Progress;
 
 #[derive(Args)]
 pub(super) struct Bounds {
-    /// Give up on a suite with more states than this
+    /// Stop exploring a suite after this many states
     #[arg(long, value_name = "STATES", default_value_t = Limits::default().states)]
     max_states: usize,
-    /// Give up on a suite that needs more memory than this, such as 500M or 4G
+    /// Stop exploring a suite that needs more memory than this, such as 500M or 4G
     #[arg(long, value_name = "BYTES", default_value = "4G", value_parser = bytes)]
     max_memory: usize,
 }
@@ -23,7 +23,7 @@ impl Bounds {
     }
 }
 
-/// Reads a number of bytes, with K, M or G for powers of 1024.
+/// Parses a number of bytes, with K, M or G for powers of 1024.
 fn bytes(text: &str) -> Result<usize, String> {
     let (digits, unit) = match text.char_indices().last() {
         Some((end, 'k' | 'K')) => (&text[..end], 1 << 10),
@@ -42,7 +42,7 @@ pub(super) struct Watch {
 }
 
 impl Watch {
-    /// Begins some work, such as "checking push-3".
+    /// Starts the progress line with a label such as "checking push-3".
     pub(super) fn begin(what: String) -> Self {
         let mut line = Progress::begin();
         line.show(|_| what.clone());
@@ -59,7 +59,7 @@ impl Watch {
         self.line.show(|elapsed| {
             let rate = transitions as f64 / elapsed.as_secs_f64() / 1e6;
             format!(
-                "{}: {} states, {} to do, {} MB, {} M steps/s",
+                "{}: {} states, {} queued, {} MB, {} M steps/s",
                 self.what,
                 count(states),
                 count(frontier),

@@ -1,4 +1,4 @@
-//! `rumormill check`: explores every state of small groups, and compares the result with another model checker.
+//! `rumormill check`: explores every state of small clusters, and compares the result with another model checker.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -16,35 +16,34 @@ use super::output::{Output, command_line, file, mark};
 use super::report::Book;
 use super::signals::end_when_asked;
 
-/// Check protocols: explore every state of small groups, with all faults and all random draws
+/// Model-check protocols: explore every state of a few nodes, with all faults and random draws
 ///
-/// A suite is a small group of nodes that run one protocol, with the faults that can happen and the properties that must
-/// hold.
+/// A suite is a few nodes that run one protocol, with the faults that can occur and the properties that must hold.
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// The suites to check [default: all but the large ones]
     suites: Vec<String>,
-    /// Check the algorithms of the paper exactly as printed, with their errors
+    /// Check the algorithms exactly as printed in the paper (Eugster et al. 2007), including their errors
     #[arg(long)]
     as_printed: bool,
     /// List the suites
     #[arg(long)]
     list: bool,
-    /// Print the runs that prove the results, such as counterexamples, step by step
+    /// Print counterexamples and witnesses step by step
     #[arg(long)]
     stories: bool,
-    /// Save these runs as traces in this folder
+    /// Save counterexamples and witnesses as traces in this directory
     #[arg(long, value_name = "DIR")]
     traces: Option<PathBuf>,
-    /// Save these runs as sequence diagrams in this folder
+    /// Save counterexamples and witnesses as sequence diagrams in this directory
     #[arg(long, value_name = "DIR")]
     diagrams: Option<PathBuf>,
-    /// Write the results as a web page, `index.html`, into this folder
+    /// Write the results as a web page, `index.html`, to this directory
     #[arg(long, value_name = "DIR")]
     report: Option<PathBuf>,
     #[command(flatten)]
     bounds: Bounds,
-    /// Print one JSON document to the standard output
+    /// Print one JSON document to standard output
     #[arg(long)]
     json: bool,
 }
@@ -62,7 +61,7 @@ pub(super) struct Incomplete {
     pub(super) incomplete: String,
 }
 
-/// The result of a suite, or of a figure of the second text.
+/// The result of a suite, or of a figure of the paper on gossip dissemination.
 #[derive(Serialize)]
 #[serde(untagged)]
 enum Entry {
@@ -215,7 +214,7 @@ pub(super) fn say(output: Output, report: &Report, stories: bool) {
     if losses + duplications + crashes > 0 || !others.is_empty() || !every_fault_struck {
         let [losses, duplications, crashes] =
             [losses, duplications, crashes].map(|&times| count(times));
-        let missing = if *every_fault_struck { "" } else { "; another kind never happened" };
+        let missing = if *every_fault_struck { "" } else { "; another kind never occurred" };
         output.say(format_args!(
             "  {} faults, in all states together: {losses} losses, {duplications} duplications, {crashes} \
              crashes{others}{missing}",
@@ -231,7 +230,7 @@ pub(super) fn say(output: Output, report: &Report, stories: bool) {
     if report.astray > 0 {
         let mark = mark(!report.loses_its_way());
         output.say(format_args!(
-            "  {mark} {} messages went to addresses outside the group",
+            "  {mark} {} messages went to addresses outside the cluster",
             count(report.astray)
         ));
     }
@@ -258,7 +257,7 @@ pub(super) fn say(output: Output, report: &Report, stories: bool) {
     report.bugs.iter().for_each(|bug| say_bug(output, bug, stories));
 }
 
-/// The size of an explored world.
+/// The size of a state space.
 fn size((states, transitions): (u64, u64)) -> String {
     format!("{} states, {} transitions", count(states), count(transitions))
 }
@@ -291,7 +290,7 @@ fn say_property(output: Output, suite: &str, property: &PropertyReport, stories:
     output.say(format_args!("  {as_expected} {verdict}{notion}: {claim}{elsewhere}"));
     if let Some(difference) = evidence.as_ref().and_then(|run| run.difference.as_ref()) {
         output.say(format_args!(
-            "    {} the run that shows it does not replay: {difference}",
+            "    {} its counterexample or witness does not replay: {difference}",
             mark(false)
         ));
     }
@@ -352,7 +351,7 @@ pub(super) fn distinct_bugs(reports: &[&Report]) -> (usize, usize) {
     (all.len() - missed.len(), all.len())
 }
 
-/// Prints the figures of the second text beside the exact ones.
+/// Prints the figures of the paper on gossip dissemination beside the exact ones.
 fn say_figures(output: Output) -> Result<Vec<Figure>> {
     let figures = as_printed::figures()?;
     output.say(
@@ -371,7 +370,7 @@ fn say_figures(output: Output) -> Result<Vec<Figure>> {
     Ok(figures)
 }
 
-/// The runs in a report, each with a file name made of its suite, bug and claim.
+/// The counterexamples and witnesses in a report, each with a file name made of its suite, bug and claim.
 fn evidence(report: &Report) -> impl Iterator<Item = (String, &Evidence)> {
     let suite = &report.suite;
     let properties = report.properties.iter().map(move |property| {

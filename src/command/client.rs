@@ -26,7 +26,8 @@ pub(super) fn builder(
     Ok(keys::of_group(key_file)?.into_iter().fold(builder, ClusterBuilder::keys))
 }
 
-/// Why a client has not joined. If no seed has answered, `advice` gets the seeds, and names the flags to check.
+/// Explains why a client has not joined. If no seed has answered, `advice` gets the seeds, and names the flags to
+/// check.
 pub(super) fn explain(error: JoinError, advice: impl Fn(String) -> String) -> Error {
     let JoinError::NotJoined { seeds, reason, .. } = error else { return error.into() };
     let seeds = seeds.join(" or ");

@@ -1,5 +1,4 @@
-//! `rumormill cluster`: nodes on sockets of this computer find each other through one address. Some of them crash,
-//! and the others replace them.
+//! `rumormill cluster`: nodes on loopback sockets join through one seed. Some of them crash, and the others recover.
 
 mod count;
 mod health;
@@ -30,22 +29,21 @@ use roster::Roster;
 use table::{Detail, Table};
 pub(super) use tour::Tour;
 
-/// Run many nodes on this computer, crash some of them, and watch the others recover
+/// Run many nodes on this host, crash some of them, and watch the others recover
 ///
-/// The nodes are those of `run`. At first, they know only the address of one node.
+/// The nodes are those of `run`. Initially, they know only the address of one seed.
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// The number of nodes, from 2 to 250
     #[arg(long, default_value_t = 50, value_parser = clap::value_parser!(u32).range(2..=250))]
     nodes: u32,
-    /// Use the overlay of `run --overlay`, in which each node keeps this number of neighbours, from 1 to 32;
-    /// otherwise each node knows all members
+    /// Use a partial view of this size, from 1 to 32, as with `run --overlay` [default: a full member list]
     #[arg(long, value_name = "NODES", value_parser = clap::value_parser!(u32).range(1..=32))]
     view: Option<u32>,
-    /// The share of nodes that crash once the group is complete, from 0 to 0.9; at least one node survives
+    /// The share of nodes that crash once all have joined, from 0 to 0.9; at least one node survives
     #[arg(long, value_name = "SHARE", default_value_t = 0.0)]
     kill: f64,
-    /// The share of datagrams to drop on purpose, in percent, from 0 to 50
+    /// The injected datagram loss in percent, from 0 to 50
     #[arg(
         long,
         value_name = "PERCENT",
@@ -53,7 +51,7 @@ pub(crate) struct Arguments {
         value_parser = clap::value_parser!(u32).range(0..=50)
     )]
     loss: u32,
-    /// The length of a period in milliseconds, from 20 to 10000
+    /// The probe and gossip interval in milliseconds, from 20 to 10000
     #[arg(
         long,
         value_name = "MS",
@@ -61,10 +59,10 @@ pub(crate) struct Arguments {
         value_parser = clap::value_parser!(u32).range(20..=10_000)
     )]
     period_ms: u32,
-    /// The seed of all random draws, phases of timers, losses and crashes
+    /// The random seed for draws, timer phases, losses and crashes
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Print one JSON document to the standard output
+    /// Print one JSON document to standard output
     #[arg(long)]
     json: bool,
 }
@@ -76,9 +74,9 @@ struct Document {
     nodes: u32,
     view: u32,
     killed: usize,
-    /// The group in each period while it formed.
+    /// The cluster's health in each period while it formed.
     joining: Vec<Health>,
-    /// The group in each period since the crash.
+    /// The cluster's health in each period since the crash.
     healing: Vec<Health>,
     count: Count,
     members: Roster,
@@ -86,9 +84,9 @@ struct Document {
     replay: Replays,
 }
 
-/// After how many periods each crashed member was pinged, almost certainly.
+/// The number of periods after which each crashed member has almost certainly been probed.
 ///
-/// Our choice: if half of the nodes crash, all of them were pinged by then with a probability of e^-5 for each.
+/// Our choice: if half of the nodes crash, each of them is still unprobed by then with a probability of e^-5.
 const PINGED: u32 = 10;
 
 impl Arguments {
@@ -117,13 +115,14 @@ impl Arguments {
         Duration::from_millis(self.period_ms.into())
     }
 
-    /// The number of periods after which hardly any node takes a crashed one for a neighbour.
+    /// The number of periods after which hardly any node still has a crashed one as a neighbour.
     ///
-    /// In an overlay, each node sends its address to a neighbour in each period, and removes its oldest entry. So an
-    /// entry lasts for as many periods as a view has entries, on average. The oldest go first, so hardly any lasts for
-    /// twice as long. Pings find most of the crashed nodes much earlier.
+    /// With a partial view, each node sends its address to a neighbour in each period, and removes its oldest entry. So
+    /// an entry lasts, on average, as many periods as a view has entries. The oldest go first, so hardly any lasts
+    /// twice as long. Probes find most crashed nodes much earlier.
     ///
-    /// A member of a list is suspected some periods after a ping, and has failed at the end of the longest suspicion.
+    /// With a member list, a member is suspected some periods after a probe, and fails after the longest suspicion
+    /// timeout.
     fn theory(&self) -> u32 {
         let Some(view) = self.view else {
             let settings = self.config().membership();
@@ -133,7 +132,7 @@ impl Arguments {
         2 * view
     }
 
-    /// The greatest number of neighbours of a node.
+    /// The maximum number of neighbours of a node.
     fn most(&self) -> u32 {
         self.view.unwrap_or(self.nodes - 1)
     }
@@ -171,10 +170,10 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     let Arguments { nodes, period_ms, .. } = arguments;
     let wanted = match arguments.view {
         Some(view) => format!("look for {view} neighbours each"),
-        None => "get the list of all members".into(),
+        None => "fetch the member list".into(),
     };
     output.say(format_args!(
-        "Join: {nodes} nodes start on this computer. They know the address of the first one,\n\
+        "Join: {nodes} nodes start on this host. They know the address of the first one,\n\
          and {wanted}. A period lasts {period_ms} ms.\n"
     ));
     let mut group = Members::start(arguments).await?;
@@ -182,12 +181,12 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     let mut healing = Vec::new();
     if killed > 0 {
         output.say(format_args!(
-            "\nCrash: {killed} nodes stop without a farewell, and the others {}.\n\
+            "\nCrash: {killed} nodes stop without leaving, and the others {}.\n\
              In theory, this takes {} periods or less.\n",
             if arguments.view.is_some() {
                 "replace them in their views"
             } else {
-                "take them for failed"
+                "declare them failed"
             },
             arguments.theory()
         ));
@@ -208,8 +207,7 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     output.say("\nBroadcast: one node sends a message to all others.\n");
     let broadcast = group.broadcast(arguments, "Hello, all nodes").await?;
     broadcast.say(output);
-    output
-        .say("\nReplay: the code takes the recorded steps of each node again, without sockets.\n");
+    output.say("\nReplay: each node's recorded trace is replayed, without sockets.\n");
     let replay = group.shut_down().await;
     replay.say(output);
     let failures = [
@@ -238,7 +236,7 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     Ok(Outcome::of(holds))
 }
 
-/// Adds a row to the table in each period, until the group is well or [`Arguments::timeout`] ends.
+/// Adds a row to the table in each period, until the cluster is healthy or [`Arguments::timeout`] expires.
 async fn watch(output: Output, arguments: &Arguments, group: &Members) -> Vec<Health> {
     let detail = if arguments.view.is_some() { Detail::Full } else { Detail::List };
     let mut table = Table::new(output, detail);
@@ -255,7 +253,7 @@ async fn watch(output: Output, arguments: &Arguments, group: &Members) -> Vec<He
     table.into_rows()
 }
 
-/// What is wrong with a group that is not well in the last row.
+/// Describes the failure if the cluster is not healthy in the last row.
 fn incomplete(arguments: &Arguments, rows: &[Health], since: &str) -> Option<String> {
     let last = rows.last().filter(|last| !last.is_well())?;
     let Health { alive, connected, dead_links, views, wanted, .. } = last;

@@ -1,7 +1,7 @@
-//! `rumormill demo`: what this project does, in ten seconds.
+//! `rumormill demo`: a ten-second tour of the project.
 //!
-//! Parts 1 to 3 check, run and replay periodic push gossip on the low-level API, since theory predicts its growth. Parts 4
-//! to 6 run and replay the complete node, which broadcasts along trees instead.
+//! Parts 1 to 3 check, run and replay periodic push gossip alone, on the low-level API, since theory predicts its
+//! growth. Parts 4 to 6 run and replay the complete node, which does not use push gossip: it broadcasts along trees.
 
 mod chart;
 mod group;
@@ -27,7 +27,12 @@ use super::replays::Replays;
 use super::signals::end_when_asked;
 use outbreak::Outbreak;
 
-/// See what this project does, in ten seconds: check a protocol, run a cluster of 32 nodes, and replay them
+/// Check, run and replay push gossip, then run and replay a cluster of complete nodes
+///
+/// Parts 1 to 3 model-check periodic push gossip on 4 nodes, run it alone on loopback sockets, and replay the traces.
+/// Parts 4 to 6 start the node of `run`, with SWIM membership, tree broadcast and delivery confirmation, send two
+/// messages, and replay the traces. That node does not use push gossip; `check --list` has the suites of its protocols.
+/// The demo does not exercise search, partial views or key rotation. It takes about ten seconds.
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// The line of text to broadcast
@@ -40,7 +45,7 @@ pub(crate) struct Arguments {
     /// The number of nodes, from 2 to 250
     #[arg(long, default_value_t = 32, value_parser = clap::value_parser!(u32).range(2..=250))]
     nodes: u32,
-    /// How many other nodes each node sends the message to in a period, from 1 to 32
+    /// The fanout of push gossip: to how many nodes each node sends the message in a period, from 1 to 32
     #[arg(
         long,
         value_name = "PEERS",
@@ -48,7 +53,7 @@ pub(crate) struct Arguments {
         value_parser = clap::value_parser!(u8).range(1..=32)
     )]
     fanout: u8,
-    /// The share of datagrams to drop on purpose, in percent, from 0 to 90; complete nodes drop at most 20
+    /// The injected datagram loss in percent, from 0 to 90; at most 20 for the complete nodes
     #[arg(
         long,
         value_name = "PERCENT",
@@ -56,7 +61,7 @@ pub(crate) struct Arguments {
         value_parser = clap::value_parser!(u32).range(0..=90)
     )]
     loss: u32,
-    /// The length of a period of push gossip in milliseconds, from 20 to 10000
+    /// The period of push gossip in milliseconds, from 20 to 10000
     #[arg(
         long,
         value_name = "MS",
@@ -64,10 +69,10 @@ pub(crate) struct Arguments {
         value_parser = clap::value_parser!(u32).range(20..=10_000)
     )]
     period_ms: u32,
-    /// The seed of all random draws, phases of timers and losses
+    /// The random seed for draws, timer phases and losses
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Print one JSON document to the standard output
+    /// Print one JSON document to standard output
     #[arg(long)]
     json: bool,
 }
@@ -82,10 +87,10 @@ struct Document {
     group: Tour,
 }
 
-/// This protocol with the same settings, in a group that can be explored.
+/// The suite that checks this protocol with the same settings, on few enough nodes to explore.
 const SUITE: &str = "demo-4";
 
-/// The machine that is checked, run and replayed.
+/// The state machine that parts 1 to 3 check, run and replay.
 type Machine = PeriodicGossip<SocketPeer>;
 
 const INTRODUCTION: &str = "
@@ -93,7 +98,7 @@ A gossip protocol spreads a message like a rumor: each node that has it sends it
 to a few others, drawn at random, again and again. So all nodes get it without a
 server, even if datagrams are lost. Parts 1 to 3 check, run and replay the
 simplest such protocol, push gossip. Parts 4 to 6 run the complete node, with
-membership, a faster broadcast and confirmations.";
+SWIM membership and confirmations. It broadcasts along trees, not by push gossip.";
 
 #[tokio::main]
 pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
@@ -165,7 +170,7 @@ fn sum_up(output: Output, report: &Report) {
     }
     output.say(format_args!(
         "\n   ✓ Another model checker, stateright, confirms the states and each \"always\".\n   \
-         ✓ Each of {} bugs, put into the code on purpose, makes a property fail.",
+         ✓ Each of {} seeded bugs violates a property.",
         distinct_bugs(&[report]).1
     ));
 }

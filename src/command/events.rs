@@ -1,4 +1,4 @@
-//! `rumormill events`: what happens in a running node, as it happens.
+//! `rumormill events`: streams the events of a running node.
 
 use std::io::{self, ErrorKind};
 
@@ -13,12 +13,12 @@ use super::local::{Connection, Target};
 use super::output::{Output, nothing_is_printed, printable, say_aside};
 use super::proof::describe;
 
-/// Print what happens in a running node of this user: messages, losses and changes of members
+/// Stream the events of a local node: messages, losses and membership changes
 #[derive(Args)]
 pub(crate) struct Arguments {
     #[command(flatten)]
     target: Target,
-    /// Print each event as a JSON object in a line of its own
+    /// Print each event as a JSON line
     #[arg(long)]
     json: bool,
 }
@@ -40,18 +40,18 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     Ok(Outcome::Holds)
 }
 
-/// Prints events until the node ends.
+/// Prints events until the node shuts down.
 async fn print(node: &mut Connection, json: bool) -> Result<()> {
     let output = Output { json: false };
     while let Some(line) = node.next_line().await? {
         let event: Value = serde_json::from_str(&line)?;
         if let Some(reason) = event["error"].as_str() {
-            bail!("the node at {} has ended the connection: {reason}", node.node);
+            bail!("the node at {} closed the connection: {reason}", node.node);
         }
         if event["event"] == "listening" {
-            say_aside(format_args!("listening to the node at {}; Ctrl-C ends", node.node));
+            say_aside(format_args!("listening to the node at {}; press Ctrl-C to stop", node.node));
         } else if event["event"] == "end" {
-            say_aside(format_args!("the node at {} has ended", node.node));
+            say_aside(format_args!("the node at {} has shut down", node.node));
             return Ok(());
         } else if json {
             output.say_in_turn(line).await;
@@ -65,7 +65,7 @@ async fn print(node: &mut Connection, json: bool) -> Result<()> {
     )
 }
 
-/// The event as a line for people.
+/// Formats an event as a line of text.
 fn text(event: &Value) -> Option<String> {
     let field = |name: &str| event[name].as_str();
     let address = |name| field(name)?.split('#').next();

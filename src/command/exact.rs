@@ -1,4 +1,4 @@
-//! `rumormill exact`: exact probabilities and expectations of small groups.
+//! `rumormill exact`: exact probabilities and expected values for a few nodes.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -18,40 +18,40 @@ use super::output::file::{self, NewFile};
 use super::output::{Output, mark};
 use super::signals::end_when_asked;
 
-/// Compute exact probabilities and costs: how likely a protocol reaches its goal, in how many rounds
+/// Compute exactly how likely a protocol reaches its goal, and at what expected cost
 ///
 /// A goal is a property that must become true, such as "every node delivers the message". `least` and `greatest` are
-/// the extremes over all orders of events and all faults; `uniform` draws each order and fault at random. An answer
-/// is an exact fraction if the suite is small enough, and otherwise an interval that certainly contains it.
+/// the minimum and the maximum over all schedulers and all faults; `uniform` chooses each event and fault at random. A
+/// result is an exact fraction if the suite is small enough, and otherwise an interval that is certain to contain it.
 ///
-/// With `--samples`, random runs of the same protocol check the answers. The column `sampled` has their 99.9 %
-/// interval, and whether it contains the exact answer. By chance, one interval in a thousand does not. The command
-/// fails if the probability of such a chance is below 1e-6.
+/// With `--samples`, random runs of the same protocol cross-check the results. The column `sampled` shows their 99.9 %
+/// confidence interval, and whether it contains the exact result. By chance, one interval in a thousand does not. The
+/// command fails if chance explains the deviation with a probability below 1e-6.
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// The suites [default: all but the large ones]
     suites: Vec<String>,
-    /// The number of rounds for which to print the probability that the goal is reached by then, from 0 to 1000
+    /// For how many rounds to print the probability of having reached the goal, from 0 to 1000
     #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u16).range(..=1000))]
     rounds: u16,
-    /// Compute fractions if there are no more transitions than this before the goal, and otherwise intervals
+    /// Compute exact fractions for up to this many transitions before the goal, and intervals beyond that
     #[arg(long, value_name = "TRANSITIONS", default_value_t = Effort::default().exact_transitions)]
     fractions: usize,
-    /// Check the answers with this number of random runs for each goal, 2 or more
+    /// Cross-check the results with this many random runs for each goal, 2 or more
     #[arg(long, value_name = "RUNS", value_parser = value_parser!(u32).range(2..))]
     samples: Option<u32>,
     /// The seed of the random runs
     #[arg(long, default_value_t = 1, requires = "samples")]
     seed: u64,
-    /// Write each suite as a model in this format, and its answers as JSON
+    /// Export each suite as a model in this format, and its results as JSON
     #[arg(long, value_name = "FORMAT")]
     export: Option<ExportFormat>,
-    /// The folder for these files
+    /// The directory for the exported files
     #[arg(long, value_name = "DIR", default_value = ".", requires = "export")]
     out: PathBuf,
     #[command(flatten)]
     bounds: Bounds,
-    /// Print one JSON document to the standard output
+    /// Print one JSON document to standard output
     #[arg(long)]
     json: bool,
 }
@@ -156,7 +156,7 @@ fn say(output: Output, report: &ExactReport) {
         seconds(report.seconds),
     ));
     if report.goals.is_empty() {
-        output.say("  this suite has no goal: all its properties are about every state");
+        output.say("  this suite has no goal: all its properties are invariants");
     }
     for goal in &report.goals {
         say_goal(output, goal);

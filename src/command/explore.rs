@@ -1,4 +1,4 @@
-//! `rumormill explore`: stateright's interactive page of a suite.
+//! `rumormill explore`: serves stateright's interactive explorer for a suite.
 
 use std::net::{SocketAddr, TcpListener};
 use std::thread;
@@ -14,15 +14,15 @@ use super::check::find_suites;
 use super::output::Output;
 use super::signals::{Signals, end_at_last_when_asked, waiting_runtime};
 
-/// Walk through the states of a suite in a browser, step by step
+/// Step through the states of a suite in a browser
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// The suite; `check --list` lists them
     suite: String,
-    /// The address of the page; port 0 means any free port
+    /// The address to serve on; port 0 chooses a free port
     #[arg(long, value_name = "IP:PORT", default_value = "127.0.0.1:3000")]
     at: SocketAddr,
-    /// Print one JSON document to the standard output
+    /// Print one JSON document to standard output
     #[arg(long)]
     json: bool,
 }
@@ -42,7 +42,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
     let runtime = waiting_runtime()?;
     let mut signals = Signals::listen_within(&runtime)?;
     output.say(format_args!("{}: {}", suite.name, suite.about));
-    output.say(format_args!("Open {url} in a browser. Ctrl-C ends the server."));
+    output.say(format_args!("Open {url} in a browser. Press Ctrl-C to stop the server."));
     output.document(&Report { suite: &suite.name, url })?;
     runtime.block_on(async {
         tokio::select! {
@@ -64,6 +64,6 @@ async fn serve(suite: Suite, at: SocketAddr) -> anyhow::Error {
     thread::spawn(move || end.send(suite.explore(at)));
     match ended.await {
         Ok(Err(error)) => error.into(),
-        Ok(Ok(())) | Err(_) => anyhow!("the server has ended by itself; start it again"),
+        Ok(Ok(())) | Err(_) => anyhow!("the server stopped unexpectedly; start it again"),
     }
 }

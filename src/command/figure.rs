@@ -1,11 +1,11 @@
-//! Exact answers, as they are printed.
+//! Formatting of exact results.
 
 use rumormill::models::exact::Answer;
 
-/// How many digits stand beside a short fraction. Zeros at the beginning do not count.
+/// The number of significant digits shown beside a short fraction.
 const FEW: usize = 4;
 
-/// How many digits stand for a long fraction, or for an interval.
+/// The number of digits shown in place of a long fraction or an interval.
 const MANY: usize = 10;
 
 /// The longest fraction that is printed as it is, in characters.
@@ -43,8 +43,8 @@ pub(in crate::command) fn figure(answer: &Answer) -> Figure {
     }
 }
 
-/// The first digits of a fraction that is no integer, cut off and not rounded; with an ellipsis if others
-/// follow. There are `digits` after the point, not counting zeros at the beginning of a number below 1.
+/// The first digits of a fraction that is not an integer, truncated, with an ellipsis if more follow. There are
+/// `digits` after the point, not counting the leading zeros of a number below 1.
 fn decimal(answer: &Answer, digits: usize) -> String {
     let Answer::Exact(fraction) = answer else { return String::new() };
     let (mut scaled, mut places) = (fraction.numer() * 10_u64.pow(digits as u32), digits);

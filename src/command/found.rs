@@ -7,10 +7,10 @@ use rumormill::protocols::search::MAX_QUERY;
 
 use super::output::printable;
 
-/// The number of hops of a flood, unless the user chooses another: that of the paper.
+/// The default TTL of a flood, from the paper.
 pub(super) const TTL: u8 = 7;
 
-/// The number of neighbours to which a node passes a query on: that of the paper.
+/// The default fanout of a query, from the paper.
 pub(super) const DEGREE: u8 = 7;
 
 /// The text of a query, if it can match anything.

@@ -1,4 +1,4 @@
-//! `rumormill keygen`, and the keys with which nodes start.
+//! `rumormill keygen`, and loading the keys of a node.
 
 #[cfg(unix)]
 pub(super) mod cluster;
@@ -20,9 +20,9 @@ use super::output::{Output, say_aside};
 /// The environment variable that contains the keys if no file is named.
 const VARIABLE: &str = "RUMORMILL_KEY";
 
-/// Create the secret key of a group; a node with a key encrypts all messages
+/// Generate the shared secret key with which a cluster encrypts its traffic
 ///
-/// Give all nodes of the group the same key, by `--key-file` or the environment variable RUMORMILL_KEY.
+/// Give all nodes of the cluster the same key, with `--key-file` or the environment variable RUMORMILL_KEY.
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// The file to create, which only its owner can read [default: print the key to the standard output]
@@ -66,7 +66,7 @@ pub(super) fn of_group(file: Option<&Path>) -> Result<Option<KeyRing>> {
         return Ok(Some(KeyRing::read(file)?));
     }
     let Some(text) = env::var_os(VARIABLE) else { return Ok(None) };
-    let text = text.into_string().map_err(|_| anyhow!("{VARIABLE} is not a text"))?;
+    let text = text.into_string().map_err(|_| anyhow!("{VARIABLE} is not valid UTF-8"))?;
     let ring = text.parse().with_context(|| format!("cannot use the keys in {VARIABLE}"))?;
     Ok(Some(ring))
 }

@@ -5,10 +5,10 @@ use std::mem;
 
 use bytes::Bytes;
 
-/// Some programs begin a text in UTF-8 with it.
+/// Some programs write this at the start of UTF-8 text.
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
-/// A line of the input, without the characters that end it.
+/// A line of input, without its terminator.
 #[derive(PartialEq, Eq, Debug)]
 pub(super) enum Line {
     /// The bytes of a line, in any encoding.
@@ -17,10 +17,10 @@ pub(super) enum Line {
     TooLong(u64),
 }
 
-/// Reads lines. A byte-order mark at the beginning belongs to none of them.
+/// A line reader that strips a leading byte-order mark.
 pub(super) struct Lines<R> {
     input: BufReader<R>,
-    /// The most bytes of a line.
+    /// The maximum length of a line in bytes.
     limit: usize,
     has_begun: bool,
 }
@@ -42,7 +42,7 @@ impl<R: Read> Lines<R> {
         })
     }
 
-    /// Whether more of the input is there already.
+    /// Whether more input is already buffered.
     pub(super) fn has_more(&self) -> bool {
         !self.input.buffer().is_empty()
     }
@@ -62,7 +62,7 @@ fn next_line(input: &mut impl BufRead, limit: usize) -> io::Result<Option<Line>>
         if line.ends_with(b"\n") || (read as u64) < most {
             break;
         }
-        // The last byte may belong to the end of the line.
+        // The last byte may belong to the line terminator.
         skipped += line.drain(..line.len() - 1).len() as u64;
     }
     if line.is_empty() {

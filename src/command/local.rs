@@ -1,4 +1,4 @@
-//! Asks a running node of this user.
+//! The client of the control socket: talks to a running node of this user.
 
 use std::mem;
 use std::net::SocketAddr;
@@ -22,21 +22,21 @@ use tokio::time::timeout;
 use super::output::{quoted, say_aside};
 use super::parse::resolve;
 
-/// How long to wait for the first answer. A node answers at once, unless it is stopped.
+/// The timeout for the first response. A node responds at once, unless it is suspended.
 const FIRST: Duration = Duration::from_secs(5);
 
-/// How long to wait for an answer beyond the time that the node needs for it.
+/// How long to wait for a response beyond the time that the request itself takes.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// The running node to ask.
+/// Selects the local node.
 #[derive(Args)]
 pub(super) struct Target {
-    /// The node, by its address (that of --advertise, if it has one); needed if several nodes of this user run here
+    /// The advertised address of the local node; needed if this user runs several nodes on this host
     #[arg(long, value_name = "HOST:PORT", global = true)]
     node: Option<Seed>,
 }
 
-/// A connection with a node.
+/// A connection to a node's control socket.
 pub(super) struct Connection {
     /// The address of the node.
     pub(super) node: SocketAddr,
@@ -61,7 +61,7 @@ impl Target {
                 bail!("several nodes run here; choose one with --node: {}", addresses().join(", "))
             }
             (Some(wanted), _) => {
-                // Nodes name their addresses without the interface.
+                // Socket names have no IPv6 scope id.
                 let found = resolve(wanted)?.into_iter();
                 let found: Vec<_> = found.map(|it| SocketPeer::contact(it).address()).collect();
                 match nodes.iter().find(|(node, _)| found.contains(node)) {
@@ -81,14 +81,14 @@ impl Connection {
         let stream = UnixStream::connect(path).await;
         let stream = stream.with_context(|| format!("cannot reach the node at {node}"))?;
         let mut connection = Self { node, path: path.into(), stream: BufReader::new(stream) };
-        // A stopped node accepts connections, too.
+        // A suspended node accepts connections, too.
         let request = Request::Members(Nothing {});
         let first = timeout(FIRST, connection.exchange::<Value>(&request)).await;
         first.map_err(|_| silent(node))??;
         Ok(connection)
     }
 
-    /// The answer to a request that the node answers at once.
+    /// Sends a request to which the node responds at once.
     pub(super) async fn ask<S: DeserializeOwned>(
         &mut self,
         request: &Request,
@@ -96,7 +96,7 @@ impl Connection {
         self.ask_for(request, Duration::ZERO).await
     }
 
-    /// The answer to a request for which the node needs up to this time.
+    /// Sends a request that takes the node up to `time`.
     pub(super) async fn ask_for<S: DeserializeOwned>(
         &mut self,
         request: &Request,
@@ -106,11 +106,11 @@ impl Connection {
         answer.map_err(|_| silent(self.node))?
     }
 
-    /// The answer to a message. Without a requirement, it waits for room as long as the node answers other requests.
+    /// Sends a message. Without a requirement, it waits out backpressure as long as the node answers other requests.
     pub(super) async fn send(&mut self, payload: Payload) -> Result<Answer<Value>> {
         let (node, path) = (self.node, self.path.clone());
         let within = payload.wanted.as_ref().map(|requirement| requirement.wanted().within);
-        // The node waits so long for room, and then for the members.
+        // The node waits up to `within` for capacity, and as long again for acknowledgements.
         let time = within.unwrap_or_default().saturating_mul(2).saturating_add(PATIENCE);
         let request = Request::Send(payload);
         let mut answer = pin!(self.exchange(&request));
@@ -122,12 +122,12 @@ impl Connection {
             Self::open(node, &path).await.context("the message may still be sent")?;
             if within.is_some() {
                 bail!(
-                    "the group has no room for the message yet; the node keeps it, and sends it later"
+                    "the cluster has no capacity for the message yet; the node keeps it, and sends it later"
                 );
             }
             if !mem::replace(&mut is_said, true) {
                 say_aside(
-                    "waiting: the group has no room for the message yet; Ctrl-C withdraws it",
+                    "waiting: the cluster has no capacity for the message yet; Ctrl-C withdraws it",
                 );
             }
         }
@@ -136,7 +136,7 @@ impl Connection {
     async fn exchange<S: DeserializeOwned>(&mut self, request: &Request) -> Result<Answer<S>> {
         // A node that refuses the client closes the connection, and leaves its reason.
         let _closed = self.write(request).await;
-        let line = self.next_line().await?.context("the node has ended")?;
+        let line = self.next_line().await?.context("the node has shut down")?;
         match serde_json::from_str(&line)? {
             Answer::Error(reason) => bail!("the node at {} refuses: {reason}", self.node),
             answer => Ok(answer),
@@ -160,7 +160,7 @@ fn silent(node: SocketAddr) -> anyhow::Error {
     anyhow!("the node at {node} does not answer; is it stopped?")
 }
 
-/// The node sent another answer than the one to the request.
+/// The error for a response that does not match the request.
 pub(super) fn unexpected() -> anyhow::Error {
     anyhow!("the node runs another release; use the same one")
 }

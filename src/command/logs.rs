@@ -1,4 +1,4 @@
-//! The log, on the standard error.
+//! Logging to standard error.
 
 use std::env;
 use std::fmt::Display;
@@ -17,13 +17,13 @@ use super::output::aside::Aside;
 /// The environment variable that selects what is logged.
 const FILTER: &str = "RUMORMILL_LOG";
 
-/// The form of log lines.
+/// The format of log lines.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(super) enum Form {
-    /// Text, with time and level.
+    /// Text with a timestamp and a level.
     Text,
-    /// A JSON object in each line.
+    /// JSON lines.
     Json,
 }
 
@@ -32,17 +32,17 @@ type Change = Box<dyn Fn(Targets) -> Result<(), reload::Error> + Send + Sync>;
 
 static CHANGE: OnceLock<Change> = OnceLock::new();
 
-/// Whether what the command says aside is a part of the log.
+/// Set if the command's own diagnostics go through the log.
 static INCLUDES_ALL: OnceLock<()> = OnceLock::new();
 
-/// Starts the log of the driver, with the filter of the environment, or else with errors only. A closed standard error
-/// is no error.
+/// Initialises logging with the filter from the environment, or else for errors only. A closed standard error is
+/// ignored.
 pub(super) fn begin() -> Result<()> {
     begin_with(None, None, LevelFilter::ERROR, &[])
 }
 
-/// Starts the log with a filter, which replaces that of the environment. Without a valid one, the log has the usual
-/// level. With a form, it includes what the command says aside. Without one, its lines look like that. No filter
+/// Initialises logging. `filter` overrides that of the environment; without a valid one, the level is `usual`. With a
+/// `form`, the command's own diagnostics go through the log; without one, log lines are as plain as those. No filter
 /// enables the `muted` targets.
 pub(super) fn begin_with(
     form: Option<Form>,
@@ -72,8 +72,8 @@ pub(super) fn change(filter: Targets) -> Result<()> {
     CHANGE.get().map_or(Ok(()), |change| Ok(change(filter)?))
 }
 
-/// Logs what the command says aside. Returns whether the log includes that. It does not take an error that its filter
-/// would drop.
+/// Logs a diagnostic of the command, if those go through the log. Returns `false` if the caller must print it, which
+/// includes an error that the filter would drop.
 pub(super) fn take(line: &impl Display, level: Level) -> bool {
     if INCLUDES_ALL.get().is_none() {
         return false;
@@ -97,7 +97,7 @@ fn of_environment() -> Result<Option<Targets>> {
     filter.transpose()
 }
 
-/// Reads a filter from this source: levels, targets and `target=level`, with commas between them.
+/// Parses a filter from `source`: a comma-separated list of levels, targets and `target=level`.
 pub(super) fn read(filter: &str, source: &str) -> Result<Targets> {
     targets(filter).with_context(|| {
         format!(

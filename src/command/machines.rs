@@ -1,4 +1,4 @@
-//! The machines that run on sockets, with their names in traces.
+//! The state machines that run on sockets, with their names in traces.
 
 use rumormill::SocketPeer;
 use rumormill::cluster::MACHINE;
@@ -11,10 +11,10 @@ use rumormill::trace::{ReplayError, Replayed, Title, replay};
 /// Periodic gossip alone, on sockets.
 pub(super) const PERIODIC_GOSSIP: &str = "socket/periodic-gossip";
 
-/// The default stack, on sockets.
+/// The older `Broadcast` stack, kept for compatibility.
 pub(super) const BROADCAST: &str = "socket/broadcast";
 
-/// A member of a group that finds itself, on sockets.
+/// The older `Member` stack, kept for compatibility.
 const MEMBER: &str = "socket/member";
 
 /// Replays a trace of any machine that this program knows: those on sockets, and those of the suites. `None` if

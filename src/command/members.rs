@@ -1,4 +1,4 @@
-//! `rumormill members`: the members that a running node knows.
+//! `rumormill members`: the member list of a running node.
 
 use std::net::SocketAddr;
 
@@ -17,7 +17,7 @@ use super::output::{Output, printable, say_aside};
 use super::parse::{by_key, tag};
 use super::signals::end_when_asked;
 
-/// List the members of the cluster that a running node of this user knows
+/// Print the member list of a local node
 #[derive(Args)]
 pub(crate) struct Arguments {
     #[command(flatten)]
@@ -28,7 +28,7 @@ pub(crate) struct Arguments {
     /// List only the members in this state; may be repeated
     #[arg(long, value_parser = states())]
     state: Vec<State>,
-    /// Print one JSON document to the standard output
+    /// Print one JSON document to standard output
     #[arg(long, global = true)]
     json: bool,
     #[command(subcommand)]
@@ -37,7 +37,7 @@ pub(crate) struct Arguments {
 
 #[derive(Subcommand)]
 enum Action {
-    /// Let a failed member count as having left, on all nodes, so that confirmations no longer wait for it
+    /// Mark a failed member as having left, on all nodes, so that confirmations no longer wait for it
     Forget {
         /// The member
         #[arg(value_name = "NAME|ADDRESS")]
@@ -101,7 +101,7 @@ async fn forget(node: &mut Connection, member: &str, output: Output) -> Result<O
     Ok(Outcome::Holds)
 }
 
-/// A member as a line, with its address in this width. That of the node that was asked is `own`.
+/// Formats a member as a line, with its address padded to `width`. `own` is the address of the local node.
 fn line(member: &Member, width: usize, own: &str) -> String {
     let Member { name, state, tags, changed, .. } = member;
     let state = state.name();

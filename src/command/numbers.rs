@@ -1,6 +1,6 @@
-//! Numbers, as they are printed.
+//! Formatting of numbers.
 
-/// A number with its digits in groups of three.
+/// A number with thousands separators.
 pub(in crate::command) fn count(number: impl TryInto<u64>) -> String {
     let Ok(number) = number.try_into() else { return "too many to count".into() };
     let digits = number.to_string();
@@ -19,7 +19,7 @@ pub(in crate::command) fn counted(number: usize, one: &str, many: &str) -> Strin
     format!("{} {}", count(number as u64), if number == 1 { one } else { many })
 }
 
-/// A measured number with so many significant digits, or with all digits before the point if these are more. With
+/// A measured number with `digits` significant digits, or with all digits before the point if these are more. With
 /// three: `1234`, `12.3`, `0.00123`, `1.23e-9`.
 pub(in crate::command) fn rounded(number: f64, digits: usize) -> String {
     if number == 0.0 || !number.is_finite() {
@@ -32,7 +32,7 @@ pub(in crate::command) fn rounded(number: f64, digits: usize) -> String {
     }
 }
 
-/// A time, in as many digits as mean something.
+/// A time in seconds, with a meaningful precision.
 pub(in crate::command) fn seconds(seconds: f64) -> String {
     match seconds {
         short if short < 0.01 => "< 0.01 s".into(),
@@ -41,7 +41,7 @@ pub(in crate::command) fn seconds(seconds: f64) -> String {
     }
 }
 
-/// The probability that a statement is true, rounded down so that it promises no more than it may.
+/// A confidence, rounded down so that it is never overstated.
 pub(in crate::command) fn surely(confidence: f64) -> String {
     let percent = (1000.0 * confidence + 1e-9).floor() / 10.0;
     format!("with a probability of at least {percent} %")

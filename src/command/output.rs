@@ -1,4 +1,4 @@
-//! What people read, and what programs read.
+//! The output of the command: text, JSON and diagnostics.
 
 pub(super) mod aside;
 pub(super) mod file;
@@ -22,20 +22,19 @@ use super::signals::end_interrupted;
 pub(super) use rumormill::agent::protocol::text::printable;
 pub(super) use standard::{PATIENCE, hand_over_at_once as print, hurry, print_then, writable};
 
-/// Where a subcommand prints its text: to the standard output, or, if that is kept for one JSON document,
-/// to the standard error.
+/// Where a subcommand prints its text: to standard output, or to standard error if `--json` reserves the former.
 #[derive(Clone, Copy)]
 pub(super) struct Output {
     pub(super) json: bool,
 }
 
-/// Whether the one JSON document is handed over.
+/// Whether the JSON document has been queued for output.
 static DOCUMENTED: Mutex<bool> = Mutex::new(false);
 
 /// The document of a process that is interrupted before its own document is complete.
 const INTERRUPTED: &str = "{\"interrupted\": true}\n";
 
-/// The rest of the work of most commands that are interrupted.
+/// What most commands say about their remaining work when they are interrupted.
 pub(super) const UNREPORTED: &str = "anything not reported above was not checked";
 
 const UNWRITABLE: &str = "cannot write to the standard output";
@@ -49,7 +48,7 @@ impl Output {
         standard::hand_over(format!("{line}\n"));
     }
 
-    /// As [`say`](Self::say), within a task. The task can be cancelled while it waits for the reader.
+    /// Like [`say`](Self::say), but asynchronous. It can be cancelled while it waits for the reader.
     pub(super) async fn say_in_turn(self, line: impl Display) {
         if self.json {
             return say_aside(line);
@@ -68,7 +67,7 @@ impl Output {
         failures.is_empty()
     }
 
-    /// Prints the document, if one is wanted.
+    /// Prints the document if `--json` was given.
     pub(super) fn document<T: Serialize>(self, document: &T) -> Result<()> {
         if self.json {
             let text = serde_json::to_string_pretty(document)?;
@@ -79,20 +78,20 @@ impl Output {
         Ok(())
     }
 
-    /// Ends the process now, with exit code 0: for commands that have no other end.
+    /// Exits now with code 0: for commands that run until they are stopped.
     pub(super) fn end_early(self) {
         self.break_off(UNREPORTED, || process::exit(0));
     }
 
-    /// Ends the process now, as interrupted, and says this of the rest of its work.
+    /// Exits now as interrupted, printing `rest` about the remaining work.
     pub(super) fn end_interrupted(self, rest: &str) {
         self.break_off(rest, || end_interrupted());
     }
 
-    /// Prints that the process is interrupted, with a document if one is wanted, and ends it. A process that has
-    /// printed its document is complete, and ends by itself with its own exit code.
+    /// Reports the interruption, with a document if `--json` was given, and exits. A process that has already printed
+    /// its document is complete, and exits normally with its own code.
     fn break_off(self, rest: &str, end: impl FnOnce()) {
-        // Held until the process ends, so that no other document follows.
+        // Held until the process exits, so that no other document follows.
         let documented = documented();
         if *documented {
             return;
@@ -102,7 +101,7 @@ impl Output {
         }
         progress::end();
         say_aside(format_args!("interrupted; {rest}"));
-        // The process ends, whether its output is read or not.
+        // The process exits, whether its output is read or not.
         let _written = standard::finish();
         aside::finish_aside();
         file::remove_incomplete();
@@ -110,8 +109,8 @@ impl Output {
     }
 }
 
-/// Waits until everything is written. Once the process is asked to end, it waits for [`PATIENCE`] at the most.
-/// Returns whether everything is written. A reader that has gone away is no error.
+/// Waits until everything is written, but at most [`PATIENCE`] after a shutdown signal. Returns whether everything is
+/// written. A broken pipe is not an error.
 pub(super) fn finish() -> Result<bool> {
     match standard::finish() {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(true),
@@ -119,7 +118,7 @@ pub(super) fn finish() -> Result<bool> {
     }
 }
 
-/// Says how much of the standard output is lost if the process ends now.
+/// Warns how much standard output is lost if the process exits now.
 pub(super) fn warn_of_unwritten() {
     let lines = counted(standard::unwritten(), "line", "lines");
     warn_aside(format_args!(
@@ -141,21 +140,21 @@ pub(super) fn mark(holds: bool) -> &'static str {
     if holds { "✓" } else { "✗" }
 }
 
-/// Prints a line to the standard error, or to the log if that includes all.
+/// Prints a diagnostic to standard error, through the log if `--log-format` is set.
 pub(super) fn say_aside(line: impl Display) {
     if !logs::take(&line, Level::INFO) {
         print_aside(line);
     }
 }
 
-/// As [`say_aside`], for what an operator should know.
+/// Like [`say_aside`], for a warning.
 pub(super) fn warn_aside(line: impl Display) {
     if !logs::take(&line, Level::WARN) {
         print_aside(line);
     }
 }
 
-/// As [`say_aside`], for the reason why the command fails. Each line of it is an error of its own.
+/// Like [`say_aside`], for the error with which the command fails. Each line is reported as an error of its own.
 pub(crate) fn fail_aside(reason: impl Display) {
     for error in reason.to_string().lines() {
         if !logs::take(&error, Level::ERROR) {
@@ -166,7 +165,7 @@ pub(crate) fn fail_aside(reason: impl Display) {
 
 fn print_aside(line: impl Display) {
     progress::clear();
-    // A closed standard error has no reader.
+    // Standard error may be closed.
     let _gone = aside::Aside.write_all(format!("{line}\n").as_bytes());
 }
 
@@ -177,7 +176,7 @@ pub(super) fn command_line(arguments: &str) -> String {
     format!("{} {arguments}", quoted(&program))
 }
 
-/// An argument as a shell reads it.
+/// Quotes an argument for a shell.
 pub(super) fn quoted(argument: &str) -> String {
     let is_plain = |c: char| c.is_alphanumeric() || "-_./=:,+".contains(c);
     match !argument.is_empty() && argument.chars().all(is_plain) {
@@ -186,7 +185,7 @@ pub(super) fn quoted(argument: &str) -> String {
     }
 }
 
-/// The beginning of a text that can be pages long.
+/// Truncates a text that can be pages long.
 pub(super) fn shorten(text: &str) -> String {
     const ENOUGH: usize = 400;
     match text.char_indices().nth(ENOUGH) {

@@ -1,4 +1,4 @@
-//! Reads the values of flags. An error names the valid range or form.
+//! Parsers for the values of flags. An error names the valid range or format.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
@@ -60,7 +60,7 @@ pub(super) fn by_key(tags: &[(String, String)]) -> anyhow::Result<BTreeMap<Strin
     Ok(all)
 }
 
-/// A list in a file. The error for anything else says how to write one.
+/// Deserialises a list in a configuration file. The error for anything else says how to write one.
 pub(super) fn list<'de, T, D>(file: D) -> Result<Vec<T>, D::Error>
 where
     T: Deserialize<'de>,
@@ -97,7 +97,7 @@ pub(super) fn address(text: &str) -> Result<SocketAddr, String> {
     text.parse().map_err(|_| missing(text).unwrap_or_else(|| advice.into()))
 }
 
-/// The addresses of a host and a port, IPv4 first. This blocks while a name is looked up.
+/// Resolves a host and a port, IPv4 first. This blocks during the DNS lookup.
 pub(super) fn resolve(host: &Seed) -> anyhow::Result<Vec<SocketAddr>> {
     let found =
         host.to_string().to_socket_addrs().with_context(|| format!("cannot look up {host}"))?;
@@ -106,7 +106,7 @@ pub(super) fn resolve(host: &Seed) -> anyhow::Result<Vec<SocketAddr>> {
     Ok(addresses)
 }
 
-/// What an incomplete address lacks; `None` if the text is none.
+/// Advice for an incomplete address; `None` if the text is no address at all.
 fn missing(text: &str) -> Option<String> {
     match text.parse() {
         Ok(IpAddr::V4(_)) => Some(format!("add the port, such as {text}:7101")),

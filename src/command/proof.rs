@@ -1,4 +1,4 @@
-//! How far a message has spread, for people.
+//! Formatting of delivery confirmations.
 
 use std::fmt;
 

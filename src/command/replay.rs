@@ -1,4 +1,4 @@
-//! `rumormill replay`: runs the steps in recorded traces again.
+//! `rumormill replay`: replays recorded traces.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,18 +15,18 @@ use super::output::progress::Progress;
 use super::output::{Output, printable, say_aside, shorten};
 use super::signals::end_when_asked;
 
-/// Run recorded nodes again, and check that they do exactly the same
+/// Replay recorded traces, and check that every step has the same effects
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// Traces, written by `run --record` or `check --traces`
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// Print one JSON document to the standard output
+    /// Print one JSON document to standard output
     #[arg(long)]
     json: bool,
 }
 
-/// The steps in which the node differs from a released one.
+/// The known differences from traces of the previous release.
 const CHANGES: &str = "a trace of release f6fc386 differs where the node has changed since: it announces unchanged tags at \
     once, accepts the messages of a node with a slightly different --max-datagram, raises its credit on slow links, \
     and names recent streams in every digest";

@@ -1,4 +1,4 @@
-//! Replays of nodes that ran on this computer.
+//! Replays the traces of nodes that ran on this host.
 
 use rumormill::trace::{ReplayError, Replayed, Title};
 use serde::Serialize;
@@ -48,7 +48,7 @@ impl Replays {
         let Self { traces, identical, steps, draws, effects, differences } = self;
         let [steps, draws, effects] = [steps, draws, effects].map(|&number| count(number));
         output.say(format_args!(
-            "   {} {identical} of {traces} nodes do exactly the same again: {steps} steps,\n     \
+            "   {} {identical} of {traces} nodes replay identically: {steps} steps,\n     \
              {draws} random draws, {effects} effects, and the same final state.",
             mark(identical == traces)
         ));
@@ -57,10 +57,9 @@ impl Replays {
         }
     }
 
-    /// What went wrong, if anything did: each of these nodes must have a trace that replays.
+    /// The failure, if any: each of these nodes must have a trace that replays.
     pub(super) fn failure(&self, nodes: u32) -> Option<String> {
-        let failure =
-            || format!("only {} of {nodes} nodes do the same in the replay", self.identical);
+        let failure = || format!("only {} of {nodes} nodes replay identically", self.identical);
         (self.identical < nodes as usize).then(failure)
     }
 }

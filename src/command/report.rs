@@ -1,4 +1,4 @@
-//! The results of a check as a web page: one HTML file that needs no other file and no network.
+//! The results of a check as a self-contained HTML page.
 
 mod answers;
 mod bug;
@@ -33,13 +33,13 @@ pub(super) const MOST_TRANSITIONS: u64 = 30_000;
 /// The number of rounds for which the page has the probability that a goal is reached by then.
 const ROUNDS: usize = 8;
 
-/// The name of the page in its folder.
+/// The name of the page in its directory.
 const PAGE: &str = "index.html";
 
 const STYLE: &str = include_str!("report/page.css");
 const SCRIPT: &str = include_str!("report/page.js");
 
-/// A page that is being written.
+/// A report that is being collected.
 pub(super) struct Book {
     folder: PathBuf,
     begun: Instant,
@@ -65,7 +65,7 @@ enum Came {
 enum Answers {
     /// The answers.
     Given(ExactReport),
-    /// All its properties are about every state.
+    /// All its properties are invariants.
     NoGoal,
     /// It has more than [`MOST_TRANSITIONS`].
     TooLarge,
@@ -74,8 +74,7 @@ enum Answers {
 }
 
 impl Book {
-    /// Creates the folder. Removes the page of an earlier check, so that the page in the folder is always that of the
-    /// last check.
+    /// Creates the directory, and removes the page of an earlier check so that it cannot be mistaken for this one.
     pub(super) fn begin(folder: &Path) -> Result<Self> {
         let context = || format!("cannot write a report into {}", folder.display());
         fs::create_dir_all(folder).with_context(context)?;

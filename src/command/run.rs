@@ -1,5 +1,5 @@
-//! `rumormill run`: runs a node of a group. It broadcasts the lines of its standard input, or searches for
-//! them, and prints the messages and search results that it receives.
+//! `rumormill run`: the agent. It broadcasts the lines of its standard input, or searches for them, and prints the
+//! messages and search results that it receives.
 
 mod input;
 mod log;
@@ -36,7 +36,7 @@ pub(crate) use settings::Arguments;
 use settings::Settings;
 use share::Share;
 
-/// How long a node that is asked to end waits until others have its messages.
+/// How long a node that shuts down waits until others have its messages.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The node and its input get a thread of their own, so that output and clients do not delay its probes. It is always
@@ -107,7 +107,7 @@ async fn serve(
     let mut log = Log::start(&cluster, settings);
     let mut printer = Printer::start(&cluster, arguments.form(), share.titles);
     let input = node.spawn(input::run(cluster.clone(), arguments.form()));
-    let stopped = || Err(anyhow!("the node has stopped by itself; start it again"));
+    let stopped = || Err(anyhow!("the node stopped unexpectedly; start it again"));
     let ended = tokio::select! {
         () = signals.asked_to_end() => Ok(()),
         () = reloading.asked_to_end(&cluster, http.as_ref()) => Ok(()),
@@ -137,7 +137,7 @@ async fn serve(
     saved
 }
 
-/// Refuses a recording that would replace a secret of the node.
+/// Rejects a trace path that would overwrite a secret of the node.
 fn check_record(settings: &Settings) -> Result<()> {
     let real = |path: &Option<PathBuf>| path.as_ref()?.canonicalize().ok();
     let secrets = [&settings.key_file, &settings.operation.http_token_file].map(real);

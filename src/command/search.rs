@@ -1,5 +1,4 @@
-//! `rumormill search`: starts a node that joins a group, searches it, prints the results as they arrive, and
-//! leaves.
+//! `rumormill search`: joins a cluster as a client, searches it, prints the results as they arrive, and leaves.
 
 mod finds;
 mod joining;
@@ -26,17 +25,17 @@ use joining::wait_for_neighbors;
 use mode::ModeFlags;
 use quality::{Quality, QualityFlags};
 
-/// Join a group, search it, and print the results as they arrive
+/// Search the titles that the nodes of a cluster share, and print the results as they arrive
 ///
-/// Exit codes: 0 results were found, 1 no results, 2 an error, such as a group that cannot be reached.
+/// Exit codes: 0 results were found, 1 no results, 2 an error, such as an unreachable cluster.
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// The words to search for, at most 128 bytes; a title matches if it contains all of them
     query: String,
-    /// The address or the host name of a node of the cluster; may be repeated
+    /// The address or host name of a seed through which to join as a client; may be repeated
     #[arg(long, required = true, value_name = "HOST:PORT")]
     via: Vec<Seed>,
-    /// The nodes of the cluster run with --overlay
+    /// Set this if the nodes of the cluster run with --overlay
     #[arg(long)]
     overlay: bool,
     #[command(flatten)]
@@ -65,11 +64,10 @@ pub(crate) struct Arguments {
     /// The file with the keys of the cluster [default: the environment variable RUMORMILL_KEY, or no encryption]
     #[arg(long, value_name = "FILE")]
     key_file: Option<PathBuf>,
-    /// The upkeep period of the cluster in milliseconds; use the same value as its nodes
-    /// [default: 1000]
+    /// The probe interval of the cluster in milliseconds; use the same value as its nodes [default: 1000]
     #[arg(long, value_name = "MS", allow_negative_numbers = true, value_parser = milliseconds)]
     upkeep_ms: Option<NonZeroU32>,
-    /// Print one JSON document to the standard output
+    /// Print one JSON document to standard output
     #[arg(long)]
     json: bool,
 }

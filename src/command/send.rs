@@ -1,5 +1,5 @@
-//! `rumormill send`: broadcasts messages through a running node, or as a guest of its group, and proves how far they
-//! have spread.
+//! `rumormill send`: broadcasts messages through a running node, or as a client of its cluster, and confirms their
+//! delivery.
 
 mod guest;
 
@@ -26,25 +26,24 @@ use rumormill::agent::protocol::{Answer, Sent};
 use rumormill::cluster::{ClusterBuilder, MAX_MESSAGE, Seed};
 use serde::Serialize;
 
-/// Broadcast a message, or each line of the standard input, and prove how many members have it
+/// Broadcast a message, or each line of standard input, and optionally confirm its delivery
 ///
-/// The message leaves through a running node of this user, or with --via through a guest of the group. The proof
-/// is the default with --via; otherwise it needs a flag that states a requirement, such as --share.
+/// The message is sent through a running node of this user, or with --via by a temporary client. Delivery is always
+/// confirmed with --via; otherwise only if a flag states a delivery requirement, such as --share.
 ///
-/// Exit codes: 0 the wanted share has each message, or without a proof: the node has accepted them; 1 the time is
-/// over, and too many members count as failed, left or skipped a message; 2 an error, or the node
-/// cannot vouch for its member list; 4 the time is over, and a
-/// message may still spread.
+/// Exit codes: 0 each message met the requirement, or without one, the node has accepted them; 1 timed out, and too
+/// many members have failed, left or skipped a message; 2 an error, or the node's member list may be incomplete; 4
+/// timed out, and a message may still spread.
 #[derive(Args)]
 pub(crate) struct Arguments {
-    /// The message; without it, each line of the standard input is one
+    /// The message [default: each line of standard input]
     message: Option<String>,
     #[command(flatten)]
     target: Target,
-    /// Send as a guest of the group, which joins for a moment through this node and is not counted; may be repeated
+    /// Join through this seed as a temporary client, which does not count as a member; may be repeated
     #[arg(long, value_name = "HOST:PORT", conflicts_with = "node")]
     via: Vec<Seed>,
-    /// The share of the members that must have the message [default with a proof: 1]
+    /// The share of the members that must have the message [default with confirmation: 1]
     #[arg(long, value_name = "SHARE", allow_negative_numbers = true)]
     share: Option<f64>,
     /// The number of members that must have the message, instead of a share
@@ -59,14 +58,15 @@ pub(crate) struct Arguments {
     /// Count a member only when its application has processed the message; `run` does that by writing the line
     #[arg(long)]
     processed: bool,
-    /// Send even if the node cannot vouch for its member list: it has not joined, has just started alone, sees no
+    /// Send even if the member list may be incomplete: the node has not joined, has just started alone, sees no
     /// majority, or knows fewer members than expected
     #[arg(long)]
     trust_list: bool,
-    /// The greatest probability that the answer is wrong; with 0, each member is counted [default: 0]
+    /// The maximum error probability of the confirmation; above 0, a random sample is asked instead of every member
+    /// [default: 0]
     #[arg(long, value_name = "PROBABILITY", allow_negative_numbers = true)]
     doubt: Option<f64>,
-    /// How long to wait for the members, such as 500ms, 10s or 2m [default: 10s]
+    /// How long to wait for acknowledgements, such as 500ms, 10s or 2m [default: 10s]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     within: Option<Duration>,
     /// Count only the members with this tag; may be repeated
@@ -79,12 +79,12 @@ pub(crate) struct Arguments {
     /// no encryption]
     #[arg(long, value_name = "FILE", requires = "via", conflicts_with = "node")]
     key_file: Option<PathBuf>,
-    /// Print one JSON document to the standard output
+    /// Print one JSON document to standard output
     #[arg(long)]
     json: bool,
 }
 
-/// The document.
+/// The JSON document.
 #[derive(Serialize)]
 struct Report {
     messages: Vec<Message>,
@@ -98,7 +98,7 @@ enum Message {
     Proven(Proof),
 }
 
-/// The node through which messages leave.
+/// The node through which messages are sent.
 enum Way {
     Local(Connection),
     Guest(Box<Guest>),
@@ -117,7 +117,7 @@ struct Log {
     worst: Option<Kind>,
 }
 
-// The standard input is read in this thread, while a guest runs in another.
+// The standard input is read in this thread, while a client runs in another.
 #[tokio::main(worker_threads = 1)]
 pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     let output = Output { json: arguments.json };
@@ -148,7 +148,7 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
 }
 
 impl Arguments {
-    /// What is wanted; `None` if it is enough that a node accepts the message.
+    /// The delivery requirement; `None` if it is enough that a node accepts the message.
     fn required(&self) -> Result<Option<Confirmation>> {
         let Self { via, share, doubt, within, tag: tags, .. } = self;
         let &Self { at_least, all, live, processed, trust_list, .. } = self;
@@ -170,7 +170,7 @@ impl Arguments {
         Ok(Some(required))
     }
 
-    /// How long to wait for the members.
+    /// How long to wait for acknowledgements.
     fn time(&self) -> Duration {
         self.within.unwrap_or(Duration::from_secs(10))
     }
@@ -197,7 +197,7 @@ impl Way {
             (Self::Guest(guest), Some(required)) => {
                 Ok(Message::Proven(guest.send(message, required).await?))
             }
-            (Self::Guest(_), None) => bail!("a guest always proves its messages"),
+            (Self::Guest(_), None) => bail!("a client always confirms delivery"),
             (Self::Local(node), required) => {
                 match (node.send(Payload::of(message).wanting(required.cloned())).await?, required)
                 {
@@ -211,8 +211,8 @@ impl Way {
 }
 
 impl Log {
-    /// A way lasts while lines are there, since a node does not wait for a client that pauses, and a guest does not
-    /// follow the changes of the group.
+    /// A route is reused only while more input is buffered, since a node disconnects an idle control client, and a
+    /// `--via` client does not follow membership changes.
     async fn send_lines(
         &mut self,
         arguments: &Arguments,

@@ -1,4 +1,4 @@
-//! How a process is asked to end, and how it ends then.
+//! Shutdown signals, and how the process exits on them.
 
 use std::io;
 use std::process;
@@ -10,8 +10,7 @@ use tokio::runtime;
 
 use super::output::{Output, UNREPORTED, hurry};
 
-/// What asks a process to end: Ctrl-C, and SIGTERM. Once this exists, neither of them ends the process
-/// by itself.
+/// Listens for Ctrl-C and SIGTERM. Once this exists, neither terminates the process by itself.
 #[cfg(unix)]
 pub(super) struct Signals {
     interrupt: tokio::signal::unix::Signal,
@@ -30,8 +29,8 @@ impl Signals {
         })
     }
 
-    /// Returns when the process is asked to end. From then on, the output waits for its reader no longer
-    /// than [`PATIENCE`](super::output::PATIENCE).
+    /// Waits for a shutdown signal. From then on, the output waits for its reader at most
+    /// [`PATIENCE`](super::output::PATIENCE).
     pub(super) async fn asked_to_end(&mut self) {
         let signal = tokio::select! {
             _ = self.interrupt.recv() => death::INTERRUPT,
@@ -42,7 +41,7 @@ impl Signals {
     }
 }
 
-/// What asks a process to end: Ctrl-C. Once this exists, it does not end the process by itself.
+/// Listens for Ctrl-C. Once this exists, it does not terminate the process by itself.
 #[cfg(windows)]
 pub(super) struct Signals {
     interrupt: tokio::signal::windows::CtrlC,
@@ -56,8 +55,8 @@ impl Signals {
         Ok(Self { interrupt })
     }
 
-    /// Returns when the process is asked to end. From then on, the output waits for its reader no longer
-    /// than [`PATIENCE`](super::output::PATIENCE).
+    /// Waits for a shutdown signal. From then on, the output waits for its reader at most
+    /// [`PATIENCE`](super::output::PATIENCE).
     pub(super) async fn asked_to_end(&mut self) {
         self.interrupt.recv().await;
         hurry();
@@ -72,18 +71,18 @@ impl Signals {
     }
 }
 
-/// The longest time from the signal to the end of the process.
+/// The maximum time from the signal to the exit.
 ///
-/// Our choice: a node takes its leave and writes its trace in much less.
+/// Our choice: a node leaves its cluster and writes its trace in much less.
 const LONGEST_END: Duration = Duration::from_secs(10);
 
-/// From now on, Ctrl-C and SIGTERM interrupt the process: it ends as [`end_interrupted`] does.
+/// From now on, Ctrl-C and SIGTERM make the process exit through [`end_interrupted`].
 pub(super) fn end_when_asked(output: Output) -> Result<()> {
     end_when_asked_after(output, || ())
 }
 
-/// As [`end_when_asked`]. The process calls `save` before it ends, on a thread of its own while the work goes on:
-/// the place to write partial results. It has [`LONGEST_END`] for that.
+/// Like [`end_when_asked`], but first calls `save` to write partial results. It runs on its own thread while the work
+/// continues, and has [`LONGEST_END`] to finish.
 pub(super) fn end_when_asked_after(
     output: Output,
     save: impl FnOnce() + Send + 'static,
@@ -98,8 +97,8 @@ pub(super) fn end_when_asked_after(
     })
 }
 
-/// For commands that end by themselves when they are asked to, with exit code 0: if something holds them
-/// up, such as a disk that does not answer, the process ends after [`LONGEST_END`].
+/// A watchdog for commands that shut down gracefully with exit code 0: if something blocks them, such as an
+/// unresponsive disk, the process exits [`LONGEST_END`] after the signal.
 pub(super) fn end_at_last_when_asked() -> Result<()> {
     when_asked(|| {
         thread::sleep(LONGEST_END);
@@ -122,7 +121,7 @@ pub(super) fn waiting_runtime() -> io::Result<runtime::Runtime> {
     runtime::Builder::new_current_thread().enable_io().build()
 }
 
-/// Ends the process like any program that the signal interrupts. A shell reports 130 after Ctrl-C and 143 after
+/// Exits like any program that the signal interrupts. A shell reports 130 after Ctrl-C and 143 after
 /// SIGTERM, and stops its loop.
 pub(super) fn end_interrupted() -> ! {
     death::die()
@@ -138,7 +137,7 @@ mod death {
 
     pub(super) use signal_hook::consts::{SIGINT as INTERRUPT, SIGTERM as TERMINATE};
 
-    /// The first signal that asked the process to end.
+    /// The first shutdown signal.
     static RECEIVED: OnceLock<c_int> = OnceLock::new();
 
     pub(super) fn remember(signal: c_int) {
@@ -160,7 +159,7 @@ mod death {
 mod death {
     use std::process;
 
-    /// `STATUS_CONTROL_C_EXIT`, the exit code of a program that Ctrl-C ends.
+    /// `STATUS_CONTROL_C_EXIT`, the exit code of a program that Ctrl-C terminates.
     const CONTROL_C_EXIT: u32 = 0xC000_013A;
 
     pub(super) fn die() -> ! {

@@ -23,18 +23,17 @@ use super::signals::{end_when_asked, end_when_asked_after};
 use document::Document;
 use parameters::Parameters;
 
-/// Run experiments on large groups with many seeds
+/// Simulate protocols on large clusters, and print statistics over many random runs
 ///
 /// `simulate --list` prints all experiments, and `simulate EXPERIMENT --list` the parameters of
 /// one, with their ranges and defaults. The experiment runs for each combination of its parameters.
 /// Values are lists and ranges, such as `100`, `1,2,4`, `2..6`, `0..0.5+0.1` (steps of 0.1) or
 /// `100..10000x10` (factors of 10).
 ///
-/// The same seed gives the same bits, on any number of threads and in any division into shards.
-/// Each thread keeps a whole group in memory: 0.4 GB for a broadcast to a million nodes,
-/// and more for protocols with larger states.
+/// The same seed gives bit-identical results, for any number of threads or shards. Each thread keeps a whole cluster in
+/// memory: 0.4 GB for a broadcast to a million nodes, and more for protocols with larger states.
 ///
-/// An interrupted sweep with `--out` saves the complete runs. The same command continues it.
+/// An interrupted sweep with `--out` saves the complete runs. The same command resumes it.
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// The experiment (`--list` prints all)
@@ -49,7 +48,7 @@ pub(crate) struct Arguments {
     /// Compare published and exact figures with those of the simulation, row by row
     #[arg(long, conflicts_with_all = ["experiment", "Parameters", "runs", "shard"])]
     validate: bool,
-    /// Compare only figures that take little time, with few runs
+    /// Compare only the figures that are quick to simulate, with few runs
     #[arg(long, requires = "validate", conflicts_with_all = ["experiment", "list", "merge"])]
     quick: bool,
     #[command(flatten)]
@@ -57,19 +56,19 @@ pub(crate) struct Arguments {
     /// The number of runs for each combination of the parameters
     #[arg(long, default_value_t = 1000, value_parser = runs, allow_negative_numbers = true)]
     runs: u64,
-    /// The seed of all random draws
+    /// The random seed
     #[arg(long, default_value_t = 1, value_parser = seed, allow_negative_numbers = true)]
     seed: u64,
     /// The number of threads [default: all cores]
     #[arg(long, value_parser = threads, allow_negative_numbers = true)]
     threads: Option<NonZeroUsize>,
-    /// Do only this part of the runs, such as 3/16; needs `--out` or `--json`
+    /// Run only this shard of the runs, such as 3/16; needs `--out` or `--json`
     #[arg(long, value_name = "NUMBER/OF", default_value_t = Shard::WHOLE)]
     shard: Shard,
-    /// Write results, tables and plots into this folder
+    /// Write results, tables and plots to this directory
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Print one JSON document to the standard output
+    /// Print one JSON document to standard output
     #[arg(long)]
     json: bool,
 }
@@ -94,7 +93,7 @@ struct Listed {
     about: &'static str,
     /// The defaults.
     parameters: BTreeMap<&'static str, f64>,
-    /// The least and the greatest value.
+    /// The minimum and the maximum.
     ranges: BTreeMap<&'static str, (f64, f64)>,
 }
 
@@ -142,7 +141,7 @@ fn sweep(arguments: &Arguments, named: &Named, output: Output) -> Result<Outcome
     let Arguments { runs, seed, shard, out, json, .. } = arguments;
     if !shard.is_whole() && out.is_none() && !json {
         bail!(
-            "shard {shard} would be lost; write it into a folder with --out, or print it with --json"
+            "shard {shard} would be lost; write it to a directory with --out, or print it with --json"
         );
     }
     let sweep = named.sweep(&arguments.parameters.0, *runs, *seed)?;
@@ -182,7 +181,7 @@ fn lock(results: &Mutex<Results>) -> MutexGuard<'_, Results> {
     results.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Prints the results, and writes them into the folder.
+/// Prints the results, and writes them to the output directory.
 fn present(arguments: &Arguments, results: &Results, output: Output) -> Result<Outcome> {
     if results.shard.is_whole() {
         table::print(output, results);

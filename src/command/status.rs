@@ -1,4 +1,4 @@
-//! `rumormill status`: whether a running node works.
+//! `rumormill status`: the health of a running node.
 
 use anyhow::Result;
 use clap::Args;
@@ -15,22 +15,22 @@ use super::numbers::{count, counted};
 use super::output::Output;
 use super::signals::end_when_asked;
 
-/// Print the status of a running node of this user; the exit code is 1 if it does not reach its cluster
+/// Print the status of a local node; exits with 1 if it does not reach its cluster
 #[derive(Args)]
 pub(crate) struct Arguments {
     #[command(flatten)]
     target: Target,
-    /// Print one JSON document to the standard output
+    /// Print one JSON document to standard output
     #[arg(long)]
     json: bool,
 }
 
-/// The fields that people get.
+/// The fields of the text output.
 #[derive(Deserialize)]
 struct Shown {
     cluster: String,
     started: u64,
-    /// Nodes of earlier releases do not say it.
+    /// Earlier releases do not report it.
     encrypted: Option<bool>,
     ready: bool,
     obstacle: Option<Obstacle>,
@@ -61,7 +61,7 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
         if let Some(reason) = &shown.reason {
             output.say(format_args!("reason: {reason}"));
         } else if let Some(obstacle) = shown.obstacle {
-            output.say(format_args!("reason: {obstacle}; the log of the node may tell more"));
+            output.say(format_args!("reason: {obstacle}; the log of the node may have details"));
         }
         output.say(format_args!("members: {}", members(&shown.members)));
         output.say(format_args!("messages: {}", messages(&shown.totals)));
@@ -86,8 +86,8 @@ fn messages(totals: &Totals) -> String {
         }
     }
     if totals.turned_away > 0 {
-        let parts = counted(totals.turned_away as usize, "part", "parts");
-        text += &format!(", {parts} not accepted");
+        let parts = counted(totals.turned_away as usize, "segment", "segments");
+        text += &format!(", {parts} rejected");
     }
     if totals.separations > 0 {
         text += "; some may be missing after a long separation";

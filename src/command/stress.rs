@@ -20,11 +20,11 @@ use super::signals::end_when_asked;
 /// From this number of seeds on, every fault and every rare branch must have occurred.
 const COVERING: u64 = 1000;
 
-/// Run clusters of complete nodes under random faults, and judge their claims against the truth
+/// Stress-test simulated clusters of complete nodes under random faults
 ///
-/// Each seed draws settings, a workload and faults, and runs them in simulated time. The first seed that violates an
-/// invariant is shrunk to a short counterexample. From 1000 seeds on, a fault or a rare branch that never occurred is a
-/// failure, too.
+/// Each seed generates settings, a workload and faults, and runs them in simulated time. What the nodes report is
+/// checked against the ground truth. The first seed that violates an invariant is shrunk to a short counterexample.
+/// From 1000 seeds on, a fault or a rare branch that never occurred is a failure, too.
 #[derive(Args)]
 pub(crate) struct Arguments {
     /// The first seed
@@ -39,7 +39,7 @@ pub(crate) struct Arguments {
     /// Run all seeds, and list those that fail
     #[arg(long)]
     keep_going: bool,
-    /// Print one JSON document to the standard output
+    /// Print one JSON document to standard output
     #[arg(long)]
     json: bool,
 }

@@ -1,4 +1,4 @@
-//! Reads the text files of users: settings and lists.
+//! Reads text files supplied by the user: settings and lists.
 
 use std::fs::File;
 use std::io::{self, Read};

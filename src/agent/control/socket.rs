@@ -1,4 +1,4 @@
-//! Where the local sockets of nodes are: one for each node, in a folder that only its user can open.
+//! The location of control sockets: one per node, in a directory that only its user can open.
 
 use std::env;
 use std::fs::{self, DirBuilder};
@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use nix::unistd::geteuid;
 use tokio::net::UnixListener;
 
-/// The environment variable that names the folder.
+/// The environment variable that names the directory.
 const FOLDER: &str = "RUMORMILL_SOCKETS";
 
 const ENDING: &str = ".sock";
@@ -22,16 +22,16 @@ const ENDING: &str = ".sock";
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum SocketError {
-    /// The operating system refuses this folder or socket.
-    #[error("cannot use {}; set {FOLDER} to another folder", .0.display())]
+    /// An I/O error on this directory or socket.
+    #[error("cannot use {}; set {FOLDER} to another directory", .0.display())]
     Io(PathBuf, #[source] io::Error),
     /// A node already serves this socket.
-    #[error("another node answers at {}; set {FOLDER} to another folder", .0.display())]
+    #[error("another node listens on {}; set {FOLDER} to another directory", .0.display())]
     InUse(PathBuf),
-    /// This is not a folder, or belongs to another user.
-    #[error("{} is no folder of this user; set {FOLDER} to another one", .0.display())]
+    /// The path is not a directory, or belongs to another user.
+    #[error("{} is not a directory owned by this user; set {FOLDER} to another one", .0.display())]
     NotOwned(PathBuf),
-    /// Other users have access to this folder.
+    /// Other users have access to this directory.
     #[error("other users can open {folder}; protect it with `chmod 700 {folder}`", folder = .0.display())]
     Exposed(PathBuf),
 }
@@ -49,13 +49,13 @@ pub(super) struct Socket {
 }
 
 impl Socket {
-    /// Makes the socket of the node with this address. A socket that an earlier process left behind is replaced.
+    /// Creates the socket of the node with this address, replacing a stale one.
     pub(super) fn open(folder: &Path, node: SocketAddr) -> Result<Self> {
         let path = folder.join(format!("{node}{ENDING}"));
         Ok(Self { listener: Self::listen(&path)?, path })
     }
 
-    /// Makes the socket again if its file was removed, as old files in `/tmp` are.
+    /// Recreates the socket if its file was removed, as happens to old files in `/tmp`.
     pub(super) fn restore(&mut self) -> Result<()> {
         if !self.path.exists() {
             self.listener = Self::listen(&self.path)?;
@@ -71,7 +71,7 @@ impl Socket {
         if UnixStream::connect(path).is_ok() {
             return Err(SocketError::InUse(path.into()));
         }
-        // It has its name only when it listens, so no client takes it for one that was left behind.
+        // The socket gets its final name only once it listens, so that no client removes it as stale.
         let count = COUNT.fetch_add(1, Ordering::Relaxed);
         let unnamed = folder.join(format!(".{}.{count}", process::id()));
         let _left_behind = fs::remove_file(&unnamed);
@@ -83,12 +83,12 @@ impl Socket {
 
 impl Drop for Socket {
     fn drop(&mut self) {
-        // The folder may have been removed.
+        // The directory may have been removed.
         let _removed = fs::remove_file(&self.path);
     }
 }
 
-/// The nodes of this user that answer, with the paths of their sockets. Sockets that were left behind are removed.
+/// The running nodes of this user, with the paths of their sockets. Removes stale sockets.
 pub fn local_nodes() -> Result<Vec<(SocketAddr, PathBuf)>> {
     let folder = folder();
     let entries = match fs::read_dir(&folder) {
@@ -120,7 +120,7 @@ pub(super) fn folder() -> PathBuf {
     given.or_else(usual).unwrap_or_else(|| env::temp_dir().join(format!("rumormill-{}", geteuid())))
 }
 
-/// Refuses a folder in which another user could put sockets.
+/// Rejects a directory in which another user could create sockets.
 fn check(folder: &Path) -> Result<()> {
     let about = fs::symlink_metadata(folder).map_err(at(folder))?;
     let me = geteuid();

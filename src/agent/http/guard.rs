@@ -1,10 +1,9 @@
-//! Decides which HTTP requests are served.
+//! Access control for HTTP requests.
 //!
-//! - The host in the URL is an IP address, `localhost`, or a name from the settings. So a web site cannot reach the
-//!   node under a name of its own (DNS rebinding).
-//! - Pages of other sites get nothing, and can change nothing. A link to the page works.
-//! - Requests that change something need the token. If others than this computer can reach the server, all requests
-//!   need it, except for the probes.
+//! - The `Host` header must be an IP address, `localhost` or a configured name, which prevents DNS rebinding.
+//! - Cross-site requests are rejected, except for following a link to the status page.
+//! - Requests that change state need the token. Unless the server is bound to a loopback address, so do all others
+//!   except the health probes.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -19,46 +18,47 @@ use hyper::http::request::Parts;
 use hyper::http::uri::Authority;
 use subtle::ConstantTimeEq;
 
-/// The shortest token. Our choice: too long to be guessed if it is random.
+/// The minimum length of a token. Our choice: too long to guess if it is random.
 const SHORTEST: usize = 16;
 
-/// What the server knows about permitted requests.
+/// The access policy of a server.
 #[derive(Debug)]
 pub(super) struct Guard {
     token: RwLock<Option<Token>>,
-    /// Whether only this computer can reach the server.
+    /// Whether the server is bound to a loopback address.
     is_local: bool,
-    /// Further names of the server.
+    /// Additional host names of the server.
     names: Vec<String>,
 }
 
-/// The secret of an HTTP server, parsed from at least 16 printable ASCII characters. Whitespace around them is ignored.
-/// It is never printed.
+/// The bearer token of an HTTP server.
+///
+/// It is parsed from at least 16 printable ASCII characters, ignoring surrounding whitespace, and is never printed.
 #[derive(Clone)]
 pub struct Token(Vec<u8>);
 
-/// A text that is not a [`Token`].
+/// The error for a string that is not a valid [`Token`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error(
-    "a token needs at least {SHORTEST} printable characters without blanks; make one with `openssl rand -hex 32`"
+    "a token needs at least {SHORTEST} printable characters without spaces; create one with `openssl rand -hex 32`"
 )]
 #[non_exhaustive]
 pub struct InvalidToken;
 
-/// What a request wants.
+/// The kind of access that a request needs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Access {
-    /// Whether the node works.
+    /// A health probe.
     Probe,
-    /// The page, without the status of the node.
+    /// The static status page, which contains no data.
     Page,
     /// The status of the node.
     Read,
-    /// To change something.
+    /// A change of state.
     Change,
 }
 
-/// Why a request is not served.
+/// Why a request is rejected.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub(super) enum Refusal {
     #[error(
@@ -86,7 +86,7 @@ impl Refusal {
 }
 
 impl Access {
-    /// How a client can show the token. Only a browser that is asked for a password lets its user type one.
+    /// The `WWW-Authenticate` challenge. A browser prompts its user only for Basic authentication.
     pub(super) fn challenge(self) -> &'static str {
         match self {
             Self::Change => "Bearer realm=\"rumormill\"",
@@ -140,8 +140,7 @@ impl Guard {
         address.parse::<IpAddr>().is_ok() || host == "localhost" || self.names.contains(&host)
     }
 
-    /// Browsers send a password by themselves, also with a request that another site caused. So it is no permission to
-    /// change something.
+    /// Browsers attach Basic credentials automatically, even to cross-site requests, so those grant read access only.
     fn check_token(&self, given: Option<&str>, access: Access) -> Result<(), Refusal> {
         let token = self.token.read().unwrap_or_else(PoisonError::into_inner);
         let token = token.as_ref().ok_or(Refusal::NoToken)?;

@@ -1,4 +1,4 @@
-//! The metrics of a node in the text format of Prometheus.
+//! The metrics of a node in the Prometheus text format.
 
 use std::fmt::Write;
 
@@ -21,10 +21,14 @@ pub(super) fn of(status: &Status) -> String {
     text.head("rumormill_info", "gauge", "The node; always 1.");
     text.sample("rumormill_info", &about, 1);
     let started = format!("{}.{:03}", status.started / 1000, status.started % 1000);
-    text.head("rumormill_start_time_seconds", "gauge", "When the node started, since 1970.");
+    text.head("rumormill_start_time_seconds", "gauge", "Unix time at which the node started.");
     text.sample("rumormill_start_time_seconds", &[], started);
-    text.gauge("rumormill_ready", "Whether the node reaches its group.", status.ready.into());
-    text.gauge("rumormill_behind", "Whether messages wait for the output.", status.behind.into());
+    text.gauge("rumormill_ready", "Whether the node reaches its cluster.", status.ready.into());
+    text.gauge(
+        "rumormill_behind",
+        "Whether messages are consumed too slowly.",
+        status.behind.into(),
+    );
     text.head("rumormill_members", "gauge", "Members that the node knows, itself included.");
     for state in State::ALL {
         let members = state.count(&status.members);
@@ -32,38 +36,38 @@ pub(super) fn of(status: &Status) -> String {
     }
     let neighbors = status.members.iter().filter(|member| member.links.neighbor).count();
     text.gauge("rumormill_neighbors", "Neighbours in the overlay.", neighbors as u64);
-    let unconfirmed = "Messages of this node that no other node has confirmed yet.";
+    let unacknowledged = "Messages of this node that no other node has acknowledged yet.";
     text.gauge("rumormill_unconfirmed_messages", unconfirmed, totals.unconfirmed);
 
     for (name, help, value) in [
         ("sent_messages", "Messages that this node broadcast.", totals.sent),
-        ("delivered_messages", "Messages of other nodes.", totals.delivered),
-        ("missed_messages", "Messages of other nodes that were lost to this one.", totals.missed),
+        ("delivered_messages", "Messages received from other nodes.", totals.delivered),
+        ("missed_messages", "Messages of other nodes that this node lost.", totals.missed),
         (
             "turned_away_parts",
-            "Parts of messages without a place in this node.",
+            "Message segments rejected for lack of capacity.",
             totals.turned_away,
         ),
         ("separations", "Members that returned after a long separation.", totals.separations),
-        ("dropped_log_lines", "Lines of the log without a reader.", totals.dropped_log_lines),
-        ("slow_clients", "Clients that were cut off because they were slow.", totals.slow_clients),
+        ("dropped_log_lines", "Log lines dropped by a slow reader.", totals.dropped_log_lines),
+        ("slow_clients", "Clients disconnected as too slow.", totals.slow_clients),
         ("refused_clients", "Clients and requests that were refused.", totals.refused_clients),
         ("received_datagrams", "Datagrams that arrived.", incoming.datagrams),
         ("received_bytes", "Bytes of the datagrams that arrived.", incoming.bytes),
         ("sent_datagrams", "Datagrams that the operating system accepted.", outgoing.sent),
         ("sent_bytes", "Bytes of these datagrams.", outgoing.bytes),
         ("receive_errors", "Errors of the socket while receiving.", incoming.failures),
-        ("requests", "Requests to the machine.", work.requests),
+        ("requests", "Requests to the state machine.", work.requests),
         ("timers", "Timers that fired.", work.timers),
         (
             "skipped_periods",
             "Periods that were skipped because the node was late.",
             work.skipped_periods,
         ),
-        ("notices", "Notices of the machine.", work.notices),
-        ("dropped_notices", "Notices without a place.", work.missed),
-        ("limited_steps", "Steps of the machine that reached a limit.", work.overflows),
-        ("unrecorded_steps", "Steps that are missing in the recording.", work.unrecorded),
+        ("notices", "Notices of the state machine.", work.notices),
+        ("dropped_notices", "Notices dropped by a full queue.", work.missed),
+        ("limited_steps", "Steps of the state machine that reached a limit.", work.overflows),
+        ("unrecorded_steps", "Steps missing from a full trace.", work.unrecorded),
     ] {
         text.counter(name, help, value);
     }
@@ -81,7 +85,7 @@ pub(super) fn of(status: &Status) -> String {
     text.0
 }
 
-/// The numbers in an object.
+/// The counts in a JSON object, by key.
 fn by_reason(counts: Value) -> Vec<(String, u64)> {
     let Value::Object(counts) = counts else { return Vec::new() };
     counts.into_iter().map(|(reason, count)| (reason, count.as_u64().unwrap_or_default())).collect()
@@ -121,7 +125,7 @@ impl Text {
     }
 }
 
-/// The value of a label.
+/// Escapes a label value.
 fn escaped(value: &str) -> String {
     value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
 }

@@ -1,4 +1,4 @@
-//! The response to each HTTP request.
+//! The HTTP routes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,7 +27,7 @@ const SEND_TIMEOUT: Duration = Duration::from_secs(8);
 
 const PAGE: &str = include_str!("page.html");
 
-/// A text, or a stream of events.
+/// A complete body, or a stream of server-sent events.
 type Body = Either<Full<Bytes>, Channel<Bytes>>;
 
 pub(super) async fn respond(
@@ -81,7 +81,7 @@ fn ready(service: &Service) -> Response<Body> {
     }
 }
 
-/// The page. Its script and its style run only with the random key of this response.
+/// The status page. Its content security policy allows only the script and the style with this response's nonce.
 fn page() -> Result<Response<Body>> {
     let mut key = [0; 16];
     SysRng.try_fill_bytes(&mut key)?;
@@ -113,7 +113,7 @@ fn updates(service: &Service, progress: &Arc<Notify>) -> Response<Body> {
 /// Broadcasts the body of the request as a message.
 async fn send(body: Incoming, service: &Service, progress: &Notify) -> Result<Response<Body>> {
     let Ok(message) = Limited::new(body, MAX_MESSAGE).collect().await else {
-        let reason = format!("the message is cut off, or longer than {MAX_MESSAGE} bytes");
+        let reason = format!("the message is truncated, or longer than {MAX_MESSAGE} bytes");
         return Ok(text(StatusCode::PAYLOAD_TOO_LARGE, &reason));
     };
     let message = message.to_bytes();

@@ -19,20 +19,20 @@ use super::routes::respond;
 use crate::Cluster;
 use crate::agent::service::{Service, count_refused, count_slow};
 
-/// The most connections at the same time. Browsers need one for each open page.
+/// The maximum number of concurrent connections. A browser needs one for each open page.
 const CONNECTIONS: usize = 64;
 
-/// The most bytes in the head of a request, and the most headers.
+/// The maximum size of a request head in bytes, and the maximum number of headers.
 const LONGEST_HEAD: usize = 16 << 10;
 const MOST_HEADERS: usize = 64;
 
 /// How long the server waits for a client that neither writes nor reads.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long to wait after an error, such as too many open files, before the next connection is accepted.
+/// The back-off after an accept error, such as too many open files.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// The settings of an HTTP server. An address converts to them.
+/// The configuration of an HTTP server. An address converts into it.
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct HttpOptions {
@@ -41,7 +41,7 @@ pub struct HttpOptions {
     hosts: Vec<String>,
 }
 
-/// An HTTP server that is bound, and has no node yet.
+/// An HTTP server that is bound but not yet serving a node.
 #[derive(Debug)]
 #[must_use = "nothing is served before `serve` is called"]
 pub struct HttpListener {
@@ -56,7 +56,7 @@ pub struct HttpServer {
     guard: Arc<Guard>,
 }
 
-/// Why HTTP is not served.
+/// The error of starting or reconfiguring an HTTP server.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum HttpError {
@@ -64,14 +64,14 @@ pub enum HttpError {
     #[error("cannot serve HTTP at {0}; choose another address")]
     Bind(String, #[source] io::Error),
     /// This address is not a loopback address, and there is no token.
-    #[error("other computers can reach {0}; set a token, or serve at 127.0.0.1")]
+    #[error("other hosts can reach {0}; set a token, or serve at 127.0.0.1")]
     TokenRequired(SocketAddr),
 }
 
 /// Serves the page `/`, `/live`, `/ready`, `/metrics`, `/status`, `/updates` and `POST /messages` until the node stops.
 ///
 /// # Errors
-/// If the address cannot be bound, or other computers can reach it and there is no [token](HttpOptions::token).
+/// If the address cannot be bound, or other hosts can reach it and there is no [token](HttpOptions::token).
 pub async fn serve_http(
     cluster: &Cluster,
     options: impl Into<HttpOptions>,
@@ -80,7 +80,7 @@ pub async fn serve_http(
 }
 
 impl HttpOptions {
-    /// Listens on this IP address or host name, and port.
+    /// Creates options to listen on `address`: an IP address or a host name, with a port.
     pub fn new(address: impl ToString) -> Self {
         Self { address: address.to_string(), token: None, hosts: Vec::new() }
     }
@@ -97,7 +97,7 @@ impl HttpOptions {
         self
     }
 
-    /// The first half of [`serve_http`], for a program that must fail before its node joins.
+    /// Binds the listener without serving yet, so that a program can fail before its node joins.
     ///
     /// # Errors
     /// Those of `serve_http`.
@@ -164,7 +164,7 @@ impl HttpListener {
     }
 }
 
-/// Serves the request of a connection. Ends it if the client makes no progress.
+/// Serves one connection, and closes it if the client makes no progress.
 async fn attend(client: TcpStream, guard: Arc<Guard>, service: Service) {
     let progress = Arc::new(Notify::new());
     let routes = service_fn(|request| async {
@@ -188,7 +188,7 @@ async fn attend(client: TcpStream, guard: Arc<Guard>, service: Service) {
 }
 
 impl HttpServer {
-    /// The address to which it is bound.
+    /// The local address of the server.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
@@ -197,7 +197,7 @@ impl HttpServer {
     /// Replaces or removes the token. Returns whether it has changed.
     ///
     /// # Errors
-    /// If the address needs a token. Nothing changes then.
+    /// If the token is removed although the address is not a loopback address. The old token then stays.
     pub fn set_token(&self, token: Option<Token>) -> Result<bool, HttpError> {
         if token.is_none() && !self.address.ip().is_loopback() {
             return Err(HttpError::TokenRequired(self.address));
@@ -213,7 +213,7 @@ mod tests {
     use super::*;
     use crate::agent::service::Result;
 
-    /// The clock jumps while nothing else happens.
+    /// The paused clock advances whenever the runtime is idle.
     #[tokio::test(start_paused = true)]
     async fn a_client_that_pauses_within_a_request_is_cut_off() -> Result<()> {
         let cluster = Cluster::builder().start().await?;

@@ -1,4 +1,4 @@
-//! The status of a node as server-sent events: first all of it, then what has changed.
+//! The status of a node as server-sent events: a snapshot, then patches.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,15 +13,15 @@ use crate::agent::protocol::status::Status;
 use crate::agent::service::Service;
 use crate::cluster::NotReady;
 
-/// The time between two looks at the node.
+/// The polling interval.
 ///
 /// Our choice: soon enough for a person who watches a message spread.
 const PAUSE: Duration = Duration::from_millis(250);
 
-/// After how many looks without a change the client gets an empty patch, which shows that the node works.
+/// The number of polls without a change after which the client gets an empty patch as a keep-alive.
 const QUIET: u32 = 16;
 
-/// Sends updates until the client goes or the node ends. Each is a JSON merge patch (RFC 7396).
+/// Sends updates until the client disconnects or the node shuts down. Each is a JSON merge patch (RFC 7396).
 pub(super) async fn send(mut client: Sender<Bytes>, service: Service, progress: Arc<Notify>) {
     let (mut shown, mut quiet) = (json!({}), 0);
     while service.cluster.readiness() != Err(NotReady::Closed) {
@@ -44,7 +44,7 @@ pub(super) async fn send(mut client: Sender<Bytes>, service: Service, progress: 
     }
 }
 
-/// The status with members and messages by their names, so that a change of one of them is short.
+/// The status with members and messages as maps, so that the patch for one of them is small.
 fn by_name(status: &Status) -> Value {
     let mut value = json!(status);
     let members = status.members.iter().map(|it| (it.peer.clone(), json!(it)));
@@ -55,8 +55,8 @@ fn by_name(status: &Status) -> Value {
     value
 }
 
-/// What makes `now` of `before`: members of objects that differ, with null for those that are gone. `None` if nothing
-/// differs.
+/// The merge patch from `before` to `now`: the fields that differ, with null for removed ones. `None` if they are
+/// equal.
 fn patch(before: &Value, now: &Value) -> Option<Value> {
     let (Value::Object(before), Value::Object(new)) = (before, now) else {
         return (before != now).then(|| now.clone());

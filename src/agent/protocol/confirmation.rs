@@ -1,4 +1,4 @@
-//! Confirmed messages: what a client requires, and what it learns.
+//! Delivery confirmation: the requirement of a client, and the result.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU32;
@@ -18,13 +18,13 @@ use crate::reach::{Outcome, Reach, Wanted};
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Confirmation {
-    /// The share of the audience that must have it.
+    /// The share of the recipients that must have it.
     pub share: f64,
-    /// The greatest probability that the answer is wrong.
+    /// The maximum error probability.
     #[serde(default)]
     pub doubt: f64,
     pub within_ms: u64,
-    /// The tags of the audience. Without any, it consists of all members.
+    /// The tags that select the recipients. Without any, all members are recipients.
     #[serde(default)]
     pub tags: BTreeMap<String, String>,
     /// Whether failed members count, too.
@@ -36,13 +36,13 @@ pub struct Confirmation {
     /// Whether the applications must have processed it.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub processed: bool,
-    /// Whether to send even if the node cannot vouch for its member list.
+    /// Whether to send even if the node's member list may be incomplete.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub trust_list: bool,
 }
 
 impl Confirmation {
-    /// All live members, without doubt.
+    /// Requires all live members, with certainty.
     pub fn of_all(within: Duration) -> Self {
         let within_ms = u64::try_from(within.as_millis()).unwrap_or(u64::MAX);
         Self { share: 1.0, within_ms, ..Self::default() }
@@ -106,29 +106,29 @@ impl Confirmation {
 /// The advice that overrides a refusal.
 pub const TRUST: &str = "count the members that it knows with --trust-list";
 
-/// The outcome of a message.
+/// The result of a delivery confirmation.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Proof {
     /// The node that sent it: its address, `#` and its epoch.
     pub origin: String,
-    /// The number of the message.
+    /// The sequence number of the message.
     pub sequence: u64,
     pub outcome: Kind,
-    /// At least so many members have it.
+    /// A lower bound on the number of members that have it.
     pub have: u32,
-    /// The size of the audience.
+    /// The number of recipients.
     pub of: u32,
-    /// The number of members that counted as failed when the message was sent. They do not belong to the audience.
+    /// The number of members that were failed when the message was sent. They are not recipients.
     #[serde(default)]
     pub failed: u32,
     /// Whether `have` counts the members that have processed it.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub processed: bool,
-    /// The probability that `have` is too great.
+    /// The error probability: that `have` is too high.
     pub doubt: f64,
     /// The time until the outcome.
     pub seconds: f64,
-    /// The members that were asked, and are not known to have it.
+    /// The members whose acknowledgement was requested and is missing.
     pub silent: Vec<String>,
 }
 

@@ -1,4 +1,4 @@
-//! Events as lines of JSON.
+//! Events as JSON lines.
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -35,7 +35,7 @@ pub enum Record<'a> {
         cause: &'static str,
     },
     Member {
-        /// Not in an overlay.
+        /// Absent with a partial view.
         #[serde(skip_serializing_if = "Option::is_none")]
         change: Option<&'static str>,
         /// `silence`, `report` or `restart`.
@@ -50,13 +50,13 @@ pub enum Record<'a> {
         server: String,
         hops: u8,
     },
-    /// How far a message of this node has spread.
+    /// The outcome of a confirmed message of this node.
     Reach(Proof),
-    /// The last line. A reader that does not get it may lack others, too.
+    /// The last line. A reader that does not get it may have missed others, too.
     End(Value),
 }
 
-/// Bytes without a loss: as text if they are UTF-8.
+/// Bytes, encoded losslessly: as text if they are UTF-8, otherwise in base64.
 #[derive(Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Content<'a> {

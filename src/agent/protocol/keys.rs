@@ -1,4 +1,4 @@
-//! The answers about the keys of the cluster.
+//! The responses to key listing and key rotation.
 
 use serde::{Deserialize, Serialize};
 
@@ -15,7 +15,7 @@ pub struct Keys {
     pub keys: Vec<Use>,
     /// The members that have not answered: their addresses, and their names in parentheses.
     pub silent: Vec<String>,
-    /// The members that count as failed, in the same form.
+    /// The failed members, in the same form.
     pub failed: Vec<String>,
 }
 
@@ -23,25 +23,25 @@ pub struct Keys {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Use {
     pub key: KeyId,
-    /// So many encrypt with it.
+    /// The number that encrypt with it.
     pub active: usize,
     pub accepted: usize,
-    /// So many will accept it after a restart.
+    /// The number that will accept it after a restart.
     pub stored: usize,
 }
 
-/// How far the members have changed to the next key.
+/// The progress of a key rotation.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Rotation {
     /// The next key.
     pub key: KeyId,
     /// The number of members.
     pub members: usize,
-    /// How far the last of them has changed.
+    /// The progress of the slowest member.
     pub progress: Progress,
     /// The members for which the others wait: their addresses, and their names in parentheses.
     pub waiting: Vec<String>,
-    /// Those that were left out. They do not get the key.
+    /// The excluded members. They do not get the key.
     pub absent: Vec<String>,
     /// A member that has stored the next key, and will use it after a restart.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -12,7 +12,7 @@ use super::confirmation::Confirmation;
 use crate::cluster::MAX_MESSAGE;
 use crate::node::KeyId;
 
-/// The longest request in bytes: the longest message in base64, and its frame.
+/// The maximum size of a request in bytes: the largest message in base64, plus the JSON around it.
 pub const LONGEST: usize = (MAX_MESSAGE / 3 + 1) * 4 + 1024;
 
 /// A request of a client.
@@ -28,7 +28,7 @@ pub enum Request {
     Forget(Forget),
 }
 
-/// Let a failed member count as having left.
+/// Marks a failed member as having left.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Forget {
@@ -41,7 +41,7 @@ pub struct Forget {
 #[serde(deny_unknown_fields)]
 pub struct Nothing {}
 
-/// A message, in one of two forms.
+/// A message, as text or in base64.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Payload {
@@ -54,19 +54,19 @@ pub struct Payload {
     pub wanted: Option<Confirmation>,
 }
 
-/// Replace the key of all members: take the next step.
+/// Takes the next step of a key rotation.
 #[derive(Clone, Default, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Rotate {
-    /// The next key. Without it, the one to which the members change already, or else one that the node creates.
+    /// The id of the next key. By default, that of the rotation in progress, or else a key that the node generates.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub to: Option<KeyId>,
     /// The next key itself.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key: Option<Secret>,
-    /// The members that are left out.
+    /// The members to exclude.
     pub without: Vec<SocketAddr>,
-    /// Leave out all members that have failed or left.
+    /// Excludes all members that have failed or left.
     pub without_failed: bool,
 }
 
@@ -82,7 +82,7 @@ impl fmt::Debug for Secret {
 }
 
 impl Payload {
-    /// The message as text if that is short, and otherwise in base64.
+    /// Encodes the message as text if that needs no escapes, and otherwise in base64.
     pub fn of(message: &[u8]) -> Self {
         match str::from_utf8(message) {
             Ok(text) if !text.contains(|c: char| c.is_control() || c == '"' || c == '\\') => {
@@ -92,7 +92,7 @@ impl Payload {
         }
     }
 
-    /// The same with this requirement.
+    /// Sets the delivery requirement.
     pub fn wanting(self, wanted: Option<Confirmation>) -> Self {
         Self { wanted, ..self }
     }
@@ -111,7 +111,7 @@ impl Payload {
     }
 }
 
-/// Refuses a message that is too long for the group.
+/// Rejects a message that exceeds the size limit.
 pub fn check_length(length: usize) -> Result<(), String> {
     if length > MAX_MESSAGE {
         return Err(format!(

@@ -1,4 +1,4 @@
-//! The status of a node, as operators and their programs get it.
+//! The status document of a node.
 
 use std::collections::BTreeMap;
 use std::time::SystemTime;
@@ -8,12 +8,12 @@ use serde::{Deserialize, Serialize};
 use crate::cluster::{self, MemberState, NotReady};
 use crate::node::Counters;
 
-/// Milliseconds since 1970.
+/// Unix time in milliseconds.
 pub fn now() -> u64 {
     SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64
 }
 
-/// The status of a node. Times are in milliseconds since 1970.
+/// The status of a node. Times are Unix times in milliseconds.
 #[derive(Clone, Debug, Serialize)]
 pub struct Status {
     pub version: &'static str,
@@ -24,7 +24,8 @@ pub struct Status {
     pub started: u64,
     /// Whether the node encrypts its datagrams.
     pub encrypted: bool,
-    /// Whether the node reaches its group. The first node of a group is ready without others, unless they have failed.
+    /// Whether the node reaches its cluster. The first node of a cluster is ready alone, unless other members have
+    /// failed.
     pub ready: bool,
     /// Why it is not ready.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -32,7 +33,7 @@ pub struct Status {
     /// What keeps it from joining although a seed answers, as a sentence.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// Whether the node accepts no messages because its events are read too slowly.
+    /// Whether the node applies backpressure because its events are read too slowly.
     pub behind: bool,
     /// The members that the node knows, itself included.
     pub members: Vec<Member>,
@@ -44,12 +45,12 @@ pub struct Status {
     pub counters: Counters,
 }
 
-/// Why a node does not reach its group.
+/// Why a node is not ready.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, thiserror::Error)]
 #[serde(rename_all = "lowercase")]
 pub enum Obstacle {
     #[error(
-        "no node of --join answers; check that one runs with the same --label, key and --overlay, and its --advertise"
+        "no seed in --join answers; check that one runs with the same --label, key and --overlay, and its --advertise"
     )]
     Joining,
     #[error(
@@ -76,7 +77,7 @@ impl Obstacle {
     }
 }
 
-/// A member of the group.
+/// A member of the cluster.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Member {
     /// Its address, `#` and its epoch.
@@ -84,7 +85,7 @@ pub struct Member {
     /// Its name, if it has one.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub name: String,
-    /// How often it has refuted a suspicion. `None` if this is not known.
+    /// Its incarnation number, which grows when it refutes a suspicion. `None` if unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub incarnation: Option<u64>,
     pub state: State,
@@ -139,7 +140,7 @@ impl State {
         }
     }
 
-    /// Whether a member in this state belongs to the group.
+    /// Whether a member in this state is alive or suspected.
     pub fn is_live(self) -> bool {
         matches!(self, Self::Alive | Self::Suspected)
     }
@@ -161,18 +162,18 @@ impl From<MemberState> for State {
     }
 }
 
-/// The connections of a member with this node.
+/// The links between a member and this node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Links {
     /// It is a neighbour in the overlay.
     pub neighbor: bool,
-    /// Messages come from it.
+    /// It is a parent in a broadcast tree: messages come from it.
     pub source: bool,
-    /// Messages go to it.
+    /// It is a child in a broadcast tree: messages go to it.
     pub subscriber: bool,
 }
 
-/// A message, and how far it has provably spread.
+/// A recent message, and how far it is known to have spread.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct Message {
     /// The node that sent it, as [`Status::peer`].
@@ -182,41 +183,41 @@ pub struct Message {
     pub text: String,
     /// When this node got it.
     pub at: u64,
-    /// At least so many nodes have it. This never falls.
+    /// A lower bound on the number of nodes that have it. It never decreases.
     pub reach: u32,
-    /// The number of nodes that can confirm it to this one, this node included. `None` for the messages of other
+    /// The number of nodes that can acknowledge it to this one, this node included. `None` for the messages of other
     /// nodes: only the sender learns how far they have spread.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub audience: Option<u32>,
     /// The number of live members when it was sent, if this node sent it and knows all of them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub members: Option<u32>,
-    /// How many of the audience are expected to have it by now, if there is a prediction.
+    /// How many of `audience` are expected to have it by now, if there is a prediction.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prediction: Option<f64>,
     /// When `reach` was last seen to grow.
     pub grown: u64,
 }
 
-/// The numbers of messages and clients since the start.
+/// Counters of messages and clients since the start.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Totals {
     /// Messages that this node broadcast.
     pub sent: u64,
-    /// Those of them that no other node has confirmed yet.
+    /// Those that no other node has acknowledged yet.
     pub unconfirmed: u64,
-    /// Messages of other nodes.
+    /// Messages received from other nodes.
     pub delivered: u64,
-    /// Messages of other nodes that were lost to this one.
+    /// Messages of other nodes that this node lost.
     pub missed: u64,
-    /// Parts of messages that this node had no place for.
+    /// Message segments rejected for lack of capacity.
     pub turned_away: u64,
     /// Members that returned after so long that messages may be missing, and not counted as missed.
     pub separations: u64,
-    /// Lines that were dropped because the standard error was read too slowly.
+    /// Log lines dropped because standard error was read too slowly.
     pub dropped_log_lines: u64,
-    /// Clients of the local socket and of HTTP that were cut off because they were too slow.
+    /// Control socket and HTTP clients that were disconnected as too slow.
     pub slow_clients: u64,
-    /// Clients and requests there that were refused.
+    /// Control socket and HTTP clients and requests that were rejected.
     pub refused_clients: u64,
 }

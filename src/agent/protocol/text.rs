@@ -1,19 +1,19 @@
 //! Text from the network, made safe for a terminal.
 
-/// Text from elsewhere, without the characters that move the cursor, change the colours of a terminal, or reorder the
-/// text around them.
+/// Replaces the characters of untrusted text that could move the cursor, change a terminal's colours, or reorder the
+/// surrounding text.
 pub fn printable(text: &str) -> String {
     let is_harmless = |c: char| c == '\t' || !c.is_control() && !is_reordering(c);
     text.chars().map(|c| if is_harmless(c) { c } else { char::REPLACEMENT_CHARACTER }).collect()
 }
 
-/// Whether the character begins or ends an embedding, an override or an isolate (Unicode Standard Annex 9). Text that is
-/// written from right to left needs none of them. Its marks, such as U+200F, only act as a letter.
+/// Whether the character begins or ends a bidirectional embedding, override or isolate (Unicode Standard Annex 9).
+/// Right-to-left text needs none of them. Its marks, such as U+200F, only act like a letter.
 fn is_reordering(c: char) -> bool {
     matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
-/// The beginning of a line, for a message about it.
+/// A printable prefix of a line, to quote in a log message.
 pub fn beginning(line: &[u8]) -> String {
     const ENOUGH: usize = 60;
     let text = printable(&String::from_utf8_lossy(line));

@@ -1,4 +1,4 @@
-//! Whether the nodes know their number.
+//! Checks the nodes' estimates of the cluster size.
 
 use rumormill::cluster::{Cluster, Size};
 use serde::Serialize;
@@ -9,7 +9,7 @@ use crate::command::numbers::surely;
 use crate::command::output::progress::Progress;
 use crate::command::output::{Output, mark};
 
-/// The nodes' estimates of their number.
+/// The nodes' estimates of the cluster size.
 #[derive(Serialize)]
 pub(super) struct Count {
     /// The number of live nodes.
@@ -18,19 +18,19 @@ pub(super) struct Count {
     told: usize,
     /// The number of estimates that contain the number of live nodes.
     right: usize,
-    /// The least lower end of the estimates.
+    /// The smallest lower bound of the estimates.
     low: Option<u64>,
-    /// The greatest upper end.
+    /// The largest upper bound.
     high: Option<u64>,
-    /// The probability with which each estimate is right, at least.
+    /// The minimum confidence of the estimates.
     confidence: f64,
-    /// Whether these are not estimates, but the lengths of lists.
+    /// Whether these are the lengths of member lists rather than estimates.
     #[serde(skip)]
     is_listed: bool,
 }
 
 impl Count {
-    /// The numbers of members on the lists.
+    /// The lengths of the member lists.
     pub(super) fn of_lists(nodes: &[Cluster]) -> Self {
         let sizes: Vec<_> = nodes.iter().filter_map(Cluster::size).collect();
         Self { is_listed: true, ..Self::of(nodes.len(), &sizes) }
@@ -39,7 +39,7 @@ impl Count {
     /// Waits until each node of an overlay has an estimate. After a crash, the estimator's current round does not count.
     pub(super) async fn of_overlay(arguments: &Arguments, nodes: &[Cluster]) -> Self {
         let mut progress = Progress::begin();
-        progress.show(|_| "the nodes count each other".into());
+        progress.show(|_| "estimating the cluster size".into());
         let has_crashed = nodes.len() < arguments.nodes as usize;
         let outdated = |node: &Cluster| if has_crashed { node.metrics().estimates + 1 } else { 0 };
         let outdated: Vec<_> = nodes.iter().map(outdated).collect();
@@ -72,7 +72,7 @@ impl Count {
         }
     }
 
-    /// What went wrong, if anything did. More than half of the estimates are wrong only if the code is.
+    /// The failure, if any. More than half of the estimates are wrong only if the code has a bug.
     pub(super) fn failure(&self) -> Option<String> {
         let Self { alive, told, right, .. } = self;
         let is_well = told == alive && 2 * right >= *alive;

@@ -1,4 +1,4 @@
-//! How a group is doing: the views of its nodes, and whether they connect all nodes.
+//! The health of a cluster: the views of its nodes, and whether they connect all nodes.
 
 use std::collections::HashMap;
 
@@ -6,12 +6,12 @@ use rumormill::SocketPeer;
 use rumormill::models::simulate::{Distribution, Graph};
 use serde::Serialize;
 
-/// The state of a group at one moment.
+/// The state of a cluster at one moment.
 #[derive(Serialize)]
 pub(super) struct Health {
     /// The number of live nodes.
     pub(super) alive: usize,
-    /// The size of the largest part of the group that views connect, in either direction.
+    /// The size of the largest weakly connected component of the views.
     pub(super) connected: usize,
     /// The number of live neighbours of a node.
     pub(super) views: Summary,
@@ -23,7 +23,7 @@ pub(super) struct Health {
     pub(super) dead_links: usize,
     /// The number of nodes that know all live nodes, and no crashed one.
     pub(super) complete: usize,
-    /// The mean number of live neighbours at which the group is well.
+    /// The mean number of live neighbours at which the cluster is healthy.
     pub(super) wanted: f64,
 }
 
@@ -66,7 +66,7 @@ impl Health {
     }
 
     /// Whether all nodes are connected, no view contains a crashed node, and views have enough neighbours. Without
-    /// losses, the wanted mean is the maximum, so each view is full.
+    /// losses, the required mean is the maximum, so each view is full.
     pub(super) fn is_well(&self) -> bool {
         let has_neighbours = self.views.min > 0 || self.wanted == 0.0;
         let is_connected = self.connected == self.alive && has_neighbours;

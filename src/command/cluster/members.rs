@@ -1,4 +1,4 @@
-//! The members, on sockets.
+//! The nodes of a cluster on loopback sockets.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use super::messages::Broadcast;
 use super::roster::Roster;
 use crate::command::replays::Replays;
 
-/// The most periods to wait for refutations and names. Our choice: several times what gossip takes.
+/// The maximum number of periods to wait for refutations and names. Our choice: several times what gossip takes.
 const SETTLING: u32 = 10;
 
 /// The nodes of a cluster, each of them recorded.
@@ -86,7 +86,7 @@ impl Members {
         Roster::of(&self.live[0].members())
     }
 
-    /// Lets a random node broadcast a message.
+    /// Broadcasts a message from a random node.
     pub(super) async fn broadcast(
         &mut self,
         arguments: &Arguments,
@@ -102,7 +102,7 @@ impl Members {
         counters.fold((0, 0), |(lost, all), it| (lost + it.lost, all + it.attempted()))
     }
 
-    /// Lets all nodes leave, and replays them and those that crashed before.
+    /// Shuts all nodes down, and replays their traces and those of the crashed nodes.
     pub(super) async fn shut_down(self) -> Replays {
         let stop = |node: Cluster| async move {
             let _deliveries_were_counted = node.leave_within(Duration::ZERO).await;

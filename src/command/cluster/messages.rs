@@ -16,7 +16,7 @@ use crate::command::numbers::{counted, seconds};
 use crate::command::output::{Output, mark};
 use crate::command::proof::describe;
 
-/// How long a datagram takes. Our choice: usual on a busy host.
+/// The assumed latency of a datagram. Our choice: usual on a busy host.
 const LATENCY: Duration = Duration::from_millis(1);
 
 /// How long to wait for a confirmation, far longer than it takes.
@@ -35,7 +35,7 @@ pub(super) struct Broadcast {
 /// The result of a confirmed send, and the plan for it.
 #[derive(Serialize)]
 pub(super) struct Confirmation {
-    /// The members to ask.
+    /// The planned number of acknowledgement requests.
     planned_questions: u32,
     /// The mean time until the outcome.
     planned_seconds: f64,
@@ -105,7 +105,7 @@ impl Broadcast {
 }
 
 impl Confirmation {
-    /// Lets the first node send a message that all members must acknowledge.
+    /// Sends a message from the first node that all members must acknowledge.
     pub(super) async fn run(arguments: &Arguments, nodes: &[Cluster]) -> Result<Self> {
         let (size, loss, period) = (arguments.nodes, arguments.loss(), arguments.period());
         let group = Group { size, crashed: 0.0, loss, latency: LATENCY, period };

@@ -1,11 +1,11 @@
-//! The list of members of a node, with a number for each.
+//! The member list of a node, with the members named by number.
 
 use rumormill::cluster::{Member, MemberState};
 use serde::Serialize;
 
 use crate::command::output::Output;
 
-/// The most characters in a line of numbers.
+/// The maximum width of a line of numbers.
 const WIDTH: usize = 64;
 
 /// The members that a node lists, in the order of their numbers. A node of an overlay lists none.

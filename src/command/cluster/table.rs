@@ -1,4 +1,4 @@
-//! Tables that show in each period how a group is doing.
+//! Tables that show the health of a cluster in each period.
 
 use super::super::output::Output;
 use super::health::{Health, Summary};
@@ -8,7 +8,7 @@ use super::health::{Health, Summary};
 pub(super) enum Detail {
     /// Everything but the members of the views.
     Full,
-    /// How many nodes have a complete list of members.
+    /// How many nodes have a complete member list.
     List,
 }
 

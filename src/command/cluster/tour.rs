@@ -15,10 +15,10 @@ use crate::command::replays::Replays;
 /// The probe and gossip interval. Our choice: the shortest in which a busy host answers in time.
 const PERIOD_MS: u32 = 200;
 
-/// The greatest loss, in percent. Our choice: with much more, live members are declared failed.
+/// The maximum loss in percent. Our choice: with much more, live members are declared failed.
 const MAX_LOSS: u32 = 20;
 
-/// What the nodes did.
+/// The results of parts 4 to 6.
 #[derive(Serialize)]
 pub(in crate::command) struct Tour {
     loss: f64,

@@ -1,4 +1,4 @@
-//! Nodes of push gossip on sockets of this computer.
+//! Push gossip nodes on loopback sockets.
 
 use std::net::{Ipv4Addr, SocketAddr};
 
@@ -15,16 +15,16 @@ use tokio::time::{Instant, timeout_at};
 use super::Machine;
 use crate::command::machines::PERIODIC_GOSSIP;
 
-/// What the nodes of a group have in common.
+/// The settings that all nodes share.
 pub(super) struct Plan {
     pub(super) nodes: u32,
-    /// The share of datagrams that are dropped on purpose, in percent.
+    /// The injected datagram loss in percent.
     pub(super) loss: u32,
-    /// The seed of all draws, phases of timers and losses. Each node has its own streams of them.
+    /// The random seed for draws, timer phases and losses. Each node derives its own streams from it.
     pub(super) seed: u64,
 }
 
-/// Nodes that run, each of them recorded.
+/// Running nodes, each of them recorded.
 pub(super) struct Group {
     pub(super) nodes: Vec<Handle<Machine>>,
     notices: mpsc::UnboundedReceiver<NodeNotice>,
@@ -51,8 +51,7 @@ impl Plan {
 }
 
 impl Group {
-    /// Binds all sockets, and then starts the nodes. `build` makes a node from its identity and the identities of
-    /// the whole group.
+    /// Binds all sockets, and then starts the nodes. `build` creates a node from its identity and those of all nodes.
     pub(super) async fn start(
         plan: &Plan,
         build: impl Fn(SocketPeer, &[SocketPeer]) -> Node<SocketPeer, Machine>,
@@ -96,7 +95,7 @@ async fn pass_on(
     pass: mpsc::UnboundedSender<NodeNotice>,
 ) {
     while let Some(notice) = notices.next().await {
-        // The group may be gone by now.
+        // The receiver may have been dropped.
         let _gone = pass.send(NodeNotice { node, at: Instant::now(), notice });
     }
 }

@@ -14,14 +14,13 @@ pub(super) struct Load {
     sent_per_node: Summary,
     /// The datagrams that each node received.
     received_per_node: Summary,
-    /// Those that told the node nothing new.
+    /// Those that were duplicates.
     duplicates_per_node: Summary,
     /// The datagrams that all nodes tried to send.
     attempted: u64,
     /// Those that were dropped on purpose.
     lost: u64,
-    /// Those that were sent and not received: the operating system had no room for them, or they were in
-    /// flight at the end.
+    /// Those that were sent and not received: dropped by a full socket buffer, or in flight at the end.
     not_received: u64,
 }
 

@@ -59,7 +59,7 @@ fn introduce(output: Output, arguments: &Arguments) {
     let Arguments { nodes, message, fanout, loss, period_ms, .. } = arguments;
     let others = counted((*fanout).into(), "other", "others");
     output.say(format_args!(
-        "   {nodes} nodes exchange UDP datagrams on this computer. The first node broadcasts:\n   \
+        "   {nodes} nodes exchange UDP datagrams on this host. The first node broadcasts:\n   \
          \"{}\"\n   \
          Every {period_ms} ms, each node that has the message sends it to {others}.\n   \
          {loss} % of the datagrams are dropped on purpose.\n",
@@ -67,8 +67,8 @@ fn introduce(output: Output, arguments: &Arguments) {
     ));
 }
 
-/// By how many periods single runs are early or late: about as long as an e-fold growth takes in
-/// the beginning, when few nodes decide how fast it goes.
+/// By how many periods single runs are early or late: about the time of an e-fold growth at the start, when few nodes
+/// determine the speed.
 fn scatter(theory: &Logistic) -> f64 {
     theory.periods_until(E / (1.0 + E)) - theory.periods_until(0.5)
 }

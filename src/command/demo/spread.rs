@@ -1,4 +1,4 @@
-//! A message among nodes on sockets. From the beginning, all of them know each other.
+//! Spreads a message among nodes on sockets that all know each other from the start.
 
 use std::time::Duration;
 
@@ -49,8 +49,7 @@ impl Arguments {
         Duration::from_millis(self.period_ms.into())
     }
 
-    /// The number of periods after which the demo gives up: several times as many as theory expects, and some for
-    /// the smallest groups.
+    /// The timeout in periods: several times what theory predicts, plus a margin for the smallest clusters.
     fn patience(&self) -> u32 {
         let the_last = 0.5 / f64::from(self.nodes);
         (4.0 * self.theory().periods_until(1.0 - the_last)).ceil() as u32 + 10
@@ -61,7 +60,7 @@ impl Arguments {
     }
 }
 
-/// Lets the first node broadcast the message. Calls `watch` at the start and after each period, with the number of
+/// Broadcasts the message from the first node. Calls `watch` at the start and after each period, with the number of
 /// periods and the number of informed nodes: until all are informed, and then once more.
 pub(super) async fn spread(
     arguments: &Arguments,

@@ -16,7 +16,7 @@ use crate::command::signals::end_when_asked;
 /// How long the members have to answer.
 pub(super) const PATIENCE: std::time::Duration = std::time::Duration::from_secs(60);
 
-/// List the keys of the cluster, or replace its key, through a running node of this user
+/// List or rotate the keys of the cluster through a local node
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct Arguments {
@@ -37,7 +37,7 @@ enum Action {
 struct List {
     #[command(flatten)]
     target: Target,
-    /// Print one JSON document to the standard output
+    /// Print one JSON document to standard output
     #[arg(long)]
     json: bool,
 }

@@ -1,4 +1,4 @@
-//! `rumormill keys rotate`: replaces the key of a cluster.
+//! `rumormill keys rotate`: rotates the key of a cluster.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -28,35 +28,35 @@ use crate::command::signals::end_when_asked_after;
 /// How many members are named in a line.
 const NAMED: usize = 8;
 
-/// The time between two steps while the members wait for one of them.
+/// The polling interval while a rotation waits for a member.
 const STEP: Duration = Duration::from_millis(200);
 
-/// Replace the key of all members while they run
+/// Rotate the key of all members without downtime
 ///
-/// The next key is installed, activated and stored, and the previous one is retired. Each step begins when all members have
-/// confirmed the one before. So the command can be interrupted, and repeated beside any node.
+/// The next key is installed, activated and stored, and the previous one is retired. Each step starts when all members
+/// have confirmed the one before, so the command can be interrupted, and repeated on any node.
 ///
 /// Exit codes: 0 all members have only the next key; 1 some do not, and are named; 2 an error.
 #[derive(Args)]
 pub(super) struct Arguments {
-    /// A file with the next key, as `rumormill keygen` creates it [default: go on with an unfinished rotation, or create a
-    /// key and store it in the key files of the nodes]
+    /// A file with the next key, from `rumormill keygen` [default: resume an unfinished rotation, or generate a key and
+    /// store it in the nodes' key files]
     file: Option<PathBuf>,
     #[command(flatten)]
     target: Target,
-    /// The name of the next key, if the members have several
-    #[arg(long, value_name = "NAME", conflicts_with = "file")]
+    /// The id of the next key, if the members have several
+    #[arg(long, value_name = "ID", conflicts_with = "file")]
     to: Option<KeyId>,
-    /// Leave out a member that is gone for ever; may be repeated
+    /// Exclude a member that is permanently gone; may be repeated
     #[arg(long, value_name = "IP:PORT", value_parser = address)]
     without: Vec<SocketAddr>,
-    /// Leave out all members that have failed or left
+    /// Exclude all members that have failed or left
     #[arg(long)]
     without_failed: bool,
     /// How long to wait for members that do not answer, such as 30s or 5m
     #[arg(long, value_name = "TIME", value_parser = duration, default_value = "30s")]
     within: Duration,
-    /// Print one JSON document to the standard output
+    /// Print one JSON document to standard output
     #[arg(long)]
     json: bool,
 }
@@ -72,7 +72,7 @@ impl Arguments {
         Ok(Rotate { to: *to, key, without: without.clone(), without_failed: *without_failed })
     }
 
-    /// The command that goes on with this key.
+    /// The command that resumes the rotation to this key.
     fn again(&self, key: KeyId) -> String {
         let mut command = format!("rumormill keys rotate --to {key}{}", self.target.flag());
         self.without.iter().for_each(|member| command += &format!(" --without {member}"));
@@ -82,8 +82,8 @@ impl Arguments {
         command
     }
 
-    /// Refuses to leave out an address that no member has, such as a mistyped one. Later it is no error: a failed member
-    /// may be forgotten during the rotation.
+    /// Rejects the exclusion of an address that no member has, such as a mistyped one. Later that is no error: a failed
+    /// member may be forgotten during the rotation.
     async fn check_absent(&self, node: &mut Connection) -> Result<()> {
         if self.without.is_empty() {
             return Ok(());
@@ -98,20 +98,20 @@ impl Arguments {
         let Some(unknown) = self.without.iter().find(|wanted| !is_known(wanted)) else {
             return Ok(());
         };
-        // Only members that are gone can be left out.
+        // Only members that are gone can be excluded.
         known.sort_by_key(|member| member.state.is_live());
         let names = known.iter().map(|member| match member.state {
             State::Alive => members::address(member).into(),
             state => format!("{} ({})", members::address(member), state.name()),
         });
-        bail!("{unknown} is no member; the members are {}", listed(&names.collect::<Vec<_>>()))
+        bail!("{unknown} is not a member; the members are {}", listed(&names.collect::<Vec<_>>()))
     }
 }
 
 #[tokio::main(flavor = "current_thread")]
 pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     let output = Output { json: arguments.json };
-    end_when_asked_after(output, move || output.end_interrupted("run it again to go on"))?;
+    end_when_asked_after(output, move || output.end_interrupted("run it again to resume"))?;
     let mut order = arguments.order()?;
     let mut node = arguments.target.connect().await?;
     arguments.check_absent(&mut node).await?;
@@ -164,11 +164,11 @@ fn report(output: Output, last: Option<&Rotation>, now: &Rotation) {
         }
     }
     if *progress == Progress::Silent && last.is_none_or(|last| last.waiting != *waiting) {
-        output.say(format_args!("waiting for an answer of {}", listed(waiting)));
+        output.say(format_args!("waiting for an answer from {}", listed(waiting)));
     }
 }
 
-/// Whether waiting changes nothing.
+/// Whether further waiting cannot help.
 fn is_over(rotation: &Rotation) -> bool {
     matches!(rotation.progress, Progress::Uses | Progress::Refuses | Progress::Done)
 }
@@ -179,24 +179,24 @@ fn advice(rotation: &Rotation, arguments: &Arguments) -> String {
     let again = format!("run `{}`", arguments.again(rotation.key));
     match rotation.progress {
         Progress::Silent => format!(
-            "no answer of {members}. No key is retired before all members have stored the next one. When they run \
-             again, {again}. Those that are gone for ever are left out by --without IP:PORT, and all that have failed \
-             or left by --without-failed"
+            "no answer from {members}. No key is retired before all members have stored the next one. When they run \
+             again, {again}. Exclude members that are permanently gone with --without IP:PORT, or all that have failed \
+             or left with --without-failed"
         ),
         Progress::Lacks => format!(
-            "no room for another key on {members}. Remove keys from their key files, send them SIGHUP, and {again}"
+            "the key ring is full on {members}. Remove keys from their key files, send them SIGHUP, and {again}"
         ),
         Progress::Accepts | Progress::Stores | Progress::Done => {
-            format!("the time is over. To go on, {again}")
+            format!("timed out. To resume, {again}")
         }
         Progress::Uses => format!(
-            "{members} cannot store the key, so the previous one is not retired. Put the next key before it where \
-             these members have their keys from, restart those that have them from RUMORMILL_KEY, and {again}{}",
+            "{members} cannot store the key, so the previous one is not retired. Put the next key first in the key \
+             file or the RUMORMILL_KEY of these members, restart those that use RUMORMILL_KEY, and {again}{}",
             place(rotation, arguments)
         ),
         Progress::Refuses => format!(
-            "{members} would accept other keys again after a restart. Remove them where these members have their keys \
-             from, and restart those that have them from RUMORMILL_KEY"
+            "{members} would accept other keys again after a restart. Remove those from the key file or the \
+             RUMORMILL_KEY of these members, and restart those that use RUMORMILL_KEY"
         ),
     }
 }

@@ -1,4 +1,4 @@
-//! The standard error. In a node, a thread of its own writes it, so a reader that stalls does not stop the node.
+//! Standard error. In a node, a background thread writes it, so that a stalled reader does not block the node.
 
 use std::io::{self, Write};
 use std::sync::atomic::Ordering::Relaxed;
@@ -10,7 +10,7 @@ use rumormill::agent::DROPPED_LOG_LINES;
 use super::{PATIENCE, warn_aside};
 use crate::command::numbers::counted;
 
-/// With so many bytes that wait for the reader, further lines are dropped.
+/// The backlog in bytes beyond which lines are dropped.
 ///
 /// Our choice: some thousand lines, which a node logs when a large cluster fails.
 const ENOUGH: usize = 1 << 20;
@@ -21,11 +21,11 @@ static CHANGED: Condvar = Condvar::new();
 
 struct Queue {
     lines: Vec<u8>,
-    /// Whether no line waits, here or in the thread.
+    /// Whether no line is pending, here or in the writer thread.
     is_written: bool,
 }
 
-/// Takes a whole line in each call.
+/// A writer to standard error that expects a whole line in each call.
 pub(in crate::command) struct Aside;
 
 impl Write for Aside {
@@ -49,12 +49,12 @@ impl Write for Aside {
     }
 }
 
-/// From now on, no caller waits for the reader. The process must call [`finish_aside`] before it ends.
+/// Makes all further writes non-blocking. The process must call [`finish_aside`] before it exits.
 pub(in crate::command) fn never_wait() {
     THREAD.call_once(|| drop(thread::spawn(write_on)));
 }
 
-/// Waits until the standard error is written, for [`PATIENCE`] at the most.
+/// Waits until standard error is written, for at most [`PATIENCE`].
 pub(crate) fn finish_aside() {
     drop(CHANGED.wait_timeout_while(queue(), PATIENCE, |queue| !queue.is_written));
 }
@@ -73,7 +73,7 @@ fn write_on() {
             warn_aside(format_args!("not logged: {lost}; the standard error was read too slowly"));
             reported = dropped;
         }
-        // One write for each line keeps it whole in a pipe with other writers.
+        // One write for each line keeps it atomic in a pipe with other writers.
         for line in lines.split_inclusive(|&byte| byte == b'\n') {
             let _closed = io::stderr().write_all(line);
         }

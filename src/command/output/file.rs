@@ -1,4 +1,4 @@
-//! Files that the command writes.
+//! Atomic writing of output files.
 
 use std::fs::{self, File};
 use std::io::{self, BufWriter, ErrorKind, Write};
@@ -22,16 +22,16 @@ pub(in crate::command) fn write_secret(path: &Path, content: &[u8]) -> Result<()
 const PUBLIC: u32 = 0o666;
 const SECRET: u32 = 0o600;
 
-/// Checks that a file can be written, and leaves nothing behind. A missing folder is created only with the file.
+/// Checks that a file can be written, and leaves nothing behind. A missing directory is created only with the file.
 pub(in crate::command) fn check(path: &Path) -> Result<()> {
     let exists = |folder: &Path| folder.as_os_str().is_empty() || folder.exists();
-    // The file, or the first folder that is missing.
+    // The file, or the first directory that is missing.
     let first = path.ancestors().find(|path| path.parent().is_none_or(exists));
     let created = Content::create(first.unwrap_or(path), SECRET);
     created.map(drop).with_context(|| cannot_write(path))
 }
 
-/// All files that were created beside a target. Complete ones have been renamed.
+/// All temporary files that were created. Complete ones have been renamed.
 static BESIDE: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
 
 /// Removes the incomplete files of a process that is interrupted.
@@ -42,22 +42,23 @@ pub(super) fn remove_incomplete() {
     }
 }
 
-/// A file that replaces the previous one at its path when it is complete. If the disk is full or the process is
-/// killed, the previous file is still there. The new one has its permissions. Any number of processes may write into one folder.
+/// A file that atomically replaces the previous one at its path when it is complete, and inherits its permissions. If
+/// the disk is full or the process is killed, the previous file remains. Any number of processes may write to one
+/// directory.
 pub(in crate::command) struct NewFile {
     path: PathBuf,
     content: BufWriter<Content>,
 }
 
 enum Content {
-    /// A file beside the target, which it replaces at the end.
+    /// A temporary file beside the target, which it replaces at the end.
     Beside { file: NamedTempFile, target: PathBuf },
     /// A pipe or a device. It cannot be replaced.
     Device(File),
 }
 
 impl NewFile {
-    /// Creates the file, and its folder if there is none.
+    /// Creates the file, and its directory if necessary.
     pub(in crate::command) fn create(path: &Path) -> Result<Self> {
         Self::with_mode(path, PUBLIC)
     }
@@ -72,7 +73,7 @@ impl NewFile {
         self.keep()
     }
 
-    /// Ends the file and puts it at its path. Without this call nothing is left of it.
+    /// Completes the file and moves it to its path. Without this call, it is removed.
     pub(in crate::command) fn keep(self) -> Result<()> {
         let Self { path, content } = self;
         let content = content.into_inner().map_err(io::IntoInnerError::into_error);
@@ -114,7 +115,7 @@ impl Content {
     fn keep(self) -> io::Result<()> {
         match self {
             Self::Beside { file, target } => match file.persist(&target) {
-                // A single file that is mounted, as in containers, can only be overwritten.
+                // A bind-mounted file, as in containers, can only be overwritten.
                 Err(PersistError { file, error }) if error.kind() == ErrorKind::ResourceBusy => {
                     fs::copy(file.path(), target).map(drop)
                 }

@@ -1,4 +1,4 @@
-//! How long work gets on, in a line on the terminal.
+//! A progress line on the terminal.
 
 use std::io::{self, IsTerminal, Write};
 use std::sync::{Mutex, MutexGuard, Once, PoisonError};
@@ -8,14 +8,14 @@ use std::time::{Duration, Instant};
 /// Work that takes less time shows no progress.
 const SHORT: Duration = Duration::from_secs(2);
 
-/// How often the line changes.
+/// The refresh interval.
 const PACE: Duration = Duration::from_millis(500);
 
 /// How many characters of the line are shown. Terminals have 80 columns or more.
 const WIDTH: usize = 79;
 
-/// Some work that takes time. If the standard error is a terminal, a line there shows how long and how far it is. The
-/// line disappears when the work is done, and when something else is printed.
+/// A long-running task. If standard error is a terminal, a line there shows the elapsed time and the progress. The line
+/// is cleared when the task is done, and when something else is printed.
 pub(in crate::command) struct Progress {
     begun: Instant,
     told: Option<Instant>,
@@ -26,7 +26,7 @@ pub(in crate::command) struct Progress {
 struct Line {
     work: Option<Work>,
     is_shown: bool,
-    /// The process is about to end, and shows no more progress.
+    /// The process is about to exit, and shows no more progress.
     is_over: bool,
 }
 
@@ -38,7 +38,7 @@ struct Work {
 static LINE: Mutex<Line> = Mutex::new(Line { work: None, is_shown: false, is_over: false });
 
 impl Progress {
-    /// Begins some work. There is one at a time.
+    /// Starts a task. There is only one at a time.
     pub(in crate::command) fn begin() -> Self {
         let (begun, is_seen) = (Instant::now(), io::stderr().is_terminal());
         if is_seen {
@@ -51,8 +51,8 @@ impl Progress {
         Self { begun, told: None, is_seen }
     }
 
-    /// Sets the text of the line, which `tell` makes of the time since the beginning. The line itself adds that time.
-    /// To be called as often as there is news: most calls cost nothing.
+    /// Sets the text of the line to what `tell` returns for the elapsed time. The line itself adds that time. Calls are
+    /// rate-limited, so this can be called on every update.
     pub(in crate::command) fn show(&mut self, tell: impl FnOnce(Duration) -> String) {
         let is_due = self.told.is_none_or(|told| told.elapsed() >= PACE);
         if self.is_seen && is_due {
@@ -101,12 +101,12 @@ fn tick() {
     }
 }
 
-/// Makes room for something else that is printed.
+/// Clears the line before something else is printed.
 pub(super) fn clear() {
     line().clear();
 }
 
-/// Removes the line for good.
+/// Removes the line permanently.
 pub(super) fn end() {
     let mut line = line();
     line.clear();

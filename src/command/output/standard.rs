@@ -1,5 +1,5 @@
-//! The standard output. One thread writes it, and others hand their text over to that thread. So a reader that is
-//! slow, or does not read at all, does not keep the process from answering a signal.
+//! Standard output. A background thread writes what the others enqueue, so that a slow or stalled reader does not keep
+//! the process from handling a signal.
 
 use std::collections::VecDeque;
 use std::io::{self, Write};
@@ -12,16 +12,16 @@ use tokio::sync::Notify;
 
 use super::progress;
 
-/// How many texts may wait for the reader. With more, [`hand_over`] waits.
+/// The capacity of the queue in texts. When it is full, [`hand_over`] blocks.
 const WAITING: usize = 64;
 
-/// The bytes of texts that wait for the reader, after which a task hands no further text over.
+/// The backlog in bytes at which tasks wait before they enqueue more.
 const ENOUGH: usize = 1 << 20;
 
-/// A pipe takes so many bytes as a whole or not at all (`PIPE_BUF` of Linux).
+/// The largest atomic write to a pipe (`PIPE_BUF` on Linux).
 const ATOMIC: usize = 4096;
 
-/// How long the process waits for the reader once it is asked to end.
+/// How long the process waits for the reader after a shutdown signal.
 ///
 /// Our choice: enough for any reader that reads, even on a busy host.
 pub(in crate::command) const PATIENCE: Duration = Duration::from_secs(2);
@@ -44,19 +44,19 @@ type Callback = Box<dyn FnOnce() + Send>;
 
 #[derive(Default)]
 struct Queue {
-    /// The first text keeps its place, empty, while it is written.
+    /// The first text stays in the queue, emptied, while it is written.
     texts: VecDeque<String>,
-    /// What is called when the text in the same place is written.
+    /// The callback to run when the text at the same index is written.
     callbacks: VecDeque<Option<Callback>>,
     /// The number of lines that are not written, or only in part.
     unwritten: usize,
     /// Nothing is written after a failure.
     failure: Option<io::Error>,
-    /// Whether the process is asked to end, so that the reader has only [`PATIENCE`] left.
+    /// Whether shutdown has begun, so that the reader has only [`PATIENCE`] left.
     is_hurried: bool,
 }
 
-/// Hands a text over, as soon as there is room for it. After a failure, further texts are dropped.
+/// Enqueues a text, blocking while the queue is full. After a write error, texts are dropped.
 pub(super) fn hand_over(text: String) {
     progress::clear();
     let is_full = |queue: &mut Queue| queue.texts.len() >= WAITING;
@@ -65,7 +65,7 @@ pub(super) fn hand_over(text: String) {
     STANDARD.changed.notify_all();
 }
 
-/// As [`hand_over`], with or without room.
+/// Like [`hand_over`], but ignores the capacity.
 pub(in crate::command) fn hand_over_at_once(text: String) {
     STANDARD.lock().push(text, None);
     STANDARD.changed.notify_all();
@@ -82,13 +82,13 @@ pub(super) fn unwritten() -> usize {
     STANDARD.lock().unwritten
 }
 
-/// As [`hand_over`], within a task. The task can be cancelled while it waits.
+/// Like [`hand_over`], but asynchronous. It can be cancelled while it waits.
 pub(super) async fn hand_over_in_turn(text: String) {
     writable().await;
     hand_over(text);
 }
 
-/// Waits until there is room for a text.
+/// Waits until the queue has capacity.
 pub(in crate::command) async fn writable() {
     STANDARD.until(|queue| queue.has_room().then_some(())).await;
 }
@@ -98,7 +98,7 @@ pub(super) async fn failure() -> io::Error {
     STANDARD.until(|queue| queue.failure.as_ref().map(copied)).await
 }
 
-/// The process is asked to end: from now on, [`finish`] waits no longer than [`PATIENCE`].
+/// Marks the start of shutdown: from now on, [`finish`] waits at most [`PATIENCE`].
 pub(in crate::command) fn hurry() {
     STANDARD.lock().is_hurried = true;
     STANDARD.changed.notify_all();
@@ -194,7 +194,8 @@ impl Queue {
     }
 }
 
-/// Whole lines of at most [`ATOMIC`] bytes together, or one longer line. So the end of the process cuts no short line.
+/// Splits a text into chunks of whole lines of at most [`ATOMIC`] bytes, or one longer line. So an exit truncates no
+/// short line.
 fn pieces(mut text: &str) -> impl Iterator<Item = &str> {
     iter::from_fn(move || {
         let end = text[..text.floor_char_boundary(ATOMIC)].rfind('\n').or_else(|| text.find('\n'));

@@ -47,7 +47,7 @@ pub(super) fn answers(report: &Report, answers: &Answers) -> Markup {
         @match answers {
             Answers::Given(exact) => @for goal in &exact.goals { (of_goal(goal)) },
             Answers::NoGoal => p.none {
-                "This suite has no goal: all its properties are about every state."
+                "This suite has no goal: all its properties are invariants."
             },
             Answers::TooLarge => p.none {
                 "Not on this page, because the suite has more than " (count(MOST_TRANSITIONS))

@@ -1,4 +1,4 @@
-//! The head of the page: the verdict, what is wrong, and totals.
+//! The header of the page: the verdict, failures and totals.
 
 use std::env;
 use std::env::consts::{ARCH, OS};
@@ -26,7 +26,7 @@ pub(super) fn title(chapters: &[Chapter]) -> String {
     }
 }
 
-/// The head of the page.
+/// The header of the page.
 pub(super) fn head(chapters: &[Chapter], took: f64) -> Markup {
     html! {
         header.page {
@@ -79,7 +79,7 @@ fn totals(chapters: &[Chapter], took: f64) -> Markup {
             (total("states", &count(sum(|report| report.states))))
             (total("transitions", &count(sum(|report| report.transitions))))
             (share("seeded bugs caught", caught, bugs))
-            (share("second opinions agree", agreeing, opinions().count()))
+            (share("cross-checks agree", agreeing, opinions().count()))
             (total("total time", &seconds(took)))
         }
         p.answered { "The page also has " (answers::summary(chapters)) "." }

@@ -5,7 +5,7 @@ use rumormill::models::explore::Notion;
 
 use super::{anchor, mark, open_mark, run};
 
-/// Each notion, what exactly it claims of a predicate `p`, and the run that proves the verdict.
+/// Each kind of property, what it claims of a predicate `p`, and its counterexample or witness.
 const NOTIONS: [(Notion, &str, &str); 7] = [
     (
         Notion::Always,
@@ -57,23 +57,23 @@ pub(super) fn legend() -> Markup {
         section #legend {
             h2 { "How to read it" }
             p {
-                "A suite is a small group of nodes that run one protocol, the network between them, \
+                "A suite is a small cluster of nodes that run one protocol, the network between them, \
                  and the faults that can happen. The check visited every reachable state, with every \
                  outcome of every random draw, every fault, and every order of messages and timers \
-                 that the suite allows. The results are about this group, not about a larger one. \
+                 that the suite allows. The results are about this cluster, not about a larger one. \
                  Some suites limit the number of messages in flight. A message above the limit is \
                  lost, and what it would have caused was not checked."
             }
             p {
                 (mark(true)) " holds, " (mark(false)) " does not hold, " (open_mark())
                 " incomplete. "
-                "A seeded bug is a mistake made on purpose, in a copy of the protocol’s source. A \
+                "A seeded bug is a bug inserted on purpose into a copy of the protocol’s source. A \
                  property must catch it, which proves that the property can fail. "
-                "A second opinion comes from stateright, another model checker. It must count the \
+                "A cross-check comes from stateright, another model checker. It must count the \
                  same states, and agree on each always and each sometimes. "
                 (run::signs())
             }
-            h3 { "The notions" }
+            h3 { "Kinds of properties" }
             p { "What a property can claim about p, a condition on the states of a suite:" }
             dl.notions {
                 @for (notion, claim, shown) in NOTIONS {
@@ -101,7 +101,7 @@ pub(super) fn legend() -> Markup {
     }
 }
 
-/// The name of a notion, linked to its meaning.
+/// The name of a kind of property, linked to its definition.
 pub(super) fn notion(name: &str) -> Markup {
     let is_explained = NOTIONS.iter().any(|(notion, ..)| notion.to_string() == name);
     let row = if name.starts_with(AT_LEAST) { AT_LEAST } else { name };

@@ -6,7 +6,7 @@ use rumormill::suites::{Catch, PropertyReport, Report};
 use super::legend::notion;
 use super::{anchor, mark, run};
 
-/// The anchor of the property at this place in its suite.
+/// The anchor of the property at this index in its suite.
 pub(super) fn address(report: &Report, place: usize) -> String {
     format!("{}--{}", anchor(&report.suite), place + 1)
 }
@@ -22,13 +22,13 @@ pub(super) fn link(report: &Report, claim: &str) -> Markup {
     }
 }
 
-/// A property with its verdict, and the run that shows it.
+/// A property with its verdict, and its counterexample or witness.
 pub(super) fn item(report: &Report, place: usize) -> Markup {
     let property = &report.properties[place];
     let PropertyReport { claim, notion: claimed, holds, is_to_hold, catches, evidence, .. } =
         property;
     let is_as_claimed = holds == is_to_hold;
-    let shows = if *holds { "A run that shows it" } else { "A run that refutes it" };
+    let shows = if *holds { "A witness" } else { "A counterexample" };
     html! {
         li id=(address(report, place)) {
             p.claim.fails[!is_as_claimed] {

@@ -1,4 +1,4 @@
-//! A run, step by step and as a sequence diagram.
+//! A counterexample or witness, step by step and as a sequence diagram.
 
 use maud::{Markup, PreEscaped, html};
 use rumormill::suites::Evidence;
@@ -25,7 +25,7 @@ pub(super) fn run(name: &str, evidence: &Evidence, unfolded: bool) -> Markup {
     }
 }
 
-/// The numbered lines of a story, without their numbers, and the lines after them.
+/// The numbered steps of a run, without their numbers, and the lines after them.
 fn scenes(story: &[String]) -> (Vec<&str>, &[String]) {
     let unnumbered = |(place, line): (usize, &'_ str)| -> Option<usize> {
         let (number, _) = line.trim_start().split_once(". ")?;
@@ -49,7 +49,7 @@ fn told(scene: &str) -> Markup {
     }
 }
 
-/// What the signs of a diagram mean.
+/// The legend of a diagram.
 pub(super) fn signs() -> Markup {
     html! {
         "In the diagrams, time goes down. A dot is a timer or a request, a ring a notice to the \

@@ -104,7 +104,7 @@ fn counted(report: &Report) -> Markup {
 /// The results of the other model checker.
 fn opinions(opinions: &[SecondOpinion]) -> Markup {
     html! {
-        h3 { "Second opinions" }
+        h3 { "Cross-checks" }
         ul.opinions {
             @for opinion in opinions {
                 li {

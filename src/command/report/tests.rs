@@ -97,9 +97,9 @@ fn failures_come_before_anything_else() {
         (|report| report.second_opinions[0].agrees = false, "breadth first, disagrees"),
         (|report| report.second_opinions.clear(), "No other program"),
         (|report| report.expected = Some((1, 2)), "count 1 states and 2 transitions"),
-        (|report| report.every_fault_struck = false, "never happened"),
+        (|report| report.every_fault_struck = false, "never occurred"),
         (|report| report.overflow = 1234, "1,234 steps reached a limit"),
-        (|report| report.astray = 1, "outside the group"),
+        (|report| report.astray = 1, "outside the cluster"),
         (
             |report| {
                 let evidence = report.bugs.iter_mut().find_map(|bug| bug.evidence.as_mut());

@@ -1,4 +1,4 @@
-//! What is wrong, in words.
+//! Descriptions of failures and incomplete results.
 
 use rumormill::suites::{BugReport, Evidence, PropertyReport, Report};
 
@@ -41,7 +41,7 @@ fn of_property(property: &PropertyReport) -> Option<String> {
         (true, true) | (false, false) => {}
     }
     let difference = evidence.as_ref()?.difference.as_ref()?;
-    Some(format!("The run that shows “{claim}” does not replay: {difference}."))
+    Some(format!("The counterexample or witness for “{claim}” does not replay: {difference}."))
 }
 
 fn of_bug(bug: &BugReport) -> Option<String> {
@@ -75,14 +75,17 @@ fn of_world(report: &Report) -> Vec<String> {
     }
     if !report.every_fault_struck {
         all.push(
-            "A kind of fault that the suite allows never happened, so it was not checked.".into(),
+            "A kind of fault that the suite allows never occurred, so it was not checked.".into(),
         );
     }
     if report.overflow > 0 {
         all.push(format!("{} steps reached a limit.", count(report.overflow)));
     }
     if report.loses_its_way() {
-        all.push(format!("{} messages went to addresses outside the group.", count(report.astray)));
+        all.push(format!(
+            "{} messages went to addresses outside the cluster.",
+            count(report.astray)
+        ));
     }
     all
 }

@@ -20,11 +20,11 @@ use crate::command::lines::{Line, Lines};
 use crate::command::output::{say_aside, warn_aside};
 use crate::command::proof::describe;
 
-/// How many batches of lines may wait for the node, and the most lines in one.
+/// The capacity of the input queue in batches, and the maximum number of lines in a batch.
 const BATCHES: usize = 16;
 const BATCH: usize = 1024;
 
-/// The time between attempts to send a line while the output is not read, either.
+/// The retry interval for sending a line while the output is not being read either.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 struct Input {
@@ -38,7 +38,7 @@ struct Input {
 /// Handles the lines in order, as fast as the cluster accepts them, until the node stops.
 pub(super) async fn run(cluster: Cluster, form: Form) -> Counted {
     let (queue, mut batches) = mpsc::channel(BATCHES);
-    // A read cannot be cancelled when the process ends.
+    // A read cannot be cancelled when the process exits.
     thread::spawn(move || {
         if let Err(error) = read(&queue) {
             warn_aside(format_args!(
@@ -94,7 +94,7 @@ fn read(queue: &mpsc::Sender<Vec<Bytes>>) -> io::Result<()> {
 }
 
 impl Input {
-    /// Only a person can mistype a command, so other lines with a `/` are text unless they are typed.
+    /// Only a person can mistype a command, so other lines that start with `/` are rejected only on a terminal.
     async fn handle(&mut self, line: &Bytes) -> Result<(), SendError> {
         if let Some(value) = values::typed(line) {
             values::set(&self.cluster, value);
@@ -105,7 +105,7 @@ impl Input {
         } else if self.is_terminal && line.starts_with(b"/") {
             say_aside(format_args!(
                 "not broadcast: `{}` is an unknown command; the commands are `/find WORDS`, `/size` and `/value NUMBER`; \
-                 to broadcast the line, put a blank before the `/`",
+                 to broadcast the line, put a space before the `/`",
                 beginning(line)
             ));
         } else {
@@ -114,7 +114,7 @@ impl Input {
         Ok(())
     }
 
-    /// On a terminal, the members are asked to confirm the line. If that is not possible, it is sent all the same.
+    /// On a terminal, the line is sent with delivery confirmation if possible, and otherwise without.
     async fn send(&mut self, line: &Bytes) -> Result<(), SendError> {
         let Self { cluster, is_terminal, .. } = self;
         if *is_terminal

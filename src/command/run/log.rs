@@ -1,4 +1,4 @@
-//! Reports on the standard error what happens to the members, and what a user should check.
+//! Logs membership changes and warnings.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -36,7 +36,7 @@ pub(super) struct Log {
     pub(super) values: Values,
 }
 
-/// What the user knows already.
+/// What has already been logged.
 #[derive(Default)]
 struct Said {
     label: bool,
@@ -44,12 +44,12 @@ struct Said {
     joined: bool,
     /// That lines wait for a peer.
     kept: bool,
-    /// The host names that are those of this node.
+    /// The seed host names that resolve to this node.
     own_seeds: Vec<String>,
 }
 
 impl Log {
-    /// Says where the node listens.
+    /// Logs where the node listens.
     pub(super) fn start(cluster: &Cluster, settings: &Settings) -> Self {
         say_listening(cluster, &settings.join);
         Self {
@@ -105,7 +105,7 @@ impl Log {
             Event::Warning(warning) => warnings::print(&self.cluster, warning),
             Event::SizeSampled(Ok(size)) => self.sizes.sample(*size),
             Event::SizeSampled(Err(why)) => {
-                say_aside(format_args!("no estimate of the size: {why}"))
+                say_aside(format_args!("no estimate of the cluster size: {why}"))
             }
             Event::Lagged(count) => {
                 warn_aside(format_args!("not logged: {count} events; too many came at once"));
@@ -202,7 +202,7 @@ impl Log {
 
 fn say_listening(cluster: &Cluster, seeds: &[Seed]) {
     let (local, advertised) = (cluster.local_address(), cluster.address());
-    // Identities have no interface.
+    // Peer addresses have no IPv6 scope id.
     let is_own = |address| SocketPeer::contact(address).address() == advertised;
     let own = seeds.iter().filter(|seed| matches!(seed, Seed::Address(it) if is_own(*it))).count();
     let joining = match seeds.len() - own {
@@ -211,7 +211,9 @@ fn say_listening(cluster: &Cluster, seeds: &[Seed]) {
     };
     let ignored = if own > 0 { " (its own address in --join is ignored)" } else { "" };
     let alias = if is_own(local) { String::new() } else { format!(", advertised as {advertised}") };
-    say_aside(format_args!("listening on {local}{alias}; {joining}{ignored}; Ctrl-C ends"));
+    say_aside(format_args!(
+        "listening on {local}{alias}; {joining}{ignored}; press Ctrl-C to stop"
+    ));
 }
 
 fn share_a_line(first: &Event, second: &Event) -> bool {
@@ -223,7 +225,7 @@ fn share_a_line(first: &Event, second: &Event) -> bool {
     )
 }
 
-/// The member that has come or gone.
+/// The member that an event is about.
 fn member(event: &Event) -> Option<&Member> {
     match event {
         Event::Joined(it)

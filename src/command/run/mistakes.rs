@@ -1,13 +1,13 @@
-//! The mistakes in the settings, which are reported together.
+//! Collects configuration errors, so that they are reported together.
 
 use anyhow::{Result, bail};
 
-/// The mistakes so far.
+/// The errors so far.
 #[derive(Default)]
 pub(super) struct Mistakes(Vec<String>);
 
 impl Mistakes {
-    /// The value that was checked. A mistake is noted, and the default takes its place.
+    /// Returns the checked value, or records the error and returns the default.
     pub(super) fn note<T: Default>(&mut self, checked: Result<T>) -> T {
         checked.unwrap_or_else(|mistake| {
             self.0.push(format!("{mistake:#}"));
@@ -15,7 +15,7 @@ impl Mistakes {
         })
     }
 
-    /// The value, unless there are mistakes. Then the error has a line for each.
+    /// Returns the value, or an error with one line for each recorded error.
     pub(super) fn conclude<T>(self, value: T) -> Result<T> {
         if self.0.is_empty() { Ok(value) } else { bail!(self.0.join("\n")) }
     }

@@ -1,4 +1,4 @@
-//! What surrounds a node: its log, its control socket, and HTTP.
+//! The operational interfaces of a node: its log, its control socket, and HTTP.
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
@@ -16,16 +16,16 @@ use crate::usage::without_keys;
 
 /// The environment variable with the token.
 const TOKEN: &str = "RUMORMILL_HTTP_TOKEN";
-/// The largest file with a token in bytes.
+/// The maximum size of a token file in bytes.
 const LARGEST_FILE: u64 = 1 << 10;
 
-/// The settings of what surrounds a node.
+/// The settings of logging and HTTP.
 #[derive(Clone, Default)]
 pub(super) struct Operation {
     /// Where to serve HTTP.
     pub(super) http: Option<SocketAddr>,
     pub(super) http_token_file: Option<PathBuf>,
-    /// Further names in the URLs of the server.
+    /// Additional host names of the server.
     pub(super) http_host: Vec<String>,
     pub(super) log_format: Option<logs::Form>,
     pub(super) log_level: Option<Targets>,
@@ -47,7 +47,7 @@ impl Operation {
         self.log_level.clone().unwrap_or_else(|| logs::all_from(self.usual_level()))
     }
 
-    /// Binds the HTTP server, if one is wanted.
+    /// Binds the HTTP server, if one is configured.
     pub(super) async fn bind_http(&self) -> Result<Option<HttpListener>> {
         let Some(address) = self.http else { return Ok(None) };
         let mut options = self.http_host.iter().fold(HttpOptions::new(address), HttpOptions::host);
@@ -72,7 +72,7 @@ impl Operation {
             return Ok(None);
         } else {
             bail!(
-                "other computers can reach --http; give a token with --http-token-file FILE or in {TOKEN}, or serve at \
+                "other hosts can reach --http; give a token with --http-token-file FILE or in {TOKEN}, or serve at \
                  127.0.0.1"
             );
         };
@@ -84,7 +84,7 @@ impl Operation {
     }
 }
 
-/// Without a control socket the node runs nevertheless.
+/// The node also runs without a control socket.
 #[cfg(unix)]
 pub(super) fn serve_control_socket(cluster: &rumormill::Cluster) -> Option<agent::ControlSocket> {
     let effect = "the subcommands `members`, `status`, `send` and `events` cannot reach this node";
@@ -92,7 +92,7 @@ pub(super) fn serve_control_socket(cluster: &rumormill::Cluster) -> Option<agent
     served.map_err(|error| crate::command::output::warn_aside(format_args!("{error:#}"))).ok()
 }
 
-/// Checks a name under which the page is to be opened.
+/// Validates a value of `--http-host`.
 pub(super) fn check_host(name: &str) -> Result<()> {
     let is_address = name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok();
     if !is_address && format!("{name}:80").parse::<Seed>().is_err() {

@@ -1,4 +1,4 @@
-//! Prints what a node receives: as lines for people, as one document, or as an object for each event.
+//! Prints what a node receives: as text, as one JSON document, or as JSON lines.
 
 use std::ops::RangeInclusive;
 
@@ -13,12 +13,12 @@ use crate::command::output::{print, print_then, printable, say_aside, warn_aside
 /// Events are printed in batches of about this number of bytes.
 const BATCH: usize = 1 << 16;
 
-/// The form of the standard output.
+/// The format of standard output.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Form {
     /// Lines of text.
     Text,
-    /// One JSON document, which is complete when the node ends.
+    /// One JSON document, which is complete when the node shuts down.
     Document,
     /// One JSON object in each line.
     Events,
@@ -67,7 +67,7 @@ impl Printer {
         }
     }
 
-    /// Prints the remaining events of a node that has stopped, and these sums, without waiting for the reader.
+    /// Prints the remaining events of a node that has stopped, and these totals, without waiting for the reader.
     pub(super) fn finish(&mut self, sums: Value) {
         while let Some(event) = self.events.try_next() {
             self.print_batch(event);
@@ -132,7 +132,7 @@ impl Printed {
     }
 }
 
-/// Prints the results of a node. They are no part of the document.
+/// Prints search results. They are not part of the JSON document.
 pub(super) fn print_hit(form: Form, hit: &Hit) {
     let (server, hops) = (hit.from.id(), hit.hops);
     for result in &hit.results {

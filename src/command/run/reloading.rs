@@ -1,4 +1,4 @@
-//! SIGHUP reloads the settings that can change. No signal ends the node before its recording is written, except for
+//! SIGHUP reloads the settings that can change. No signal terminates the node before its trace is written, except for
 //! SIGKILL and those of a crash.
 
 use std::fs::{self, File};
@@ -30,17 +30,17 @@ const CHANGEABLE: [&str; 6] = ["http_token_file", "join", "log_level", "name", "
 /// Those that describe the node to others.
 const IDENTITY: [&str; 3] = ["name", "tag", "value"];
 
-/// Signals that would end the process, and have no meaning to it. After SIGXFSZ, the file that is too large cannot be
-/// written, and this error is reported.
+/// Signals that would terminate the process, and have no meaning to it. After SIGXFSZ, the write fails instead, and
+/// that error is reported.
 const IGNORED: [i32; 7] = [SIGUSR1, SIGUSR2, SIGALRM, SIGVTALRM, SIGPROF, SIGIO, SIGXFSZ];
 
-/// Signals at which the node ends in order. Not every system has all of them.
+/// Signals that trigger a graceful shutdown. Not every system has all of them.
 const ENDING: [&str; 5] = ["SIGABRT", "SIGPWR", "SIGQUIT", "SIGSTKFLT", "SIGXCPU"];
 
-/// After this time, a reload gives up a file.
+/// The timeout for reading the files of a reload.
 const LONGEST_READ: Duration = Duration::from_secs(5);
 
-/// What waits for signals.
+/// The signal handlers of a node.
 pub(super) struct Reloading<'a> {
     arguments: &'a Arguments,
     /// The settings that are in use.
@@ -51,7 +51,7 @@ pub(super) struct Reloading<'a> {
     terminal: Option<File>,
     hang_up: Signal,
     ending: Vec<Signal>,
-    /// A signal that is listened for does not end the process.
+    /// A signal with a handler does not terminate the process.
     _ignored: Vec<Signal>,
 }
 
@@ -75,7 +75,7 @@ impl<'a> Reloading<'a> {
     }
 
     /// Reloads the settings at each SIGHUP. Returns when the terminal is closed, or at one of the
-    /// signals that end the node.
+    /// signals that shut the node down.
     pub(super) async fn asked_to_end(&mut self, cluster: &Cluster, http: Option<&HttpServer>) {
         loop {
             tokio::select! {
@@ -154,7 +154,7 @@ async fn read_apart<T: Send + 'static>(
 ) -> Result<T> {
     let (answer, answered) = oneshot::channel();
     thread::spawn(move || drop(answer.send(read())));
-    let late = "a file cannot be read in time; check that it is no pipe, and that its disk answers";
+    let late = "timed out reading a file; check that it is not a pipe, and that its disk responds";
     timeout(LONGEST_READ, answered).await.context(late)??
 }
 
@@ -167,7 +167,7 @@ async fn any(signals: &mut [Signal]) {
     .await;
 }
 
-/// The signals without a name. The node ends at them, too.
+/// The real-time signals, which also shut the node down.
 #[cfg(target_os = "linux")]
 fn real_time() -> RangeInclusive<i32> {
     nix::libc::SIGRTMIN()..=nix::libc::SIGRTMAX()
@@ -191,7 +191,7 @@ fn names(before: &Map<String, Value>, now: &Map<String, Value>) -> Vec<String> {
     names
 }
 
-/// Whether the process was started so that SIGHUP has no effect. Only Linux says it.
+/// Whether the process was started with SIGHUP ignored. Only Linux reports this.
 fn ignores_hang_up() -> bool {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));

@@ -10,12 +10,12 @@ use crate::command::found;
 use crate::command::numbers::counted;
 use crate::command::output::{printable, say_aside, writable};
 
-/// The most searches whose results wait for the standard output.
+/// The maximum number of searches whose results wait for standard output.
 const UNPRINTED: usize = 16;
 
 pub(super) struct Searches {
     form: Form,
-    /// Each returns its numbers of servers and of results.
+    /// Each returns its numbers of responders and of results.
     running: JoinSet<(u64, u64)>,
     counted: Counted,
 }

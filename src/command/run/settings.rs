@@ -27,7 +27,7 @@ use super::printer::Form;
 use crate::command::parse::{self, list};
 use crate::command::{keys, logs};
 
-/// Run a node that broadcasts the lines of its standard input and prints the messages it receives
+/// Run a node that broadcasts the lines of its standard input and prints those it receives
 #[derive(Clone, Args)]
 pub(crate) struct Arguments {
     /// Read settings from a TOML file; its keys are the flags below, with _ instead of -, and `join` is
@@ -36,13 +36,13 @@ pub(crate) struct Arguments {
     config: Option<PathBuf>,
     #[command(flatten)]
     flags: Flags,
-    /// Print one JSON document to the standard output, which is complete when the node ends
+    /// Print one JSON document to standard output, which is complete when the node shuts down
     #[arg(long)]
     pub(super) json: bool,
-    /// Print a JSON object in a line of its own for each event when it happens, such as a message
+    /// Print each event, such as a message, as a JSON line
     #[arg(long, conflicts_with = "json")]
     events: bool,
-    /// Check the settings, and the files that they name, and exit
+    /// Validate the settings and the files that they name, and exit
     #[arg(long)]
     pub(super) check_config: bool,
 }
@@ -56,7 +56,7 @@ impl Arguments {
         }
     }
 
-    /// Starts the log in the form that the flags want, for an error in the file.
+    /// Starts the log in the format of the flags, to report an error in the file.
     pub(super) fn begin_log(&self) -> Result<()> {
         let log_format = self.flags.log_format;
         Operation { log_format, ..Operation::default() }.begin_log()
@@ -91,7 +91,7 @@ struct Flags {
     #[arg(long, value_name = "IP:PORT", value_parser = readers::address::flag)]
     #[serde(default, deserialize_with = "readers::address::file")]
     advertise: Option<SocketAddr>,
-    /// The address or the host name of a node of the cluster to join; may be repeated
+    /// The address or host name of a seed: a node through which to join the cluster; may be repeated
     #[arg(long, visible_alias = "peer", value_name = "HOST:PORT")]
     #[serde(default, alias = "peers", deserialize_with = "list")]
     join: Vec<Seed>,
@@ -99,28 +99,29 @@ struct Flags {
     /// [default: rumormill]
     #[arg(long, value_name = "NAME")]
     label: Option<String>,
-    /// Encrypt all messages with the first key in this file, and accept the others, too; all nodes of the cluster need
-    /// the same [default: the keys in the environment variable RUMORMILL_KEY, or no encryption]
+    /// Encrypt with the first key in this file, and accept all of them; all nodes need the same key [default: the keys
+    /// in the environment variable RUMORMILL_KEY, or no encryption]
     #[arg(long, value_name = "FILE")]
     key_file: Option<PathBuf>,
-    /// The name of the node on the list of members
+    /// The name of the node in the member list
     #[arg(long)]
     name: Option<String>,
-    /// A tag of the node on the list of members, such as role=web; may be repeated
+    /// A tag of the node in the member list, such as role=web; may be repeated
     #[arg(long, value_name = "KEY=VALUE")]
     #[serde(default, alias = "tags", deserialize_with = "list")]
     tag: Vec<String>,
-    /// The network between the nodes; the same on all nodes of the cluster [default: local]
+    /// The kind of network, which sets this node's probe interval and failure detection timeouts; it may differ between
+    /// nodes, but with --overlay a node with a longer probe interval than the others gets no size estimate [default:
+    /// local]
     #[arg(long, value_name = "NETWORK", value_parser = presets())]
     preset: Option<Preset>,
-    /// Know a part of the cluster instead of all members, for more than 5000 nodes; the same on all nodes
-    /// of the cluster
+    /// Keep a partial view (CYCLON) instead of the full member list, for more than 5000 nodes; set it on all nodes or
+    /// on none
     #[arg(long)]
     #[serde(default)]
     overlay: bool,
-    /// With --overlay: the approximate number of nodes, used until the cluster has counted itself: a
-    /// larger number costs messages, a smaller one makes it less certain that all nodes get a message
-    /// [default: 1000]
+    /// With --overlay: the cluster size to assume until there is an estimate; a larger value costs messages, a smaller
+    /// one makes it less certain that all nodes get a message [default: 1000]
     #[arg(
         long,
         value_name = "NODES",
@@ -129,7 +130,7 @@ struct Flags {
     )]
     #[serde(default, deserialize_with = "readers::positive::file")]
     size: Option<NonZeroU32>,
-    /// With --overlay: how many neighbours the node keeps, from 1 to 250 [default: 20]
+    /// With --overlay: the number of neighbours in the view, from 1 to 250 [default: 20]
     #[arg(
         long,
         value_name = "NODES",
@@ -138,8 +139,8 @@ struct Flags {
     )]
     #[serde(default, deserialize_with = "readers::view::file")]
     view: Option<u32>,
-    /// The period in milliseconds in which the node pings a member, or with --overlay all of its
-    /// neighbours [default: 1000, or that of the --preset]
+    /// The probe interval in milliseconds: how often the node pings a member, or with --overlay all its neighbours
+    /// [default: 1000, or that of the --preset]
     #[arg(
         long,
         value_name = "MS",
@@ -148,8 +149,7 @@ struct Flags {
     )]
     #[serde(default, deserialize_with = "readers::positive::file")]
     upkeep_ms: Option<NonZeroU32>,
-    /// The c of the fanout ln N + c with which the first message of each node is forwarded, from -32 to
-    /// 32 [default: 4]
+    /// The c in the fanout ln N + c with which a node's first message is flooded, from -32 to 32 [default: 4]
     #[arg(
         long,
         value_name = "PEERS",
@@ -158,8 +158,7 @@ struct Flags {
     )]
     #[serde(default, deserialize_with = "readers::margin::file")]
     margin: Option<f64>,
-    /// The period in milliseconds in which the node compares with a neighbour which messages they have
-    /// [default: 500]
+    /// The gossip interval in milliseconds: how often the node compares message digests with a neighbour [default: 500]
     #[arg(
         long,
         value_name = "MS",
@@ -168,8 +167,8 @@ struct Flags {
     )]
     #[serde(default, deserialize_with = "readers::positive::file")]
     period_ms: Option<NonZeroU32>,
-    /// For how many periods the group waits for a node that does not keep up, and a node searches for a
-    /// missing message, from 1 to 65535; more than 255 have the effect of 255 [default: 10]
+    /// The stall timeout in gossip intervals: how long a sender waits for a slow member, and a node looks for a missing
+    /// message; from 1 to 65535, of which at most 255 count [default: 10]
     #[arg(
         long,
         value_name = "PERIODS",
@@ -178,8 +177,8 @@ struct Flags {
     )]
     #[serde(default, deserialize_with = "readers::hot::file")]
     hot: Option<NonZeroU16>,
-    /// How many members the cluster should have; a confirmation then needs a majority of them, or with `send --all` a
-    /// list of this size [default: unknown]
+    /// The expected number of members; a confirmation then needs a majority of it, or with `send --all` a member list
+    /// of this size [default: unknown]
     #[arg(
         long,
         value_name = "MEMBERS",
@@ -188,7 +187,7 @@ struct Flags {
     )]
     #[serde(default, deserialize_with = "readers::members::file")]
     expected_size: Option<u32>,
-    /// The largest datagram in bytes; the same on all nodes of the cluster [default: 1200]
+    /// The maximum datagram size in bytes; must be the same on all nodes [default: 1200]
     #[arg(
         long,
         value_name = "BYTES",
@@ -197,8 +196,7 @@ struct Flags {
     )]
     #[serde(default, deserialize_with = "readers::max_datagram::file")]
     max_datagram: Option<usize>,
-    /// A number from -1e12 to 1e12; the nodes compute the mean, the minimum and the maximum of their
-    /// numbers [default: 0]
+    /// This node's input to the cluster-wide mean, minimum and maximum, from -1e12 to 1e12 [default: 0]
     #[arg(
         long,
         value_name = "NUMBER",
@@ -207,11 +205,11 @@ struct Flags {
     )]
     #[serde(default, deserialize_with = "readers::value::file")]
     value: Option<f64>,
-    /// The seed of all random choices; each node needs a different one [default: random]
+    /// The random seed, which must differ between nodes; for seed nodes, see --join [default: random]
     #[arg(long, allow_negative_numbers = true, value_parser = readers::seed::flag)]
     #[serde(default, deserialize_with = "readers::seed::file")]
     seed: Option<u64>,
-    /// The share of datagrams to drop on purpose, in percent, from 0 to 90; for experiments [default: 0]
+    /// The injected datagram loss in percent, from 0 to 90; for experiments [default: 0]
     #[arg(
         long,
         value_name = "PERCENT",
@@ -220,39 +218,39 @@ struct Flags {
     )]
     #[serde(default, deserialize_with = "readers::loss::file")]
     loss: Option<u32>,
-    /// Record the steps of the machine, and write them to this file at the end
+    /// Record a trace for `replay`, and write it to this file at shutdown
     #[arg(long, value_name = "FILE")]
     record: Option<PathBuf>,
-    /// Let other nodes find the files below this directory by their names
+    /// Make the names of the files below this directory searchable by other nodes
     #[arg(long, value_name = "DIR")]
     share: Option<PathBuf>,
-    /// Let other nodes find the lines of this text file
+    /// Make the lines of this text file searchable by other nodes
     #[arg(long, value_name = "FILE")]
     share_list: Option<PathBuf>,
-    /// Serve a page for operators, metrics and probes at this address
+    /// Serve the status page, Prometheus metrics and health probes on this address
     #[arg(long, value_name = "HOST:PORT")]
     http: Option<Seed>,
-    /// A file with the token that HTTP requests need if they change something, or if other computers can
-    /// reach --http
+    /// A file with the bearer token, which POST requests always need, and all requests but the health probes unless
+    /// --http is a loopback address
     #[arg(long, value_name = "FILE")]
     http_token_file: Option<PathBuf>,
-    /// A name under which the page can be opened, besides `localhost` and IP addresses; may be repeated
+    /// A host name that the HTTP server accepts besides `localhost` and IP addresses; may be repeated
     #[arg(long, value_name = "NAME")]
     #[serde(default, deserialize_with = "list")]
     http_host: Vec<String>,
-    /// Write all lines of the standard error with time and level, as text or JSON
-    #[arg(long, value_name = "FORM")]
+    /// Write all of standard error as a log with timestamps and levels, in this format
+    #[arg(long, value_name = "FORMAT")]
     log_format: Option<logs::Form>,
-    /// What is logged: error, warn, info, debug or trace [default: warn; with --log-format: info]
+    /// The log level: error, warn, info, debug or trace [default: warn; with --log-format: info]
     #[arg(long, value_name = "LEVEL")]
     log_level: Option<String>,
 }
 
 fn presets() -> impl TypedValueParser<Value = Preset> {
     let presets = [
-        ("one-host", "All nodes on one host: a failure is detected soonest"),
-        ("local", "A local network"),
-        ("wide", "Several places, with round trips of up to a second"),
+        ("one-host", "All nodes on one host: a probe every 500 ms"),
+        ("local", "A local network: a probe every second"),
+        ("wide", "Round trips of up to a second: a probe every two seconds"),
     ];
     PossibleValuesParser::new(presets.map(|(name, help)| PossibleValue::new(name).help(help)))
         .try_map(|name| serde_json::from_value::<Preset>(name.into()))
@@ -280,14 +278,14 @@ pub(super) struct Settings {
 }
 
 impl Settings {
-    /// The settings. The error has a line for each mistake.
+    /// The settings. The error has a line for each invalid setting.
     pub(super) fn of(arguments: &Arguments) -> Result<Self> {
         let mut mistakes = Mistakes::default();
         let settings = Self::noting(arguments, &mut mistakes)?;
         mistakes.conclude(settings)
     }
 
-    /// The settings, with defaults in place of mistakes. It is an error if the file cannot be read.
+    /// The settings, with defaults in place of invalid ones. It is an error if the file cannot be read.
     pub(super) fn noting(arguments: &Arguments, mistakes: &mut Mistakes) -> Result<Self> {
         Self::merged(&arguments.flags, arguments.file()?, mistakes)
     }
@@ -310,7 +308,7 @@ impl Settings {
         if self.record.is_some() { builder.record("a node of `rumormill run`") } else { builder }
     }
 
-    /// Whether the node knows only a part of the group.
+    /// Whether the node keeps a partial view.
     pub(super) fn is_overlay(&self) -> bool {
         self.config.overlay.is_some()
     }
@@ -399,7 +397,7 @@ fn config(flags: &Flags, file: &Flags, mistakes: &mut Mistakes) -> Config {
         ConfigError::ReservedTag(key) => anyhow!("the tag `{key}` has another flag: use --{key}"),
         error => error.into(),
     }));
-    // Checked apart, since validation stops at the first mistake.
+    // Checked separately, since validation stops at the first error.
     config.label = flags.label.clone().or(file.label.clone()).unwrap_or(config.label);
     mistakes.note(Label::new(&config.label).map_err(Into::into));
     config

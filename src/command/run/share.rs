@@ -1,4 +1,4 @@
-//! The titles that other nodes can find here.
+//! The titles that this node offers to searches.
 
 use std::path::Path;
 
@@ -11,9 +11,9 @@ use crate::command::numbers::counted;
 use crate::command::output::say_aside;
 use crate::command::text;
 
-/// The largest list in bytes.
+/// The maximum size of a list in bytes.
 ///
-/// Our choice: ten times as much as the longest titles take if there are as many as possible.
+/// Our choice: ten times the maximum number of titles at their maximum length.
 const LARGEST_LIST: u64 = 64 << 20;
 
 /// The catalogue of a node, and its number of titles at the start.
@@ -37,7 +37,7 @@ impl Share {
             (Some(directory), None) => Self::of_directory(directory).await,
             (None, Some(list)) => Self::of_list(list).await,
             (Some(_), Some(_)) => {
-                bail!("--share and --share-list exclude each other; use one of them")
+                bail!("--share and --share-list are mutually exclusive; use one of them")
             }
         }
     }

@@ -1,4 +1,4 @@
-//! The estimates of the size of the group: the count that the group maintains, and samples on request.
+//! Estimates of the cluster size: the continuous one, and those sampled on request.
 
 use rumormill::cluster::Size;
 use serde::Serialize;
@@ -30,7 +30,7 @@ impl Sizes {
             self.counted.is_none_or(|known| size.low > known.high || size.high < known.low);
         self.counted = Interval::of(size);
         if let Some(now) = self.counted.filter(|_| is_news) {
-            say_aside(format_args!("the group has {}", now.in_words()));
+            say_aside(format_args!("the cluster has {}", now.in_words()));
         }
     }
 
@@ -39,7 +39,7 @@ impl Sizes {
         self.sampled = Interval::of(size).or(self.sampled);
         let nodes = counted(size.low as usize, "node", "nodes");
         say_aside(match (size.samples, Interval::of(size)) {
-            (None, _) => format!("{nodes} on the list of members"),
+            (None, _) => format!("{nodes} on the member list"),
             (Some(samples), Some(size)) => {
                 format!("estimate by {samples} samples: {}", size.in_words())
             }

@@ -51,7 +51,7 @@ mod background {
 
     /// No signal reports that the process is in the foreground again.
     ///
-    /// Our choice: a typed line may wait for so long.
+    /// Our choice: a typed line may wait this long.
     pub(super) fn wait() {
         thread::sleep(Duration::from_millis(200));
     }

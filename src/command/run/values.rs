@@ -1,4 +1,4 @@
-//! The value that a node supplies, and the averages of the group.
+//! The value that a node contributes, and the aggregates of the cluster.
 
 use anyhow::{Result, anyhow};
 use rumormill::cluster::{Aggregate, Cluster, Config, Size};
@@ -9,7 +9,7 @@ use crate::command::output::say_aside;
 /// The command that changes the value of the node. The number follows it.
 const VALUE: &[u8] = b"/value";
 
-/// The averages of the last epoch over all nodes.
+/// The aggregates of the last epoch over all nodes.
 #[derive(Clone, Copy, PartialEq, Debug, Default, Serialize)]
 struct Average {
     mean: f64,

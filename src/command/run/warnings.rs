@@ -24,7 +24,7 @@ pub(super) fn print(cluster: &Cluster, warning: &Warning) {
         {
             format!("cannot join: {warning}. This node keeps trying")
         }
-        // Strangers can cause these, so --log-level always applies. Released filters name this target.
+        // Any host can cause these, so --log-level always applies. Released filters name this target.
         Warning::Mismatch(..) => {
             return tracing::warn!(target: "rumormill_tokio::warnings", "{warning}");
         }
@@ -37,7 +37,7 @@ pub(super) fn print(cluster: &Cluster, warning: &Warning) {
         Warning::NoSizeEstimate => format!("{warning} (--upkeep-ms)"),
         Warning::SeenAt(address) => format!(
             "another node sees this one at {address}, not at the address that it advertises, and cannot add it to its \
-             list; check --advertise, and routers that translate addresses"
+             list; check --advertise, and any NAT between them"
         ),
         Warning::SlowConsumer => {
             "the standard output is not read, so the node accepts no messages and may miss some"
@@ -53,8 +53,8 @@ fn silent_seed(cluster: &Cluster, seed: SocketAddr) -> String {
     let name = cluster.resolved_seeds().into_iter().find(|(_, found)| found.contains(&seed));
     let name = name.map(|(name, _)| format!("{name}, which is ")).unwrap_or_default();
     format!(
-        "cannot join through {name}{seed}: no node of the cluster `{}` answers there; does it run{how}, and has it the \
-         same --label, the same key, and no other address in --advertise? This node keeps trying",
+        "cannot join through {name}{seed}: no node of the cluster `{}` answers there; check that it runs{how}, with the \
+         same --label, the same key, and no other address in --advertise. This node keeps trying",
         config.label
     )
 }

@@ -15,7 +15,7 @@ use crate::command::output::{Output, say_aside};
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum End {
-    /// The machine expects no more answers.
+    /// The protocol expects no more hits.
     Over,
     /// The time limit has passed.
     Deadline,
@@ -74,7 +74,7 @@ impl Finds {
         say_aside(format_args!("joined: {neighbors}; searching"));
     }
 
-    /// Adds and prints the results of a node. The machine reports each node once, and a bounded number of nodes.
+    /// Adds and prints the results of a node. The protocol reports each node once, and a bounded number of nodes.
     pub(super) async fn add(&mut self, server: SocketPeer, hops: u8, results: &[Bytes]) {
         self.servers += 1;
         self.full += u64::from(results.len() >= MAX_RESULTS);

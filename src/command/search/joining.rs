@@ -3,7 +3,7 @@
 use rumormill::Cluster;
 use tokio::time::{Instant, sleep};
 
-/// How often the neighbours are counted in an upkeep period.
+/// How often the neighbours are counted in a probe interval.
 const COUNTS: u32 = 4;
 
 /// The number of periods without a new neighbour after which no further one is expected.

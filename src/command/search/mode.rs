@@ -11,14 +11,13 @@ use crate::command::parse::whole;
 
 #[derive(Args)]
 pub(super) struct ModeFlags {
-    /// How to search: flood all nodes within --ttl hops, flood growing rings, or send a few random walks
+    /// How to search: flood all nodes within --ttl hops, flood expanding rings, or send a few random walks
     #[arg(long, value_enum, default_value = "flood")]
     mode: Kind,
     /// The maximum number of hops of the query, from 1 to 16; with flood or rings [default: 7]
     #[arg(long, value_name = "HOPS", allow_negative_numbers = true, value_parser = up_to_16)]
     ttl: Option<u8>,
-    /// The number of neighbours to which each node forwards the query, from 1 to 16; with flood or
-    /// rings [default: 7]
+    /// The fanout: to how many neighbours each node forwards the query, from 1 to 16; with flood or rings [default: 7]
     #[arg(long, value_name = "NODES", allow_negative_numbers = true, value_parser = up_to_16)]
     degree: Option<u8>,
     /// The number of random walks, from 1 to 16; with walk [default: 16]
@@ -38,8 +37,7 @@ pub(super) struct ModeFlags {
     /// The number of hops by which each further ring grows, from 1 to 16; with rings [default: 2]
     #[arg(long, value_name = "HOPS", allow_negative_numbers = true, value_parser = up_to_16)]
     step: Option<u8>,
-    /// The number of nodes with results after which no further ring is searched, from 1 to 65535; with
-    /// rings [default: 1]
+    /// Stop expanding once this many nodes have returned results, from 1 to 65535; with rings [default: 1]
     #[arg(
         long,
         value_name = "NODES",
@@ -63,7 +61,7 @@ enum Kind {
 const WAIT: u8 = 2;
 
 impl ModeFlags {
-    /// The mode of the search, in a group with these settings.
+    /// The mode of the search, in a cluster with these settings.
     pub(super) fn mode(&self, settings: &Settings) -> Result<Mode> {
         self.belong_to_the_mode()?;
         let (ttl, degree) = (self.ttl.unwrap_or(TTL), self.degree.unwrap_or(DEGREE));
@@ -86,7 +84,7 @@ impl ModeFlags {
 
     /// The default time limit.
     ///
-    /// Our choice: in a slow group a message takes eight hops in a second. The results of a flood of seven hops and of
+    /// Our choice: in a slow cluster a message takes eight hops in a second. The results of a flood of seven hops and of
     /// a walk of 32 arrive in time.
     pub(super) fn default_timeout(&self) -> Duration {
         Duration::from_secs(match self.mode {

@@ -1,4 +1,4 @@
-//! Plans a flood for the share of matches that the user wants to find.
+//! Plans a flood that achieves a required recall.
 
 use anyhow::{Result, bail};
 use clap::Args;
@@ -23,7 +23,7 @@ pub(super) struct QualityFlags {
         value_parser = share
     )]
     recall: Option<f64>,
-    /// With at least this probability [default: 0.95]
+    /// The minimum probability of achieving --recall [default: 0.95]
     #[arg(
         long,
         value_name = "PROBABILITY",
@@ -74,7 +74,7 @@ pub(super) struct Quality {
     probability: f64,
     /// The number of nodes with a match, according to the flags.
     having: f64,
-    /// The number of nodes in the group, according to the flags.
+    /// The number of nodes in the cluster, according to the flags.
     #[serde(skip)]
     size: u32,
     ttl: u8,
@@ -86,9 +86,9 @@ pub(super) struct Quality {
 }
 
 impl QualityFlags {
-    /// Plans a flood if `--recall` is given, in a group with these settings and views of this size.
+    /// Plans a flood if `--recall` is given, in a cluster with these settings and views of this size.
     ///
-    /// `--size` does not count the node that searches, but the plan does: the node is a process of the overlay.
+    /// `--size` does not count the node that searches, but the plan does: the node is part of the overlay.
     pub(super) fn plan(&self, view: u32, settings: &Settings) -> Result<Option<Quality>> {
         let (Some(recall), Some(replicated), Some(size)) =
             (self.recall, self.replicated, self.size)
@@ -179,16 +179,16 @@ mod tests {
 
     use super::*;
 
-    /// The process that searches. A set of processes is a number with a bit for each.
+    /// The node that searches. A set of nodes is a bit mask.
     const ORIGIN: u32 = 1;
 
     fn subsets(of: u32, size: u32) -> Vec<u32> {
         (0..=of).filter(|set| set & !of == 0 && set.count_ones() == size).collect()
     }
 
-    /// Each set to which a process may send the query, with its probability. Each view is equally likely.
+    /// Each set to which a node may send the query, with its probability. Each view is equally likely.
     ///
-    /// The query is not sent back. Which earlier process it came from does not change the chances of the processes
+    /// The query is not sent back. Which earlier node it came from does not change the chances of the nodes
     /// without the query, so it is always taken to be the origin.
     fn targets(others: u32, is_origin: bool, view: u32, degree: u32) -> Vec<(u32, f64)> {
         let views = subsets(others, view);
@@ -201,7 +201,7 @@ mod tests {
         views.iter().flat_map(of_view).collect()
     }
 
-    /// Each set of processes that may have the query in the end, with its probability.
+    /// Each set of nodes that may have the query in the end, with its probability.
     fn reached(all: u32, view: u32, ttl: u8, degree: u32) -> BTreeMap<u32, f64> {
         let mut floods = BTreeMap::from([((ORIGIN, ORIGIN), 1.0)]);
         for _ in 0..ttl {
@@ -231,8 +231,7 @@ mod tests {
         reached
     }
 
-    /// The exact probability that a search finds as much as is wanted. The members of the group are all processes but
-    /// the origin.
+    /// The exact probability that a search achieves the required recall. The members are all nodes but the origin.
     fn exactly(members: u32, view: u32, plan: &Quality) -> f64 {
         let all = (2 << members) - 1;
         let holders = subsets(all & !ORIGIN, plan.having as u32);

@@ -1,4 +1,4 @@
-//! A node that joins a group for a moment, to send messages. It is not counted as a member.
+//! The client of `send --via`: a node that joins briefly to send messages, and does not count as a member.
 
 use std::path::Path;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use rumormill::reach::{Outcome, Reach};
 use crate::command::client;
 use crate::command::numbers::seconds;
 
-/// How long to wait for the member list, if the message may take longer.
+/// The maximum time to wait for the member list.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) struct Guest {
@@ -33,7 +33,7 @@ impl Guest {
         let builder = trust(client::builder(&config, via, key_file)?.join_timeout(timeout));
         let advice = |via| {
             format!(
-                "no node of the cluster `{}` has sent the list of its members from {via} within {}; check --via, --label \
+                "no node of the cluster `{}` has sent its member list from {via} within {}; check --via, --label \
                  and --key-file; nodes that are still joining, or run with --overlay, have no list",
                 config.label,
                 seconds(timeout.as_secs_f64())

@@ -14,8 +14,8 @@ use crate::command::output::file::{self, NewFile};
 use crate::command::output::{Output, printable};
 use crate::command::text;
 
-/// Creates the folder and a file in it, which is removed again. So a folder without write access is
-/// refused before the work, not after it.
+/// Creates the directory and a temporary file in it, so that a directory without write access is rejected before the
+/// work rather than after it.
 pub(super) fn try_out(folder: &Path) -> Result<()> {
     let attempt = NewFile::create(&folder.join("attempt")).map(drop);
     attempt
@@ -75,7 +75,7 @@ pub(super) fn write_partial(folder: &Path, results: &Results) -> Result<PathBuf>
     Ok(path)
 }
 
-/// The results that an interrupted run of the same sweep has left in the folder, or else those
+/// The results that an interrupted run of the same sweep has left in the directory, or else those
 /// given.
 pub(super) fn resumed(folder: &Path, begun: Results, output: Output) -> Results {
     let path = partial(folder, &begun);
@@ -137,7 +137,11 @@ fn read(path: &Path) -> Result<Results> {
     let no_results = |error| anyhow!("{} holds no results: {error}", path.display());
     let results: Results = serde_json::from_str(&text).map_err(no_results)?;
     check_names(&results.header).map_err(|error| {
-        anyhow!("{} holds no results of ours: {}", path.display(), printable(&error.to_string()))
+        anyhow!(
+            "{} holds no results of this program: {}",
+            path.display(),
+            printable(&error.to_string())
+        )
     })?;
     Ok(results)
 }

@@ -1,4 +1,4 @@
-//! The results of a sweep as tables for people.
+//! The results of a sweep as text tables.
 
 use rumormill::models::experiments::{At, CheckedSummary, Measure, Results, Summary, notes};
 

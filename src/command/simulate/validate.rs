@@ -10,14 +10,14 @@ use super::super::Outcome;
 use super::super::output::{Output, file, mark};
 use super::{Arguments, Ticker, files};
 
-/// The document.
+/// The JSON document.
 #[derive(Serialize)]
 struct Report {
     holds: bool,
     quick: bool,
     seed: u64,
     version: &'static str,
-    /// The probability that a row fails although everything is right, at most.
+    /// An upper bound on the probability of a false alarm in any row.
     false_alarm: f64,
     rows: Vec<Line>,
 }
@@ -79,7 +79,7 @@ impl Report {
         )
     }
 
-    /// The page of the book.
+    /// The Markdown page for the manual's appendix.
     fn page(&self) -> String {
         let quick = if self.quick { " --quick" } else { "" };
         let mut page = format!(

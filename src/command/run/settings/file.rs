@@ -9,16 +9,16 @@ use toml::de::{DeTable, Deserializer, Error};
 
 use crate::command::text;
 
-/// The largest file in bytes.
+/// The maximum file size in bytes.
 const LARGEST: u64 = 1 << 20;
 
-/// Reads the settings in a file. The error has a line for each mistake.
+/// Reads the settings in a file. The error has a line for each problem.
 pub(super) fn read<T: DeserializeOwned>(path: &Path) -> Result<T> {
     let text = text::read(path, LARGEST)?;
     toml::from_str(&text).map_err(|first| {
         let mut mistakes = mistakes::<T>(&text, first);
         mistakes.sort_by_key(start);
-        // The first mistake in a line can cause the others.
+        // The first error in a line can cause the others.
         mistakes.dedup_by_key(|mistake| line(&text, mistake));
         let describe = |mistake| {
             let line = line(&text, &mistake);
@@ -28,7 +28,7 @@ pub(super) fn read<T: DeserializeOwned>(path: &Path) -> Result<T> {
     })
 }
 
-/// All mistakes in the text. The first one hides the others, so each setting is read by itself.
+/// All errors in the text. The first one hides the others, so each setting is parsed separately.
 fn mistakes<T: DeserializeOwned>(text: &str, first: Error) -> Vec<Error> {
     let (table, unreadable) = DeTable::parse_recoverable(text);
     if !unreadable.is_empty() {
@@ -41,11 +41,11 @@ fn mistakes<T: DeserializeOwned>(text: &str, first: Error) -> Vec<Error> {
     };
     let settings = table.into_inner().into_iter();
     let mistakes: Vec<_> = settings.filter_map(|setting| read(setting).err()).collect();
-    // Each setting is right, but not together with another one.
+    // Each setting is valid alone, but two conflict.
     if mistakes.is_empty() { vec![first] } else { mistakes }
 }
 
-/// Where the mistake begins in the text.
+/// The offset of the error in the text.
 fn start(mistake: &Error) -> usize {
     mistake.span().map_or(0, |span| span.start)
 }
@@ -55,7 +55,7 @@ fn line(text: &str, mistake: &Error) -> usize {
     text.get(..start(mistake)).unwrap_or_default().matches('\n').count() + 1
 }
 
-/// The mistake without the quoted part of the file.
+/// The error message without the quoted source.
 fn words(mut mistake: Error) -> String {
     mistake.set_input(None);
     mistake.to_string().trim_end().replace('\n', ", ")

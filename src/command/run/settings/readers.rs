@@ -1,4 +1,4 @@
-//! Reads the addresses and numbers in the settings. In the file they have the same forms and ranges as in a flag.
+//! Parsers for the addresses and numbers in the settings, with the same formats and ranges for flags and the file.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -10,7 +10,7 @@ use serde::de::{Error, Visitor};
 
 use crate::command::parse::{self, number, whole};
 
-/// Makes a module for each kind of setting: its `flag` reads a text, and its `file` a value in the file.
+/// Defines a module for each kind of setting: `flag` parses an argument, and `file` a value in the file.
 macro_rules! readers {
     ($($name:ident($text:ident) -> $kind:ty $read:block)+) => {$(
         pub(super) mod $name {
@@ -48,7 +48,7 @@ impl Visitor<'_> for Text {
     type Value = String;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a number or a text")
+        f.write_str("a number or a string")
     }
 
     fn visit_str<E>(self, text: &str) -> Result<String, E> {
