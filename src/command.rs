@@ -7,6 +7,7 @@ mod check;
 mod client;
 #[cfg(feature = "command")]
 mod cluster;
+mod confirmation;
 #[cfg(feature = "command")]
 mod demo;
 #[cfg(unix)]
@@ -17,7 +18,6 @@ mod exact;
 mod explore;
 #[cfg(feature = "command")]
 mod figure;
-mod found;
 mod keys;
 mod lines;
 #[cfg(unix)]
@@ -29,7 +29,7 @@ mod members;
 mod numbers;
 mod output;
 mod parse;
-mod proof;
+mod query;
 mod replay;
 #[cfg(feature = "command")]
 mod replays;
@@ -51,8 +51,8 @@ mod text;
 use anyhow::Result;
 use clap::Subcommand;
 
-pub(crate) use output::aside::finish_aside;
-pub(crate) use output::fail_aside;
+pub(crate) use output::log_error;
+pub(crate) use output::stderr::flush_stderr;
 
 /// How a subcommand ended, which determines the exit code.
 pub(crate) enum Outcome {
@@ -114,7 +114,7 @@ impl Command {
         if !matches!(self, Self::Run(_)) {
             logs::begin()?;
         }
-        let ends_when_asked = match self {
+        let shuts_down_gracefully = match self {
             #[cfg(feature = "command")]
             Self::Explore(_) => true,
             Self::Run(_) => true,
@@ -124,14 +124,14 @@ impl Command {
         let is_written = output::finish();
         let outcome = outcome?;
         match is_written? {
-            true if matches!(outcome, Outcome::Interrupted) => signals::end_interrupted(),
+            true if matches!(outcome, Outcome::Interrupted) => signals::exit_interrupted(),
             true => Ok(outcome),
             // The process was asked to end before its output was read.
-            false if ends_when_asked => {
+            false if shuts_down_gracefully => {
                 output::warn_of_unwritten();
                 Ok(Outcome::Holds)
             }
-            false => signals::end_interrupted(),
+            false => signals::exit_interrupted(),
         }
     }
 

@@ -43,11 +43,11 @@ fn main() -> ExitCode {
         Ok(command::Outcome::Open) => ExitCode::from(4),
         Err(error) => fail(format_args!("{error:#}")),
     };
-    command::finish_aside();
+    command::flush_stderr();
     code
 }
 
 fn fail(reason: impl Display) -> ExitCode {
-    command::fail_aside(usage::without_keys(&reason.to_string()));
+    command::log_error(usage::without_keys(&reason.to_string()));
     ExitCode::from(2)
 }

@@ -36,12 +36,12 @@ fn bytes(text: &str) -> Result<usize, String> {
 }
 
 /// Shows the progress of an exploration on the terminal.
-pub(super) struct Watch {
+pub(super) struct ProgressLine {
     what: String,
     line: Progress,
 }
 
-impl Watch {
+impl ProgressLine {
     /// Starts the progress line with a label such as "checking push-3".
     pub(super) fn begin(what: String) -> Self {
         let mut line = Progress::begin();

@@ -10,11 +10,11 @@ use rumormill::suites::{BugReport, Catch, Evidence, PropertyReport, Report, Suit
 use serde::Serialize;
 
 use super::Outcome;
-use super::bounds::{Bounds, Watch, incomplete};
+use super::bounds::{Bounds, ProgressLine, incomplete};
 use super::numbers::{count, rounded, seconds};
 use super::output::{Output, command_line, file, mark};
-use super::report::Book;
-use super::signals::end_when_asked;
+use super::report::HtmlReport;
+use super::signals::exit_on_signal;
 
 /// Model-check protocols: explore every state of a few nodes, with all faults and random draws
 ///
@@ -81,7 +81,7 @@ impl Entry {
 
 pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
     let output = Output { json: arguments.json };
-    end_when_asked(output)?;
+    exit_on_signal(output)?;
     if arguments.list {
         let all = if arguments.as_printed { as_printed::catalogue() } else { catalogue() };
         return list(output, &all);
@@ -97,12 +97,12 @@ pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
                 .say(format_args!("{}: skipped; it is large, and runs if you name it", suite.name));
         }
     }
-    let mut book = arguments.report.as_deref().map(Book::begin).transpose()?;
+    let mut html_report = arguments.report.as_deref().map(HtmlReport::begin).transpose()?;
     let mut entries = Vec::new();
     for suite in &suites {
         heading(output, suite);
         let limits = arguments.bounds.limits();
-        let mut watch = Watch::begin(format!("checking {}", suite.name));
+        let mut watch = ProgressLine::begin(format!("checking {}", suite.name));
         let report = suite.run(limits, &mut |progress| watch.see(progress));
         drop(watch);
         let report = match report {
@@ -111,8 +111,8 @@ pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
                 let context = || format!("cannot check {}", suite.name);
                 let why = incomplete(error).with_context(context)?;
                 output.say(format_args!("  {why}"));
-                if let Some(book) = &mut book {
-                    book.add_incomplete(suite, &why);
+                if let Some(html_report) = &mut html_report {
+                    html_report.add_incomplete(suite, &why);
                 }
                 let suite = suite.name.clone();
                 entries.push(Entry::Incomplete(Incomplete { suite, incomplete: why }));
@@ -124,8 +124,8 @@ pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
             save(arguments.traces.as_deref(), &name, "trace", &evidence.trace)?;
             save(arguments.diagrams.as_deref(), &name, "svg", evidence.diagram.as_bytes())?;
         }
-        if let Some(book) = &mut book {
-            book.add(suite, &report, limits)?;
+        if let Some(html_report) = &mut html_report {
+            html_report.add(suite, &report, limits)?;
         }
         entries.push(Entry::Report(Box::new(report)));
     }
@@ -133,8 +133,8 @@ pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
     let all_is_as_printed = arguments.as_printed && arguments.suites.is_empty();
     let figures = if all_is_as_printed { say_figures(output)? } else { Vec::new() };
     let as_claimed = figures.iter().all(Figure::holds);
-    if let Some(book) = &book {
-        output.say(book.write()?);
+    if let Some(html_report) = &html_report {
+        output.say(html_report.write()?);
     }
     let reports: Vec<_> = entries.iter().filter_map(Entry::report).collect();
     let outcome = match as_claimed && reports.iter().all(|report| report.holds()) {
@@ -210,7 +210,7 @@ pub(super) fn say(output: Output, report: &Report, stories: bool) {
         output.say(format_args!("  {} no other program has counted the states", mark(false)));
     }
     let Report { losses, duplications, crashes, every_fault_struck, .. } = report;
-    let others = others_struck(report);
+    let others = other_faults(report);
     if losses + duplications + crashes > 0 || !others.is_empty() || !every_fault_struck {
         let [losses, duplications, crashes] =
             [losses, duplications, crashes].map(|&times| count(times));
@@ -263,7 +263,7 @@ fn size((states, transitions): (u64, u64)) -> String {
 }
 
 /// The faults that only some suites have, as the end of a list.
-fn others_struck(report: &Report) -> String {
+fn other_faults(report: &Report) -> String {
     let others = [
         (report.late_starts, "late starts"),
         (report.restarts, "restarts"),
@@ -295,7 +295,7 @@ fn say_property(output: Output, suite: &str, property: &PropertyReport, stories:
         ));
     }
     if stories || holds != is_to_hold {
-        tell(output, evidence.as_ref());
+        say_evidence(output, evidence.as_ref());
     }
 }
 
@@ -319,11 +319,11 @@ fn say_bug(output: Output, bug: &BugReport, stories: bool) {
             "" => output.say("    with the bug: nothing"),
             wrong => output.say(format_args!("    with the bug: {wrong}")),
         }
-        tell(output, bug.evidence.as_ref());
+        say_evidence(output, bug.evidence.as_ref());
     }
 }
 
-fn tell(output: Output, evidence: Option<&Evidence>) {
+fn say_evidence(output: Output, evidence: Option<&Evidence>) {
     for line in evidence.into_iter().flat_map(|run| &run.story) {
         output.say(format_args!("    {line}"));
     }

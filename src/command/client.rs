@@ -23,7 +23,7 @@ pub(super) fn builder(
     key_file: Option<&Path>,
 ) -> Result<ClusterBuilder> {
     let builder = Cluster::builder().config(config.clone()).seeds(via);
-    Ok(keys::of_group(key_file)?.into_iter().fold(builder, ClusterBuilder::keys))
+    Ok(keys::load(key_file)?.into_iter().fold(builder, ClusterBuilder::keys))
 }
 
 /// Explains why a client has not joined. If no seed has answered, `advice` gets the seeds, and names the flags to

@@ -1,12 +1,12 @@
 //! `rumormill cluster`: nodes on loopback sockets join through one seed. Some of them crash, and the others recover.
 
 mod count;
+mod demo;
 mod health;
 mod members;
 mod messages;
 mod roster;
 mod table;
-mod tour;
 
 use std::time::Duration;
 
@@ -20,14 +20,14 @@ use tokio::time::{Instant, sleep_until};
 use super::Outcome;
 use super::output::Output;
 use super::replays::Replays;
-use super::signals::end_when_asked;
+use super::signals::exit_on_signal;
 use count::Count;
+pub(super) use demo::ClusterDemo;
 use health::Health;
 use members::Members;
 use messages::Broadcast;
 use roster::Roster;
 use table::{Detail, Table};
-pub(super) use tour::Tour;
 
 /// Run many nodes on this host, crash some of them, and watch the others recover
 ///
@@ -166,7 +166,7 @@ impl Arguments {
 pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     let output = Output { json: arguments.json };
     let killed = arguments.killed()?;
-    end_when_asked(output)?;
+    exit_on_signal(output)?;
     let Arguments { nodes, period_ms, .. } = arguments;
     let wanted = match arguments.view {
         Some(view) => format!("look for {view} neighbours each"),
@@ -244,9 +244,9 @@ async fn watch(output: Output, arguments: &Arguments, group: &Members) -> Vec<He
     for period in 0..=arguments.timeout() {
         sleep_until(start + arguments.period() * period).await;
         let health = group.health(arguments);
-        let is_well = health.is_well();
+        let is_healthy = health.is_healthy();
         table.draw(period, health);
-        if is_well {
+        if is_healthy {
             break;
         }
     }
@@ -255,7 +255,7 @@ async fn watch(output: Output, arguments: &Arguments, group: &Members) -> Vec<He
 
 /// Describes the failure if the cluster is not healthy in the last row.
 fn incomplete(arguments: &Arguments, rows: &[Health], since: &str) -> Option<String> {
-    let last = rows.last().filter(|last| !last.is_well())?;
+    let last = rows.last().filter(|last| !last.is_healthy())?;
     let Health { alive, connected, dead_links, views, wanted, .. } = last;
     Some(format!(
         "{} periods after {since}, {connected} of {alive} nodes are connected, views contain {dead_links} \

@@ -4,8 +4,8 @@
 //! growth. Parts 4 to 6 run and replay the complete node, which does not use push gossip: it broadcasts along trees.
 
 mod chart;
+mod deliveries;
 mod group;
-mod heard;
 mod load;
 mod outbreak;
 mod spread;
@@ -20,11 +20,11 @@ use serde::Serialize;
 
 use super::Outcome;
 use super::check::{distinct_bugs, find_suites, say};
-use super::cluster::Tour;
+use super::cluster::ClusterDemo;
 use super::numbers::{count, seconds};
 use super::output::{Output, command_line, mark};
 use super::replays::Replays;
-use super::signals::end_when_asked;
+use super::signals::exit_on_signal;
 use outbreak::Outbreak;
 
 /// Check, run and replay push gossip, then run and replay a cluster of complete nodes
@@ -84,7 +84,7 @@ struct Document {
     check: Report,
     run: Outbreak,
     replay: Replays,
-    group: Tour,
+    group: ClusterDemo,
 }
 
 /// The suite that checks this protocol with the same settings, on few enough nodes to explore.
@@ -103,7 +103,7 @@ SWIM membership and confirmations. It broadcasts along trees, not by push gossip
 #[tokio::main]
 pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     let output = Output { json: arguments.json };
-    end_when_asked(output)?;
+    exit_on_signal(output)?;
     fit(arguments)?;
     output.say(INTRODUCTION);
     output.say("\n\n1. Check: can anything go wrong in push gossip?\n");
@@ -118,7 +118,7 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     let replay = Replays::of(&traces);
     replay.say(output);
     let &Arguments { nodes, loss, seed, .. } = arguments;
-    let group = Tour::run(output, nodes, loss, seed, &arguments.message).await?;
+    let group = ClusterDemo::run(output, nodes, loss, seed, &arguments.message).await?;
     let mut failures = failures(&check, &run, &replay);
     failures.extend_from_slice(&group.failures);
     let holds = output.conclude(&failures);

@@ -9,9 +9,9 @@ use rumormill::agent::protocol::request::{Nothing, Request};
 use serde_json::Value;
 
 use super::Outcome;
+use super::confirmation::describe;
 use super::local::{Connection, Target};
-use super::output::{Output, nothing_is_printed, printable, say_aside};
-use super::proof::describe;
+use super::output::{Output, log_info, printable, stdout_failure};
 
 /// Stream the events of a local node: messages, losses and membership changes
 #[derive(Args)]
@@ -29,7 +29,7 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     node.write(&Request::Events(Nothing {})).await?;
     tokio::select! {
         printed = print(&mut node, arguments.json) => printed?,
-        error = nothing_is_printed() => {
+        error = stdout_failure() => {
             let cause = error.downcast_ref::<io::Error>().map(io::Error::kind);
             // `head` has read enough.
             if cause != Some(ErrorKind::BrokenPipe) {
@@ -49,14 +49,14 @@ async fn print(node: &mut Connection, json: bool) -> Result<()> {
             bail!("the node at {} closed the connection: {reason}", node.node);
         }
         if event["event"] == "listening" {
-            say_aside(format_args!("listening to the node at {}; press Ctrl-C to stop", node.node));
+            log_info(format_args!("listening to the node at {}; press Ctrl-C to stop", node.node));
         } else if event["event"] == "end" {
-            say_aside(format_args!("the node at {} has shut down", node.node));
+            log_info(format_args!("the node at {} has shut down", node.node));
             return Ok(());
         } else if json {
-            output.say_in_turn(line).await;
+            output.say_async(line).await;
         } else {
-            output.say_in_turn(text(&event).context("the node runs another release")?).await;
+            output.say_async(text(&event).context("the node runs another release")?).await;
         }
     }
     bail!(

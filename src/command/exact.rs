@@ -10,13 +10,13 @@ use rumormill::suites::{ExactReport, Format, Goal, IMPLAUSIBLE, Questions, Sampl
 use serde::Serialize;
 
 use super::Outcome;
-use super::bounds::{Bounds, Watch, incomplete};
+use super::bounds::{Bounds, ProgressLine, incomplete};
 use super::check::{Incomplete, find_suites, heading};
 use super::figure::{Figure, figure};
 use super::numbers::{count, rounded, seconds};
 use super::output::file::{self, NewFile};
 use super::output::{Output, mark};
-use super::signals::end_when_asked;
+use super::signals::exit_on_signal;
 
 /// Compute exactly how likely a protocol reaches its goal, and at what expected cost
 ///
@@ -74,7 +74,7 @@ enum Entry {
 
 pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
     let output = Output { json: arguments.json };
-    end_when_asked(output)?;
+    exit_on_signal(output)?;
     let mut entries = Vec::new();
     for suite in &find_suites(&arguments.suites)? {
         heading(output, suite);
@@ -109,7 +109,7 @@ fn ask(arguments: &Arguments, suite: &Suite) -> Result<Result<ExactReport, Strin
     let mut model = arguments.export.map(create).transpose()?;
     let export = model.as_mut().map(|model| (model.format, &mut model.file as &mut dyn Write));
     let limits = arguments.bounds.limits();
-    let mut watch = Watch::begin(format!("solving {}", suite.name));
+    let mut watch = ProgressLine::begin(format!("solving {}", suite.name));
     let report = match suite.ask(questions, limits, &mut |progress| watch.see(progress), export) {
         Ok(report) => report,
         Err(error) => {
@@ -202,8 +202,17 @@ fn say_goal(output: Output, goal: &Goal) {
 
 fn extremes(output: Output, name: &str, answers: &Extremes, with_samples: bool) {
     let Extremes { least, uniform, sampled, greatest } = answers;
-    let sampled = with_samples.then(|| sampled.as_ref().map_or_else(String::new, tell_sampled));
-    row(output, name, [Some(tell(least)), Some(tell(uniform)), sampled, Some(tell(greatest))]);
+    let sampled = with_samples.then(|| sampled.as_ref().map_or_else(String::new, format_sampled));
+    row(
+        output,
+        name,
+        [
+            Some(format_answer(least)),
+            Some(format_answer(uniform)),
+            sampled,
+            Some(format_answer(greatest)),
+        ],
+    );
 }
 
 /// Prints a row of the table, without the columns that are `None`.
@@ -214,13 +223,13 @@ fn row(output: Output, name: &str, cells: [Option<String>; 4]) {
 }
 
 /// The interval, and whether it contains the exact answer.
-fn tell_sampled(sampled: &Sampled) -> String {
+fn format_sampled(sampled: &Sampled) -> String {
     let mark = mark(sampled.contains_exact);
     format!("{mark} {} to {}", rounded(sampled.low, 4), rounded(sampled.high, 4))
 }
 
 /// An answer as text: a short fraction with its decimal, or the digits that are certain.
-fn tell(answer: &Answer) -> String {
+fn format_answer(answer: &Answer) -> String {
     let Figure { exactly, decimal, .. } = figure(answer);
     match (exactly.is_empty(), decimal.is_empty()) {
         (false, false) => format!("{exactly} = {decimal}"),

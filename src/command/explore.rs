@@ -12,7 +12,7 @@ use tokio::sync::oneshot;
 use super::Outcome;
 use super::check::find_suites;
 use super::output::Output;
-use super::signals::{Signals, end_at_last_when_asked, waiting_runtime};
+use super::signals::{Signals, force_exit_after_signal, waiting_runtime};
 
 /// Step through the states of a suite in a browser
 #[derive(Args)]
@@ -38,7 +38,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
     let suite = find_suites(std::slice::from_ref(&arguments.suite))?.remove(0);
     let at = free_address(arguments.at)?;
     let url = format!("http://{at}");
-    end_at_last_when_asked()?;
+    force_exit_after_signal()?;
     let runtime = waiting_runtime()?;
     let mut signals = Signals::listen_within(&runtime)?;
     output.say(format_args!("{}: {}", suite.name, suite.about));
@@ -46,7 +46,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
     output.document(&Report { suite: &suite.name, url })?;
     runtime.block_on(async {
         tokio::select! {
-            () = signals.asked_to_end() => Ok(Outcome::Holds),
+            () = signals.shutdown_requested() => Ok(Outcome::Holds),
             error = serve(suite, at) => Err(error),
         }
     })

@@ -15,7 +15,7 @@ use clap::Args;
 use rumormill::node::{Key, KeyRing};
 
 use super::Outcome;
-use super::output::{Output, say_aside};
+use super::output::{Output, log_info};
 
 /// The environment variable that contains the keys if no file is named.
 const VARIABLE: &str = "RUMORMILL_KEY";
@@ -36,7 +36,7 @@ pub(super) fn generate(arguments: &Arguments) -> Result<Outcome> {
         Some(path) => {
             create(path, &key)
                 .with_context(|| format!("cannot create the key file {}", path.display()))?;
-            say_aside(format_args!("created the key {} in {}", key.id(), path.display()));
+            log_info(format_args!("created the key {} in {}", key.id(), path.display()));
         }
     }
     Ok(Outcome::Holds)
@@ -61,7 +61,7 @@ fn create(path: &Path, key: &Key) -> io::Result<()> {
 }
 
 /// The keys in this file, or else in the environment variable. Without either, nothing is encrypted.
-pub(super) fn of_group(file: Option<&Path>) -> Result<Option<KeyRing>> {
+pub(super) fn load(file: Option<&Path>) -> Result<Option<KeyRing>> {
     if let Some(file) = file {
         return Ok(Some(KeyRing::read(file)?));
     }

@@ -19,14 +19,14 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 use tokio::time::timeout;
 
-use super::output::{quoted, say_aside};
+use super::output::{log_info, quoted};
 use super::parse::resolve;
 
 /// The timeout for the first response. A node responds at once, unless it is suspended.
-const FIRST: Duration = Duration::from_secs(5);
+const FIRST_RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long to wait for a response beyond the time that the request itself takes.
-const PATIENCE: Duration = Duration::from_secs(10);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Selects the local node.
 #[derive(Args)]
@@ -83,7 +83,7 @@ impl Connection {
         let mut connection = Self { node, path: path.into(), stream: BufReader::new(stream) };
         // A suspended node accepts connections, too.
         let request = Request::Members(Nothing {});
-        let first = timeout(FIRST, connection.exchange::<Value>(&request)).await;
+        let first = timeout(FIRST_RESPONSE_TIMEOUT, connection.exchange::<Value>(&request)).await;
         first.map_err(|_| silent(node))??;
         Ok(connection)
     }
@@ -102,7 +102,7 @@ impl Connection {
         request: &Request,
         time: Duration,
     ) -> Result<Answer<S>> {
-        let answer = timeout(time.saturating_add(PATIENCE), self.exchange(request)).await;
+        let answer = timeout(time.saturating_add(RESPONSE_TIMEOUT), self.exchange(request)).await;
         answer.map_err(|_| silent(self.node))?
     }
 
@@ -111,7 +111,7 @@ impl Connection {
         let (node, path) = (self.node, self.path.clone());
         let within = payload.wanted.as_ref().map(|requirement| requirement.wanted().within);
         // The node waits up to `within` for capacity, and as long again for acknowledgements.
-        let time = within.unwrap_or_default().saturating_mul(2).saturating_add(PATIENCE);
+        let time = within.unwrap_or_default().saturating_mul(2).saturating_add(RESPONSE_TIMEOUT);
         let request = Request::Send(payload);
         let mut answer = pin!(self.exchange(&request));
         let mut is_said = false;
@@ -126,7 +126,7 @@ impl Connection {
                 );
             }
             if !mem::replace(&mut is_said, true) {
-                say_aside(
+                log_info(
                     "waiting: the cluster has no capacity for the message yet; Ctrl-C withdraws it",
                 );
             }

@@ -12,7 +12,7 @@ use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::prelude::*;
 use tracing_subscriber::{fmt, registry, reload};
 
-use super::output::aside::Aside;
+use super::output::stderr::StderrWriter;
 
 /// The environment variable that selects what is logged.
 const FILTER: &str = "RUMORMILL_LOG";
@@ -53,7 +53,7 @@ pub(super) fn begin_with(
     let mute =
         |filter: Targets| filter.with_targets(muted.iter().map(|&it| (it, LevelFilter::OFF)));
     let wanted = filter.map_or_else(of_environment, |filter| Ok(Some(filter)));
-    let log = fmt::layer().with_writer(|| Aside).log_internal_errors(false);
+    let log = fmt::layer().with_writer(|| StderrWriter).log_internal_errors(false);
     let log = match form {
         Some(Form::Json) => log.json().flatten_event(true).boxed(),
         Some(Form::Text) => log.boxed(),

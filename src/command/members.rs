@@ -13,9 +13,9 @@ use serde_json::Value;
 use super::Outcome;
 use super::local::{Connection, Target, unexpected};
 use super::numbers::counted;
-use super::output::{Output, printable, say_aside};
+use super::output::{Output, log_info, printable};
 use super::parse::{by_key, tag};
-use super::signals::end_when_asked;
+use super::signals::exit_on_signal;
 
 /// Print the member list of a local node
 #[derive(Args)]
@@ -54,7 +54,7 @@ fn states() -> impl TypedValueParser<Value = State> {
 pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     let output = Output { json: arguments.json };
     let tags = by_key(&arguments.tag)?;
-    end_when_asked(output)?;
+    exit_on_signal(output)?;
     let mut node = arguments.target.connect().await?;
     if let Some(Action::Forget { member }) = &arguments.action {
         return forget(&mut node, member, output).await;
@@ -67,13 +67,13 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     members.sort_by_cached_key(|member| address(member).parse::<SocketAddr>().ok());
     if members.is_empty() {
         let tags: Vec<_> = tags.iter().map(|(key, value)| format!("{key}={value}")).collect();
-        say_aside(format_args!("no member has the tag {}", tags.join(" and the tag ")));
+        log_info(format_args!("no member has the tag {}", tags.join(" and the tag ")));
     } else if !arguments.state.is_empty() {
         members.retain(|member| arguments.state.contains(&member.state));
         if members.is_empty() {
             let states: Vec<_> = arguments.state.iter().map(|state| state.name()).collect();
             let tagged = if tags.is_empty() { "" } else { " with these tags" };
-            say_aside(format_args!("no member{tagged} has the state {}", states.join(" or ")));
+            log_info(format_args!("no member{tagged} has the state {}", states.join(" or ")));
         }
     }
     if !arguments.json {
@@ -91,7 +91,7 @@ async fn forget(node: &mut Connection, member: &str, output: Output) -> Result<O
         return Err(unexpected());
     };
     if members.is_empty() {
-        say_aside(format_args!("{} has left already", printable(member)));
+        log_info(format_args!("{} has left already", printable(member)));
     }
     for member in &members {
         output

@@ -1,9 +1,9 @@
 //! The output of the command: text, JSON and diagnostics.
 
-pub(super) mod aside;
 pub(super) mod file;
 pub(super) mod progress;
-mod standard;
+pub(super) mod stderr;
+mod stdout;
 
 use std::env;
 use std::fmt::Display;
@@ -17,10 +17,12 @@ use tracing::Level;
 
 use super::logs;
 use super::numbers::counted;
-use super::signals::end_interrupted;
+use super::signals::exit_interrupted;
 
 pub(super) use rumormill::agent::protocol::text::printable;
-pub(super) use standard::{PATIENCE, hand_over_at_once as print, hurry, print_then, writable};
+pub(super) use stdout::{
+    DRAIN_TIMEOUT, begin_shutdown, enqueue_unbounded as print, print_then, writable,
+};
 
 /// Where a subcommand prints its text: to standard output, or to standard error if `--json` reserves the former.
 #[derive(Clone, Copy)]
@@ -43,17 +45,17 @@ impl Output {
     /// Prints a line.
     pub(super) fn say(self, line: impl Display) {
         if self.json {
-            return say_aside(line);
+            return log_info(line);
         }
-        standard::hand_over(format!("{line}\n"));
+        stdout::enqueue(format!("{line}\n"));
     }
 
     /// Like [`say`](Self::say), but asynchronous. It can be cancelled while it waits for the reader.
-    pub(super) async fn say_in_turn(self, line: impl Display) {
+    pub(super) async fn say_async(self, line: impl Display) {
         if self.json {
-            return say_aside(line);
+            return log_info(line);
         }
-        standard::hand_over_in_turn(format!("{line}\n")).await;
+        stdout::enqueue_async(format!("{line}\n")).await;
     }
 
     /// Prints the failures, or that there are none. Returns whether there are none.
@@ -72,47 +74,47 @@ impl Output {
         if self.json {
             let text = serde_json::to_string_pretty(document)?;
             let mut documented = documented();
-            standard::hand_over(text + "\n");
+            stdout::enqueue(text + "\n");
             *documented = true;
         }
         Ok(())
     }
 
     /// Exits now with code 0: for commands that run until they are stopped.
-    pub(super) fn end_early(self) {
-        self.break_off(UNREPORTED, || process::exit(0));
+    pub(super) fn exit_early(self) {
+        self.interrupt(UNREPORTED, || process::exit(0));
     }
 
     /// Exits now as interrupted, printing `rest` about the remaining work.
-    pub(super) fn end_interrupted(self, rest: &str) {
-        self.break_off(rest, || end_interrupted());
+    pub(super) fn exit_interrupted(self, rest: &str) {
+        self.interrupt(rest, || exit_interrupted());
     }
 
     /// Reports the interruption, with a document if `--json` was given, and exits. A process that has already printed
     /// its document is complete, and exits normally with its own code.
-    fn break_off(self, rest: &str, end: impl FnOnce()) {
+    fn interrupt(self, rest: &str, end: impl FnOnce()) {
         // Held until the process exits, so that no other document follows.
         let documented = documented();
         if *documented {
             return;
         }
         if self.json {
-            standard::hand_over(INTERRUPTED.into());
+            stdout::enqueue(INTERRUPTED.into());
         }
         progress::end();
-        say_aside(format_args!("interrupted; {rest}"));
+        log_info(format_args!("interrupted; {rest}"));
         // The process exits, whether its output is read or not.
-        let _written = standard::finish();
-        aside::finish_aside();
+        let _written = stdout::finish();
+        stderr::flush_stderr();
         file::remove_incomplete();
         end();
     }
 }
 
-/// Waits until everything is written, but at most [`PATIENCE`] after a shutdown signal. Returns whether everything is
+/// Waits until everything is written, but at most [`DRAIN_TIMEOUT`] after a shutdown signal. Returns whether everything is
 /// written. A broken pipe is not an error.
 pub(super) fn finish() -> Result<bool> {
-    match standard::finish() {
+    match stdout::finish() {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(true),
         written => written.context(UNWRITABLE),
     }
@@ -120,15 +122,13 @@ pub(super) fn finish() -> Result<bool> {
 
 /// Warns how much standard output is lost if the process exits now.
 pub(super) fn warn_of_unwritten() {
-    let lines = counted(standard::unwritten(), "line", "lines");
-    warn_aside(format_args!(
-        "not printed: the last {lines}; the standard output is read too slowly"
-    ));
+    let lines = counted(stdout::unwritten(), "line", "lines");
+    log_warn(format_args!("not printed: the last {lines}; the standard output is read too slowly"));
 }
 
 /// Returns when the standard output can no longer be written, with the reason.
-pub(super) async fn nothing_is_printed() -> Error {
-    Error::new(standard::failure().await).context(UNWRITABLE)
+pub(super) async fn stdout_failure() -> Error {
+    Error::new(stdout::failure().await).context(UNWRITABLE)
 }
 
 fn documented() -> MutexGuard<'static, bool> {
@@ -141,32 +141,32 @@ pub(super) fn mark(holds: bool) -> &'static str {
 }
 
 /// Prints a diagnostic to standard error, through the log if `--log-format` is set.
-pub(super) fn say_aside(line: impl Display) {
+pub(super) fn log_info(line: impl Display) {
     if !logs::take(&line, Level::INFO) {
-        print_aside(line);
+        print_stderr(line);
     }
 }
 
-/// Like [`say_aside`], for a warning.
-pub(super) fn warn_aside(line: impl Display) {
+/// Like [`log_info`], for a warning.
+pub(super) fn log_warn(line: impl Display) {
     if !logs::take(&line, Level::WARN) {
-        print_aside(line);
+        print_stderr(line);
     }
 }
 
-/// Like [`say_aside`], for the error with which the command fails. Each line is reported as an error of its own.
-pub(crate) fn fail_aside(reason: impl Display) {
+/// Like [`log_info`], for the error with which the command fails. Each line is reported as an error of its own.
+pub(crate) fn log_error(reason: impl Display) {
     for error in reason.to_string().lines() {
         if !logs::take(&error, Level::ERROR) {
-            print_aside(format_args!("error: {error}"));
+            print_stderr(format_args!("error: {error}"));
         }
     }
 }
 
-fn print_aside(line: impl Display) {
+fn print_stderr(line: impl Display) {
     progress::clear();
     // Standard error may be closed.
-    let _gone = aside::Aside.write_all(format!("{line}\n").as_bytes());
+    let _gone = stderr::StderrWriter.write_all(format!("{line}\n").as_bytes());
 }
 
 /// A command line for hints, which a user can copy: this program as it was called, and these arguments. After

@@ -12,8 +12,8 @@ use serde::Serialize;
 use super::Outcome;
 use super::machines::replay_any;
 use super::output::progress::Progress;
-use super::output::{Output, printable, say_aside, shorten};
-use super::signals::end_when_asked;
+use super::output::{Output, log_info, printable, shorten};
+use super::signals::exit_on_signal;
 
 /// Replay recorded traces, and check that every step has the same effects
 #[derive(Args)]
@@ -46,7 +46,7 @@ struct Report {
 
 pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
     let output = Output { json: arguments.json };
-    end_when_asked(output)?;
+    exit_on_signal(output)?;
     let mut reports = Vec::new();
     for file in &arguments.files {
         let report = replay_file(file)?;
@@ -82,7 +82,7 @@ fn replay_file(file: &Path) -> Result<Report> {
     })?;
     let difference = replayed.as_ref().err().map(ToString::to_string);
     if title.machine == MACHINE && matches!(replayed, Err(ReplayError::Differs { .. })) {
-        say_aside(CHANGES);
+        log_info(CHANGES);
     }
     let Replayed { nodes, steps, draws, effects } = replayed.unwrap_or_default();
     Ok(Report {

@@ -24,7 +24,7 @@ use rumormill::models::exact::Effort;
 use rumormill::models::explore::Limits;
 use rumormill::suites::{ExactReport, Questions, Report, Suite};
 
-use super::bounds::{Watch, incomplete};
+use super::bounds::{ProgressLine, incomplete};
 use super::output::file;
 
 /// Suites with more transitions than this get no exact answers: these would take longer than the check.
@@ -40,21 +40,21 @@ const STYLE: &str = include_str!("report/page.css");
 const SCRIPT: &str = include_str!("report/page.js");
 
 /// A report that is being collected.
-pub(super) struct Book {
+pub(super) struct HtmlReport {
     folder: PathBuf,
     begun: Instant,
-    chapters: Vec<Chapter>,
+    sections: Vec<Section>,
 }
 
 /// The results of a suite.
-struct Chapter {
+struct Section {
     suite: String,
     about: String,
-    came: Came,
+    completion: Completion,
 }
 
 /// How the check of a suite ended.
-enum Came {
+enum Completion {
     /// It is complete.
     Checked(Box<Report>, Answers),
     /// A limit was reached, for this reason.
@@ -73,7 +73,7 @@ enum Answers {
     Incomplete(String),
 }
 
-impl Book {
+impl HtmlReport {
     /// Creates the directory, and removes the page of an earlier check so that it cannot be mistaken for this one.
     pub(super) fn begin(folder: &Path) -> Result<Self> {
         let context = || format!("cannot write a report into {}", folder.display());
@@ -84,49 +84,49 @@ impl Book {
             }
             _ => {}
         }
-        Ok(Self { folder: folder.into(), begun: Instant::now(), chapters: Vec::new() })
+        Ok(Self { folder: folder.into(), begun: Instant::now(), sections: Vec::new() })
     }
 
     /// Adds the report on a suite, and its exact answers if it is small enough.
     pub(super) fn add(&mut self, suite: &Suite, report: &Report, limits: Limits) -> Result<()> {
         let answers = ask(suite, report, limits)?;
-        self.push(suite, Came::Checked(Box::new(report.clone()), answers));
+        self.push(suite, Completion::Checked(Box::new(report.clone()), answers));
         Ok(())
     }
 
     /// Adds a suite that is too large for the limits.
     pub(super) fn add_incomplete(&mut self, suite: &Suite, why: &str) {
-        self.push(suite, Came::Incomplete(why.into()));
+        self.push(suite, Completion::Incomplete(why.into()));
     }
 
-    fn push(&mut self, suite: &Suite, came: Came) {
+    fn push(&mut self, suite: &Suite, completion: Completion) {
         let (suite, about) = (suite.name.clone(), suite.about.clone());
-        self.chapters.push(Chapter { suite, about, came });
+        self.sections.push(Section { suite, about, completion });
     }
 
     /// Writes the page. Returns a line about it for the terminal.
     pub(super) fn write(&self) -> Result<String> {
         let path = self.folder.join(PAGE);
-        let text = page(&self.chapters, self.begun.elapsed().as_secs_f64()).into_string();
+        let text = page(&self.sections, self.begun.elapsed().as_secs_f64()).into_string();
         file::write(&path, &text)?;
         let size = text.len().div_ceil(1 << 10);
-        let answered = answers::summary(&self.chapters);
+        let answered = answers::summary(&self.sections);
         Ok(format!("report: {} ({size} KB); {answered}", path.display()))
     }
 }
 
-impl Chapter {
+impl Section {
     fn report(&self) -> Option<&Report> {
-        match &self.came {
-            Came::Checked(report, _) => Some(report),
-            Came::Incomplete(_) => None,
+        match &self.completion {
+            Completion::Checked(report, _) => Some(report),
+            Completion::Incomplete(_) => None,
         }
     }
 
     fn answers(&self) -> Option<&Answers> {
-        match &self.came {
-            Came::Checked(_, answers) => Some(answers),
-            Came::Incomplete(_) => None,
+        match &self.completion {
+            Completion::Checked(_, answers) => Some(answers),
+            Completion::Incomplete(_) => None,
         }
     }
 }
@@ -140,7 +140,7 @@ fn ask(suite: &Suite, report: &Report, limits: Limits) -> Result<Answers> {
         return Ok(Answers::TooLarge);
     }
     let questions = Questions { effort: Effort::default(), rounds: ROUNDS, sampling: None };
-    let mut watch = Watch::begin(format!("solving {}", suite.name));
+    let mut watch = ProgressLine::begin(format!("solving {}", suite.name));
     match suite.ask(questions, limits, &mut |progress| watch.see(progress), None) {
         Ok(answers) => Ok(Answers::Given(answers)),
         Err(error) => {
@@ -151,7 +151,7 @@ fn ask(suite: &Suite, report: &Report, limits: Limits) -> Result<Answers> {
 }
 
 /// The whole page.
-fn page(chapters: &[Chapter], seconds: f64) -> Markup {
+fn page(sections: &[Section], seconds: f64) -> Markup {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -159,15 +159,15 @@ fn page(chapters: &[Chapter], seconds: f64) -> Markup {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 meta name="color-scheme" content="light dark";
-                title { (head::title(chapters)) }
+                title { (head::title(sections)) }
                 style { (PreEscaped(STYLE)) }
             }
             body {
-                (head::head(chapters, seconds))
+                (head::head(sections, seconds))
                 main {
-                    (contents::contents(chapters))
+                    (contents::contents(sections))
                     (legend::legend())
-                    @for chapter in chapters { (suite::section(chapter)) }
+                    @for section in sections { (suite::section(section)) }
                 }
                 script { (PreEscaped(SCRIPT)) }
             }

@@ -1,9 +1,9 @@
 //! `rumormill run`: the agent. It broadcasts the lines of its standard input, or searches for them, and prints the
 //! messages and search results that it receives.
 
+mod errors;
 mod input;
 mod log;
-mod mistakes;
 mod operation;
 mod printer;
 #[cfg_attr(not(unix), path = "run/reloading/never.rs")]
@@ -26,10 +26,10 @@ use rumormill::node::warn_of_missing_key;
 use tokio::runtime::{Builder, Runtime};
 
 use super::Outcome;
-use super::output::{Output, aside, file, nothing_is_printed, say_aside};
-use super::signals::{Signals, end_at_last_when_asked};
+use super::output::{Output, file, log_info, stderr, stdout_failure};
+use super::signals::{Signals, force_exit_after_signal};
+use errors::Errors;
 use log::Log;
-use mistakes::Mistakes;
 use printer::Printer;
 use reloading::Reloading;
 pub(crate) use settings::Arguments;
@@ -42,45 +42,45 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 /// The node and its input get a thread of their own, so that output and clients do not delay its probes. It is always
 /// the same one, since allocators keep memory for each thread.
 pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
-    aside::never_wait();
+    stderr::make_nonblocking();
     let node = Builder::new_multi_thread().worker_threads(1).enable_all().build();
     check_and_serve(arguments, &node.context("cannot start the thread of the node")?)
 }
 
 #[tokio::main(flavor = "current_thread")]
 async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcome> {
-    let mut mistakes = Mistakes::default();
-    let settings = Settings::noting(arguments, &mut mistakes).inspect_err(|_| {
+    let mut errors = Errors::default();
+    let settings = Settings::noting(arguments, &mut errors).inspect_err(|_| {
         // The error in the file is the one to report.
         let _invalid = arguments.begin_log();
     })?;
-    mistakes.note(settings.operation.begin_log());
-    end_at_last_when_asked()?;
+    errors.note(settings.operation.begin_log());
+    force_exit_after_signal()?;
     let mut signals = Signals::listen()?;
     // A path that cannot be written is refused before the node runs.
-    mistakes.note(settings.record.as_deref().map_or(Ok(()), file::check));
-    mistakes.note(check_record(&settings));
+    errors.note(settings.record.as_deref().map_or(Ok(()), file::check));
+    errors.note(check_record(&settings));
     let share = tokio::select! {
-        () = signals.asked_to_end() => {
-            Output { json: arguments.json }.end_early();
+        () = signals.shutdown_requested() => {
+            Output { json: arguments.json }.exit_early();
             return Ok(Outcome::Holds);
         }
-        share = Share::open(&settings) => mistakes.note(share),
+        share = Share::open(&settings) => errors.note(share),
     };
     if arguments.check_config {
-        mistakes.note(settings.operation.token());
-        mistakes.conclude(())?;
+        errors.note(settings.operation.token());
+        errors.conclude(())?;
         if settings.keys.is_none() {
             warn_of_missing_key(settings.bind);
         }
-        say_aside("the settings are valid");
+        log_info("the settings are valid");
         return Ok(Outcome::Holds);
     }
-    let share = mistakes.conclude(share)?;
+    let share = errors.conclude(share)?;
     if !settings.idle.is_empty() {
         let condition = if settings.is_overlay() { "with" } else { "without" };
         let idle = settings.idle.join(" and ");
-        say_aside(format_args!("{idle}: no effect {condition} --overlay"));
+        log_info(format_args!("{idle}: no effect {condition} --overlay"));
     }
     serve(arguments, &settings, share, signals, node).await.map(|()| Outcome::Holds)
 }
@@ -100,7 +100,7 @@ async fn serve(
     let control = operation::serve_control_socket(&cluster);
     let http = http.map(|listener| listener.serve(&cluster));
     if let Some(server) = &http {
-        say_aside(format_args!("serving http://{}", server.address()));
+        log_info(format_args!("serving http://{}", server.address()));
     }
 
     // In this order, both get all events since the start.
@@ -109,11 +109,11 @@ async fn serve(
     let input = node.spawn(input::run(cluster.clone(), arguments.form()));
     let stopped = || Err(anyhow!("the node stopped unexpectedly; start it again"));
     let ended = tokio::select! {
-        () = signals.asked_to_end() => Ok(()),
-        () = reloading.asked_to_end(&cluster, http.as_ref()) => Ok(()),
+        () = signals.shutdown_requested() => Ok(()),
+        () = reloading.shutdown_requested(&cluster, http.as_ref()) => Ok(()),
         () = printer.run() => stopped(),
         () = log.run() => stopped(),
-        failure = nothing_is_printed() => Err(failure),
+        failure = stdout_failure() => Err(failure),
     };
 
     log.flush();
@@ -155,6 +155,6 @@ fn save(path: &Path, trace: &[u8], is_secret: bool) -> Result<()> {
         false => file::write(path, trace)?,
     }
     let command = env::args().next().unwrap_or_else(|| "rumormill".into());
-    say_aside(format_args!("recorded; replay it with `{command} replay {}`", path.display()));
+    log_info(format_args!("recorded; replay it with `{command} replay {}`", path.display()));
     Ok(())
 }

@@ -1,9 +1,9 @@
 //! `rumormill search`: joins a cluster as a client, searches it, prints the results as they arrive, and leaves.
 
-mod finds;
 mod joining;
 mod mode;
 mod quality;
+mod results;
 
 use std::net::SocketAddr;
 use std::num::NonZeroU32;
@@ -18,12 +18,12 @@ use tokio::time::{Instant, timeout};
 
 use super::output::Output;
 use super::parse::{address, milliseconds};
-use super::signals::{Signals, end_at_last_when_asked};
-use super::{Outcome, client, found};
-use finds::{Document, End, Finds};
+use super::signals::{Signals, force_exit_after_signal};
+use super::{Outcome, client, query};
 use joining::wait_for_neighbors;
 use mode::ModeFlags;
 use quality::{Quality, QualityFlags};
+use results::{Document, End, Results};
 
 /// Search the titles that the nodes of a cluster share, and print the results as they arrive
 ///
@@ -106,7 +106,7 @@ fn duration(milliseconds: NonZeroU32) -> Duration {
 #[tokio::main(worker_threads = 1)]
 pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     let output = Output { json: arguments.json };
-    found::text(arguments.query.as_bytes())?;
+    query::text(arguments.query.as_bytes())?;
     let config = arguments.config();
     let limits = config.search();
     let view = config.overlay.map_or(MAX_MEMBERS, |overlay| overlay.view);
@@ -114,37 +114,37 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     let asked_for = arguments.mode.mode(&limits)?;
     let mode = quality.map_or(Ok(asked_for), |quality| quality.mode(asked_for))?;
     quality.iter().for_each(Quality::say);
-    end_at_last_when_asked()?;
+    force_exit_after_signal()?;
     let mut signals = Signals::listen()?;
-    let (mut node, mut finds) = (None, Finds::new(output));
+    let (mut node, mut results) = (None, Results::new(output));
     let searching = async {
         let deadline = Instant::now() + duration(arguments.join_ms);
         let cluster = node.insert(arguments.join(&config).await?);
-        finds.begin(wait_for_neighbors(cluster, mode.copies().into(), deadline).await);
+        results.begin(wait_for_neighbors(cluster, mode.copies().into(), deadline).await);
         let limit = arguments.for_ms.map_or(arguments.mode.default_timeout(), duration);
-        timeout(limit, search(cluster, &arguments.query, mode, &mut finds))
+        timeout(limit, search(cluster, &arguments.query, mode, &mut results))
             .await
             .unwrap_or(Ok(End::Deadline))
     };
     let searched = tokio::select! {
-        () = signals.asked_to_end() => Ok(End::Interrupted),
+        () = signals.shutdown_requested() => Ok(End::Interrupted),
         end = searching => end,
     };
     if let Some(cluster) = node {
         cluster.leave().await?;
     }
     let end = searched?;
-    finds.sum_up(end);
-    quality.iter().for_each(|quality| quality.compare(&finds));
-    output.document(&Document { query: &arguments.query, end, plan: quality, found: &finds })?;
-    Ok(if end == End::Interrupted { Outcome::Interrupted } else { Outcome::of(finds.is_any()) })
+    results.sum_up(end);
+    quality.iter().for_each(|quality| quality.compare(&results));
+    output.document(&Document { query: &arguments.query, end, plan: quality, found: &results })?;
+    Ok(if end == End::Interrupted { Outcome::Interrupted } else { Outcome::of(results.is_any()) })
 }
 
 /// Collects results until the search ends.
-async fn search(cluster: &Cluster, query: &str, mode: Mode, finds: &mut Finds) -> Result<End> {
+async fn search(cluster: &Cluster, query: &str, mode: Mode, results: &mut Results) -> Result<End> {
     let mut hits = cluster.search_with(query.to_owned(), mode).context("cannot search")?;
     while let Some(hit) = hits.next().await {
-        finds.add(hit.from.id(), hit.hops, &hit.results).await;
+        results.add(hit.from.id(), hit.hops, &hit.results).await;
     }
     Ok(End::Over)
 }

@@ -1,7 +1,7 @@
 //! `rumormill send`: broadcasts messages through a running node, or as a client of its cluster, and confirms their
 //! delivery.
 
-mod guest;
+mod via;
 
 use std::convert::identity;
 use std::io;
@@ -10,21 +10,21 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::Outcome;
+use super::confirmation::describe;
 use super::lines::{Line, Lines};
 use super::local::{Connection, Target, unexpected};
 use super::numbers::counted;
-use super::output::{Output, say_aside};
+use super::output::{Output, log_info};
 use super::parse::{by_key, duration, tag};
-use super::proof::describe;
-use super::signals::end_when_asked;
+use super::signals::exit_on_signal;
 use anyhow::{Error, Result, bail};
 use clap::Args;
-use guest::Guest;
 use rumormill::agent::protocol::confirmation::{Confirmation, Kind, Proof};
 use rumormill::agent::protocol::request::{Payload, check_length};
 use rumormill::agent::protocol::{Answer, Sent};
 use rumormill::cluster::{ClusterBuilder, MAX_MESSAGE, Seed};
 use serde::Serialize;
+use via::Client;
 
 /// Broadcast a message, or each line of standard input, and optionally confirm its delivery
 ///
@@ -99,9 +99,9 @@ enum Message {
 }
 
 /// The node through which messages are sent.
-enum Way {
+enum Route {
     Local(Connection),
-    Guest(Box<Guest>),
+    Client(Box<Client>),
 }
 
 /// What has happened so far.
@@ -122,22 +122,22 @@ struct Log {
 pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     let output = Output { json: arguments.json };
     if arguments.json {
-        end_when_asked(output)?;
+        exit_on_signal(output)?;
     }
     let required = arguments.required()?;
     let mut log = Log::default();
     let sent = match &arguments.message {
         Some(message) if message.is_empty() => bail!("the message is empty; nothing was sent"),
         Some(message) => {
-            let mut way = arguments.open().await?;
-            log.send(&mut way, message.as_bytes(), required.as_ref(), output).await
+            let mut route = arguments.open().await?;
+            log.send(&mut route, message.as_bytes(), required.as_ref(), output).await
         }
         None => log.send_lines(arguments, required.as_ref(), output).await,
     };
     log.say_accepted(arguments.json || required.is_some());
     sent?;
     if log.accepted == 0 && log.worst.is_none() {
-        say_aside("no message was sent: the standard input is empty");
+        log_info("no message was sent: the standard input is empty");
     }
     output.document(&Report { messages: log.messages })?;
     Ok(match log.worst {
@@ -175,9 +175,9 @@ impl Arguments {
         self.within.unwrap_or(Duration::from_secs(10))
     }
 
-    async fn open(&self) -> Result<Way> {
+    async fn open(&self) -> Result<Route> {
         if self.via.is_empty() {
-            return Ok(Way::Local(self.target.connect().await?));
+            return Ok(Route::Local(self.target.connect().await?));
         }
         let (label, key_file) = (self.label.as_deref(), self.key_file.as_deref());
         let trust = match (self.trust_list, self.at_least) {
@@ -185,19 +185,19 @@ impl Arguments {
             (false, Some(_)) => ClusterBuilder::trust_seeds,
             (false, None) => identity,
         };
-        let guest = Guest::join(&self.via, label, key_file, self.time(), trust).await?;
-        Ok(Way::Guest(Box::new(guest)))
+        let client = Client::join(&self.via, label, key_file, self.time(), trust).await?;
+        Ok(Route::Client(Box::new(client)))
     }
 }
 
-impl Way {
+impl Route {
     async fn send(&mut self, message: &[u8], required: Option<&Confirmation>) -> Result<Message> {
         check_length(message.len()).map_err(Error::msg)?;
         match (self, required) {
-            (Self::Guest(guest), Some(required)) => {
-                Ok(Message::Proven(guest.send(message, required).await?))
+            (Self::Client(client), Some(required)) => {
+                Ok(Message::Proven(client.send(message, required).await?))
             }
-            (Self::Guest(_), None) => bail!("a client always confirms delivery"),
+            (Self::Client(_), None) => bail!("a client always confirms delivery"),
             (Self::Local(node), required) => {
                 match (node.send(Payload::of(message).wanting(required.cloned())).await?, required)
                 {
@@ -220,27 +220,27 @@ impl Log {
         output: Output,
     ) -> Result<()> {
         let mut input = Lines::of(io::stdin().lock(), MAX_MESSAGE);
-        let mut way = None;
+        let mut route = None;
         while let Some(line) = input.read()? {
             let Line::Text(line) = line else { bail!("a line is longer than {MAX_MESSAGE} bytes") };
-            let mut open = match way.take() {
-                Some(way) => way,
+            let mut open = match route.take() {
+                Some(route) => route,
                 None => arguments.open().await?,
             };
             self.send(&mut open, &line, required, output).await?;
-            way = input.has_more().then_some(open);
+            route = input.has_more().then_some(open);
         }
         Ok(())
     }
 
     async fn send(
         &mut self,
-        way: &mut Way,
+        route: &mut Route,
         message: &[u8],
         required: Option<&Confirmation>,
         output: Output,
     ) -> Result<()> {
-        let sent = way.send(message, required).await?;
+        let sent = route.send(message, required).await?;
         match &sent {
             Message::Accepted(sent) => {
                 self.accepted += 1;
@@ -263,11 +263,11 @@ impl Log {
             _ if is_said || self.accepted == 0 => {}
             true => {
                 let them = if self.accepted == 1 { "it" } else { "them" };
-                say_aside(format_args!(
+                log_info(format_args!(
                     "{messages} accepted; the node keeps {them} until another one joins"
                 ));
             }
-            false => say_aside(format_args!("{messages} accepted")),
+            false => log_info(format_args!("{messages} accepted")),
         }
     }
 }

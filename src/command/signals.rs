@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use tokio::runtime;
 
-use super::output::{Output, UNREPORTED, hurry};
+use super::output::{Output, UNREPORTED, begin_shutdown};
 
 /// Listens for Ctrl-C and SIGTERM. Once this exists, neither terminates the process by itself.
 #[cfg(unix)]
@@ -30,14 +30,14 @@ impl Signals {
     }
 
     /// Waits for a shutdown signal. From then on, the output waits for its reader at most
-    /// [`PATIENCE`](super::output::PATIENCE).
-    pub(super) async fn asked_to_end(&mut self) {
+    /// [`DRAIN_TIMEOUT`](super::output::DRAIN_TIMEOUT).
+    pub(super) async fn shutdown_requested(&mut self) {
         let signal = tokio::select! {
-            _ = self.interrupt.recv() => death::INTERRUPT,
-            _ = self.terminate.recv() => death::TERMINATE,
+            _ = self.interrupt.recv() => exit::INTERRUPT,
+            _ = self.terminate.recv() => exit::TERMINATE,
         };
-        death::remember(signal);
-        hurry();
+        exit::remember(signal);
+        begin_shutdown();
     }
 }
 
@@ -56,10 +56,10 @@ impl Signals {
     }
 
     /// Waits for a shutdown signal. From then on, the output waits for its reader at most
-    /// [`PATIENCE`](super::output::PATIENCE).
-    pub(super) async fn asked_to_end(&mut self) {
+    /// [`DRAIN_TIMEOUT`](super::output::DRAIN_TIMEOUT).
+    pub(super) async fn shutdown_requested(&mut self) {
         self.interrupt.recv().await;
-        hurry();
+        begin_shutdown();
     }
 }
 
@@ -74,43 +74,43 @@ impl Signals {
 /// The maximum time from the signal to the exit.
 ///
 /// Our choice: a node leaves its cluster and writes its trace in much less.
-const LONGEST_END: Duration = Duration::from_secs(10);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// From now on, Ctrl-C and SIGTERM make the process exit through [`end_interrupted`].
-pub(super) fn end_when_asked(output: Output) -> Result<()> {
-    end_when_asked_after(output, || ())
+/// From now on, Ctrl-C and SIGTERM make the process exit through [`exit_interrupted`].
+pub(super) fn exit_on_signal(output: Output) -> Result<()> {
+    exit_on_signal_after(output, || ())
 }
 
-/// Like [`end_when_asked`], but first calls `save` to write partial results. It runs on its own thread while the work
-/// continues, and has [`LONGEST_END`] to finish.
-pub(super) fn end_when_asked_after(
+/// Like [`exit_on_signal`], but first calls `save` to write partial results. It runs on its own thread while the work
+/// continues, and has [`SHUTDOWN_TIMEOUT`] to finish.
+pub(super) fn exit_on_signal_after(
     output: Output,
     save: impl FnOnce() + Send + 'static,
 ) -> Result<()> {
-    when_asked(move || {
+    on_signal(move || {
         thread::spawn(|| {
-            thread::sleep(LONGEST_END);
-            end_interrupted()
+            thread::sleep(SHUTDOWN_TIMEOUT);
+            exit_interrupted()
         });
         save();
-        output.end_interrupted(UNREPORTED);
+        output.exit_interrupted(UNREPORTED);
     })
 }
 
 /// A watchdog for commands that shut down gracefully with exit code 0: if something blocks them, such as an
-/// unresponsive disk, the process exits [`LONGEST_END`] after the signal.
-pub(super) fn end_at_last_when_asked() -> Result<()> {
-    when_asked(|| {
-        thread::sleep(LONGEST_END);
+/// unresponsive disk, the process exits [`SHUTDOWN_TIMEOUT`] after the signal.
+pub(super) fn force_exit_after_signal() -> Result<()> {
+    on_signal(|| {
+        thread::sleep(SHUTDOWN_TIMEOUT);
         process::exit(0)
     })
 }
 
-fn when_asked(act: impl FnOnce() + Send + 'static) -> Result<()> {
+fn on_signal(act: impl FnOnce() + Send + 'static) -> Result<()> {
     let runtime = waiting_runtime()?;
     let mut signals = Signals::listen_within(&runtime)?;
     thread::spawn(move || {
-        runtime.block_on(signals.asked_to_end());
+        runtime.block_on(signals.shutdown_requested());
         act();
     });
     Ok(())
@@ -123,12 +123,12 @@ pub(super) fn waiting_runtime() -> io::Result<runtime::Runtime> {
 
 /// Exits like any program that the signal interrupts. A shell reports 130 after Ctrl-C and 143 after
 /// SIGTERM, and stops its loop.
-pub(super) fn end_interrupted() -> ! {
-    death::die()
+pub(super) fn exit_interrupted() -> ! {
+    exit::die()
 }
 
 #[cfg(unix)]
-mod death {
+mod exit {
     use std::ffi::c_int;
     use std::process;
     use std::sync::OnceLock;
@@ -156,7 +156,7 @@ mod death {
 }
 
 #[cfg(windows)]
-mod death {
+mod exit {
     use std::process;
 
     /// `STATUS_CONTROL_C_EXIT`, the exit code of a program that Ctrl-C terminates.

@@ -18,8 +18,8 @@ use rumormill::models::experiments::{Named, Parameter, Progress, Results, Shard,
 use serde::Serialize;
 
 use super::Outcome;
-use super::output::{Output, progress, say_aside};
-use super::signals::{end_when_asked, end_when_asked_after};
+use super::output::{Output, log_info, progress};
+use super::signals::{exit_on_signal, exit_on_signal_after};
 use document::Document;
 use parameters::Parameters;
 
@@ -104,7 +104,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
     {
         return sweep(arguments, &find(experiment)?, output);
     }
-    end_when_asked(output)?;
+    exit_on_signal(output)?;
     if arguments.list {
         list(arguments.experiment.as_deref(), output)
     } else if arguments.validate {
@@ -152,7 +152,7 @@ fn sweep(arguments: &Arguments, named: &Named, output: Output) -> Result<Outcome
     }
     let results = Arc::new(Mutex::new(results));
     let (unfinished, folder) = (Arc::clone(&results), out.clone());
-    end_when_asked_after(output, move || save(folder.as_deref(), &lock(&unfinished)))?;
+    exit_on_signal_after(output, move || save(folder.as_deref(), &lock(&unfinished)))?;
     output.say(format_args!("{}: {}", named.name, named.about));
     let mut ticker = Ticker::begin();
     sweep.resume(&results, arguments.threads(), &mut |progress| ticker.see(progress));
@@ -168,12 +168,12 @@ fn sweep(arguments: &Arguments, named: &Named, output: Output) -> Result<Outcome
 fn save(folder: Option<&Path>, results: &Results) {
     let Some(folder) = folder.filter(|_| results.done() > 0) else { return };
     match files::write_partial(folder, results) {
-        Ok(path) => say_aside(format_args!(
+        Ok(path) => log_info(format_args!(
             "saved {} complete runs in {}; the same command continues with them",
             results.done(),
             path.display()
         )),
-        Err(error) => say_aside(format_args!("error: {error:#}")),
+        Err(error) => log_info(format_args!("error: {error:#}")),
     }
 }
 

@@ -13,7 +13,7 @@ use super::local::{Target, unexpected};
 use super::members::duration;
 use super::numbers::{count, counted};
 use super::output::Output;
-use super::signals::end_when_asked;
+use super::signals::exit_on_signal;
 
 /// Print the status of a local node; exits with 1 if it does not reach its cluster
 #[derive(Args)]
@@ -42,7 +42,7 @@ struct Shown {
 #[tokio::main(flavor = "current_thread")]
 pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     let output = Output { json: arguments.json };
-    end_when_asked(output)?;
+    exit_on_signal(output)?;
     let mut node = arguments.target.connect().await?;
     let Answer::Status(status) = node.ask::<Value>(&Request::Status(Nothing {})).await? else {
         return Err(unexpected());

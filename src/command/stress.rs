@@ -15,7 +15,7 @@ use super::Outcome;
 use super::numbers::{count, counted};
 use super::output::progress::Progress;
 use super::output::{Output, command_line, mark};
-use super::signals::end_when_asked;
+use super::signals::exit_on_signal;
 
 /// From this number of seeds on, every fault and every rare branch must have occurred.
 const COVERING: u64 = 1000;
@@ -57,7 +57,7 @@ struct Report {
 
 pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
     let output = Output { json: arguments.json };
-    end_when_asked(output)?;
+    exit_on_signal(output)?;
     let (runs, coverage, failures) = arguments.sweep();
     let mut counterexample = Vec::new();
     let mut holds = failures.is_empty();

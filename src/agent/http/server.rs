@@ -146,10 +146,13 @@ impl HttpListener {
             match self.listener.accept().await {
                 Ok((client, _)) => match Arc::clone(&slots).try_acquire_owned() {
                     Ok(slot) => {
-                        let attended =
-                            attend(client, Arc::clone(&self.server.guard), service.clone());
+                        let served = serve_connection(
+                            client,
+                            Arc::clone(&self.server.guard),
+                            service.clone(),
+                        );
                         tokio::spawn(async move {
-                            attended.await;
+                            served.await;
                             drop(slot);
                         });
                     }
@@ -165,7 +168,7 @@ impl HttpListener {
 }
 
 /// Serves one connection, and closes it if the client makes no progress.
-async fn attend(client: TcpStream, guard: Arc<Guard>, service: Service) {
+async fn serve_connection(client: TcpStream, guard: Arc<Guard>, service: Service) {
     let progress = Arc::new(Notify::new());
     let routes = service_fn(|request| async {
         Ok::<_, Infallible>(respond(request, &guard, &service, &progress).await)
@@ -222,7 +225,7 @@ mod tests {
         let mut slow = TcpStream::connect(http.server.address).await?;
         slow.write_all(b"GET /live HTTP/1.1\r\n").await?;
         let (client, _) = http.listener.accept().await?;
-        attend(client, http.server.guard, service.clone()).await;
+        serve_connection(client, http.server.guard, service.clone()).await;
         let totals = service.status().totals;
         assert_eq!((totals.slow_clients, totals.refused_clients), (1, 0));
         Ok(())

@@ -75,10 +75,10 @@ impl Count {
     /// The failure, if any. More than half of the estimates are wrong only if the code has a bug.
     pub(super) fn failure(&self) -> Option<String> {
         let Self { alive, told, right, .. } = self;
-        let is_well = told == alive && 2 * right >= *alive;
+        let is_healthy = told == alive && 2 * right >= *alive;
         let failure =
             || format!("{told} of {alive} nodes knew the number of nodes, and {right} were right");
-        (!is_well).then(failure)
+        (!is_healthy).then(failure)
     }
 
     pub(super) fn say(&self, output: Output) {

@@ -67,7 +67,7 @@ impl Health {
 
     /// Whether all nodes are connected, no view contains a crashed node, and views have enough neighbours. Without
     /// losses, the required mean is the maximum, so each view is full.
-    pub(super) fn is_well(&self) -> bool {
+    pub(super) fn is_healthy(&self) -> bool {
         let has_neighbours = self.views.min > 0 || self.wanted == 0.0;
         let is_connected = self.connected == self.alive && has_neighbours;
         is_connected && self.dead_links == 0 && self.views.mean >= self.wanted

@@ -12,9 +12,9 @@ use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
 use super::Arguments;
+use crate::command::confirmation::describe;
 use crate::command::numbers::{counted, seconds};
 use crate::command::output::{Output, mark};
-use crate::command::proof::describe;
 
 /// The assumed latency of a datagram. Our choice: usual on a busy host.
 const LATENCY: Duration = Duration::from_millis(1);

@@ -44,7 +44,7 @@ impl Table {
                 "   {period:>6}   {connected:>9}   {}  {dead_links:>7}   {}   {}",
                 range(views),
                 range(in_degrees),
-                skyline(in_degree_counts),
+                histogram(in_degree_counts),
             )),
         }
         self.rows.push(health);
@@ -60,7 +60,7 @@ fn range(Summary { min, mean, max }: &Summary) -> String {
 }
 
 /// A column for each in-degree, from 0 on. The last column stands for all higher ones, too.
-fn skyline(counts: &[u64]) -> String {
+fn histogram(counts: &[u64]) -> String {
     const WIDTH: usize = 40;
     const HEIGHTS: [char; 9] = [' ', '▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
     let (shown, rest) = counts.split_at(counts.len().min(WIDTH));

@@ -75,7 +75,7 @@ fn scatter(theory: &Logistic) -> f64 {
 
 impl Outbreak {
     fn of(arguments: &Arguments, theory: &Logistic, spread: &Spread, curve: Vec<Point>) -> Self {
-        let Spread { start, heard, nodes } = spread;
+        let Spread { start, deliveries, nodes } = spread;
         let period = arguments.period().as_secs_f64();
         let periods = |end: Instant| end.duration_since(*start).as_secs_f64() / period;
         let size = arguments.nodes as usize;
@@ -87,11 +87,11 @@ impl Outbreak {
             period_ms: arguments.period_ms,
             seed: arguments.seed,
             law: LAW,
-            informed: heard.informed(),
-            delivered_exactly_once: heard.exactly_once(),
-            half_after: heard.by(size.div_ceil(2)).map(periods),
+            informed: deliveries.informed(),
+            delivered_exactly_once: deliveries.exactly_once(),
+            half_after: deliveries.by(size.div_ceil(2)).map(periods),
             half_predicted_after: theory.periods_until(0.5),
-            all_after: heard.by(size).map(periods),
+            all_after: deliveries.by(size).map(periods),
             curve,
             load: Load::of(nodes),
         }

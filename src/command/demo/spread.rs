@@ -12,8 +12,8 @@ use rumormill::wire::{DEFAULT_MAX_DATAGRAM, MAX_OVERHEAD};
 use rumormill::{Neighborhood, Node, Ticks};
 use tokio::time::Instant;
 
+use super::deliveries::Deliveries;
 use super::group::{Group, Plan};
-use super::heard::Heard;
 use super::{Arguments, Machine};
 
 /// How the message spread.
@@ -21,7 +21,7 @@ pub(super) struct Spread {
     /// When it was broadcast.
     pub(super) start: Instant,
     /// The deliveries.
-    pub(super) heard: Heard,
+    pub(super) deliveries: Deliveries,
     /// The nodes after they were stopped.
     pub(super) nodes: Vec<Finished<Machine>>,
 }
@@ -50,7 +50,7 @@ impl Arguments {
     }
 
     /// The timeout in periods: several times what theory predicts, plus a margin for the smallest clusters.
-    fn patience(&self) -> u32 {
+    fn timeout(&self) -> u32 {
         let the_last = 0.5 / f64::from(self.nodes);
         (4.0 * self.theory().periods_until(1.0 - the_last)).ceil() as u32 + 10
     }
@@ -73,25 +73,25 @@ pub(super) async fn spread(
     })
     .await?;
     let message = Bytes::from(arguments.message.clone());
-    let mut heard = Heard::new(message.clone(), group.nodes.len());
+    let mut deliveries = Deliveries::new(message.clone(), group.nodes.len());
     group.nodes[0].request(Request::Publish(message)).await?;
     let first = group.next().await.context("no node is running")?;
     let start = first.at;
-    heard.take(first);
-    for passed in 0..=arguments.patience() {
-        let all_knew = heard.by_all();
+    deliveries.take(first);
+    for passed in 0..=arguments.timeout() {
+        let all_knew = deliveries.by_all();
         let end = start + arguments.period() * passed;
         while let Some(notice) = group.next_until(end).await {
-            heard.take(notice);
+            deliveries.take(notice);
         }
-        watch(passed, heard.informed());
+        watch(passed, deliveries.informed());
         if all_knew {
             break;
         }
     }
     let nodes = group.stop().await?;
     while let Some(notice) = group.next().await {
-        heard.take(notice);
+        deliveries.take(notice);
     }
-    Ok(Spread { start, heard, nodes })
+    Ok(Spread { start, deliveries, nodes })
 }

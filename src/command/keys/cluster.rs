@@ -11,10 +11,10 @@ use super::rotate;
 use crate::command::Outcome;
 use crate::command::local::{Target, unexpected};
 use crate::command::output::Output;
-use crate::command::signals::end_when_asked;
+use crate::command::signals::exit_on_signal;
 
 /// How long the members have to answer.
-pub(super) const PATIENCE: std::time::Duration = std::time::Duration::from_secs(60);
+pub(super) const MEMBER_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(60);
 
 /// List or rotate the keys of the cluster through a local node
 #[derive(Args)]
@@ -53,10 +53,10 @@ pub(in crate::command) fn run(arguments: &Arguments) -> Result<Outcome> {
 #[tokio::main(flavor = "current_thread")]
 async fn list(arguments: &List) -> Result<Outcome> {
     let output = Output { json: arguments.json };
-    end_when_asked(output)?;
+    exit_on_signal(output)?;
     let mut node = arguments.target.connect().await?;
     let request = Request::Keys(Nothing {});
-    let Answer::Keys(keys) = node.ask_for::<Value>(&request, PATIENCE).await? else {
+    let Answer::Keys(keys) = node.ask_for::<Value>(&request, MEMBER_TIMEOUT).await? else {
         return Err(unexpected());
     };
     if !arguments.json {

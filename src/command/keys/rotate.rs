@@ -16,14 +16,14 @@ use rumormill::node::{KeyId, KeyRing};
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
-use super::cluster::PATIENCE;
+use super::cluster::MEMBER_TIMEOUT;
 use crate::command::Outcome;
 use crate::command::local::{Connection, Target, unexpected};
 use crate::command::members;
 use crate::command::numbers::{count, counted};
-use crate::command::output::{Output, say_aside};
+use crate::command::output::{Output, log_info};
 use crate::command::parse::{address, duration};
-use crate::command::signals::end_when_asked_after;
+use crate::command::signals::exit_on_signal_after;
 
 /// How many members are named in a line.
 const NAMED: usize = 8;
@@ -111,7 +111,7 @@ impl Arguments {
 #[tokio::main(flavor = "current_thread")]
 pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     let output = Output { json: arguments.json };
-    end_when_asked_after(output, move || output.end_interrupted("run it again to resume"))?;
+    exit_on_signal_after(output, move || output.exit_interrupted("run it again to resume"))?;
     let mut order = arguments.order()?;
     let mut node = arguments.target.connect().await?;
     arguments.check_absent(&mut node).await?;
@@ -119,7 +119,7 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     let mut last = None::<Rotation>;
     let rotation = loop {
         let request = Request::Rotate(order.clone());
-        let Answer::Rotation(now) = node.ask_for::<Value>(&request, PATIENCE).await? else {
+        let Answer::Rotation(now) = node.ask_for::<Value>(&request, MEMBER_TIMEOUT).await? else {
             return Err(unexpected());
         };
         report(output, last.as_ref(), &now);
@@ -138,7 +138,7 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     }
     if is_done && !rotation.absent.is_empty() {
         let absent = listed(&rotation.absent);
-        say_aside(format_args!(
+        log_info(format_args!(
             "left out: {absent}. Before they start again, copy the key file of another node to them"
         ));
     }
@@ -192,7 +192,7 @@ fn advice(rotation: &Rotation, arguments: &Arguments) -> String {
         Progress::Uses => format!(
             "{members} cannot store the key, so the previous one is not retired. Put the next key first in the key \
              file or the RUMORMILL_KEY of these members, restart those that use RUMORMILL_KEY, and {again}{}",
-            place(rotation, arguments)
+            key_location(rotation, arguments)
         ),
         Progress::Refuses => format!(
             "{members} would accept other keys again after a restart. Remove those from the key file or the \
@@ -202,7 +202,7 @@ fn advice(rotation: &Rotation, arguments: &Arguments) -> String {
 }
 
 /// Where the next key is.
-fn place(rotation: &Rotation, arguments: &Arguments) -> String {
+fn key_location(rotation: &Rotation, arguments: &Arguments) -> String {
     match (&arguments.file, &rotation.stored_by) {
         (Some(file), _) => format!(". The next key is in {}", file.display()),
         (None, Some(member)) => format!(

@@ -32,11 +32,11 @@ pub(in crate::command) fn check(path: &Path) -> Result<()> {
 }
 
 /// All temporary files that were created. Complete ones have been renamed.
-static BESIDE: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
+static TEMPORARY: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
 
 /// Removes the incomplete files of a process that is interrupted.
 pub(super) fn remove_incomplete() {
-    for path in BESIDE.lock().unwrap_or_else(PoisonError::into_inner).drain(..) {
+    for path in TEMPORARY.lock().unwrap_or_else(PoisonError::into_inner).drain(..) {
         // A complete file is no longer there.
         let _complete = fs::remove_file(path);
     }
@@ -52,7 +52,7 @@ pub(in crate::command) struct NewFile {
 
 enum Content {
     /// A temporary file beside the target, which it replaces at the end.
-    Beside { file: NamedTempFile, target: PathBuf },
+    Temporary { file: NamedTempFile, target: PathBuf },
     /// A pipe or a device. It cannot be replaced.
     Device(File),
 }
@@ -108,13 +108,13 @@ impl Content {
         if exists && mode != SECRET {
             file.as_file().set_permissions(fs::metadata(&target)?.permissions())?;
         }
-        BESIDE.lock().unwrap_or_else(PoisonError::into_inner).push(file.path().to_owned());
-        Ok(Self::Beside { file, target })
+        TEMPORARY.lock().unwrap_or_else(PoisonError::into_inner).push(file.path().to_owned());
+        Ok(Self::Temporary { file, target })
     }
 
     fn keep(self) -> io::Result<()> {
         match self {
-            Self::Beside { file, target } => match file.persist(&target) {
+            Self::Temporary { file, target } => match file.persist(&target) {
                 // A bind-mounted file, as in containers, can only be overwritten.
                 Err(PersistError { file, error }) if error.kind() == ErrorKind::ResourceBusy => {
                     fs::copy(file.path(), target).map(drop)
@@ -129,14 +129,14 @@ impl Content {
 impl Write for Content {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         match self {
-            Self::Beside { file, .. } => file.write(bytes),
+            Self::Temporary { file, .. } => file.write(bytes),
             Self::Device(file) => file.write(bytes),
         }
     }
 
     fn flush(&mut self) -> io::Result<()> {
         match self {
-            Self::Beside { file, .. } => file.flush(),
+            Self::Temporary { file, .. } => file.flush(),
             Self::Device(file) => file.flush(),
         }
     }

@@ -5,13 +5,13 @@ use rumormill::models::exact::{Answer, Extremes};
 use rumormill::suites::{Goal, Report};
 
 use super::legend::notion;
-use super::{Answers, Chapter, MOST_TRANSITIONS, chart};
+use super::{Answers, MOST_TRANSITIONS, Section, chart};
 use crate::command::figure::figure;
 use crate::command::numbers::{count, counted, seconds};
 
 /// How many suites have exact answers, and how many do not, in a line.
-pub(super) fn summary(chapters: &[Chapter]) -> String {
-    let answers = || chapters.iter().filter_map(Chapter::answers);
+pub(super) fn summary(sections: &[Section]) -> String {
+    let answers = || sections.iter().filter_map(Section::answers);
     let given = || {
         answers().filter_map(|answers| match answers {
             Answers::Given(report) => Some(report),

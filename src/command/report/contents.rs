@@ -3,11 +3,11 @@
 use maud::{Markup, html};
 use rumormill::suites::Report;
 
-use super::{Chapter, anchor, mark, open_mark};
+use super::{Section, anchor, mark, open_mark};
 use crate::command::numbers::{count, seconds};
 
 /// Each suite with its mark, a link and its size.
-pub(super) fn contents(chapters: &[Chapter]) -> Markup {
+pub(super) fn contents(sections: &[Section]) -> Markup {
     html! {
         nav #contents aria-label="Suites" {
             h2 { "The suites" }
@@ -23,20 +23,20 @@ pub(super) fn contents(chapters: &[Chapter]) -> Markup {
                         th.figure.wide scope="col" { "time" }
                     }
                 }
-                tbody { @for chapter in chapters { (row(chapter)) } }
+                tbody { @for section in sections { (row(section)) } }
             }
         }
     }
 }
 
-fn row(chapter: &Chapter) -> Markup {
-    let report = chapter.report();
+fn row(section: &Section) -> Markup {
+    let report = section.report();
     let figure = |of: fn(&Report) -> String| report.map_or_else(|| "–".into(), of);
     html! {
         tr {
-            td { (verdict(chapter)) }
-            th scope="row" { a href=(format!("#{}", anchor(&chapter.suite))) { (chapter.suite) } }
-            td.about { (chapter.about) }
+            td { (verdict(section)) }
+            th scope="row" { a href=(format!("#{}", anchor(&section.suite))) { (section.suite) } }
+            td.about { (section.about) }
             td.figure { (figure(|report| count(report.states))) }
             td.figure.wide { (figure(properties)) }
             td.figure.wide { (figure(bugs)) }
@@ -46,8 +46,8 @@ fn row(chapter: &Chapter) -> Markup {
 }
 
 /// The mark of a suite.
-pub(super) fn verdict(chapter: &Chapter) -> Markup {
-    chapter.report().map_or_else(open_mark, |report| mark(report.holds()))
+pub(super) fn verdict(section: &Section) -> Markup {
+    section.report().map_or_else(open_mark, |report| mark(report.holds()))
 }
 
 fn properties(report: &Report) -> String {

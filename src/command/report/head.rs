@@ -7,50 +7,50 @@ use maud::{Markup, html};
 use rumormill::suites::Report;
 
 use super::troubles::troubles;
-use super::{Chapter, anchor, answers};
+use super::{Section, anchor, answers};
 use crate::command::check::distinct_bugs;
 use crate::command::numbers::{count, counted, seconds};
 use crate::command::output::quoted;
 
 /// The verdict in a few words.
-pub(super) fn title(chapters: &[Chapter]) -> String {
-    let failed = chapters.iter().filter(|c| c.report().is_some_and(|r| !r.holds())).count();
-    let incomplete = chapters.iter().filter(|chapter| chapter.report().is_none()).count();
+pub(super) fn title(sections: &[Section]) -> String {
+    let failed = sections.iter().filter(|c| c.report().is_some_and(|r| !r.holds())).count();
+    let incomplete = sections.iter().filter(|section| section.report().is_none()).count();
     match (failed, incomplete) {
         (0, 0) => "Everything holds".into(),
         (0, open) => format!("Nothing fails, {} incomplete", counted(open, "suite", "suites")),
-        (failed, 0) => format!("{} of {} suites fail", failed, chapters.len()),
+        (failed, 0) => format!("{} of {} suites fail", failed, sections.len()),
         (failed, open) => {
-            format!("{failed} of {} suites fail, {open} incomplete", chapters.len())
+            format!("{failed} of {} suites fail, {open} incomplete", sections.len())
         }
     }
 }
 
 /// The header of the page.
-pub(super) fn head(chapters: &[Chapter], took: f64) -> Markup {
+pub(super) fn head(sections: &[Section], took: f64) -> Markup {
     html! {
         header.page {
             p.over { "rumormill check" }
-            h1 { (title(chapters)) }
-            (all_troubles(chapters))
-            (totals(chapters, took))
+            h1 { (title(sections)) }
+            (all_troubles(sections))
+            (totals(sections, took))
             (provenance())
         }
     }
 }
 
 /// Everything that fails or is unknown, before anything else.
-fn all_troubles(chapters: &[Chapter]) -> Markup {
-    let all = chapters.iter().map(|chapter| (chapter, troubles(chapter)));
+fn all_troubles(sections: &[Section]) -> Markup {
+    let all = sections.iter().map(|section| (section, troubles(section)));
     let all: Vec<_> = all.filter(|(_, troubles)| !troubles.is_empty()).collect();
     html! {
         @if !all.is_empty() {
             div.troubles role="note" {
                 h2 { "What fails or is unknown" }
                 ul {
-                    @for (chapter, troubles) in all {
+                    @for (section, troubles) in all {
                         li {
-                            a href=(format!("#{}", anchor(&chapter.suite))) { (chapter.suite) }
+                            a href=(format!("#{}", anchor(&section.suite))) { (section.suite) }
                             ul { @for trouble in troubles { li { (trouble) } } }
                         }
                     }
@@ -61,8 +61,8 @@ fn all_troubles(chapters: &[Chapter]) -> Markup {
 }
 
 /// How much was checked.
-fn totals(chapters: &[Chapter], took: f64) -> Markup {
-    let reports: Vec<_> = chapters.iter().filter_map(Chapter::report).collect();
+fn totals(sections: &[Section], took: f64) -> Markup {
+    let reports: Vec<_> = sections.iter().filter_map(Section::report).collect();
     let properties = || reports.iter().flat_map(|report| &report.properties);
     let (caught, bugs) = distinct_bugs(&reports);
     let opinions = || reports.iter().flat_map(|report| &report.second_opinions);
@@ -74,7 +74,7 @@ fn totals(chapters: &[Chapter], took: f64) -> Markup {
     let suites = reports.iter().filter(|report| report.holds()).count();
     html! {
         dl.totals {
-            (share("suites hold", suites, chapters.len()))
+            (share("suites hold", suites, sections.len()))
             (share("properties hold", holding, properties().count()))
             (total("states", &count(sum(|report| report.states))))
             (total("transitions", &count(sum(|report| report.transitions))))
@@ -82,7 +82,7 @@ fn totals(chapters: &[Chapter], took: f64) -> Markup {
             (share("cross-checks agree", agreeing, opinions().count()))
             (total("total time", &seconds(took)))
         }
-        p.answered { "The page also has " (answers::summary(chapters)) "." }
+        p.answered { "The page also has " (answers::summary(sections)) "." }
     }
 }
 

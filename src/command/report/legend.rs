@@ -71,7 +71,7 @@ pub(super) fn legend() -> Markup {
                  property must catch it, which proves that the property can fail. "
                 "A cross-check comes from stateright, another model checker. It must count the \
                  same states, and agree on each always and each sometimes. "
-                (run::signs())
+                (run::diagram_legend())
             }
             h3 { "Kinds of properties" }
             p { "What a property can claim about p, a condition on the states of a suite:" }

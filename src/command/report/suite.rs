@@ -5,21 +5,21 @@ use rumormill::suites::{Report, SecondOpinion};
 
 use super::contents::verdict;
 use super::troubles::troubles;
-use super::{Came, Chapter, anchor, answers, bug, mark, property};
+use super::{Completion, Section, anchor, answers, bug, mark, property};
 use crate::command::numbers::{count, seconds};
 
 /// The section of a suite.
-pub(super) fn section(chapter: &Chapter) -> Markup {
-    let address = anchor(&chapter.suite);
+pub(super) fn section(section: &Section) -> Markup {
+    let address = anchor(&section.suite);
     html! {
         section.suite id=(address) {
             header {
-                h2 { (verdict(chapter)) " " a href=(format!("#{address}")) { (chapter.suite) } }
+                h2 { (verdict(section)) " " a href=(format!("#{address}")) { (section.suite) } }
                 a.up href="#contents" { "all suites" }
             }
-            p.about { (chapter.about) }
-            (warning(chapter))
-            @if let Came::Checked(report, answers) = &chapter.came {
+            p.about { (section.about) }
+            (warning(section))
+            @if let Completion::Checked(report, answers) = &section.completion {
                 (facts(report))
                 h3 { "Properties" }
                 ul.properties {
@@ -34,8 +34,8 @@ pub(super) fn section(chapter: &Chapter) -> Markup {
 }
 
 /// What is wrong with the suite.
-fn warning(chapter: &Chapter) -> Markup {
-    let troubles = troubles(chapter);
+fn warning(section: &Section) -> Markup {
+    let troubles = troubles(section);
     html! {
         @if !troubles.is_empty() {
             ul.troubles { @for trouble in troubles { li { (trouble) } } }

@@ -22,13 +22,13 @@ fn checked() -> (Report, Answers) {
     (report, answers)
 }
 
-fn chapter(suite: &str, about: &str, came: Came) -> Chapter {
-    Chapter { suite: suite.into(), about: about.into(), came }
+fn section(suite: &str, about: &str, completion: Completion) -> Section {
+    Section { suite: suite.into(), about: about.into(), completion }
 }
 
 /// The page as a document. It is well-formed XML, except for the elements without an end.
-fn parse(chapters: &[Chapter], look: impl Fn(&Document<'_>)) {
-    let text = page(chapters, 1.0).into_string();
+fn parse(sections: &[Section], look: impl Fn(&Document<'_>)) {
+    let text = page(sections, 1.0).into_string();
     let closed: String = text.split_inclusive('>').map(close).collect();
     let options = ParsingOptions { allow_dtd: true, ..ParsingOptions::default() };
     let document = Document::parse_with_options(&closed, options);
@@ -62,8 +62,8 @@ fn heading(document: &Document<'_>) -> String {
 #[test]
 fn a_page_without_failures_shows_none() {
     let (report, answers) = checked();
-    let chapters = [chapter(SUITE, "as it is", Came::Checked(Box::new(report), answers))];
-    parse(&chapters, |document| {
+    let sections = [section(SUITE, "as it is", Completion::Checked(Box::new(report), answers))];
+    parse(&sections, |document| {
         assert_eq!(heading(document), "Everything holds");
         assert_eq!(text_of(document, "troubles"), "");
         let in_legend = |node: &Node<'_, '_>| {
@@ -80,8 +80,8 @@ fn symmetry_is_no_failure() {
     report.stands_for = (report.states + 1, report.transitions + 1);
     report.expected = Some(report.stands_for);
     assert!(report.holds());
-    let came = Came::Checked(Box::new(report), Answers::NoGoal);
-    parse(&[chapter(SUITE, "by symmetry", came)], |document| {
+    let completion = Completion::Checked(Box::new(report), Answers::NoGoal);
+    parse(&[section(SUITE, "by symmetry", completion)], |document| {
         assert_eq!(heading(document), "Everything holds");
         assert_eq!(text_of(document, "troubles"), "");
     });
@@ -112,8 +112,8 @@ fn failures_come_before_anything_else() {
         let mut report = sound.clone();
         spoil(&mut report);
         assert!(!report.holds(), "{words}");
-        let came = Came::Checked(Box::new(report), Answers::NoGoal);
-        parse(&[chapter(SUITE, "spoilt", came)], |document| {
+        let completion = Completion::Checked(Box::new(report), Answers::NoGoal);
+        parse(&[section(SUITE, "spoilt", completion)], |document| {
             assert_eq!(heading(document), "1 of 1 suites fail");
             let troubles = text_of(document, "troubles");
             assert!(troubles.contains(SUITE) && troubles.contains(words), "{troubles}");
@@ -127,8 +127,8 @@ fn a_failing_property_shows_its_run() {
     let shown = report.bugs.iter().find_map(|bug| bug.evidence.clone());
     report.properties[0].holds = false;
     report.properties[0].evidence = shown;
-    let came = Came::Checked(Box::new(report), Answers::NoGoal);
-    parse(&[chapter(SUITE, "spoilt", came)], |document| {
+    let completion = Completion::Checked(Box::new(report), Answers::NoGoal);
+    parse(&[section(SUITE, "spoilt", completion)], |document| {
         assert_eq!(text_of(document, "verdict"), "does not hold");
         let run = document.descendants().find(|node| node.has_attribute("open"));
         assert!(run.is_some_and(|run| run.has_tag_name("details")));
@@ -137,10 +137,11 @@ fn a_failing_property_shows_its_run() {
 
 #[test]
 fn incomplete_suites_come_first() {
-    let came = Came::Incomplete("incomplete: 7 states were found".into());
+    let completion = Completion::Incomplete("incomplete: 7 states were found".into());
     let (report, _) = checked();
-    let asked = Came::Checked(Box::new(report), Answers::Incomplete("too many states".into()));
-    parse(&[chapter("vast", "too large", came), chapter(SUITE, "", asked)], |document| {
+    let asked =
+        Completion::Checked(Box::new(report), Answers::Incomplete("too many states".into()));
+    parse(&[section("vast", "too large", completion), section(SUITE, "", asked)], |document| {
         assert_eq!(heading(document), "Nothing fails, 1 suite incomplete");
         let troubles = text_of(document, "troubles");
         for words in ["vast", "7 states were found", "There are no exact answers"] {
@@ -159,8 +160,8 @@ fn text_from_elsewhere_is_escaped() {
     run.difference = Some(hostile.into());
     report.suite = hostile.into();
     report.properties[0].notion = hostile.into();
-    let came = Came::Checked(Box::new(report), answers);
-    parse(&[chapter(hostile, hostile, came)], |document| {
+    let completion = Completion::Checked(Box::new(report), answers);
+    parse(&[section(hostile, hostile, completion)], |document| {
         let scripts = document.descendants().filter(|node| node.has_tag_name("script")).count();
         assert_eq!(scripts, 1, "the page's own");
         assert!(document.descendants().all(|node| !node.has_tag_name("b")));

@@ -2,14 +2,14 @@
 
 use rumormill::suites::{BugReport, Evidence, PropertyReport, Report};
 
-use super::{Answers, Came, Chapter};
+use super::{Answers, Completion, Section};
 use crate::command::numbers::count;
 
 /// Everything in a suite that fails or is unknown.
-pub(super) fn troubles(chapter: &Chapter) -> Vec<String> {
-    match &chapter.came {
-        Came::Incomplete(why) => vec![format!("It was not checked. {why}.")],
-        Came::Checked(report, answers) => {
+pub(super) fn troubles(section: &Section) -> Vec<String> {
+    match &section.completion {
+        Completion::Incomplete(why) => vec![format!("It was not checked. {why}.")],
+        Completion::Checked(report, answers) => {
             let mut all = of_report(report);
             all.extend(of_answers(answers));
             all

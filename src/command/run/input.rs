@@ -16,9 +16,9 @@ use tokio::time::sleep;
 use super::printer::Form;
 use super::searches::{Counted, Searches};
 use super::{terminal, values};
+use crate::command::confirmation::describe;
 use crate::command::lines::{Line, Lines};
-use crate::command::output::{say_aside, warn_aside};
-use crate::command::proof::describe;
+use crate::command::output::{log_info, log_warn};
 
 /// The capacity of the input queue in batches, and the maximum number of lines in a batch.
 const BATCHES: usize = 16;
@@ -41,7 +41,7 @@ pub(super) async fn run(cluster: Cluster, form: Form) -> Counted {
     // A read cannot be cancelled when the process exits.
     thread::spawn(move || {
         if let Err(error) = read(&queue) {
-            warn_aside(format_args!(
+            log_warn(format_args!(
                 "cannot read the standard input: {error}; the node runs on without it"
             ));
         }
@@ -60,7 +60,7 @@ pub(super) async fn run(cluster: Cluster, form: Form) -> Counted {
         };
         for line in batch {
             if input.handle(&line).await.is_err() {
-                warn_aside(format_args!(
+                log_warn(format_args!(
                     "not sent: `{}`, and the rest of the standard input",
                     beginning(&line)
                 ));
@@ -81,7 +81,7 @@ fn read(queue: &mpsc::Sender<Vec<Bytes>>) -> io::Result<()> {
     while let Some(line) = lines.read()? {
         match line {
             Line::Text(text) => batch.push(text),
-            Line::TooLong(length) => warn_aside(format_args!(
+            Line::TooLong(length) => log_warn(format_args!(
                 "not broadcast: the line is too long; it has {length} bytes, and the limit is {MAX_MESSAGE}"
             )),
         }
@@ -103,7 +103,7 @@ impl Input {
         } else if line.trim_ascii() == b"/size" {
             self.cluster.sample_size();
         } else if self.is_terminal && line.starts_with(b"/") {
-            say_aside(format_args!(
+            log_info(format_args!(
                 "not broadcast: `{}` is an unknown command; the commands are `/find WORDS`, `/size` and `/value NUMBER`; \
                  to broadcast the line, put a space before the `/`",
                 beginning(line)
@@ -145,6 +145,6 @@ async fn report(cluster: Cluster, text: String, sent: Sent, previous: Option<Joi
     }
     // Without other members, the log says that the line is kept.
     if proof.of > 1 {
-        say_aside(format_args!("`{text}`: {}", describe(&proof)));
+        log_info(format_args!("`{text}`: {}", describe(&proof)));
     }
 }

@@ -14,7 +14,7 @@ use super::sizes::{Interval, Sizes};
 use super::values::Values;
 use super::warnings;
 use crate::command::numbers::counted;
-use crate::command::output::{say_aside, warn_aside};
+use crate::command::output::{log_info, log_warn};
 
 /// How long events are collected, so that many members that join together take one line.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -31,14 +31,14 @@ pub(super) struct Log {
     pending: Vec<Event>,
     /// The live members after the last reported event. The node's list may be ahead.
     live: BTreeSet<SocketPeer>,
-    said: Said,
+    logged: Logged,
     pub(super) sizes: Sizes,
     pub(super) values: Values,
 }
 
 /// What has already been logged.
 #[derive(Default)]
-struct Said {
+struct Logged {
     label: bool,
     /// That the node has neighbours in its overlay.
     joined: bool,
@@ -58,7 +58,7 @@ impl Log {
             events: cluster.observe_members(),
             pending: Vec::new(),
             live: BTreeSet::from([cluster.id()]),
-            said: Said { label: settings.has_label, ..Said::default() },
+            logged: Logged { label: settings.has_label, ..Logged::default() },
             sizes: Sizes::default(),
             values: Values::default(),
         }
@@ -97,7 +97,7 @@ impl Log {
     /// Reports an event, or several that share a line.
     fn report(&mut self, events: &[Event]) {
         match &events[0] {
-            Event::Warning(Warning::Separation(_)) => warn_aside(format_args!(
+            Event::Warning(Warning::Separation(_)) => log_warn(format_args!(
                 "long separation: this node had no contact with {}; both sides may lack messages of that time that are \
                  no longer offered; send again what they must have",
                 listed(events)
@@ -105,10 +105,10 @@ impl Log {
             Event::Warning(warning) => warnings::print(&self.cluster, warning),
             Event::SizeSampled(Ok(size)) => self.sizes.sample(*size),
             Event::SizeSampled(Err(why)) => {
-                say_aside(format_args!("no estimate of the cluster size: {why}"))
+                log_info(format_args!("no estimate of the cluster size: {why}"))
             }
             Event::Lagged(count) => {
-                warn_aside(format_args!("not logged: {count} events; too many came at once"));
+                log_warn(format_args!("not logged: {count} events; too many came at once"));
                 let members = self.cluster.members();
                 self.live = members.iter().filter(|it| it.is_live()).map(Member::id).collect();
             }
@@ -131,28 +131,26 @@ impl Log {
             Event::Suspected(member) => {
                 let whom =
                     if member.cause() == Some(Cause::Silence) { "" } else { " another node" };
-                say_aside(format_args!("suspected: {member} does not answer{whom}"));
+                log_info(format_args!("suspected: {member} does not answer{whom}"));
             }
-            Event::Recovered(member) => {
-                say_aside(format_args!("recovered: {member} answers again"))
-            }
+            Event::Recovered(member) => log_info(format_args!("recovered: {member} answers again")),
             Event::Failed(member) if member.cause() == Some(Cause::Restart) => {
-                say_aside(format_args!("restarted: {member} is another process now"));
+                log_info(format_args!("restarted: {member} is another process now"));
             }
             Event::Failed(member) => {
                 let whom = if member.cause() == Some(Cause::Report) { " other nodes" } else { "" };
-                warn_aside(format_args!(
+                log_warn(format_args!(
                     "failed: {member} has not answered{whom} in time; {remaining}"
                 ));
                 if is_alone(NotReady::Isolated) {
-                    warn_aside(ALL_LOST);
+                    log_warn(ALL_LOST);
                 }
             }
             Event::Left(_) => {
-                say_aside(format_args!("left: {}; {remaining}", listed(events)));
+                log_info(format_args!("left: {}; {remaining}", listed(events)));
                 // A node without seeds needs no others.
                 if is_alone(NotReady::Joining) || is_alone(NotReady::Isolated) {
-                    warn_aside("all neighbours have left; the node keeps trying to join again");
+                    log_warn("all neighbours have left; the node keeps trying to join again");
                 }
             }
             _ => {}
@@ -161,10 +159,10 @@ impl Log {
 
     fn say_joined(&mut self, members: &str) {
         let (label, size) = (&self.config.label, counted(self.live.len(), "node", "nodes"));
-        say_aside(format_args!("joined: {members}; the cluster `{label}` has {size}"));
-        if !self.said.label && self.live.iter().any(|id| !id.address().ip().is_loopback()) {
-            self.said.label = true;
-            say_aside(format_args!(
+        log_info(format_args!("joined: {members}; the cluster `{label}` has {size}"));
+        if !self.logged.label && self.live.iter().any(|id| !id.address().ip().is_loopback()) {
+            self.logged.label = true;
+            log_info(format_args!(
                 "`{label}` is the default name of a cluster; other clusters stay apart if each has a --label of its own"
             ));
         }
@@ -172,31 +170,31 @@ impl Log {
 
     /// Reports the conditions that have no event.
     fn review(&mut self) {
-        let Self { cluster, said, .. } = self;
+        let Self { cluster, logged, .. } = self;
         let neighbors = cluster.links().len();
-        if self.config.overlay.is_some() && said.joined != (neighbors > 0) {
-            said.joined = neighbors > 0;
+        if self.config.overlay.is_some() && logged.joined != (neighbors > 0) {
+            logged.joined = neighbors > 0;
             let neighbors = counted(neighbors, "neighbour", "neighbours");
-            match said.joined {
-                true => say_aside(format_args!("joined: {neighbors} so far")),
-                false => warn_aside(ALL_LOST),
+            match logged.joined {
+                true => log_info(format_args!("joined: {neighbors} so far")),
+                false => log_warn(ALL_LOST),
             }
         }
 
         let kept = cluster.metrics().unconfirmed;
         if kept == 0 {
-            said.kept = false;
-        } else if neighbors == 0 && !mem::replace(&mut said.kept, true) {
+            logged.kept = false;
+        } else if neighbors == 0 && !mem::replace(&mut logged.kept, true) {
             let lines = counted(kept as usize, "line is kept", "lines are kept");
-            say_aside(format_args!("waiting for a peer; {lines}"));
+            log_info(format_args!("waiting for a peer; {lines}"));
         }
 
         let mut own = cluster.resolved_seeds();
         own.retain(|_, addresses| *addresses == [cluster.address()]);
-        for name in own.keys().filter(|name| !said.own_seeds.contains(name)) {
-            say_aside(format_args!("{name} in --join is this node itself, and is ignored"));
+        for name in own.keys().filter(|name| !logged.own_seeds.contains(name)) {
+            log_info(format_args!("{name} in --join is this node itself, and is ignored"));
         }
-        said.own_seeds = own.into_keys().collect();
+        logged.own_seeds = own.into_keys().collect();
     }
 }
 
@@ -211,9 +209,7 @@ fn say_listening(cluster: &Cluster, seeds: &[Seed]) {
     };
     let ignored = if own > 0 { " (its own address in --join is ignored)" } else { "" };
     let alias = if is_own(local) { String::new() } else { format!(", advertised as {advertised}") };
-    say_aside(format_args!(
-        "listening on {local}{alias}; {joining}{ignored}; press Ctrl-C to stop"
-    ));
+    log_info(format_args!("listening on {local}{alias}; {joining}{ignored}; press Ctrl-C to stop"));
 }
 
 fn share_a_line(first: &Event, second: &Event) -> bool {

@@ -89,7 +89,7 @@ impl Operation {
 pub(super) fn serve_control_socket(cluster: &rumormill::Cluster) -> Option<agent::ControlSocket> {
     let effect = "the subcommands `members`, `status`, `send` and `events` cannot reach this node";
     let served = agent::serve_control_socket(cluster).context(effect);
-    served.map_err(|error| crate::command::output::warn_aside(format_args!("{error:#}"))).ok()
+    served.map_err(|error| crate::command::output::log_warn(format_args!("{error:#}"))).ok()
 }
 
 /// Validates a value of `--http-host`.

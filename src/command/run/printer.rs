@@ -7,8 +7,8 @@ use rumormill::agent::protocol::events::{Content, Encoder, Record};
 use rumormill::cluster::{Cluster, Event, Events, Hit};
 use serde_json::{Value, json};
 
-use crate::command::found;
-use crate::command::output::{print, print_then, printable, say_aside, warn_aside, writable};
+use crate::command::output::{log_info, log_warn, print, print_then, printable, writable};
+use crate::command::query;
 
 /// Events are printed in batches of about this number of bytes.
 const BATCH: usize = 1 << 16;
@@ -137,8 +137,8 @@ pub(super) fn print_hit(form: Form, hit: &Hit) {
     let (server, hops) = (hit.from.id(), hit.hops);
     for result in &hit.results {
         match form {
-            Form::Text => print(found::line(result, &server, hops) + "\n"),
-            Form::Document => say_aside(found::line(result, &server, hops)),
+            Form::Text => print(query::line(result, &server, hops) + "\n"),
+            Form::Document => log_info(query::line(result, &server, hops)),
             Form::Events => {
                 let (title, server) = (Content::of(result), server.to_string());
                 print(Record::Result { title, server, hops }.line());
@@ -155,8 +155,8 @@ fn warn_of_loss(event: &Event) {
             false => format!("messages {first} to {last}"),
         };
         let why = if *lagged { UNREAD } else { "no node has them any more" };
-        warn_aside(format_args!("missed: {which} of {}: {why}", from.address()));
+        log_warn(format_args!("missed: {which} of {}: {why}", from.address()));
     } else if let Event::Lagged(events) = event {
-        warn_aside(format_args!("missed: {events} events: {UNREAD}"));
+        log_warn(format_args!("missed: {events} events: {UNREAD}"));
     }
 }

@@ -22,7 +22,7 @@ use tokio::time::timeout;
 
 use super::settings::{Arguments, Settings};
 use crate::command::logs;
-use crate::command::output::{hurry, say_aside, warn_aside};
+use crate::command::output::{begin_shutdown, log_info, log_warn};
 
 /// The settings that a running node can change.
 const CHANGEABLE: [&str; 6] = ["http_token_file", "join", "log_level", "name", "tag", "value"];
@@ -76,7 +76,11 @@ impl<'a> Reloading<'a> {
 
     /// Reloads the settings at each SIGHUP. Returns when the terminal is closed, or at one of the
     /// signals that shut the node down.
-    pub(super) async fn asked_to_end(&mut self, cluster: &Cluster, http: Option<&HttpServer>) {
+    pub(super) async fn shutdown_requested(
+        &mut self,
+        cluster: &Cluster,
+        http: Option<&HttpServer>,
+    ) {
         loop {
             tokio::select! {
                 _ = self.hang_up.recv() => {}
@@ -86,12 +90,12 @@ impl<'a> Reloading<'a> {
                 break;
             }
             if let Err(error) = self.reload(cluster, http).await {
-                for mistake in format!("{error:#}").lines() {
-                    warn_aside(format_args!("the settings are unchanged: {mistake}"));
+                for error in format!("{error:#}").lines() {
+                    log_warn(format_args!("the settings are unchanged: {error}"));
                 }
             }
         }
-        hurry();
+        begin_shutdown();
     }
 
     /// Reloads the settings. Those that need a restart are named each time until then.
@@ -136,12 +140,12 @@ impl<'a> Reloading<'a> {
             self.keys = keys;
         }
         match (changed.is_empty(), fixed.is_empty()) {
-            (false, _) => say_aside(format_args!("reloaded: {}", changed.join(", "))),
-            (true, true) => say_aside("reloaded: no setting has changed"),
+            (false, _) => log_info(format_args!("reloaded: {}", changed.join(", "))),
+            (true, true) => log_info("reloaded: no setting has changed"),
             (true, false) => {}
         }
         if !fixed.is_empty() {
-            warn_aside(format_args!("changed only by a restart: {}", fixed.join(", ")));
+            log_warn(format_args!("changed only by a restart: {}", fixed.join(", ")));
         }
         Ok(())
     }

@@ -6,9 +6,9 @@ use serde::Serialize;
 use tokio::task::JoinSet;
 
 use super::printer::{Form, print_hit};
-use crate::command::found;
 use crate::command::numbers::counted;
-use crate::command::output::{printable, say_aside, writable};
+use crate::command::output::{log_info, printable, writable};
+use crate::command::query;
 
 /// The maximum number of searches whose results wait for standard output.
 const UNPRINTED: usize = 16;
@@ -44,13 +44,13 @@ impl Searches {
         self.counted.typed += 1;
         if let Err(why) = self.try_start(cluster, query) {
             self.counted.not_begun += 1;
-            say_aside(format_args!("not searched: {why}"));
+            log_info(format_args!("not searched: {why}"));
         }
     }
 
     fn try_start(&mut self, cluster: &Cluster, query: &[u8]) -> Result<()> {
         ensure!(self.running.len() < UNPRINTED, "the standard output is read too slowly");
-        let text = printable(found::text(query)?);
+        let text = printable(query::text(query)?);
         let hits = cluster.search(query.to_vec())?;
         self.running.spawn(print(cluster.clone(), text, hits, self.form));
         Ok(())
@@ -82,6 +82,6 @@ async fn print(cluster: Cluster, query: String, mut hits: Search, form: Form) ->
         results += hit.results.len() as u64;
     }
     let have = counted(servers as usize, "node has it", "nodes have it");
-    say_aside(format_args!("the search for `{query}` has ended: {have}"));
+    log_info(format_args!("the search for `{query}` has ended: {have}"));
     (servers, results)
 }

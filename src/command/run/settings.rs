@@ -21,7 +21,7 @@ use rumormill::wire::Label;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::mistakes::Mistakes;
+use super::errors::Errors;
 use super::operation::{Operation, check_host};
 use super::printer::Form;
 use crate::command::parse::{self, list};
@@ -280,14 +280,14 @@ pub(super) struct Settings {
 impl Settings {
     /// The settings. The error has a line for each invalid setting.
     pub(super) fn of(arguments: &Arguments) -> Result<Self> {
-        let mut mistakes = Mistakes::default();
-        let settings = Self::noting(arguments, &mut mistakes)?;
-        mistakes.conclude(settings)
+        let mut errors = Errors::default();
+        let settings = Self::noting(arguments, &mut errors)?;
+        errors.conclude(settings)
     }
 
     /// The settings, with defaults in place of invalid ones. It is an error if the file cannot be read.
-    pub(super) fn noting(arguments: &Arguments, mistakes: &mut Mistakes) -> Result<Self> {
-        Self::merged(&arguments.flags, arguments.file()?, mistakes)
+    pub(super) fn noting(arguments: &Arguments, errors: &mut Errors) -> Result<Self> {
+        Self::merged(&arguments.flags, arguments.file()?, errors)
     }
 
     /// The node with these settings.
@@ -314,15 +314,15 @@ impl Settings {
     }
 
     /// Combines flags and a file. A flag overrides the file.
-    fn merged(flags: &Flags, file: Flags, mistakes: &mut Mistakes) -> Result<Self> {
-        let config = config(flags, &file, mistakes);
+    fn merged(flags: &Flags, file: Flags, errors: &mut Errors) -> Result<Self> {
+        let config = config(flags, &file, errors);
         let join = if flags.join.is_empty() { file.join } else { flags.join.clone() };
         let bind = flags.bind.or(file.bind).unwrap_or(([127, 0, 0, 1], 0).into());
         let advertise = flags.advertise.or(file.advertise);
         let seeds = join.iter().map(|seed| seed.check(bind).map_err(Into::into));
         for checked in seeds.chain([addressed(bind, advertise).validate()]) {
             // Here, the advice to bind another address is about a flag.
-            mistakes
+            errors
                 .note(checked.map_err(|it| anyhow!(it.to_string().replace(" bind ", " --bind "))));
         }
         let idle: &[(&'static str, bool)] = match config.overlay.is_some() {
@@ -339,7 +339,7 @@ impl Settings {
         let http_host =
             if flags.http_host.is_empty() { file.http_host } else { flags.http_host.clone() };
         for name in &http_host {
-            mistakes.note(check_host(name));
+            errors.note(check_host(name));
         }
         let http = flags.http.as_ref().or(file.http.as_ref()).map(parse::resolve).transpose();
         let log_level = flags.log_level.as_deref().or(file.log_level.as_deref());
@@ -349,8 +349,7 @@ impl Settings {
             advertise,
             join,
             config,
-            keys: mistakes
-                .note(keys::of_group(flags.key_file.as_deref().or(file.key_file.as_deref()))),
+            keys: errors.note(keys::load(flags.key_file.as_deref().or(file.key_file.as_deref()))),
             key_file: flags.key_file.clone().or(file.key_file),
             has_label: flags.label.is_some() || file.label.is_some(),
             idle,
@@ -360,11 +359,11 @@ impl Settings {
             share: flags.share.clone().or(file.share),
             share_list: flags.share_list.clone().or(file.share_list),
             operation: Operation {
-                http: mistakes.note(http).and_then(|addresses| addresses.first().copied()),
+                http: errors.note(http).and_then(|addresses| addresses.first().copied()),
                 http_token_file: flags.http_token_file.clone().or(file.http_token_file),
                 http_host,
                 log_format: flags.log_format.or(file.log_format),
-                log_level: mistakes.note(log_level),
+                log_level: errors.note(log_level),
             },
         })
     }
@@ -375,7 +374,7 @@ fn addressed(bind: SocketAddr, advertise: Option<SocketAddr>) -> ClusterBuilder 
 }
 
 /// The library's defaults, overridden by the file and then by the flags.
-fn config(flags: &Flags, file: &Flags, mistakes: &mut Mistakes) -> Config {
+fn config(flags: &Flags, file: &Flags, errors: &mut Errors) -> Config {
     let duration = |ms: NonZeroU32| Duration::from_millis(ms.get().into());
     let mut config = Config::from(flags.preset.or(file.preset).unwrap_or_default());
     let mut overlay = OverlayConfig::default();
@@ -391,15 +390,15 @@ fn config(flags: &Flags, file: &Flags, mistakes: &mut Mistakes) -> Config {
     config.max_datagram = flags.max_datagram.or(file.max_datagram).unwrap_or(config.max_datagram);
     config.expected_size = flags.expected_size.or(file.expected_size);
     config.value = flags.value.or(file.value).unwrap_or(config.value);
-    config.name = mistakes.note(name(flags.name.as_deref().or(file.name.as_deref())));
-    config.tags = mistakes.note(tags(if flags.tag.is_empty() { &file.tag } else { &flags.tag }));
-    mistakes.note(config.validate().map_err(|error| match error {
+    config.name = errors.note(name(flags.name.as_deref().or(file.name.as_deref())));
+    config.tags = errors.note(tags(if flags.tag.is_empty() { &file.tag } else { &flags.tag }));
+    errors.note(config.validate().map_err(|error| match error {
         ConfigError::ReservedTag(key) => anyhow!("the tag `{key}` has another flag: use --{key}"),
         error => error.into(),
     }));
     // Checked separately, since validation stops at the first error.
     config.label = flags.label.clone().or(file.label.clone()).unwrap_or(config.label);
-    mistakes.note(Label::new(&config.label).map_err(Into::into));
+    errors.note(Label::new(&config.label).map_err(Into::into));
     config
 }
 

@@ -8,7 +8,7 @@ use tokio::task::spawn_blocking;
 
 use super::settings::Settings;
 use crate::command::numbers::counted;
-use crate::command::output::say_aside;
+use crate::command::output::log_info;
 use crate::command::text;
 
 /// The maximum size of a list in bytes.
@@ -65,10 +65,9 @@ fn say(titles: &str, path: &Path, left_out: LeftOut) {
     let reasons: Vec<_> = reasons.map(|(count, reason)| format!("{count} {reason}")).collect();
     let path = path.display();
     match &reasons[..] {
-        [] => say_aside(format_args!("sharing {titles} from {path}")),
-        _ => say_aside(format_args!(
-            "sharing {titles} from {path}; left out: {}",
-            reasons.join(", ")
-        )),
+        [] => log_info(format_args!("sharing {titles} from {path}")),
+        _ => {
+            log_info(format_args!("sharing {titles} from {path}; left out: {}", reasons.join(", ")))
+        }
     }
 }

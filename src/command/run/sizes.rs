@@ -4,7 +4,7 @@ use rumormill::cluster::Size;
 use serde::Serialize;
 
 use crate::command::numbers::{counted, surely};
-use crate::command::output::say_aside;
+use crate::command::output::log_info;
 
 /// An interval that contains the size with at least this probability.
 #[derive(Clone, Copy, PartialEq, Debug, Serialize)]
@@ -30,7 +30,7 @@ impl Sizes {
             self.counted.is_none_or(|known| size.low > known.high || size.high < known.low);
         self.counted = Interval::of(size);
         if let Some(now) = self.counted.filter(|_| is_news) {
-            say_aside(format_args!("the cluster has {}", now.in_words()));
+            log_info(format_args!("the cluster has {}", now.in_words()));
         }
     }
 
@@ -38,7 +38,7 @@ impl Sizes {
     pub(super) fn sample(&mut self, size: Size) {
         self.sampled = Interval::of(size).or(self.sampled);
         let nodes = counted(size.low as usize, "node", "nodes");
-        say_aside(match (size.samples, Interval::of(size)) {
+        log_info(match (size.samples, Interval::of(size)) {
             (None, _) => format!("{nodes} on the member list"),
             (Some(samples), Some(size)) => {
                 format!("estimate by {samples} samples: {}", size.in_words())

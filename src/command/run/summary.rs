@@ -9,7 +9,7 @@ use super::log::Log;
 use super::printer::{Form, Printer};
 use super::searches::Counted;
 use crate::command::numbers::{count, counted};
-use crate::command::output::{say_aside, warn_aside};
+use crate::command::output::{log_info, log_warn};
 
 /// Prints the remaining events, what may be lost, and the counters.
 pub(super) fn print(
@@ -36,15 +36,15 @@ pub(super) fn print(
         "counters": metrics.counters,
     }));
     if metrics.paused {
-        warn_aside(
+        log_warn(
             "the standard output was behind, so the node may not have accepted the latest messages",
         );
     }
     if metrics.unconfirmed > 0 {
         let lines = counted(metrics.unconfirmed as usize, "line", "lines");
-        warn_aside(format_args!("not sent: no other node has confirmed the last {lines}"));
+        log_warn(format_args!("not sent: no other node has confirmed the last {lines}"));
     } else if let Err(unconfirmed) = flushed {
-        warn_aside(unconfirmed);
+        log_warn(unconfirmed);
     }
     if printer.form == Form::Text {
         sum_up(&metrics, asked);
@@ -77,5 +77,5 @@ fn sum_up(metrics: &Metrics, asked: Asked) {
             counted(metrics.refused.values().sum::<u64>() as usize, "refusal", "refusals");
         line += &format!(", {refused} by the protocol (most often: {reason})");
     }
-    say_aside(line);
+    log_info(line);
 }

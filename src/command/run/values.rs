@@ -4,7 +4,7 @@ use anyhow::{Result, anyhow};
 use rumormill::cluster::{Aggregate, Cluster, Config, Size};
 use serde::Serialize;
 
-use crate::command::output::say_aside;
+use crate::command::output::log_info;
 
 /// The command that changes the value of the node. The number follows it.
 const VALUE: &[u8] = b"/value";
@@ -43,8 +43,8 @@ pub(super) fn typed(line: &[u8]) -> Option<Result<f64>> {
 pub(super) fn set(cluster: &Cluster, value: Result<f64>) {
     let Config { name, tags, .. } = cluster.config();
     match value.and_then(|value| Ok(cluster.set_metadata(name, tags, value).map(|()| value)?)) {
-        Ok(value) => say_aside(format_args!("this node supplies {}", rounded(value))),
-        Err(error) => say_aside(format_args!("the value is unchanged: {error}")),
+        Ok(value) => log_info(format_args!("this node supplies {}", rounded(value))),
+        Err(error) => log_info(format_args!("the value is unchanged: {error}")),
     }
 }
 
@@ -60,7 +60,7 @@ impl Values {
         if now.differs_from(&self.printed) {
             self.printed = now;
             let [mean, least, greatest] = now.figures().map(rounded);
-            say_aside(format_args!("the values are {mean} on average, from {least} to {greatest}"));
+            log_info(format_args!("the values are {mean} on average, from {least} to {greatest}"));
         }
     }
 }

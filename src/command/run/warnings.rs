@@ -5,13 +5,13 @@ use std::net::SocketAddr;
 use rumormill::cluster::{Cluster, NotReady, Warning};
 use rumormill::endpoint::Mismatch;
 
-use crate::command::output::warn_aside;
+use crate::command::output::log_warn;
 
 /// The log target under which the library reports the same warnings.
 pub(super) const TARGET: &str = "rumormill_tokio::cluster::warning";
 
 pub(super) fn print(cluster: &Cluster, warning: &Warning) {
-    warn_aside(match warning {
+    log_warn(match warning {
         Warning::Mismatch(peer, Mismatch::Overlay { ours }) => {
             let (other, own) = if *ours { ("without", "with") } else { ("with", "without") };
             format!(

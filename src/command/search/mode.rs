@@ -6,8 +6,8 @@ use anyhow::{Result, bail};
 use clap::{Args, ValueEnum};
 use rumormill::protocols::search::{Mode, Settings};
 
-use crate::command::found::{DEGREE, TTL};
 use crate::command::parse::whole;
+use crate::command::query::{DEGREE, TTL};
 
 #[derive(Args)]
 pub(super) struct ModeFlags {

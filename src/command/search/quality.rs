@@ -6,9 +6,9 @@ use rumormill::analysis::recall::{Limits, Overlay, Wanted, plan};
 use rumormill::protocols::search::{Mode, Settings};
 use serde::Serialize;
 
-use super::finds::Finds;
+use super::results::Results;
 use crate::command::numbers::{counted, surely};
-use crate::command::output::say_aside;
+use crate::command::output::log_info;
 use crate::command::parse::{number, whole};
 
 #[derive(Args)]
@@ -134,11 +134,11 @@ impl Quality {
         let Self { recall, probability, having, ttl, degree, asked, messages, .. } = self;
         let hops = counted((*ttl).into(), "hop", "hops");
         let neighbors = counted((*degree).into(), "neighbour", "neighbours");
-        say_aside(format_args!(
+        log_info(format_args!(
             "plan: {hops}, each node forwards to {neighbors}; about {asked:.0} nodes receive the \
              query, with {messages:.0} messages"
         ));
-        say_aside(format_args!(
+        log_info(format_args!(
             "it finds {} of the {having} nodes that have a match {}, if --size and --replicated are \
              right and views are uniform",
             if *recall < 1.0 { format!("at least {} %", 100.0 * recall) } else { "all".into() },
@@ -147,21 +147,21 @@ impl Quality {
     }
 
     /// Compares the results with the plan.
-    pub(super) fn compare(&self, finds: &Finds) {
-        let (neighbors, servers) = finds.neighbors_and_servers();
-        say_aside(format_args!(
+    pub(super) fn compare(&self, results: &Results) {
+        let (neighbors, servers) = results.neighbors_and_servers();
+        log_info(format_args!(
             "found {servers} of {} nodes that have a match, if --replicated is right",
             self.having
         ));
         if neighbors < self.degree.into() {
-            say_aside(format_args!(
+            log_info(format_args!(
                 "the plan needs {} neighbours, but there were {neighbors}, so its probability does \
                  not hold; check --size, or wait longer with --join-ms",
                 self.degree
             ));
         }
         if neighbors > self.size as usize {
-            say_aside(format_args!(
+            log_info(format_args!(
                 "the plan is for {} nodes, but this one had {neighbors} neighbours, so its probability \
                  does not hold; nodes that search at the same time count, too",
                 self.size

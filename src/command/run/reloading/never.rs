@@ -15,7 +15,7 @@ impl Reloading {
         Ok(Self)
     }
 
-    pub(super) async fn asked_to_end(&mut self, _: &Cluster, _: Option<&HttpServer>) {
+    pub(super) async fn shutdown_requested(&mut self, _: &Cluster, _: Option<&HttpServer>) {
         future::pending().await
     }
 }

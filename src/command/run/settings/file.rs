@@ -16,20 +16,20 @@ const LARGEST: u64 = 1 << 20;
 pub(super) fn read<T: DeserializeOwned>(path: &Path) -> Result<T> {
     let text = text::read(path, LARGEST)?;
     toml::from_str(&text).map_err(|first| {
-        let mut mistakes = mistakes::<T>(&text, first);
-        mistakes.sort_by_key(start);
+        let mut errors = errors::<T>(&text, first);
+        errors.sort_by_key(start);
         // The first error in a line can cause the others.
-        mistakes.dedup_by_key(|mistake| line(&text, mistake));
-        let describe = |mistake| {
-            let line = line(&text, &mistake);
-            format!("cannot use {}: line {line}: {}", path.display(), words(mistake))
+        errors.dedup_by_key(|error| line(&text, error));
+        let describe = |error| {
+            let line = line(&text, &error);
+            format!("cannot use {}: line {line}: {}", path.display(), words(error))
         };
-        anyhow!(mistakes.into_iter().map(describe).collect::<Vec<_>>().join("\n"))
+        anyhow!(errors.into_iter().map(describe).collect::<Vec<_>>().join("\n"))
     })
 }
 
 /// All errors in the text. The first one hides the others, so each setting is parsed separately.
-fn mistakes<T: DeserializeOwned>(text: &str, first: Error) -> Vec<Error> {
+fn errors<T: DeserializeOwned>(text: &str, first: Error) -> Vec<Error> {
     let (table, unreadable) = DeTable::parse_recoverable(text);
     if !unreadable.is_empty() {
         return unreadable;
@@ -40,23 +40,23 @@ fn mistakes<T: DeserializeOwned>(text: &str, first: Error) -> Vec<Error> {
         T::deserialize(Deserializer::from(alone))
     };
     let settings = table.into_inner().into_iter();
-    let mistakes: Vec<_> = settings.filter_map(|setting| read(setting).err()).collect();
+    let errors: Vec<_> = settings.filter_map(|setting| read(setting).err()).collect();
     // Each setting is valid alone, but two conflict.
-    if mistakes.is_empty() { vec![first] } else { mistakes }
+    if errors.is_empty() { vec![first] } else { errors }
 }
 
 /// The offset of the error in the text.
-fn start(mistake: &Error) -> usize {
-    mistake.span().map_or(0, |span| span.start)
+fn start(error: &Error) -> usize {
+    error.span().map_or(0, |span| span.start)
 }
 
 /// The number of its line.
-fn line(text: &str, mistake: &Error) -> usize {
-    text.get(..start(mistake)).unwrap_or_default().matches('\n').count() + 1
+fn line(text: &str, error: &Error) -> usize {
+    text.get(..start(error)).unwrap_or_default().matches('\n').count() + 1
 }
 
 /// The error message without the quoted source.
-fn words(mut mistake: Error) -> String {
-    mistake.set_input(None);
-    mistake.to_string().trim_end().replace('\n', ", ")
+fn words(mut error: Error) -> String {
+    error.set_input(None);
+    error.to_string().trim_end().replace('\n', ", ")
 }

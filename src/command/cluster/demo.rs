@@ -20,7 +20,7 @@ const MAX_LOSS: u32 = 20;
 
 /// The results of parts 4 to 6.
 #[derive(Serialize)]
-pub(in crate::command) struct Tour {
+pub(in crate::command) struct ClusterDemo {
     loss: f64,
     /// The datagrams that were dropped on purpose.
     lost: u64,
@@ -34,7 +34,7 @@ pub(in crate::command) struct Tour {
     pub(in crate::command) failures: Vec<String>,
 }
 
-impl Tour {
+impl ClusterDemo {
     pub(in crate::command) async fn run(
         output: Output,
         nodes: u32,

@@ -12,11 +12,11 @@ use tokio::sync::Notify;
 
 use super::progress;
 
-/// The capacity of the queue in texts. When it is full, [`hand_over`] blocks.
-const WAITING: usize = 64;
+/// The capacity of the queue in texts. When it is full, [`enqueue`] blocks.
+const CAPACITY: usize = 64;
 
 /// The backlog in bytes at which tasks wait before they enqueue more.
-const ENOUGH: usize = 1 << 20;
+const MAX_BACKLOG: usize = 1 << 20;
 
 /// The largest atomic write to a pipe (`PIPE_BUF` on Linux).
 const ATOMIC: usize = 4096;
@@ -24,15 +24,15 @@ const ATOMIC: usize = 4096;
 /// How long the process waits for the reader after a shutdown signal.
 ///
 /// Our choice: enough for any reader that reads, even on a busy host.
-pub(in crate::command) const PATIENCE: Duration = Duration::from_secs(2);
+pub(in crate::command) const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
-static STANDARD: LazyLock<Standard> = LazyLock::new(|| {
-    thread::spawn(|| STANDARD.write_on());
-    Standard::default()
+static STDOUT: LazyLock<Stdout> = LazyLock::new(|| {
+    thread::spawn(|| STDOUT.write_loop());
+    Stdout::default()
 });
 
 #[derive(Default)]
-struct Standard {
+struct Stdout {
     queue: Mutex<Queue>,
     /// Wakes threads when the queue changes.
     changed: Condvar,
@@ -52,56 +52,56 @@ struct Queue {
     unwritten: usize,
     /// Nothing is written after a failure.
     failure: Option<io::Error>,
-    /// Whether shutdown has begun, so that the reader has only [`PATIENCE`] left.
-    is_hurried: bool,
+    /// Whether shutdown has begun, so that the reader has only [`DRAIN_TIMEOUT`] left.
+    is_shutting_down: bool,
 }
 
 /// Enqueues a text, blocking while the queue is full. After a write error, texts are dropped.
-pub(super) fn hand_over(text: String) {
+pub(super) fn enqueue(text: String) {
     progress::clear();
-    let is_full = |queue: &mut Queue| queue.texts.len() >= WAITING;
-    let queue = STANDARD.changed.wait_while(STANDARD.lock(), is_full);
+    let is_full = |queue: &mut Queue| queue.texts.len() >= CAPACITY;
+    let queue = STDOUT.changed.wait_while(STDOUT.lock(), is_full);
     queue.unwrap_or_else(PoisonError::into_inner).push(text, None);
-    STANDARD.changed.notify_all();
+    STDOUT.changed.notify_all();
 }
 
-/// Like [`hand_over`], but ignores the capacity.
-pub(in crate::command) fn hand_over_at_once(text: String) {
-    STANDARD.lock().push(text, None);
-    STANDARD.changed.notify_all();
+/// Like [`enqueue`], but ignores the capacity.
+pub(in crate::command) fn enqueue_unbounded(text: String) {
+    STDOUT.lock().push(text, None);
+    STDOUT.changed.notify_all();
 }
 
-/// As [`hand_over_at_once`]. The writing thread calls `written` when it has written the whole text.
+/// As [`enqueue_unbounded`]. The writing thread calls `written` when it has written the whole text.
 pub(in crate::command) fn print_then(text: String, written: impl FnOnce() + Send + 'static) {
-    STANDARD.lock().push(text, Some(Box::new(written)));
-    STANDARD.changed.notify_all();
+    STDOUT.lock().push(text, Some(Box::new(written)));
+    STDOUT.changed.notify_all();
 }
 
 /// The number of lines that wait for the reader.
 pub(super) fn unwritten() -> usize {
-    STANDARD.lock().unwritten
+    STDOUT.lock().unwritten
 }
 
-/// Like [`hand_over`], but asynchronous. It can be cancelled while it waits.
-pub(super) async fn hand_over_in_turn(text: String) {
+/// Like [`enqueue`], but asynchronous. It can be cancelled while it waits.
+pub(super) async fn enqueue_async(text: String) {
     writable().await;
-    hand_over(text);
+    enqueue(text);
 }
 
 /// Waits until the queue has capacity.
 pub(in crate::command) async fn writable() {
-    STANDARD.until(|queue| queue.has_room().then_some(())).await;
+    STDOUT.until(|queue| queue.has_room().then_some(())).await;
 }
 
 /// Returns when a text cannot be written, with the reason.
 pub(super) async fn failure() -> io::Error {
-    STANDARD.until(|queue| queue.failure.as_ref().map(copied)).await
+    STDOUT.until(|queue| queue.failure.as_ref().map(copied)).await
 }
 
-/// Marks the start of shutdown: from now on, [`finish`] waits at most [`PATIENCE`].
-pub(in crate::command) fn hurry() {
-    STANDARD.lock().is_hurried = true;
-    STANDARD.changed.notify_all();
+/// Marks the start of shutdown: from now on, [`finish`] waits at most [`DRAIN_TIMEOUT`].
+pub(in crate::command) fn begin_shutdown() {
+    STDOUT.lock().is_shutting_down = true;
+    STDOUT.changed.notify_all();
 }
 
 /// Waits until everything is written. Returns whether it is.
@@ -109,23 +109,23 @@ pub(in crate::command) fn hurry() {
 /// # Errors
 /// If a text cannot be written.
 pub(super) fn finish() -> io::Result<bool> {
-    let mut queue = STANDARD.lock();
-    let mut hurried_since = None;
+    let mut queue = STDOUT.lock();
+    let mut shutdown_since = None;
     while !queue.texts.is_empty() {
         let mut longest = Duration::MAX;
-        if queue.is_hurried {
-            let since = hurried_since.get_or_insert_with(Instant::now);
-            longest = PATIENCE.saturating_sub(since.elapsed());
+        if queue.is_shutting_down {
+            let since = shutdown_since.get_or_insert_with(Instant::now);
+            longest = DRAIN_TIMEOUT.saturating_sub(since.elapsed());
         }
         if longest.is_zero() {
             return Ok(false);
         }
-        queue = STANDARD.wait(queue, longest);
+        queue = STDOUT.wait(queue, longest);
     }
     queue.failure.as_ref().map_or(Ok(true), |error| Err(copied(error)))
 }
 
-impl Standard {
+impl Stdout {
     fn lock(&self) -> MutexGuard<'_, Queue> {
         self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -149,14 +149,14 @@ impl Standard {
     }
 
     /// The loop of the writing thread.
-    fn write_on(&self) {
+    fn write_loop(&self) {
         loop {
             let is_empty = |queue: &mut Queue| queue.texts.is_empty();
             let queue = self.changed.wait_while(self.lock(), is_empty);
             let text = queue.unwrap_or_else(PoisonError::into_inner).first();
             self.written.notify_waiters();
-            let written = pieces(&text)
-                .try_for_each(|piece| write(piece).map(|()| self.lock().unwritten -= lines(piece)));
+            let written = chunks(&text)
+                .try_for_each(|chunk| write(chunk).map(|()| self.lock().unwritten -= lines(chunk)));
             let callback = self.lock().callbacks.pop_front().flatten();
             callback.filter(|_| written.is_ok()).into_iter().for_each(|callback| callback());
             self.lock().close(written);
@@ -168,7 +168,8 @@ impl Standard {
 
 impl Queue {
     fn has_room(&self) -> bool {
-        self.texts.len() < WAITING && self.texts.iter().map(String::len).sum::<usize>() < ENOUGH
+        self.texts.len() < CAPACITY
+            && self.texts.iter().map(String::len).sum::<usize>() < MAX_BACKLOG
     }
 
     fn push(&mut self, text: String, written: Option<Callback>) {
@@ -196,12 +197,12 @@ impl Queue {
 
 /// Splits a text into chunks of whole lines of at most [`ATOMIC`] bytes, or one longer line. So an exit truncates no
 /// short line.
-fn pieces(mut text: &str) -> impl Iterator<Item = &str> {
+fn chunks(mut text: &str) -> impl Iterator<Item = &str> {
     iter::from_fn(move || {
         let end = text[..text.floor_char_boundary(ATOMIC)].rfind('\n').or_else(|| text.find('\n'));
-        let (piece, rest) = text.split_at(end.map_or(text.len(), |end| end + 1));
+        let (chunk, rest) = text.split_at(end.map_or(text.len(), |end| end + 1));
         text = rest;
-        Some(piece).filter(|piece| !piece.is_empty())
+        Some(chunk).filter(|chunk| !chunk.is_empty())
     })
 }
 
@@ -229,10 +230,10 @@ mod tests {
         #[test]
         fn a_text_is_cut_between_its_lines(lengths in prop::collection::vec(0..2000_usize, 0..9)) {
             let text = lengths.iter().map(|&it| "€".repeat(it)).collect::<Vec<_>>().join("\n");
-            let pieces: Vec<_> = pieces(&text).collect();
-            prop_assert!(pieces.concat() == text);
-            prop_assert!(pieces.iter().rev().skip(1).all(|piece| piece.ends_with('\n')));
-            prop_assert!(pieces.iter().all(|it| it.len() <= ATOMIC || it.lines().count() == 1));
+            let chunks: Vec<_> = chunks(&text).collect();
+            prop_assert!(chunks.concat() == text);
+            prop_assert!(chunks.iter().rev().skip(1).all(|chunk| chunk.ends_with('\n')));
+            prop_assert!(chunks.iter().all(|it| it.len() <= ATOMIC || it.lines().count() == 1));
         }
     }
 }

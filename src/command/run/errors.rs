@@ -4,13 +4,13 @@ use anyhow::{Result, bail};
 
 /// The errors so far.
 #[derive(Default)]
-pub(super) struct Mistakes(Vec<String>);
+pub(super) struct Errors(Vec<String>);
 
-impl Mistakes {
+impl Errors {
     /// Returns the checked value, or records the error and returns the default.
     pub(super) fn note<T: Default>(&mut self, checked: Result<T>) -> T {
-        checked.unwrap_or_else(|mistake| {
-            self.0.push(format!("{mistake:#}"));
+        checked.unwrap_or_else(|error| {
+            self.0.push(format!("{error:#}"));
             T::default()
         })
     }

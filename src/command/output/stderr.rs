@@ -7,13 +7,13 @@ use std::{mem, thread};
 
 use rumormill::agent::DROPPED_LOG_LINES;
 
-use super::{PATIENCE, warn_aside};
+use super::{DRAIN_TIMEOUT, log_warn};
 use crate::command::numbers::counted;
 
 /// The backlog in bytes beyond which lines are dropped.
 ///
 /// Our choice: some thousand lines, which a node logs when a large cluster fails.
-const ENOUGH: usize = 1 << 20;
+const MAX_BACKLOG: usize = 1 << 20;
 
 static THREAD: Once = Once::new();
 static QUEUE: Mutex<Queue> = Mutex::new(Queue { lines: Vec::new(), is_written: true });
@@ -26,15 +26,15 @@ struct Queue {
 }
 
 /// A writer to standard error that expects a whole line in each call.
-pub(in crate::command) struct Aside;
+pub(in crate::command) struct StderrWriter;
 
-impl Write for Aside {
+impl Write for StderrWriter {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         if !THREAD.is_completed() {
             return io::stderr().write_all(line).map(|()| line.len());
         }
         let mut queue = queue();
-        if queue.lines.len() < ENOUGH {
+        if queue.lines.len() < MAX_BACKLOG {
             queue.lines.extend_from_slice(line);
             queue.is_written = false;
             CHANGED.notify_all();
@@ -49,14 +49,14 @@ impl Write for Aside {
     }
 }
 
-/// Makes all further writes non-blocking. The process must call [`finish_aside`] before it exits.
-pub(in crate::command) fn never_wait() {
-    THREAD.call_once(|| drop(thread::spawn(write_on)));
+/// Makes all further writes non-blocking. The process must call [`flush_stderr`] before it exits.
+pub(in crate::command) fn make_nonblocking() {
+    THREAD.call_once(|| drop(thread::spawn(write_loop)));
 }
 
-/// Waits until standard error is written, for at most [`PATIENCE`].
-pub(crate) fn finish_aside() {
-    drop(CHANGED.wait_timeout_while(queue(), PATIENCE, |queue| !queue.is_written));
+/// Waits until standard error is written, for at most [`DRAIN_TIMEOUT`].
+pub(crate) fn flush_stderr() {
+    drop(CHANGED.wait_timeout_while(queue(), DRAIN_TIMEOUT, |queue| !queue.is_written));
 }
 
 fn queue() -> MutexGuard<'static, Queue> {
@@ -64,13 +64,13 @@ fn queue() -> MutexGuard<'static, Queue> {
 }
 
 /// The loop of the writing thread.
-fn write_on() {
+fn write_loop() {
     let mut reported = 0;
     loop {
         let (lines, dropped) = next_lines();
         if dropped > reported {
             let lost = counted((dropped - reported) as usize, "line", "lines");
-            warn_aside(format_args!("not logged: {lost}; the standard error was read too slowly"));
+            log_warn(format_args!("not logged: {lost}; the standard error was read too slowly"));
             reported = dropped;
         }
         // One write for each line keeps it atomic in a pipe with other writers.

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use super::group::NodeNotice;
 
 /// All deliveries so far.
-pub(super) struct Heard {
+pub(super) struct Deliveries {
     message: Bytes,
     nodes: usize,
     /// When each node delivered the message for the first time.
@@ -18,7 +18,7 @@ pub(super) struct Heard {
     exactly_once: bool,
 }
 
-impl Heard {
+impl Deliveries {
     pub(super) fn new(message: Bytes, nodes: usize) -> Self {
         Self { message, nodes, first: HashMap::new(), exactly_once: true }
     }

@@ -16,12 +16,12 @@ use crate::command::numbers::seconds;
 /// The maximum time to wait for the member list.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
 
-pub(super) struct Guest {
+pub(super) struct Client {
     builder: ClusterBuilder,
     cluster: Cluster,
 }
 
-impl Guest {
+impl Client {
     pub(super) async fn join(
         via: &[Seed],
         label: Option<&str>,

@@ -7,9 +7,9 @@ use serde::Serialize;
 use tokio::time::Instant;
 
 use super::quality::Quality;
-use crate::command::found::{line, title};
 use crate::command::numbers::{counted, seconds};
-use crate::command::output::{Output, say_aside};
+use crate::command::output::{Output, log_info};
+use crate::command::query::{line, title};
 
 /// Why a search ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
@@ -25,7 +25,7 @@ pub(super) enum End {
 
 /// The results so far.
 #[derive(Serialize)]
-pub(super) struct Finds {
+pub(super) struct Results {
     #[serde(skip)]
     output: Output,
     #[serde(skip)]
@@ -36,12 +36,12 @@ pub(super) struct Finds {
     servers: u64,
     /// The number of nodes that sent the maximum number of titles. They may have more.
     full: u64,
-    results: Vec<Find>,
+    results: Vec<Match>,
 }
 
 /// A result.
 #[derive(Serialize)]
-struct Find {
+struct Match {
     title: String,
     address: String,
     server: String,
@@ -58,10 +58,10 @@ pub(super) struct Document<'a> {
     /// The flood that was planned for `--recall`.
     pub(super) plan: Option<Quality>,
     #[serde(flatten)]
-    pub(super) found: &'a Finds,
+    pub(super) found: &'a Results,
 }
 
-impl Finds {
+impl Results {
     pub(super) fn new(output: Output) -> Self {
         let begun = Instant::now();
         Self { output, begun, neighbors: 0, servers: 0, full: 0, results: Vec::new() }
@@ -71,7 +71,7 @@ impl Finds {
     pub(super) fn begin(&mut self, neighbors: usize) {
         (self.begun, self.neighbors) = (Instant::now(), neighbors);
         let neighbors = counted(neighbors, "neighbour", "neighbours");
-        say_aside(format_args!("joined: {neighbors}; searching"));
+        log_info(format_args!("joined: {neighbors}; searching"));
     }
 
     /// Adds and prints the results of a node. The protocol reports each node once, and a bounded number of nodes.
@@ -80,8 +80,8 @@ impl Finds {
         self.full += u64::from(results.len() >= MAX_RESULTS);
         let seconds = self.begun.elapsed().as_secs_f64();
         for result in results {
-            self.output.say_in_turn(line(result, &server, hops)).await;
-            self.results.push(Find {
+            self.output.say_async(line(result, &server, hops)).await;
+            self.results.push(Match {
                 title: title(result),
                 address: server.address().to_string(),
                 server: server.to_string(),
@@ -111,16 +111,16 @@ impl Finds {
             Some(last) => self.in_words(last),
         };
         let lasted = seconds(self.begun.elapsed().as_secs_f64());
-        say_aside(format_args!("{what}; {why} after {lasted}"));
+        log_info(format_args!("{what}; {why} after {lasted}"));
         if self.full > 0 {
-            say_aside(format_args!(
+            log_info(format_args!(
                 "{} sent {MAX_RESULTS} titles, which is the maximum, and may have more",
                 counted(self.full as usize, "node", "nodes")
             ));
         }
     }
 
-    fn in_words(&self, last: &Find) -> String {
+    fn in_words(&self, last: &Match) -> String {
         let results = counted(self.results.len(), "result", "results");
         let servers = counted(self.servers as usize, "node", "nodes");
         let hops = self.results.iter().map(|find| find.hops);
