@@ -1,7 +1,7 @@
 //! The control socket and the HTTP server of a node.
 //!
 //! With the control socket, `rumormill members`, `status`, `send`, `events` and `keys` work on an application. The HTTP
-//! server has probes, Prometheus metrics and a page for operators.
+//! server has health probes, Prometheus metrics and a status page.
 //!
 //! ```no_run
 //! use rumormill::{Cluster, agent};

@@ -7,6 +7,7 @@ mod check;
 mod client;
 #[cfg(feature = "command")]
 mod cluster;
+mod completions;
 mod confirmation;
 #[cfg(feature = "command")]
 mod demo;
@@ -62,7 +63,7 @@ pub(crate) enum Outcome {
     Fails,
     /// Nothing failed, but a limit was reached before everything was checked.
     Incomplete,
-    /// The time is over, and a message may still spread.
+    /// The timeout expired, and a message may still spread.
     #[cfg(unix)]
     Open,
     /// The command was interrupted. What it has printed is complete.
@@ -75,42 +76,44 @@ impl Outcome {
     }
 }
 
+// In the order of the help, whose groups are in `help.rs`.
 #[derive(Subcommand)]
 pub(crate) enum Command {
-    #[cfg(feature = "command")]
-    Demo(demo::Arguments),
+    Run(Box<run::Arguments>),
+    #[cfg(unix)]
+    Status(status::Arguments),
+    #[cfg(unix)]
+    Members(members::Arguments),
+    #[cfg(unix)]
+    Events(events::Arguments),
+    #[cfg(unix)]
+    Send(send::Arguments),
+    Search(search::Arguments),
+    Keygen(keys::Arguments),
+    #[cfg(unix)]
+    Keys(keys::cluster::Arguments),
+    Replay(replay::Arguments),
     #[cfg(feature = "command")]
     Check(check::Arguments),
     #[cfg(feature = "command")]
     Exact(exact::Arguments),
     #[cfg(feature = "command")]
+    Explore(explore::Arguments),
+    #[cfg(feature = "command")]
     Simulate(Box<simulate::Arguments>),
     #[cfg(feature = "command")]
     Stress(stress::Arguments),
     #[cfg(feature = "command")]
-    Explore(explore::Arguments),
-    Run(Box<run::Arguments>),
-    #[cfg(unix)]
-    Members(members::Arguments),
-    #[cfg(unix)]
-    Status(status::Arguments),
-    #[cfg(unix)]
-    Send(send::Arguments),
-    #[cfg(unix)]
-    Events(events::Arguments),
-    Search(search::Arguments),
-    Keygen(keys::Arguments),
-    #[cfg(unix)]
-    Keys(keys::cluster::Arguments),
+    Demo(demo::Arguments),
     #[cfg(feature = "command")]
     Cluster(cluster::Arguments),
-    Replay(replay::Arguments),
+    Completions(completions::Arguments),
 }
 
 impl Command {
     /// Runs the subcommand, and returns when its output is written.
     pub(crate) fn run(self) -> Result<Outcome> {
-        // A node begins its log when it has read its settings.
+        // A node starts its log after it has read its settings.
         if !matches!(self, Self::Run(_)) {
             logs::begin()?;
         }
@@ -126,7 +129,7 @@ impl Command {
         match is_written? {
             true if matches!(outcome, Outcome::Interrupted) => signals::exit_interrupted(),
             true => Ok(outcome),
-            // The process was asked to end before its output was read.
+            // A shutdown signal arrived before its output was read.
             false if shuts_down_gracefully => {
                 output::warn_of_unwritten();
                 Ok(Outcome::Holds)
@@ -165,6 +168,7 @@ impl Command {
             #[cfg(feature = "command")]
             Self::Cluster(arguments) => cluster::run(&arguments),
             Self::Replay(arguments) => replay::run(&arguments),
+            Self::Completions(arguments) => completions::run(&arguments),
         }
     }
 }

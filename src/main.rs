@@ -6,6 +6,7 @@
 )]
 
 mod command;
+mod help;
 #[cfg(all(test, unix, feature = "command"))]
 mod reference;
 mod usage;
@@ -13,13 +14,15 @@ mod usage;
 use std::fmt::Display;
 use std::process::ExitCode;
 
-use clap::Parser;
+use clap::{CommandFactory, Parser};
 
-/// Check, simulate and run gossip protocols. All three use the same state machines.
+/// Cluster membership and reliable broadcast by gossip
+#[cfg_attr(feature = "command", doc = "protocols, with a model checker and a simulator")]
 ///
-/// Exit codes: 0 everything holds; 1 a property fails, or a replay differs; 2 an error, such as wrong usage;
-/// 3 a limit was reached before everything was checked; 4 the time is over, and a message may still spread. Ctrl-C ends `explore` and `run` with 0, and interrupts
-/// the others, like any program.
+/// Exit codes: 0 success; 1 a negative result, such as a violated property, an unmet delivery requirement or a replay that
+/// differs; 2 an error, such as wrong usage; 3 a limit was reached before everything was checked; 4 timed out, and a message
+/// may still spread. On Ctrl-C, subcommands that serve until they are stopped, such as `run`, exit with 0; the others are
+/// interrupted like any program.
 #[derive(Parser)]
 #[command(version)]
 struct Arguments {
@@ -28,7 +31,7 @@ struct Arguments {
 }
 
 fn main() -> ExitCode {
-    let arguments: Arguments = match usage::parse() {
+    let arguments: Arguments = match usage::parse(help::grouped(Arguments::command())) {
         Ok(arguments) => arguments,
         Err(error) => match usage::in_a_line(&error) {
             Some(line) => return fail(line),

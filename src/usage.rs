@@ -1,14 +1,13 @@
-//! The arguments of the command, and errors in them.
+//! Parses the command line, and formats usage errors.
 
 use std::ffi::{OsStr, OsString};
 
 use clap::error::ErrorKind;
-use clap::{CommandFactory, FromArgMatches};
+use clap::{Command, FromArgMatches};
 use rumormill::node::KeyRing;
 
-/// Reads the arguments of the process.
-pub(crate) fn parse<A: CommandFactory + FromArgMatches>() -> Result<A, clap::Error> {
-    let mut command = A::command();
+/// Parses the arguments of the process.
+pub(crate) fn parse<A: FromArgMatches>(mut command: Command) -> Result<A, clap::Error> {
     let matches = command.try_get_matches_from_mut(with_negative_values(std::env::args_os()))?;
     A::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
 }
@@ -46,14 +45,14 @@ pub(crate) fn in_a_line(error: &clap::Error) -> Option<String> {
     (!help).then(|| flatten(&error.render().to_string()))
 }
 
-/// The text with a remark in the place of each key. An error repeats the wrong argument, and may end up in a log.
+/// Redacts the keys in a text. An error repeats the invalid argument, and may end up in a log.
 pub(crate) fn without_keys(text: &str) -> String {
     let words = text.split(|c: char| !c.is_ascii_alphanumeric());
     let keys = words.filter(|word| word.parse::<KeyRing>().is_ok());
     keys.fold(text.into(), |text: String, key| text.replace(key, "<64 digits, not shown>"))
 }
 
-/// Joins the paragraphs to one line, and leaves out the one that repeats the usage.
+/// Joins the paragraphs into one line, omitting the usage.
 fn flatten(text: &str) -> String {
     let text = text.strip_prefix("error: ").unwrap_or(text);
     let paragraphs = text.trim_end().split("\n\n").filter(|part| !part.starts_with("Usage:"));
@@ -62,7 +61,7 @@ fn flatten(text: &str) -> String {
     advised.collect::<Vec<_>>().join("; ").replace("; For more", "; for more")
 }
 
-/// The paragraph with an advice in the place of the reason why a number is refused, if that is what it says.
+/// Replaces clap's reason for rejecting a number by advice; `None` if the paragraph is about something else.
 fn advise(paragraph: &str) -> Option<String> {
     let (refused, reason) = paragraph.rsplit_once(": ")?;
     let range = reason.split_once(" is not in ").and_then(|(_, range)| range.split_once("..="));

@@ -13,6 +13,7 @@ mod demo;
 mod exact;
 #[cfg(feature = "command")]
 mod explore;
+mod help;
 mod keys;
 mod mixed;
 mod operation;
