@@ -36,7 +36,7 @@ pub(super) fn of(status: &Status) -> String {
     }
     let neighbors = status.members.iter().filter(|member| member.links.neighbor).count();
     text.gauge("rumormill_neighbors", "Neighbours in the overlay.", neighbors as u64);
-    let unacknowledged = "Messages of this node that no other node has acknowledged yet.";
+    let unconfirmed = "Messages of this node that no other node has acknowledged yet.";
     text.gauge("rumormill_unconfirmed_messages", unconfirmed, totals.unconfirmed);
 
     for (name, help, value) in [
