@@ -16,7 +16,7 @@ use rumormill::bytes::Bytes;
 use rumormill::models::simulate::{Clock, Loss, Moment, Observer, PER_TICK, Setting, Simulation};
 use rumormill::protocols::{reach, streams};
 use rumormill::rand::{SeedableRng, rngs::Xoshiro256PlusPlus};
-use rumormill::reach::{Outcome, Reach, Wanted};
+use rumormill::reach::{DeliveryRequirement, Outcome, Reach};
 use rumormill::stacks::delivery::{Delivery, Notice, Request};
 use rumormill::{Bias, FromRng, Neighborhood, Node, Randomness, Ticks};
 
@@ -106,7 +106,8 @@ fn revoke(
     let mut simulation = Simulation::new(setting, 1, members)?;
 
     let payload = [&[number][..], &authority.sign(&[number]).to_bytes()].concat();
-    let wanted = Wanted { share: 0.9, doubt: RISK / 10.0, within: Duration::from_secs(10) };
+    let wanted =
+        DeliveryRequirement { share: 0.9, doubt: RISK / 10.0, within: Duration::from_secs(10) };
     let goal = wanted.in_ticks(TICK)?;
     let request = Request::send(1, Bytes::from(payload), reach::Among::Members, goal);
     assert!(simulation.request(0, request, members), "the first member runs");

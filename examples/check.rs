@@ -6,7 +6,7 @@
 use std::error::Error;
 
 use rumormill::models::ModelPeer;
-use rumormill::models::explore::{Limits, Notion, Property, explore};
+use rumormill::models::explore::{Limits, Property, PropertyKind, explore};
 use rumormill::models::world::{Fault, Scheduler, Setting, Snapshot, World, group};
 use rumormill::{Context, Peer, Protocol, Ticks};
 use serde::{Deserialize, Serialize};
@@ -71,9 +71,9 @@ fn check(repeats: bool) -> Result<Vec<bool>, Box<dyn Error>> {
 
     // An invariant, a reachability property, and a goal that must stay reachable.
     let claims = [
-        Claim::new("node 0 is informed", Notion::Always, |at| informed(at).any(|me| me == 0)),
-        Claim::new("all are informed", Notion::Sometimes, |at| informed(at).count() == 3),
-        Claim::new("all can still be informed", Notion::PossibleFromEverywhere, |at| {
+        Claim::new("node 0 is informed", PropertyKind::Always, |at| informed(at).any(|me| me == 0)),
+        Claim::new("all are informed", PropertyKind::Sometimes, |at| informed(at).count() == 3),
+        Claim::new("all can still be informed", PropertyKind::PossibleFromEverywhere, |at| {
             informed(at).count() == 3
         }),
     ];

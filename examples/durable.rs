@@ -6,7 +6,7 @@
 use std::error::Error;
 
 use rumormill::models::ModelPeer;
-use rumormill::models::explore::{Limits, Notion, Property, explore};
+use rumormill::models::explore::{Limits, Property, PropertyKind, explore};
 use rumormill::models::random::{Failure, RandomCheck, Summary};
 use rumormill::models::world::{Fault, Scheduler, Setting, World, WorldError, group};
 use rumormill::{Context, Never, Peer, Protocol, Ticks};
@@ -75,11 +75,11 @@ fn properties() -> Vec<Property<Replica, ()>> {
     type Claim = Property<Replica, ()>;
     vec![
         // Otherwise the writer's next version would be one that others have, with another content.
-        Claim::new("no node is ahead of the writer", Notion::Always, |at| {
+        Claim::new("no node is ahead of the writer", PropertyKind::Always, |at| {
             let mut versions = at.locals().map(|local| local.node.protocol.version);
             versions.next() >= versions.max()
         }),
-        Claim::new("the running nodes agree", Notion::AgainIfFair, |at| {
+        Claim::new("the running nodes agree", PropertyKind::AgainIfFair, |at| {
             let versions = || at.alive().map(|local| local.node.protocol.version);
             versions().min() == versions().max()
         }),

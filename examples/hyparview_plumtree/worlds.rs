@@ -3,7 +3,7 @@
 use std::error::Error;
 
 use rumormill::models::ModelPeer;
-use rumormill::models::explore::{Notion, Property};
+use rumormill::models::explore::{Property, PropertyKind};
 use rumormill::models::world::{Fault, Scheduler, Setting, Witness, group};
 use rumormill::seen::Memory;
 use rumormill::{Neighborhood, Node, Ticks};
@@ -76,10 +76,10 @@ fn member(
 
 fn of_membership() -> Vec<Property<HyParView<ModelPeer>, ()>> {
     vec![
-        Property::new("each node has a neighbour", Notion::PossibleFromEverywhere, |at| {
+        Property::new("each node has a neighbour", PropertyKind::PossibleFromEverywhere, |at| {
             at.alive().all(|local| !local.node.neighborhood.peers().is_empty())
         }),
-        Property::new("each link has two ends", Notion::PossibleFromEverywhere, |at| {
+        Property::new("each link has two ends", PropertyKind::PossibleFromEverywhere, |at| {
             let view = |peer: ModelPeer| at.locals().nth(peer.index());
             at.alive().all(|one| {
                 let mut others =
@@ -87,7 +87,7 @@ fn of_membership() -> Vec<Property<HyParView<ModelPeer>, ()>> {
                 others.all(|other| other.node.neighborhood.contains(&one.node.me()))
             })
         }),
-        Property::new("the cluster becomes quiescent", Notion::AgainIfFair, |at| {
+        Property::new("the cluster becomes quiescent", PropertyKind::AgainIfFair, |at| {
             at.in_flight().next().is_none()
         }),
     ]
@@ -132,18 +132,18 @@ type OfBroadcast = Property<Plumtree<ModelPeer>, Witness>;
 /// The properties of a model with `messages` broadcasts.
 fn of_broadcast(messages: usize) -> Vec<OfBroadcast> {
     vec![
-        OfBroadcast::new("no node delivers a message twice", Notion::Always, |at| {
+        OfBroadcast::new("no node delivers a message twice", PropertyKind::Always, |at| {
             at.locals()
                 .all(|local| local.application.delivered.iter().all(|(_, times)| *times == 1))
         }),
         OfBroadcast::new(
             "each node delivers each message",
-            Notion::PossibleFromEverywhere,
+            PropertyKind::PossibleFromEverywhere,
             move |at| at.locals().all(|local| local.application.delivered.len() == messages),
         ),
         OfBroadcast::new(
             "eager links lead from each node to all others",
-            Notion::PossibleFromEverywhere,
+            PropertyKind::PossibleFromEverywhere,
             |at| {
                 let nodes = at.locals().map(|local| &local.node);
                 let links = nodes.map(|node| node.protocol.eager(&node.neighborhood));

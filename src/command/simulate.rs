@@ -14,7 +14,9 @@ use std::thread;
 
 use anyhow::{Result, bail};
 use clap::Args;
-use rumormill::models::experiments::{Named, Parameter, Progress, Results, Shard, catalogue, find};
+use rumormill::models::experiments::{
+    BuiltinExperiment, Parameter, Progress, Results, Shard, catalogue, find,
+};
 use serde::Serialize;
 
 use super::Outcome;
@@ -119,7 +121,7 @@ fn list(experiment: Option<&str>, output: Output) -> Result<Outcome> {
         Some(name) => vec![find(name)?],
         None => catalogue(),
     };
-    for Named { name, about, parameters, .. } in &listed {
+    for BuiltinExperiment { name, about, parameters, .. } in &listed {
         output.say(format_args!("{name}: {about}"));
         for Parameter { name, about, default, least, greatest, .. } in parameters {
             output.say(format_args!(
@@ -127,7 +129,7 @@ fn list(experiment: Option<&str>, output: Output) -> Result<Outcome> {
             ));
         }
     }
-    let listed = listed.iter().map(|Named { name, about, parameters, .. }| Listed {
+    let listed = listed.iter().map(|BuiltinExperiment { name, about, parameters, .. }| Listed {
         experiment: name,
         about,
         parameters: parameters.iter().map(|each| (each.name, each.default)).collect(),
@@ -137,7 +139,7 @@ fn list(experiment: Option<&str>, output: Output) -> Result<Outcome> {
     Ok(Outcome::Holds)
 }
 
-fn sweep(arguments: &Arguments, named: &Named, output: Output) -> Result<Outcome> {
+fn sweep(arguments: &Arguments, named: &BuiltinExperiment, output: Output) -> Result<Outcome> {
     let Arguments { runs, seed, shard, out, json, .. } = arguments;
     if !shard.is_whole() && out.is_none() && !json {
         bail!(

@@ -57,7 +57,7 @@ fn a_small_group_comes_together_although_datagrams_are_lost() {
     let finished = finish(&[&["cluster"], &arguments[..]].concat());
     let Finished { code, out, .. } = &finished;
     assert_eq!(*code, Some(0), "{finished:?}");
-    for words in ["✓ 8 of 8 nodes delivered it", "✓ 8 of 8 nodes do exactly the same again"] {
+    for words in ["✓ 8 of 8 nodes delivered it", "✓ 8 of 8 nodes replay identically"] {
         assert!(out.contains(words), "{words}: {out}");
     }
 }
@@ -83,5 +83,5 @@ fn a_long_wait_shows_its_progress_on_a_terminal() {
     script.args(["--quiet", "--return", "--command", &on_a_terminal, "/dev/null"]);
     let output = script.stdin(std::process::Stdio::null()).output().expect("a terminal");
     let text = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success() && text.contains("2 s  the nodes count each other"), "{text}");
+    assert!(output.status.success() && text.contains("2 s  estimating the cluster size"), "{text}");
 }

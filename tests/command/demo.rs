@@ -27,7 +27,7 @@ fn draws_the_curve(finished: &Finished) {
         "2. Run: ",
         "All 8 nodes had it",
         "3. Replay: ",
-        "✓ 8 of 8 nodes do exactly the same again",
+        "✓ 8 of 8 nodes replay identically",
         "4. Join: ",
         "5. Send: ",
         "✓ 8 of 8 nodes delivered it",

@@ -124,7 +124,7 @@ fn a_running_node_is_asked_and_sends_messages() {
     assert_eq!(members(&status, "alive"), 1);
     a.end("TERM");
     let last = events.finish();
-    assert!(last.code == Some(0) && last.err.contains("has ended"), "{last:?}");
+    assert!(last.code == Some(0) && last.err.contains("has shut down"), "{last:?}");
 }
 
 #[test]

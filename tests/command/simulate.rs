@@ -344,7 +344,7 @@ fn names_in_a_merged_file_are_checked_before_files_are_named_after_them() {
         assert!(results.contains(right), "{results}");
         fs::write(&forged, results.replace(right, wrong)).expect("a file of the test");
         let refused = finish(&["simulate", "--merge", text(&forged), "--out", text(&out)]);
-        assert!(refused.error().contains("holds no results of ours"), "{refused:?}");
+        assert!(refused.error().contains("holds no results of this program"), "{refused:?}");
     }
     assert!(!out.exists());
 }

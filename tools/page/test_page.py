@@ -74,7 +74,7 @@ class PageTest(unittest.TestCase):
 
         join = ("--join", self.first.address)
         others = [self.start(*join), self.start(*join)]
-        self.shows("#health", "All 3 members are well")
+        self.shows("#health", "All 3 members are alive")
         for node in others:
             self.shows("#members", node.address)
         expect(self.page.locator("#overlay line")).to_have_count(2)

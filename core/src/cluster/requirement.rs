@@ -7,7 +7,7 @@ use core::time::Duration;
 
 use super::{Member, MemberState};
 use crate::SocketPeer;
-use crate::reach::Wanted;
+use crate::reach::DeliveryRequirement;
 
 /// The members whose acknowledgements count, as the sender lists them when the message leaves. The
 /// sender is one of them if it matches. The message itself goes to every member.
@@ -101,8 +101,12 @@ pub struct Requirement {
 }
 
 impl Requirement {
-    pub(super) fn wanted(&self) -> Wanted {
-        Wanted { share: self.share, doubt: self.error_probability, within: self.timeout }
+    pub(super) fn wanted(&self) -> DeliveryRequirement {
+        DeliveryRequirement {
+            share: self.share,
+            doubt: self.error_probability,
+            within: self.timeout,
+        }
     }
 }
 

@@ -4,7 +4,7 @@
 use rumormill_core::protocols::adoption::{Adoption, Message, Notice, Request, Settings};
 use rumormill_core::{Effect, Protocol, Ticks};
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Notion, Property};
+use rumormill_models::explore::{Property, PropertyKind};
 use rumormill_models::world::{Application, Fault, Scheduler, Setting, Snapshot};
 use serde::{Deserialize, Serialize};
 
@@ -100,13 +100,13 @@ fn setting<X: Protocol<ModelPeer>>(scheduler: Scheduler) -> Setting<X, AnswerLog
 /// The answer arrives before the newcomer's timeout.
 fn reliable<X: Protocol<ModelPeer>>() -> Case<X, AnswerLog> {
     let setting = setting(Scheduler::Timed { delay: 0 });
-    let as_before = Claim::new(KNOWN_AS_BEFORE, Notion::Always, |at| {
+    let as_before = Claim::new(KNOWN_AS_BEFORE, PropertyKind::Always, |at| {
         (0..3).map(ModelPeer).all(|peer| {
             let before = if peer == ModelPeer(0) { 3 } else { 2 };
             pointers(at, peer) == before
         })
     });
-    let found = Claim::new(FOUND, Notion::Surely, |at| {
+    let found = Claim::new(FOUND, PropertyKind::Surely, |at| {
         at.locals().any(|local| local.application.found.is_some())
             && at
                 .locals()
@@ -121,7 +121,7 @@ fn lossy<X: Protocol<ModelPeer>>() -> Case<X, AnswerLog> {
     setting.first_requests = std::mem::take(&mut setting.requests);
     setting.faults.loss = Fault::AtMost(1);
     setting.faults.crash = Fault::AtMost(1);
-    let answered = Claim::new(ANSWERED, Notion::Surely, |at| {
+    let answered = Claim::new(ANSWERED, PropertyKind::Surely, |at| {
         at.locals()
             .last()
             .is_some_and(|newcomer| !newcomer.alive || newcomer.application.answers == 1)
@@ -162,7 +162,7 @@ fn pointers<X: Protocol<ModelPeer>>(at: &Snapshot<'_, X, AnswerLog>, peer: Model
 }
 
 fn bounded<X: Protocol<ModelPeer>>() -> Claim<X> {
-    Claim::new(BOUNDED, Notion::Always, |at| {
+    Claim::new(BOUNDED, PropertyKind::Always, |at| {
         at.locals().all(|local| {
             let machine: Machine = recast(&local.node.protocol);
             let (view, log) = (&local.node.neighborhood, &local.application);

@@ -7,7 +7,7 @@ use std::num::NonZeroU32;
 use rumormill_core::protocols::averaging::{Count, Held, Message, Notice, Settings, Time, Timer};
 use rumormill_core::{Effect, Protocol, Ticks};
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Notion, Property};
+use rumormill_models::explore::{Property, PropertyKind};
 use rumormill_models::world::{Application, Fault, Scheduler, Setting, Snapshot};
 use serde::{Deserialize, Serialize};
 
@@ -217,7 +217,7 @@ fn lossy<X: Protocol<ModelPeer>>() -> Case<X, ResultLog> {
     setting.faults.loss = Fault::AtMost(1);
     setting.faults.duplication = Fault::AtMost(1);
     setting.stop = Some(Box::new(all_have_results));
-    let properties = vec![kept(&VALUES[..2], 8), result(Notion::Surely), bounded(4, 8)];
+    let properties = vec![kept(&VALUES[..2], 8), result(PropertyKind::Surely), bounded(4, 8)];
     Case { setting, properties }
 }
 
@@ -226,18 +226,19 @@ fn costly<X: Protocol<ModelPeer>>() -> Case<X, ResultLog> {
     let mut setting = setting(&PAIR, &settings, Scheduler::Rounds);
     setting.faults.loss = Fault::AtMost(1);
     setting.stop = Some(Box::new(all_have_results));
-    let within = Claim::new(WITHIN, Notion::Always, |at| is_within(at, &VALUES[..2]));
-    let costs = Claim::new(COSTS, Notion::Sometimes, |at| !is_kept(at, &VALUES[..2], 8));
+    let within = Claim::new(WITHIN, PropertyKind::Always, |at| is_within(at, &VALUES[..2]));
+    let costs = Claim::new(COSTS, PropertyKind::Sometimes, |at| !is_kept(at, &VALUES[..2], 8));
     Case { setting, properties: vec![within, costs, bounded(4, 8)] }
 }
 
 fn join<X: Protocol<ModelPeer>>() -> Case<X, ResultLog> {
     let mut setting = setting(&PAIR, &averaging(), Scheduler::Prompt { in_flight: 1 });
     setting.latecomers = vec![ModelPeer(1)];
-    let seasoned = Claim::new(SEASONED, Notion::Always, |at| {
+    let seasoned = Claim::new(SEASONED, PropertyKind::Always, |at| {
         at.locals().all(|local| !local.application.too_soon)
     });
-    let properties = vec![kept(&VALUES[..2], 8), seasoned, result(Notion::PossibleFromEverywhere)];
+    let properties =
+        vec![kept(&VALUES[..2], 8), seasoned, result(PropertyKind::PossibleFromEverywhere)];
     Case { setting, properties }
 }
 
@@ -245,7 +246,7 @@ fn failed<X: Protocol<ModelPeer>>() -> Case<X, ResultLog> {
     let views: [&[u8]; 2] = [&[9], &[9]];
     let mut setting = setting(&views, &Settings { rounds: 4, ..averaging() }, Scheduler::Rounds);
     setting.stop = Some(Box::new(all_have_results));
-    let goes_on = Claim::new(GOES_ON, Notion::Surely, |at| {
+    let goes_on = Claim::new(GOES_ON, PropertyKind::Surely, |at| {
         machines(at).iter().all(|machine| machine.1.given_up() > 0)
     });
     Case { setting, properties: vec![goes_on, bounded(4, 8)] }
@@ -288,15 +289,15 @@ fn all_have_results<X: Protocol<ModelPeer>>(at: &Snapshot<'_, X, ResultLog>) -> 
 }
 
 fn kept<X: Protocol<ModelPeer>>(values: &'static [i64], unit: u64) -> Claim<X> {
-    Claim::new(KEPT, Notion::Always, move |at| is_kept(at, values, unit))
+    Claim::new(KEPT, PropertyKind::Always, move |at| is_kept(at, values, unit))
 }
 
-fn result<X: Protocol<ModelPeer>>(notion: Notion) -> Claim<X> {
+fn result<X: Protocol<ModelPeer>>(notion: PropertyKind) -> Claim<X> {
     Claim::new(RESULT, notion, all_have_results)
 }
 
 fn together<X: Protocol<ModelPeer>>() -> Claim<X> {
-    Claim::new(TOGETHER, Notion::AgainIfFair, |at| {
+    Claim::new(TOGETHER, PropertyKind::AgainIfFair, |at| {
         let epochs: Vec<_> =
             machines(at).iter().map(|machine| machine.1.time().map(|time| time.epoch)).collect();
         epochs[0].is_some() && epochs.iter().all(|epoch| *epoch == epochs[0])
@@ -304,7 +305,7 @@ fn together<X: Protocol<ModelPeer>>() -> Claim<X> {
 }
 
 fn bounded<X: Protocol<ModelPeer>>(met: usize, unit: u64) -> Claim<X> {
-    Claim::new(BOUNDED, Notion::Always, move |at| {
+    Claim::new(BOUNDED, PropertyKind::Always, move |at| {
         let is_sound = |machine: &Machine| {
             let can_be = |held: &Held<ModelPeer>| {
                 (held.least..=held.greatest).contains(&held.value)

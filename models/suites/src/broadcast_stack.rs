@@ -7,7 +7,7 @@ use bytes::Bytes;
 use rumormill_core::protocols::{periodic_gossip, renyi_erdos};
 use rumormill_core::stacks::broadcast::Broadcast;
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::Notion;
+use rumormill_models::explore::PropertyKind;
 use rumormill_models::world::{Fault, Faults, Scheduler, Setting, Witness, group};
 
 use super::Suite;
@@ -64,7 +64,7 @@ fn repairing<X: Stacked>(nodes: u8) -> Case<X, Witness> {
     let mut setting = setting(nodes, &forward, &repair, Scheduler::Rounds);
     setting.faults.loss = Fault::AtMost(1);
     setting.stop = Some(Box::new(|at| super::properties::all_delivered(1, at)));
-    Case { setting, properties: properties(all_deliver(Notion::Surely, 1)) }
+    Case { setting, properties: properties(all_deliver(PropertyKind::Surely, 1)) }
 }
 
 /// The fanout is `ln N + c`. With the configured N of 4, it just covers the two neighbours. With an
@@ -76,7 +76,7 @@ fn sized<X: Stacked>() -> Case<X, Witness> {
     let mut setting = setting(3, &forward, &repair, Scheduler::Rounds);
     setting.nodes = group(3, &X::with(4, forward, repair));
     setting.stop = Some(Box::new(|at| super::properties::all_delivered(1, at)));
-    Case { setting, properties: properties(all_deliver(Notion::Surely, 1)) }
+    Case { setting, properties: properties(all_deliver(PropertyKind::Surely, 1)) }
 }
 
 /// In any order, with few messages in flight: gossip that is hot for one period only.
@@ -87,7 +87,7 @@ fn racing<X: Stacked>(nodes: u8) -> Case<X, Witness> {
     let mut setting = setting(nodes, &covering(), &repair, scheduler);
     setting.faults =
         Faults { loss: Fault::AtMost(1), duplication: Fault::AtMost(1), ..Faults::default() };
-    Case { setting, properties: properties(all_deliver(Notion::Sometimes, 1)) }
+    Case { setting, properties: properties(all_deliver(PropertyKind::Sometimes, 1)) }
 }
 
 fn properties<X: Stacked>(

@@ -8,7 +8,7 @@ use rumormill_core::trace::Title;
 use rumormill_models::ModelPeer;
 use rumormill_models::exact::export::Size;
 use rumormill_models::explore::{Exploration, Limits, Progress, Property, Verdict};
-use rumormill_models::posed::Posed;
+use rumormill_models::posed::ErasedModel;
 use rumormill_models::stateright::Search;
 use rumormill_models::world::{Application, Setting, World, WorldError};
 
@@ -24,7 +24,7 @@ pub(crate) struct Case<X: Protocol<ModelPeer>, A: Application<X>> {
 
 /// Builds the model of a case, for any protocol. Given a claim, it keeps only the properties with
 /// that claim.
-pub(crate) type Build = dyn Fn(Option<&str>) -> Result<Posed, WorldError> + Send + Sync;
+pub(crate) type Build = dyn Fn(Option<&str>) -> Result<ErasedModel, WorldError> + Send + Sync;
 
 /// A case whose network can partition once.
 pub(crate) struct Partitioned<X: Protocol<ModelPeer>, A: Application<X>>(pub(crate) Case<X, A>);
@@ -32,26 +32,30 @@ pub(crate) struct Partitioned<X: Protocol<ModelPeer>, A: Application<X>>(pub(cra
 /// The input from which a model and its properties are built.
 pub(crate) trait Pose {
     /// See [`Build`].
-    fn build(self, only: Option<&str>) -> Result<Posed, WorldError>;
+    fn build(self, only: Option<&str>) -> Result<ErasedModel, WorldError>;
 }
 
 impl<X: Protocol<ModelPeer>, A: Application<X>> Pose for Case<X, A> {
-    fn build(self, only: Option<&str>) -> Result<Posed, WorldError> {
+    fn build(self, only: Option<&str>) -> Result<ErasedModel, WorldError> {
         self.with_partitions(0, only)
     }
 }
 
 impl<X: Protocol<ModelPeer>, A: Application<X>> Pose for Partitioned<X, A> {
-    fn build(self, only: Option<&str>) -> Result<Posed, WorldError> {
+    fn build(self, only: Option<&str>) -> Result<ErasedModel, WorldError> {
         self.0.with_partitions(1, only)
     }
 }
 
 impl<X: Protocol<ModelPeer>, A: Application<X>> Case<X, A> {
-    fn with_partitions(mut self, at_most: u8, only: Option<&str>) -> Result<Posed, WorldError> {
+    fn with_partitions(
+        mut self,
+        at_most: u8,
+        only: Option<&str>,
+    ) -> Result<ErasedModel, WorldError> {
         self.properties.retain(|property| only.is_none_or(|claim| property.name == claim));
         let world = World::builder(self.setting).partitions(at_most).build()?;
-        Ok(Posed::of(&world, self.properties))
+        Ok(ErasedModel::of(&world, self.properties))
     }
 }
 
@@ -66,7 +70,7 @@ impl Name<'_> {
     /// Explores the model, and cross-checks the result with stateright.
     pub(crate) fn check(
         self,
-        posed: &Posed,
+        posed: &ErasedModel,
         limits: Limits,
         watch: &mut dyn FnMut(Progress),
     ) -> Result<Report, SuiteError> {
@@ -82,7 +86,7 @@ impl Name<'_> {
     }
 
     /// Checks a single property, without the cross-check. Stops at the first counterexample.
-    pub(crate) fn judge(self, posed: &Posed) -> Result<Option<PropertyReport>, SuiteError> {
+    pub(crate) fn judge(self, posed: &ErasedModel) -> Result<Option<PropertyReport>, SuiteError> {
         let limits = Limits { first_refutation: true, ..Limits::default() };
         let exploration = posed.explore(limits, &mut |_| {})?;
         Ok(self.property_reports(posed, &exploration)?.pop())
@@ -91,7 +95,7 @@ impl Name<'_> {
     /// Computes exact probabilities and expectations. Also writes the model if `export` is given.
     pub(crate) fn ask(
         self,
-        posed: &Posed,
+        posed: &ErasedModel,
         questions: Questions,
         limits: Limits,
         watch: &mut dyn FnMut(Progress),
@@ -121,7 +125,7 @@ impl Name<'_> {
     }
 
     /// The counts, without the results of the properties.
-    fn report(self, posed: &Posed, explored: &Explored) -> Report {
+    fn report(self, posed: &ErasedModel, explored: &Explored) -> Report {
         let (space, graph) = (posed.space(), &explored.exploration.graph);
         let tally = space.tally();
         let (states, transitions) = (graph.states().into(), graph.transitions() as u64);
@@ -155,7 +159,7 @@ impl Name<'_> {
 
     fn property_reports(
         self,
-        posed: &Posed,
+        posed: &ErasedModel,
         exploration: &Exploration,
     ) -> Result<Vec<PropertyReport>, SuiteError> {
         exploration
@@ -167,7 +171,7 @@ impl Name<'_> {
 
     fn property_report(
         self,
-        posed: &Posed,
+        posed: &ErasedModel,
         exploration: &Exploration,
         verdict: &Verdict,
     ) -> Result<PropertyReport, SuiteError> {
@@ -203,7 +207,7 @@ struct Explored {
 
 impl Explored {
     fn of(
-        posed: &Posed,
+        posed: &ErasedModel,
         limits: Limits,
         watch: &mut dyn FnMut(Progress),
     ) -> Result<Self, SuiteError> {
@@ -216,7 +220,7 @@ impl Explored {
 /// Cross-checks with stateright. Under symmetry it visits one state per class, as our explorer
 /// does.
 fn second_opinions(
-    posed: &Posed,
+    posed: &ErasedModel,
     exploration: &Exploration,
     watch: &mut dyn FnMut(Progress),
 ) -> Vec<SecondOpinion> {

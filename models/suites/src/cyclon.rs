@@ -9,7 +9,7 @@ use rumormill_core::protocols::cyclon::{
 };
 use rumormill_core::{Protocol, Ticks};
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Notion, Property};
+use rumormill_models::explore::{Property, PropertyKind};
 use rumormill_models::world::{Fault, Local, Scheduler, Setting};
 
 use super::Suite;
@@ -168,7 +168,7 @@ fn ageing<X: Shuffles>() -> Case<X, ()> {
 fn lossy<X: Shuffles>() -> Case<X, ()> {
     let mut setting = circle(3, 1, &simple(), Scheduler::Rounds);
     setting.faults.loss = Fault::AtMost(2);
-    let falls = Claim::new(IN_PIECES, Notion::Sometimes, |at| !connected(at, pointers));
+    let falls = Claim::new(IN_PIECES, PropertyKind::Sometimes, |at| !connected(at, pointers));
     Case { setting, properties: vec![sound(), falls] }
 }
 
@@ -176,14 +176,14 @@ fn crash<X: Shuffles>() -> Case<X, ()> {
     let settings = Settings { mode: Mode::Enhanced, max_age: 2, ..simple() };
     let mut setting = circle(3, 2, &settings, Scheduler::Rounds);
     setting.faults.crash = Fault::AtMost(1);
-    Case { setting, properties: vec![sound(), forgotten(Notion::AgainIfFair)] }
+    Case { setting, properties: vec![sound(), forgotten(PropertyKind::AgainIfFair)] }
 }
 
 fn failed<X: Shuffles>() -> Case<X, ()> {
     let settings = Settings { mode: Mode::Enhanced, max_age: 2, ..simple() };
     let nodes = with_views(&[&[1, 2], &[0, 2]], 2, &Machine::new(settings));
     let setting = Setting { unordered: true, ..Setting::new(nodes, (), Scheduler::Rounds) };
-    let gone = Claim::new(GONE, Notion::AlmostSurelyIfFair, none_dead);
+    let gone = Claim::new(GONE, PropertyKind::AlmostSurelyIfFair, none_dead);
     Case { setting, properties: vec![sound(), gone] }
 }
 
@@ -218,7 +218,7 @@ fn hearsay<X: Shuffles>() -> Case<X, ()> {
     let entries: Entries<_> = later.map(|peer| Entry { peer, age: 0 }).collect();
     let answer = Message::Answer { number: 0, entries };
     setting.forgeries.push((ModelPeer(1), ModelPeer(0), answer));
-    let kept = Claim::new(KEPT, Notion::Always, |at| {
+    let kept = Claim::new(KEPT, PropertyKind::Always, |at| {
         at.locals().all(|local| local.node.neighborhood.peers().iter().all(|peer| peer.life() == 0))
     });
     Case { setting, properties: vec![sound(), kept] }
@@ -231,7 +231,7 @@ fn pointers(message: &Message<ModelPeer>) -> Vec<ModelPeer> {
 }
 
 fn sound<X: Shuffles>() -> Claim<X> {
-    Claim::new(SOUND, Notion::Always, |at| at.of_each(is_sound).all(|sound| *sound))
+    Claim::new(SOUND, PropertyKind::Always, |at| at.of_each(is_sound).all(|sound| *sound))
 }
 
 /// Whether the node has crashed, or its entries are consistent and bounded.
@@ -246,13 +246,13 @@ fn is_sound<X: Shuffles>(local: &Local<X, ()>) -> bool {
 }
 
 fn full<X: Shuffles>() -> Claim<X> {
-    Claim::new(FULL, Notion::Always, all_full)
+    Claim::new(FULL, PropertyKind::Always, all_full)
 }
 
-fn forgotten<X: Shuffles>(notion: Notion) -> Claim<X> {
+fn forgotten<X: Shuffles>(notion: PropertyKind) -> Claim<X> {
     Claim::new(FORGOTTEN, notion, none_dead)
 }
 
 fn stays_connected<X: Shuffles>() -> Claim<X> {
-    Claim::new(CONNECTED, Notion::Always, |at| connected(at, pointers))
+    Claim::new(CONNECTED, PropertyKind::Always, |at| connected(at, pointers))
 }

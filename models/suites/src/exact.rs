@@ -7,8 +7,8 @@ use rumormill_models::exact::export::{Size, write_dot, write_drn};
 use rumormill_models::exact::{
     Effort, Exact, Extremes, Reward, Sample, Sampled, sample_space, seeded,
 };
-use rumormill_models::explore::{Exploration, Notion};
-use rumormill_models::space::{Claimed, Space};
+use rumormill_models::explore::{Exploration, PropertyKind};
+use rumormill_models::space::{PropertyInfo, Space};
 use rumormill_models::world::{Scheduler, Successors, WorldError};
 use serde::Serialize;
 
@@ -156,11 +156,11 @@ impl Goal {
 }
 
 /// The indices of the properties that are reachability goals.
-pub(super) fn goals(claims: &[Claimed]) -> Vec<usize> {
+pub(super) fn goals(claims: &[PropertyInfo]) -> Vec<usize> {
     let mut goals: Vec<usize> = Vec::new();
     for (index, claim) in claims.iter().enumerate() {
         let is_new = goals.iter().all(|&goal| claims[goal].name != claim.name);
-        if claim.notion != Notion::Always && is_new {
+        if claim.notion != PropertyKind::Always && is_new {
             goals.push(index);
         }
     }
@@ -170,14 +170,14 @@ pub(super) fn goals(claims: &[Claimed]) -> Vec<usize> {
 /// Computes all results for a goal.
 pub(super) fn ask(
     space: &dyn Space,
-    claims: &[Claimed],
+    claims: &[PropertyInfo],
     exploration: &Exploration,
     (number, property): (usize, usize),
     questions: Questions,
 ) -> Result<Goal, SuiteError> {
     let start = Instant::now();
-    let judge = |notion: Notion| exploration.judge(property, notion);
-    let verdicts = Notion::OF_WHAT_IS_TO_COME.into_iter().filter_map(judge);
+    let judge = |notion: PropertyKind| exploration.judge(property, notion);
+    let verdicts = PropertyKind::OF_WHAT_IS_TO_COME.into_iter().filter_map(judge);
     let verdicts = verdicts
         .map(|verdict| NotionVerdict { notion: verdict.notion.to_string(), holds: verdict.holds });
     let sample = questions.sampling.map(|Sampling { runs, seed }| {
@@ -223,7 +223,7 @@ pub(super) fn rounds_offset(scheduler: Scheduler) -> Option<usize> {
 /// Writes the model.
 pub(super) fn export(
     space: &dyn Space,
-    claims: &[Claimed],
+    claims: &[PropertyInfo],
     exploration: &Exploration,
     format: Format,
     mut out: &mut dyn io::Write,

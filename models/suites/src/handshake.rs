@@ -11,7 +11,7 @@ use rumormill_core::endpoint::session::crypto::{Crypto as _, Message};
 use rumormill_core::endpoint::session::handshake::{Handshake, Limits, Protection};
 use rumormill_core::{Neighborhood, Node, Protocol};
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Notion, Property};
+use rumormill_models::explore::{Property, PropertyKind};
 use rumormill_models::world::{Fault, Scheduler, Setting, Snapshot};
 
 use super::Suite;
@@ -176,7 +176,7 @@ fn forged<X: Machine>() -> Case<X, ()> {
     ] {
         setting.forgeries.push((STRANGER, to, signed(Key::Guessed, message)));
     }
-    let needs_key = Property::new(NEEDS_KEY, Notion::Always, |at| {
+    let needs_key = Property::new(NEEDS_KEY, PropertyKind::Always, |at| {
         hosts(at).iter().all(|host| !host.handshake.is_validated(STRANGER))
     });
     Case { setting, properties: vec![needs_key] }
@@ -195,7 +195,7 @@ fn spoofed<X: Machine>() -> Case<X, ()> {
     ] {
         setting.forgeries.push((STRANGER, to, signed(Key::Cluster, message)));
     }
-    let validated = Property::new(VALIDATED, Notion::Always, |at| {
+    let validated = Property::new(VALIDATED, PropertyKind::Always, |at| {
         hosts(at).iter().all(|host| host.handshake.clone().protect(STRANGER).is_none())
     });
     Case { setting, properties: vec![validated] }
@@ -227,7 +227,7 @@ fn evicted<X: Machine>() -> Case<X, ()> {
 fn simultaneous<X: Machine>() -> Case<X, ()> {
     let mut setting = setting(&pair(), ANY_ORDER);
     setting.first_requests.push((B, Request::Ping(A)));
-    let converge = Property::new(CONVERGE, Notion::Surely, |at| {
+    let converge = Property::new(CONVERGE, PropertyKind::Surely, |at| {
         are_connected(at) && at.in_flight().next().is_none()
     });
     Case { setting, properties: vec![converge] }
@@ -239,7 +239,7 @@ fn lossy<X: Machine>() -> Case<X, ()> {
     let mut setting = setting(&hosts, Scheduler::Rounds);
     setting.first_requests.clear();
     setting.faults.loss = Fault::AtMost(1);
-    Case { setting, properties: vec![Property::new(SURVIVES, Notion::Surely, are_connected)] }
+    Case { setting, properties: vec![Property::new(SURVIVES, PropertyKind::Surely, are_connected)] }
 }
 
 fn restarted<X: Machine>() -> Case<X, ()> {
@@ -252,7 +252,7 @@ fn restarted<X: Machine>() -> Case<X, ()> {
     let recovered =
         |at: &Snapshot<'_, X, ()>| hosts(at)[1].next_life.is_none() && are_connected(at);
     setting.stop = Some(Box::new(recovered));
-    Case { setting, properties: vec![Property::new(RECOVERS, Notion::Surely, recovered)] }
+    Case { setting, properties: vec![Property::new(RECOVERS, PropertyKind::Surely, recovered)] }
 }
 
 fn conflicting<X: Machine>() -> Case<X, ()> {
@@ -261,7 +261,7 @@ fn conflicting<X: Machine>() -> Case<X, ()> {
     pair[1].handshake.extensions = Parameters::new(1400, false).into();
     let mut setting = setting(&pair, ANY_ORDER);
     setting.requests = vec![(B, Request::Ping(A))];
-    let rejected = Property::new(REJECTED, Notion::Always, |at| {
+    let rejected = Property::new(REJECTED, PropertyKind::Always, |at| {
         hosts(at).iter().zip([B, A]).all(|(host, other)| !host.handshake.is_validated(other))
     });
     Case { setting, properties: vec![rejected] }
@@ -269,10 +269,10 @@ fn conflicting<X: Machine>() -> Case<X, ()> {
 
 fn replay_protection<X: Machine>() -> Vec<Property<X, ()>> {
     vec![
-        Property::new(FRESH, Notion::Always, |at| {
+        Property::new(FRESH, PropertyKind::Always, |at| {
             are_distinct(hosts(at).iter().flat_map(|host| &host.sealed))
         }),
-        Property::new(ONCE, Notion::Always, |at| {
+        Property::new(ONCE, PropertyKind::Always, |at| {
             are_distinct(hosts(at).iter().flat_map(|host| &host.accepted))
         }),
     ]

@@ -6,7 +6,7 @@ use rumormill_core::protocols::key_rotation::{
 };
 use rumormill_core::{Effect, Protocol, Ticks};
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Notion, Property};
+use rumormill_models::explore::{Property, PropertyKind};
 use rumormill_models::world::{Application, Fault, Local, Scheduler, Setting, Snapshot, group};
 use serde::{Deserialize, Serialize};
 
@@ -173,7 +173,7 @@ fn case<X: Protocol<ModelPeer>>(operator: Operator, claims: &[&str]) -> Case<X, 
         for_all_pairs(HEARD, |one, _| one.reported != Some(Progress::Silent)),
         Property::new(
             POSSIBLE,
-            Notion::PossibleFromEverywhere,
+            PropertyKind::PossibleFromEverywhere,
             |at: &Snapshot<'_, X, Operator>| {
                 at.locals().any(|local| host(local).reported == Some(Progress::Done))
             },
@@ -191,7 +191,7 @@ fn for_all_pairs<X: Protocol<ModelPeer>>(
     claim: &'static str,
     holds: fn(&Host, &Host) -> bool,
 ) -> Property<X, Operator> {
-    Property::new(claim, Notion::Always, move |at: &Snapshot<'_, X, Operator>| {
+    Property::new(claim, PropertyKind::Always, move |at: &Snapshot<'_, X, Operator>| {
         at.locals().all(|one| at.locals().all(|other| holds(host(one), host(other))))
     })
 }

@@ -11,12 +11,12 @@ use rumormill_core::protocols::{
     sample_and_collide, system_size,
 };
 use rumormill_core::stacks::broadcast::Broadcast;
-use rumormill_core::stacks::census::{self, Census};
+use rumormill_core::stacks::census::{self, SizeEstimator};
 use rumormill_core::stacks::member::{Member, Notice, Request};
 use rumormill_core::stacks::overlay::{self, Overlay};
 use rumormill_core::{Effect, Neighborhood, Node, Protocol, Ticks, rumor};
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Notion, Property};
+use rumormill_models::explore::{Property, PropertyKind};
 use rumormill_models::world::{Application, Local, Scheduler, Setting};
 use serde::{Deserialize, Serialize};
 
@@ -170,7 +170,7 @@ fn machine(contacts: Vec<ModelPeer>, tickets: u32) -> Machine {
         Overlay::new(overlay(), contacts),
         Broadcast::new(GUESS, forward, repair),
         Search::new(search()),
-        Census::new(census(tickets), 0),
+        SizeEstimator::new(census(tickets), 0),
     )
 }
 
@@ -291,10 +291,10 @@ fn together<X: Protocol<ModelPeer>>() -> Case<X, NoticeLog> {
     let requests =
         [(0, broadcast()), (0, Request::search(1, title(), mode)), (1, Request::estimate_size())];
     setting.first_requests = requests.map(|(me, it)| (ModelPeer(me), recast(&it))).into();
-    let found = Claim::new(FOUND, Notion::Surely, |at| {
+    let found = Claim::new(FOUND, PropertyKind::Surely, |at| {
         at.locals().any(|local| local.application.has_found())
     });
-    let sampled = Claim::new(SAMPLED, Notion::Surely, |at| {
+    let sampled = Claim::new(SAMPLED, PropertyKind::Surely, |at| {
         at.locals().any(|local| local.application.sampled)
     });
     Case { setting, properties: vec![delivered(), found, sampled] }
@@ -314,7 +314,7 @@ fn join<X: Protocol<ModelPeer>>() -> Case<X, NoticeLog> {
 fn counting<X: Protocol<ModelPeer>>() -> Case<X, NoticeLog> {
     let mut setting = setting(&[&[1], &[0]], &[NONE; 2], 2, AT_ANY_PACE);
     setting.unordered = true;
-    let sized = Claim::new(SIZED, Notion::Always, |at| {
+    let sized = Claim::new(SIZED, PropertyKind::Always, |at| {
         let uses_it = |local: &Local<X, Received>| {
             let machine: Machine = recast(&local.node.protocol);
             let wanted = Fanout::reaching(local.application.size(), MARGIN);
@@ -326,5 +326,7 @@ fn counting<X: Protocol<ModelPeer>>() -> Case<X, NoticeLog> {
 }
 
 fn delivered<X: Protocol<ModelPeer>>() -> Claim<X> {
-    Claim::new(DELIVERED, Notion::Surely, |at| at.locals().all(|local| local.application.delivered))
+    Claim::new(DELIVERED, PropertyKind::Surely, |at| {
+        at.locals().all(|local| local.application.delivered)
+    })
 }

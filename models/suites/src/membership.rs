@@ -10,7 +10,7 @@ use rumormill_core::protocols::membership::{
 use rumormill_core::{Bias, Effect, Effects, Event, Neighborhood, Node, Protocol, Ticks};
 use rumormill_models::ModelPeer;
 use rumormill_models::exact::seeded;
-use rumormill_models::explore::{Notion, Property};
+use rumormill_models::explore::{Property, PropertyKind};
 use rumormill_models::world::{Application, Fault, Local, Scheduler, Setting};
 use serde::{Deserialize, Serialize};
 
@@ -232,15 +232,16 @@ fn setting<X: Protocol<ModelPeer>>(
 fn quiet<X: Protocol<ModelPeer>>() -> Case<X, Reporter> {
     let mut setting = setting(3, 3, Reporter::default());
     setting.symmetric = true;
-    let trusted =
-        Claim::new(TRUSTED, Notion::Always, |at| at.locals().all(|it| !it.application.suspects));
+    let trusted = Claim::new(TRUSTED, PropertyKind::Always, |at| {
+        at.locals().all(|it| !it.application.suspects)
+    });
     Case { setting, properties: vec![trusted] }
 }
 
 fn crash<X: Protocol<ModelPeer>>() -> Case<X, Reporter> {
     let mut setting = setting(2, 2, Reporter::default());
     setting.faults.crash = Fault::AtMost(1);
-    Case { setting, properties: vec![Claim::new(REMOVED, Notion::AgainIfFair, none_dead)] }
+    Case { setting, properties: vec![Claim::new(REMOVED, PropertyKind::AgainIfFair, none_dead)] }
 }
 
 /// Each node probes the failed member in the second period at the latest, suspects it in the third,
@@ -250,7 +251,7 @@ fn failed<X: Protocol<ModelPeer>>() -> Case<X, Reporter> {
     let reporter = Reporter { periods: 6, ..Reporter::default() };
     let mut setting = Setting::new(converged((3, 2), &settings), reporter, Scheduler::Rounds);
     setting.symmetric = true;
-    let in_time = Claim::new(IN_TIME, Notion::Always, |at| {
+    let in_time = Claim::new(IN_TIME, PropertyKind::Always, |at| {
         let mut late = at.locals().filter(|local| local.application.periods == 6);
         late.all(|local| !local.node.neighborhood.contains(&ModelPeer(2)))
     });
@@ -264,7 +265,7 @@ fn lossy<X: Protocol<ModelPeer>>() -> Case<X, Reporter> {
     setting.stop = Some(Box::new(|at| {
         at.of_each(|local| machine(local).members().len()).any(|members| *members < 2)
     }));
-    let refuted = Claim::new(REFUTED, Notion::AgainIfFair, |at| {
+    let refuted = Claim::new(REFUTED, PropertyKind::AgainIfFair, |at| {
         at.of_each(|local| {
             let members = machine(local);
             members.members().iter().filter(|it| it.state == State::Alive).count()
@@ -282,7 +283,7 @@ fn merging<X: Protocol<ModelPeer>>() -> Case<X, Reporter> {
     let contact = Request::Contacts(vec![ModelPeer(2)]);
     setting.first_requests = [0, 1].map(|me| (ModelPeer(me), recast(&contact))).into();
     setting.stop = Some(Box::new(all_full));
-    let merged = Claim::new(MERGED, Notion::Surely, all_full);
+    let merged = Claim::new(MERGED, PropertyKind::Surely, all_full);
     Case { setting, properties: vec![merged] }
 }
 
@@ -297,7 +298,7 @@ fn orders<X: Protocol<ModelPeer>>() -> Case<X, Reporter> {
     }
     setting.stop =
         Some(Box::new(|at| at.of_each(|local| known(local, 2)).any(|known| known.is_none())));
-    let newest = Claim::new(NEWEST, Notion::Always, |at| {
+    let newest = Claim::new(NEWEST, PropertyKind::Always, |at| {
         at.of_each(|local| {
             let sent = local.application.sent;
             known(local, 2).is_none_or(|known| Some(known) >= sent)
@@ -317,7 +318,7 @@ fn old<X: Protocol<ModelPeer>>() -> Case<X, Reporter> {
     }
     setting.stop =
         Some(Box::new(|at| at.of_each(|local| known(local, 1)).any(|known| known.is_none())));
-    let stays_failed = Claim::new(STAYS_FAILED, Notion::Always, |at| {
+    let stays_failed = Claim::new(STAYS_FAILED, PropertyKind::Always, |at| {
         let mut informed = at.locals().filter(|local| local.application.has_failure);
         informed.all(|local| local.node.neighborhood.peers().is_empty())
     });
@@ -338,7 +339,7 @@ fn invented<X: Protocol<ModelPeer>>() -> Case<X, Reporter> {
     for message in records.map(|it| news([record(it)])) {
         setting.forgeries.push((ModelPeer(1), ModelPeer(0), recast(&message)));
     }
-    let bounded = Claim::new(BOUNDED, Notion::Always, |at| {
+    let bounded = Claim::new(BOUNDED, PropertyKind::Always, |at| {
         at.of_each(|local| {
             let (view, list) = (&local.node.neighborhood, machine(local));
             let most = view.capacity() + 1;
@@ -364,7 +365,7 @@ fn alarm<X: Protocol<ModelPeer>, const MEMBERS: u8>() -> Case<X, Reporter> {
     setting.faults.loss = Fault::Chance(Bias::new(1, 10).expect("a probability"));
     setting.stop =
         Some(Box::new(|at| at.locals().next().is_some_and(|first| first.application.periods == 3)));
-    let alarm = Claim::new(FALSE_ALARM, Notion::Sometimes, |at| {
+    let alarm = Claim::new(FALSE_ALARM, PropertyKind::Sometimes, |at| {
         at.locals().any(|it| it.application.suspects)
     });
     Case { setting, properties: vec![alarm] }

@@ -6,7 +6,7 @@ use rumormill_core::protocols::periodic_gossip::{
     Interest, Mode, Mongering, PeriodicGossip as Machine, Removal, Response, Settings,
 };
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::Notion;
+use rumormill_models::explore::PropertyKind;
 use rumormill_models::world::{Fault, Scheduler, Witness};
 
 use super::Suite;
@@ -133,10 +133,10 @@ fn counting(k: u16) -> Settings {
 fn feedback<X: PeriodicGossip>(nodes: u8, mode: Mode) -> Case<X, Witness> {
     let setting = setting(nodes, &Settings { mode, ..counting(1) }, Scheduler::Rounds);
     let notion = match mode {
-        Mode::Push => Notion::Surely,
-        Mode::PushPull => Notion::AlmostSurely,
+        Mode::Push => PropertyKind::Surely,
+        Mode::PushPull => PropertyKind::AlmostSurely,
         // A node that is asked just before its period ends may receive the feedback too late.
-        Mode::Pull => Notion::PossibleFromEverywhere,
+        Mode::Pull => PropertyKind::PossibleFromEverywhere,
     };
     let asked = vec![(ModelPeer(0), payload())];
     let mut properties = vec![only_broadcast(asked), at_most_once(), rests(notion), bounded(2)];
@@ -149,7 +149,7 @@ fn feedback<X: PeriodicGossip>(nodes: u8, mode: Mode) -> Case<X, Witness> {
 fn tossing<X: PeriodicGossip>(nodes: u8) -> Case<X, Witness> {
     let settings = mongering(2, Response::Blind, Removal::Coin);
     let setting = setting(nodes, &settings, Scheduler::Rounds);
-    let properties = vec![at_most_once(), rests(Notion::AlmostSurely), one_never_delivers()];
+    let properties = vec![at_most_once(), rests(PropertyKind::AlmostSurely), one_never_delivers()];
     Case { setting, properties }
 }
 
@@ -159,7 +159,7 @@ fn blind<X: PeriodicGossip>() -> Case<X, Witness> {
     setting.faults.loss = Fault::Unlimited;
     setting.application.counts_sends = true;
     setting.stop = Some(Box::new(|at| at.locals().any(|local| local.application.sends > 3)));
-    Case { setting, properties: vec![rests(Notion::Surely), cools(2), at_most_once()] }
+    Case { setting, properties: vec![rests(PropertyKind::Surely), cools(2), at_most_once()] }
 }
 
 fn lossy<X: PeriodicGossip>() -> Case<X, Witness> {
@@ -167,7 +167,7 @@ fn lossy<X: PeriodicGossip>() -> Case<X, Witness> {
     setting.faults.loss = Fault::Unlimited;
     setting.faults.duplication = Fault::Unlimited;
     let asked = vec![(ModelPeer(0), payload())];
-    let rests = rests(Notion::PossibleFromEverywhere);
+    let rests = rests(PropertyKind::PossibleFromEverywhere);
     Case { setting, properties: vec![only_broadcast(asked), at_most_once(), rests, bounded(2)] }
 }
 
@@ -188,6 +188,6 @@ fn asked_by_all<X: PeriodicGossip>() -> Case<X, Witness> {
     setting.stop = Some(Box::new(|at| at.locals().any(|local| local.application.periods > 9)));
     Case {
         setting,
-        properties: vec![once_a_period(k as u8), rests(Notion::Surely), at_most_once()],
+        properties: vec![once_a_period(k as u8), rests(PropertyKind::Surely), at_most_once()],
     }
 }

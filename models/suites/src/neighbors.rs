@@ -9,7 +9,7 @@ use rumormill_core::protocols::random_walk::{self, RandomWalk};
 use rumormill_core::stacks::neighbors::Neighbors;
 use rumormill_core::{Protocol, Ticks};
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Notion, Property};
+use rumormill_models::explore::{Property, PropertyKind};
 use rumormill_models::world::{Fault, Local, Scheduler, Setting, later_life};
 
 use super::Suite;
@@ -116,7 +116,7 @@ fn timed<X: Protocol<ModelPeer>>() -> Case<X, ()> {
     let nodes = with_views(&[&[1], &[2], &[0]], 1, &alone(&settings, vec![]));
     let setting =
         Setting { unordered: true, ..Setting::new(nodes, (), Scheduler::Timed { delay: 1 }) };
-    let stays = Claim::new(STAYS, Notion::Always, all_full);
+    let stays = Claim::new(STAYS, PropertyKind::Always, all_full);
     Case { setting, properties: vec![stays, mirrors()] }
 }
 
@@ -131,10 +131,10 @@ fn leaving<X: Protocol<ModelPeer>>() -> Case<X, ()> {
         (ModelPeer(0), recast(&Request::<ModelPeer>::Leave)),
         (ModelPeer(1), recast(&candidate)),
     ];
-    let no_more = Claim::new(NO_MORE, Notion::Always, |at| {
+    let no_more = Claim::new(NO_MORE, PropertyKind::Always, |at| {
         at.locals().all(|local| local.node.neighborhood.peers().len() <= 1)
     });
-    let replaced = Claim::new(REPLACED, Notion::Sometimes, |at| {
+    let replaced = Claim::new(REPLACED, PropertyKind::Sometimes, |at| {
         at.all_asked(2)
             && at.locals().skip(1).all(|local| {
                 let view = &local.node.neighborhood;
@@ -157,7 +157,7 @@ fn joining<X: Protocol<ModelPeer>>() -> Case<X, ()> {
     setting.faults.crash = Fault::AtMost(1);
     setting.faults.loss = Fault::AtMost(2);
     setting.faults.duplication = Fault::AtMost(1);
-    let joined = Claim::new(JOINED, Notion::PossibleFromEverywhere, |at| {
+    let joined = Claim::new(JOINED, PropertyKind::PossibleFromEverywhere, |at| {
         at.locals().last().is_some_and(|newcomer| {
             let has_crashed = newcomer.started && !newcomer.alive;
             has_crashed || !newcomer.node.neighborhood.peers().is_empty()
@@ -218,7 +218,7 @@ fn failed<X: Protocol<ModelPeer>>() -> Case<X, ()> {
         })
     };
     setting.stop = Some(Box::new(restored));
-    let restored = Claim::new(RESTORED, Notion::AlmostSurelyIfFair, restored);
+    let restored = Claim::new(RESTORED, PropertyKind::AlmostSurelyIfFair, restored);
     Case { setting, properties: vec![restored] }
 }
 
@@ -227,14 +227,16 @@ fn crash<X: Protocol<ModelPeer>>() -> Case<X, ()> {
     let mut setting = Setting::new(nodes, (), Scheduler::Rounds);
     setting.unordered = true;
     setting.faults.crash = Fault::AtMost(1);
-    let recovers = Claim::new(RECOVERS, Notion::AgainIfFair, |at| {
+    let recovers = Claim::new(RECOVERS, PropertyKind::AgainIfFair, |at| {
         none_dead(at) && at.alive().all(|local| local.node.neighborhood.room() == 0)
     });
     Case { setting, properties: vec![recovers] }
 }
 
 fn mirrors<X: Protocol<ModelPeer>>() -> Claim<X> {
-    Claim::new(MIRRORS, Notion::Always, |at| at.of_each(is_mirrored).all(|mirrored| *mirrored))
+    Claim::new(MIRRORS, PropertyKind::Always, |at| {
+        at.of_each(is_mirrored).all(|mirrored| *mirrored)
+    })
 }
 
 fn is_mirrored<X: Protocol<ModelPeer>>(local: &Local<X, ()>) -> bool {

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use rumormill_core::Bias;
 use rumormill_core::protocols::periodic_gossip::{Mode, PeriodicGossip as Machine, Settings};
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::Notion;
+use rumormill_models::explore::PropertyKind;
 use rumormill_models::world::{Fault, Faults, Scheduler, Setting, Witness, group};
 
 use super::Suite;
@@ -149,7 +149,7 @@ fn covering_in<X: PeriodicGossip>(nodes: u8, mode: Mode) -> Case<X, Witness> {
         properties: vec![
             only_broadcast(asked),
             at_most_once(),
-            all_deliver(Notion::Surely, 1),
+            all_deliver(PropertyKind::Surely, 1),
             bounded(2),
         ],
     }
@@ -170,7 +170,7 @@ fn lossy_to<X: PeriodicGossip>(nodes: u8, fanout: u8) -> Case<X, Witness> {
     let properties = vec![
         only_broadcast(asked),
         at_most_once(),
-        all_deliver(Notion::PossibleFromEverywhere, 1),
+        all_deliver(PropertyKind::PossibleFromEverywhere, 1),
         bounded(2),
     ];
     Case { setting, properties }
@@ -201,8 +201,12 @@ fn numbered<X: PeriodicGossip>() -> Case<X, Witness> {
     let second = (ModelPeer(0), Bytes::from_static(b"b"));
     setting.first_requests.push((second.0, X::start(second.1.clone())));
     let asked = vec![(ModelPeer(0), payload()), second];
-    let properties =
-        vec![only_broadcast(asked), at_most_once(), all_deliver(Notion::Surely, 2), bounded(2)];
+    let properties = vec![
+        only_broadcast(asked),
+        at_most_once(),
+        all_deliver(PropertyKind::Surely, 2),
+        bounded(2),
+    ];
     Case { setting, properties }
 }
 
@@ -220,7 +224,7 @@ fn random_loss<X: PeriodicGossip>() -> Case<X, Witness> {
     let mut setting = setting(3, &pushing(), Scheduler::Rounds);
     setting.faults.loss = Bias::new(1, 10).map_or(Fault::Never, Fault::Chance);
     setting.stop = Some(Box::new(|at| super::properties::all_delivered(1, at)));
-    let properties = vec![at_most_once(), all_deliver(Notion::AlmostSurely, 1)];
+    let properties = vec![at_most_once(), all_deliver(PropertyKind::AlmostSurely, 1)];
     Case { setting, properties }
 }
 
@@ -228,7 +232,7 @@ fn lockstep<X: PeriodicGossip>(mode: Mode) -> Case<X, Witness> {
     let settings = Settings { mode, ..pushing() };
     let mut setting = setting(4, &settings, Scheduler::Lockstep);
     setting.stop = Some(Box::new(|at| super::properties::all_delivered(1, at)));
-    let properties = vec![at_most_once(), all_deliver(Notion::AlmostSurely, 1)];
+    let properties = vec![at_most_once(), all_deliver(PropertyKind::AlmostSurely, 1)];
     Case { setting, properties }
 }
 

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Notion, Property};
+use rumormill_models::explore::{Property, PropertyKind};
 use rumormill_models::world::{Local, Seen, Snapshot, Witness};
 
 use super::spreaders::Spreads;
@@ -32,7 +32,7 @@ pub(super) const COOLS: &str = "a node sends a rumor only as long as the rumor i
 
 /// Every delivered rumor was requested, with this payload, at its origin.
 pub(super) fn only_broadcast<X: Spreads>(asked: Vec<(ModelPeer, Bytes)>) -> Claim<X> {
-    Claim::new(ONLY_BROADCAST, Notion::Always, move |at| {
+    Claim::new(ONLY_BROADCAST, PropertyKind::Always, move |at| {
         at.locals().flat_map(|local| &local.application.delivered).all(|(rumor, _)| {
             let asked_there =
                 |(node, payload): &_| *node == rumor.id.origin && *payload == rumor.payload;
@@ -42,13 +42,13 @@ pub(super) fn only_broadcast<X: Spreads>(asked: Vec<(ModelPeer, Bytes)>) -> Clai
 }
 
 pub(super) fn at_most_once<X: Spreads>() -> Claim<X> {
-    Claim::new(AT_MOST_ONCE, Notion::Always, |at| {
+    Claim::new(AT_MOST_ONCE, PropertyKind::Always, |at| {
         at.locals().flat_map(|local| &local.application.delivered).all(|(_, times)| *times == 1)
     })
 }
 
 pub(super) fn delivered_again<X: Spreads>() -> Claim<X> {
-    Claim::new(DELIVERED_AGAIN, Notion::Sometimes, |at| {
+    Claim::new(DELIVERED_AGAIN, PropertyKind::Sometimes, |at| {
         at.locals().flat_map(|local| &local.application.delivered).any(|(_, times)| *times > 1)
     })
 }
@@ -58,7 +58,7 @@ pub(super) fn all_delivered<X: Spreads>(rumors: usize, at: &At<'_, X>) -> bool {
     at.alive().all(|local| local.application.delivered.len() == rumors)
 }
 
-pub(super) fn all_deliver<X: Spreads>(notion: Notion, rumors: usize) -> Claim<X> {
+pub(super) fn all_deliver<X: Spreads>(notion: PropertyKind, rumors: usize) -> Claim<X> {
     Claim::new(ALL_DELIVER, notion, move |at| all_delivered(rumors, at))
 }
 
@@ -74,16 +74,16 @@ fn is_over<X: Spreads>(at: &At<'_, X>) -> bool {
 
 /// A state in which no node spreads the rumor any more, and not all live nodes know it.
 pub(super) fn one_never_delivers<X: Spreads>() -> Claim<X> {
-    Claim::new(ONE_NEVER, Notion::Sometimes, |at| is_over(at) && !all_delivered(1, at))
+    Claim::new(ONE_NEVER, PropertyKind::Sometimes, |at| is_over(at) && !all_delivered(1, at))
 }
 
-pub(super) fn rests<X: Spreads>(notion: Notion) -> Claim<X> {
+pub(super) fn rests<X: Spreads>(notion: PropertyKind) -> Claim<X> {
     Claim::new(RESTS, notion, is_over)
 }
 
 /// A node spreads a rumor for longer than all its useful periods and k useless ones take.
 pub(super) fn forgives<X: Spreads>(useful: u8, k: u8) -> Claim<X> {
-    Claim::new(FORGIVES, Notion::Sometimes, move |at| {
+    Claim::new(FORGIVES, PropertyKind::Sometimes, move |at| {
         at.locals().any(|local| is_hot(local) && local.application.periods > useful + k)
     })
 }
@@ -91,14 +91,14 @@ pub(super) fn forgives<X: Spreads>(useful: u8, k: u8) -> Claim<X> {
 /// For k = 1: all nodes still spread the rumor in the period after the one in which the last node
 /// learned it.
 pub(super) fn together<X: Spreads>() -> Claim<X> {
-    Claim::new(TOGETHER, Notion::Sometimes, |at| {
+    Claim::new(TOGETHER, PropertyKind::Sometimes, |at| {
         at.locals().all(|local| is_hot(local) && local.application.periods > 0)
     })
 }
 
 /// No node stops spreading a rumor before k whole periods are over.
 pub(super) fn once_a_period<X: Spreads>(k: u8) -> Claim<X> {
-    Claim::new(ONCE_A_PERIOD, Notion::Always, move |at| {
+    Claim::new(ONCE_A_PERIOD, PropertyKind::Always, move |at| {
         let gave_up =
             |local: &&Machine<X>| !local.application.delivered.is_empty() && !is_hot(local);
         at.locals().filter(gave_up).all(|local| local.application.periods > k)
@@ -106,26 +106,26 @@ pub(super) fn once_a_period<X: Spreads>(k: u8) -> Claim<X> {
 }
 
 pub(super) fn forwards_once<X: Spreads>(rumors: u8) -> Claim<X> {
-    Claim::new(FORWARDS_ONCE, Notion::Always, move |at| {
+    Claim::new(FORWARDS_ONCE, PropertyKind::Always, move |at| {
         at.locals().all(|local| local.application.sends <= rumors)
     })
 }
 
 pub(super) fn few_messages<X: Spreads>(most: u32) -> Claim<X> {
-    Claim::new(FEW_MESSAGES, Notion::Always, move |at| {
+    Claim::new(FEW_MESSAGES, PropertyKind::Always, move |at| {
         at.locals().map(|local| u32::from(local.application.messages)).sum::<u32>() <= most
     })
 }
 
 /// Every request has been made and nothing is in flight.
 pub(super) fn ends<X: Spreads>(requests: u32) -> Claim<X> {
-    Claim::new(ENDS, Notion::Surely, move |at| {
+    Claim::new(ENDS, PropertyKind::Surely, move |at| {
         at.all_asked(requests) && at.in_flight().next().is_none()
     })
 }
 
 pub(super) fn bounded<X: Spreads>(buffer: usize) -> Claim<X> {
-    Claim::new(BOUNDED, Notion::Always, move |at: &At<'_, X>| {
+    Claim::new(BOUNDED, PropertyKind::Always, move |at: &At<'_, X>| {
         at.locals().all(|local| {
             let (buffered, distinct) = local.node.protocol.buffered();
             is_within_bounds(&local.node.neighborhood) && buffered <= buffer && distinct
@@ -134,7 +134,7 @@ pub(super) fn bounded<X: Spreads>(buffer: usize) -> Claim<X> {
 }
 
 pub(super) fn cools<X: Spreads>(periods: u8) -> Claim<X> {
-    Claim::new(COOLS, Notion::Always, move |at| {
+    Claim::new(COOLS, PropertyKind::Always, move |at| {
         at.locals().all(|local| local.application.sends <= periods)
     })
 }

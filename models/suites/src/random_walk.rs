@@ -7,7 +7,7 @@ use rumormill_core::protocols::random_walk::{
 };
 use rumormill_core::{Bias, Effect, Protocol, Ticks, as_set};
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Notion, Property};
+use rumormill_models::explore::{Property, PropertyKind};
 use rumormill_models::sorted;
 use rumormill_models::world::{Application, Fault, Local, Scheduler, Setting};
 use serde::{Deserialize, Serialize};
@@ -157,7 +157,7 @@ fn reliable<X: Protocol<ModelPeer>>(nodes: u8) -> Case<X, WalkLog> {
         setting(&slices(&views), &settings, Mode::Plain, Scheduler::Timed { delay: 1 });
     setting.stop =
         Some(Box::new(|at| at.locals().any(|local| !local.application.ended.is_empty())));
-    Case { setting, properties: vec![exactly(3), ends(Notion::Surely), bounded()] }
+    Case { setting, properties: vec![exactly(3), ends(PropertyKind::Surely), bounded()] }
 }
 
 fn persistent<X: Protocol<ModelPeer>>() -> Case<X, WalkLog> {
@@ -166,7 +166,7 @@ fn persistent<X: Protocol<ModelPeer>>() -> Case<X, WalkLog> {
     let views = complete(3);
     let mut setting = setting(&slices(&views), &settings, Mode::Plain, Scheduler::Rounds);
     setting.faults.loss = Fault::AtMost(1);
-    Case { setting, properties: vec![once(), ends(Notion::Surely), bounded()] }
+    Case { setting, properties: vec![once(), ends(PropertyKind::Surely), bounded()] }
 }
 
 fn lossy<X: Protocol<ModelPeer>>() -> Case<X, WalkLog> {
@@ -175,7 +175,7 @@ fn lossy<X: Protocol<ModelPeer>>() -> Case<X, WalkLog> {
     let mut setting = setting(&slices(&views), &settings, Mode::Plain, Scheduler::Rounds);
     setting.faults.loss = Fault::AtMost(2);
     setting.faults.crash = Fault::AtMost(1);
-    let answered = Claim::new(ANSWERED, Notion::Surely, |at| {
+    let answered = Claim::new(ANSWERED, PropertyKind::Surely, |at| {
         at.alive().all(|local| {
             let Walks { ended, failed } = &local.application;
             let results = ended.len() + usize::from(*failed);
@@ -196,7 +196,7 @@ fn metropolis<X: Protocol<ModelPeer>>() -> Case<X, WalkLog> {
     let mut setting = setting(&views, &settings, Mode::Metropolis, Scheduler::Timed { delay: 0 });
     setting.stop =
         Some(Box::new(|at| at.locals().any(|local| !local.application.ended.is_empty())));
-    let as_computed = Bias::new(1, 4).map_or(Notion::Surely, Notion::AtLeast);
+    let as_computed = Bias::new(1, 4).map_or(PropertyKind::Surely, PropertyKind::AtLeast);
     let central = Claim::new(AT_THE_CENTRE, as_computed, |at| {
         let mut ends = at.locals().flat_map(|local| &local.application.ended);
         ends.any(|&(at, ..)| at == ModelPeer(0))
@@ -232,25 +232,25 @@ fn adversary<X: Protocol<ModelPeer>>() -> Case<X, WalkLog> {
 }
 
 fn exactly<X: Protocol<ModelPeer>>(distance: u8) -> Claim<X> {
-    Claim::new(EXACTLY, Notion::Always, move |at| {
+    Claim::new(EXACTLY, PropertyKind::Always, move |at| {
         let mut ends = at.locals().flat_map(|local| &local.application.ended);
         ends.all(|&(_, left, hops)| left == 0 && hops == distance)
     })
 }
 
-fn ends<X: Protocol<ModelPeer>>(notion: Notion) -> Claim<X> {
+fn ends<X: Protocol<ModelPeer>>(notion: PropertyKind) -> Claim<X> {
     Claim::new(ENDS, notion, |at| at.locals().any(|local| !local.application.ended.is_empty()))
 }
 
 fn once<X: Protocol<ModelPeer>>() -> Claim<X> {
-    Claim::new(ONCE, Notion::Always, |at| {
+    Claim::new(ONCE, PropertyKind::Always, |at| {
         at.locals()
             .all(|local| local.application.ended.len() + usize::from(local.application.failed) <= 1)
     })
 }
 
 fn bounded<X: Protocol<ModelPeer>>() -> Claim<X> {
-    Claim::new(BOUNDED, Notion::Always, |at| {
+    Claim::new(BOUNDED, PropertyKind::Always, |at| {
         let is_small = |local: &Local<X, Walks>| {
             let machine: Machine = recast(&local.node.protocol);
             let (carried, recognised) = machine.carried();

@@ -7,7 +7,7 @@ use rumormill_core::protocols::reach::{self, Among, Message, Prover, Settings};
 use rumormill_core::reach::{Goal, Millionths, Outcome, Reach};
 use rumormill_core::{Bias, Effect, Peer, Protocol, Ticks, as_set};
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Notion, Property};
+use rumormill_models::explore::{Property, PropertyKind};
 use rumormill_models::world::{
     Application, Fault, Local, Scheduler, Setting, Snapshot, later_life,
 };
@@ -301,7 +301,7 @@ fn majority<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>() -> Case<X, Led
 
 fn skipping<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>() -> Case<X, Ledger> {
     let setting = setting(&TWO, (Way::Fetch, 1), (ALL, 2), Scheduler::Rounds);
-    let ends = Claim::new(ENDS, Notion::Surely, |at| {
+    let ends = Claim::new(ENDS, PropertyKind::Surely, |at| {
         at.locals().flat_map(|local| &local.application.sent).all(|entry| entry.outcomes > 0)
     });
     Case { setting, properties: vec![outcome_is_sound(), once(), ends] }
@@ -322,7 +322,7 @@ fn repeated<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>() -> Case<X, Led
     let mut setting = setting(&TWO, (Way::Fetch, 1), (required, 1), Scheduler::Rounds);
     setting.faults.loss = Fault::AtMost(2);
     setting.stop = Some(Box::new(has_outcome));
-    let counted = Claim::new(COUNTED, Notion::Surely, |at| {
+    let counted = Claim::new(COUNTED, PropertyKind::Surely, |at| {
         at.locals().flat_map(|local| &local.application.sent).any(|entry| entry.met.is_some())
     });
     Case { setting, properties: vec![outcome_is_sound(), counted] }
@@ -363,7 +363,8 @@ fn calibrated<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>(
     (numerator, denominator): (u32, u32),
 ) -> Case<X, Ledger> {
     setting.stop = Some(Box::new(has_outcome));
-    let notion = Bias::new(numerator, denominator).map_or(Notion::Surely, Notion::AtLeast);
+    let notion =
+        Bias::new(numerator, denominator).map_or(PropertyKind::Surely, PropertyKind::AtLeast);
     let calibrated = Claim::new(CALIBRATED, notion, |at| {
         let have = 1 + at.locals().filter(|local| has(local, 0)).count() as u32;
         let mut entries = at.locals().flat_map(|local| &local.application.sent);
@@ -386,7 +387,7 @@ fn has_outcome<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>(
 /// many as required. A crashed member may have had the message although its application never saw
 /// it.
 fn outcome_is_sound<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>() -> Claim<X> {
-    Claim::new(TRUE, Notion::Always, |at| {
+    Claim::new(TRUE, PropertyKind::Always, |at| {
         let lacks = |member: ModelPeer, number| {
             let is_it = |local: &&Local<X, Entries>| local.node.me() == member;
             at.alive().filter(is_it).any(|local| !has(local, number))
@@ -402,7 +403,7 @@ fn outcome_is_sound<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>() -> Cla
 }
 
 fn once<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>>() -> Claim<X> {
-    Claim::new(ONCE, Notion::Always, |at| {
+    Claim::new(ONCE, PropertyKind::Always, |at| {
         at.locals().flat_map(|local| &local.application.sent).all(|entry| entry.outcomes < 2)
     })
 }

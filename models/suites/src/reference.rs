@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use rumormill_core::protocols::periodic_gossip::PeriodicGossip as Machine;
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::Notion;
+use rumormill_models::explore::PropertyKind;
 use rumormill_models::world::{Fault, Scheduler, Setting, Witness, group};
 
 use super::Suite;
@@ -79,7 +79,7 @@ fn lossy_suite() -> Suite {
 fn lossy<X: PeriodicGossip>() -> Case<X, Witness> {
     let mut case = case(3, true);
     case.setting.faults.loss = Fault::Unlimited;
-    case.properties = vec![at_most_once(), all_deliver(Notion::AlmostSurelyIfFair, 1)];
+    case.properties = vec![at_most_once(), all_deliver(PropertyKind::AlmostSurelyIfFair, 1)];
     case
 }
 
@@ -105,6 +105,6 @@ fn case<X: PeriodicGossip>(nodes: u8, anonymous_senders: bool) -> Case<X, Witnes
         stop: Some(Box::new(|at| super::properties::all_delivered(1, at))),
         ..Setting::new(nodes, Witness::default(), Scheduler::Rounds)
     };
-    let properties = vec![at_most_once(), all_deliver(Notion::AlmostSurely, 1)];
+    let properties = vec![at_most_once(), all_deliver(PropertyKind::AlmostSurely, 1)];
     Case { setting, properties }
 }

@@ -3,7 +3,7 @@
 use rumormill_core::protocols::rendezvous::Rendezvous;
 use rumormill_core::{Neighborhood, Node, Protocol, Ticks};
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Notion, Property};
+use rumormill_models::explore::{Property, PropertyKind};
 use rumormill_models::world::{Fault, Scheduler, Setting, Snapshot};
 
 use super::Suite;
@@ -33,7 +33,10 @@ fn islands<X: Protocol<ModelPeer>>() -> Case<X, ()> {
     let mut setting = Setting::new((0..4).map(node).collect(), (), Scheduler::Rounds);
     setting.faults.loss = Fault::AtMost(2);
     setting.stop = Some(Box::new(are_linked));
-    Case { setting, properties: vec![Property::new(LINKED, Notion::AlmostSurely, are_linked)] }
+    Case {
+        setting,
+        properties: vec![Property::new(LINKED, PropertyKind::AlmostSurely, are_linked)],
+    }
 }
 
 fn are_linked<X: Protocol<ModelPeer>>(at: &Snapshot<'_, X, ()>) -> bool {

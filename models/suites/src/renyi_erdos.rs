@@ -5,7 +5,7 @@ use rumormill_core::Bias;
 use rumormill_core::protocols::renyi_erdos::{RenyiErdos as Machine, Settings};
 use rumormill_core::seen::Memory;
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::Notion;
+use rumormill_models::explore::PropertyKind;
 use rumormill_models::world::{Fault, Faults, Scheduler, Setting, Witness, group};
 
 use super::Suite;
@@ -103,7 +103,7 @@ fn reliable<X: RenyiErdos>(nodes: u8) -> Case<X, Witness> {
             forwards_once(1),
             few_messages(u32::from(nodes) * fanout),
             ends(1),
-            all_deliver(Notion::Surely, 1),
+            all_deliver(PropertyKind::Surely, 1),
             bounded(0),
         ],
     }
@@ -146,7 +146,7 @@ fn numbered<X: RenyiErdos>() -> Case<X, Witness> {
         only_broadcast(asked),
         at_most_once(),
         ends(0),
-        all_deliver(Notion::Surely, 2),
+        all_deliver(PropertyKind::Surely, 2),
         bounded(0),
     ];
     Case { setting, properties }
@@ -176,7 +176,7 @@ fn coin<X: RenyiErdos>() -> Case<X, Witness> {
     let mut setting = setting(3, &settings, Scheduler::Asynchronous { in_flight: 16 });
     setting.first_requests = std::mem::take(&mut setting.requests);
     setting.application = Witness::default();
-    let as_computed = Bias::new(4943, 8192).map_or(Notion::Surely, Notion::AtLeast);
+    let as_computed = Bias::new(4943, 8192).map_or(PropertyKind::Surely, PropertyKind::AtLeast);
     let properties = vec![at_most_once(), all_deliver(as_computed, 1), ends(0), bounded(0)];
     Case { setting, properties }
 }

@@ -1,6 +1,6 @@
 use rumormill_models::exact::SampleError;
 use rumormill_models::explore::ExploreError;
-use rumormill_models::story::Untold;
+use rumormill_models::story::ExecutionError;
 use rumormill_models::world::WorldError;
 use serde::Serialize;
 
@@ -18,7 +18,7 @@ pub enum SuiteError {
     Explore(#[from] ExploreError),
     /// A counterexample or witness cannot be reconstructed.
     #[error(transparent)]
-    Untold(#[from] Untold),
+    ExecutionError(#[from] ExecutionError),
     /// A random run failed.
     #[error(transparent)]
     Sample(#[from] SampleError),

@@ -6,7 +6,7 @@ use rumormill_core::protocols::random_walk::{self, RandomWalk};
 use rumormill_core::protocols::sample_and_collide::{Notice, Request, SampleAndCollide, Settings};
 use rumormill_core::{Bias, Effect, Protocol, Ticks};
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Notion, Property};
+use rumormill_models::explore::{Property, PropertyKind};
 use rumormill_models::world::{Application, Fault, Local, Scheduler, Setting, Snapshot};
 use serde::{Deserialize, Serialize};
 
@@ -167,7 +167,7 @@ fn setting<X: Protocol<ModelPeer>>(walks: u8, failures: u16) -> Setting<X, Estim
 }
 
 fn alone<X: Protocol<ModelPeer>>() -> Case<X, EstimateLog> {
-    let over = Claim::new(OVER, Notion::Surely, |at| {
+    let over = Claim::new(OVER, PropertyKind::Surely, |at| {
         let has_timers = |local: &Local<X, Estimates>| local.timers().next().is_some();
         has_answer(at) && !at.locals().any(has_timers) && at.in_flight().next().is_none()
     });
@@ -184,7 +184,7 @@ fn pairs<X: Protocol<ModelPeer>>() -> Case<X, EstimateLog> {
 fn lossy<X: Protocol<ModelPeer>>() -> Case<X, EstimateLog> {
     let mut setting = setting(1, 1);
     setting.faults.loss = Fault::AtMost(2);
-    let has_answer = Claim::new(ANSWERED, Notion::Surely, has_answer);
+    let has_answer = Claim::new(ANSWERED, PropertyKind::Surely, has_answer);
     Case { setting, properties: vec![counted(), once(), has_answer] }
 }
 
@@ -193,12 +193,14 @@ fn has_answer<X: Protocol<ModelPeer>>(at: &Snapshot<'_, X, EstimateLog>) -> bool
 }
 
 fn once<X: Protocol<ModelPeer>>() -> Claim<X> {
-    Claim::new(ONCE, Notion::Always, |at| at.locals().all(|local| local.application.times < 2))
+    Claim::new(ONCE, PropertyKind::Always, |at| {
+        at.locals().all(|local| local.application.times < 2)
+    })
 }
 
 /// With a probability of at least 1 in `one_in`.
 fn enough<X: Protocol<ModelPeer>>(claim: &'static str, one_in: u32) -> Claim<X> {
-    let notion = Bias::new(1, one_in).map_or(Notion::Surely, Notion::AtLeast);
+    let notion = Bias::new(1, one_in).map_or(PropertyKind::Surely, PropertyKind::AtLeast);
     Claim::new(claim, notion, |at| {
         at.locals().any(|local| local.application.drawn.is_some_and(|(samples, _)| samples == 2))
     })
@@ -207,7 +209,7 @@ fn enough<X: Protocol<ModelPeer>>(claim: &'static str, one_in: u32) -> Claim<X> 
 /// The estimate ends with the first collision. There are only two other nodes, so the third sample
 /// collides at the latest.
 fn counted<X: Protocol<ModelPeer>>() -> Claim<X> {
-    Claim::new(COUNTED, Notion::Always, |at| {
+    Claim::new(COUNTED, PropertyKind::Always, |at| {
         let mut drawn = at.locals().filter_map(|local| local.application.drawn);
         drawn.all(|(samples, collisions)| collisions == 1 && (2..=3).contains(&samples))
     })

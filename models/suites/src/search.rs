@@ -5,7 +5,7 @@ use rumormill_core::protocols::search::{Message, Mode, Notice, Request, Search, 
 use rumormill_core::rumor::Id;
 use rumormill_core::{Effect, Protocol, Ticks, as_set};
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Notion, Property};
+use rumormill_models::explore::{Property, PropertyKind};
 use rumormill_models::sorted;
 use rumormill_models::world::{Application, Fault, Local, Scheduler, Setting, Snapshot};
 use serde::{Deserialize, Serialize};
@@ -182,8 +182,8 @@ const IN_TIME: Scheduler = Scheduler::Rounds;
 
 fn line<X: Protocol<ModelPeer>>() -> Case<X, SearchLog> {
     let setting = setting(&LINE, &simple(), Mode::Flood { ttl: 2, degree: 2 }, &[2, 3], IN_TIME);
-    let horizon = Claim::new(HORIZON, Notion::Always, |at| asked(at, 3) == 0);
-    let forth = Claim::new(FORTH, Notion::Always, |at| {
+    let horizon = Claim::new(HORIZON, PropertyKind::Always, |at| asked(at, 3) == 0);
+    let forth = Claim::new(FORTH, PropertyKind::Always, |at| {
         !at.in_flight().any(|(to, _, message)| to == ModelPeer(0) && is_query(message))
     });
     let properties =
@@ -194,7 +194,8 @@ fn line<X: Protocol<ModelPeer>>() -> Case<X, SearchLog> {
 fn ring<X: Protocol<ModelPeer>>() -> Case<X, SearchLog> {
     let views: [&[u8]; 4] = [&[1, 3], &[2, 0], &[3, 1], &[0, 2]];
     let setting = setting(&views, &simple(), Mode::Flood { ttl: 4, degree: 2 }, &[1, 2], IN_TIME);
-    let no_other_hit = Claim::new(NO_MORE, Notion::Always, |at| has_no_other_hit(at, &[1, 2]));
+    let no_other_hit =
+        Claim::new(NO_MORE, PropertyKind::Always, |at| has_no_other_hit(at, &[1, 2]));
     let properties = vec![all_asked(&[1, 2, 3]), once(), no_other_hit, over(), bounded()];
     Case { setting, properties }
 }
@@ -211,7 +212,7 @@ fn rings<X: Protocol<ModelPeer>>() -> Case<X, SearchLog> {
 fn walk<X: Protocol<ModelPeer>>() -> Case<X, SearchLog> {
     let views: [&[u8]; 3] = [&[1, 2], &[0, 2], &[0, 1]];
     let setting = setting(&views, &simple(), Mode::Walk { walkers: 1, hops: 4 }, &[2], IN_TIME);
-    let no_other_hit = Claim::new(NO_MORE, Notion::Always, |at| has_no_other_hit(at, &[2]));
+    let no_other_hit = Claim::new(NO_MORE, PropertyKind::Always, |at| has_no_other_hit(at, &[2]));
     Case { setting, properties: vec![once(), no_other_hit, over(), bounded()] }
 }
 
@@ -220,7 +221,8 @@ fn lossy<X: Protocol<ModelPeer>>() -> Case<X, SearchLog> {
     let mut setting = setting(&LINE[..3], &simple(), mode, &[1, 2], IN_TIME);
     setting.faults.loss = Fault::AtMost(1);
     setting.faults.duplication = Fault::AtMost(1);
-    let no_other_hit = Claim::new(NO_MORE, Notion::Always, |at| has_no_other_hit(at, &[1, 2]));
+    let no_other_hit =
+        Claim::new(NO_MORE, PropertyKind::Always, |at| has_no_other_hit(at, &[1, 2]));
     Case { setting, properties: vec![once(), no_other_hit, over(), bounded()] }
 }
 
@@ -272,17 +274,17 @@ fn has_no_other_hit<X: Protocol<ModelPeer>>(
 }
 
 fn all_asked<X: Protocol<ModelPeer>>(peers: &'static [u8]) -> Claim<X> {
-    Claim::new(ALL_ASKED, Notion::Surely, |at| peers.iter().all(|&peer| asked(at, peer) > 0))
+    Claim::new(ALL_ASKED, PropertyKind::Surely, |at| peers.iter().all(|&peer| asked(at, peer) > 0))
 }
 
 fn once<X: Protocol<ModelPeer>>() -> Claim<X> {
-    Claim::new(ONCE, Notion::Always, |at| {
+    Claim::new(ONCE, PropertyKind::Always, |at| {
         asked(at, 0) == 0 && at.locals().all(|local| local.application.asked < 2)
     })
 }
 
 fn found<X: Protocol<ModelPeer>>(servers: &'static [(u8, u8)]) -> Claim<X> {
-    Claim::new(FOUND, Notion::Surely, |at| {
+    Claim::new(FOUND, PropertyKind::Surely, |at| {
         let expected = servers.iter().map(|&(server, hops)| (ModelPeer(server), hops));
         let found = searched(at, 0).map_or(&[][..], |searched| &searched.found[..]);
         found.iter().copied().eq(expected) && is_over(at)
@@ -290,7 +292,7 @@ fn found<X: Protocol<ModelPeer>>(servers: &'static [(u8, u8)]) -> Claim<X> {
 }
 
 fn over<X: Protocol<ModelPeer>>() -> Claim<X> {
-    Claim::new(OVER, Notion::Surely, is_over)
+    Claim::new(OVER, PropertyKind::Surely, is_over)
 }
 
 fn is_over<X: Protocol<ModelPeer>>(at: &Snapshot<'_, X, SearchLog>) -> bool {
@@ -303,7 +305,7 @@ fn is_over<X: Protocol<ModelPeer>>(at: &Snapshot<'_, X, SearchLog>) -> bool {
 }
 
 fn bounded<X: Protocol<ModelPeer>>() -> Claim<X> {
-    Claim::new(BOUNDED, Notion::Always, |at| {
+    Claim::new(BOUNDED, PropertyKind::Always, |at| {
         let is_small = |local: &Local<X, Searched>| {
             let machine: Machine = recast(&local.node.protocol);
             machine.own() <= 1 && machine.received() <= 1

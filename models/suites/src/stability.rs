@@ -6,7 +6,7 @@ use bytes::Bytes;
 use rumormill_core::protocols::streams::{Notice, Request, Streams, Timer};
 use rumormill_core::{Effect, Protocol};
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Notion, Property};
+use rumormill_models::explore::{Property, PropertyKind};
 use rumormill_models::world::{Application, Fault, Scheduler, Setting, Snapshot};
 use serde::{Deserialize, Serialize};
 
@@ -127,8 +127,8 @@ fn slow<X: Protocol<ModelPeer>>() -> Case<X, Workload> {
         |at: &Snapshot<'_, X, Workload>| at.locals().any(|it| it.application.has_missed);
     setting.stop = Some(Box::new(move |at| have_all(at) || has_missed(at)));
     let properties = vec![
-        Claim::new(NO_MISS, Notion::Always, move |at| !has_missed(at)),
-        Claim::new(ALL_RECEIVE, Notion::AlmostSurelyIfFair, have_all),
+        Claim::new(NO_MISS, PropertyKind::Always, move |at| !has_missed(at)),
+        Claim::new(ALL_RECEIVE, PropertyKind::AlmostSurelyIfFair, have_all),
     ];
     Case { setting, properties }
 }
@@ -140,7 +140,10 @@ fn stopped<X: Protocol<ModelPeer>>() -> Case<X, Workload> {
         at.locals().any(|it| it.node.me() == FAST && it.application.delivered == 4)
     };
     setting.stop = Some(Box::new(has_all));
-    Case { setting, properties: vec![Claim::new(GOES_ON, Notion::AlmostSurelyIfFair, has_all)] }
+    Case {
+        setting,
+        properties: vec![Claim::new(GOES_ON, PropertyKind::AlmostSurelyIfFair, has_all)],
+    }
 }
 
 fn crash<X: Protocol<ModelPeer>>() -> Case<X, Workload> {
@@ -153,7 +156,7 @@ fn crash<X: Protocol<ModelPeer>>() -> Case<X, Workload> {
             || !at.is_alive(SLOW)
             || at.locals().all(|it| it.application.delivered == 1)
     }));
-    let agree = Claim::new(AGREE, Notion::AgainIfFair, |at| {
+    let agree = Claim::new(AGREE, PropertyKind::AgainIfFair, |at| {
         let mut delivered =
             at.alive().filter(|it| it.node.me() != ORIGIN).map(|it| it.application.delivered);
         delivered.next().is_none_or(|first| delivered.all(|other| other == first))

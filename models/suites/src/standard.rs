@@ -8,15 +8,15 @@ use rumormill_core::protocols::renyi_erdos::Fanout;
 use rumormill_core::protocols::search::{Mode, Search};
 use rumormill_core::protocols::streams;
 use rumormill_core::reach::{Goal, Millionths, Outcome};
-use rumormill_core::stacks::census::Census;
-use rumormill_core::stacks::crowd::{self, Crowd};
+use rumormill_core::stacks::census::SizeEstimator;
+use rumormill_core::stacks::crowd::{self, PartialView};
 use rumormill_core::stacks::delivery::{self, Delivery};
 use rumormill_core::stacks::overlay::Overlay;
 use rumormill_core::stacks::provider::{self, Provider};
 use rumormill_core::stacks::standard::{Notice, Request, Standard};
 use rumormill_core::{Effect, Protocol, Ticks};
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Notion, Property};
+use rumormill_models::explore::{Property, PropertyKind};
 use rumormill_models::world::{Application, Local, Scheduler, Setting, Snapshot};
 use serde::{Deserialize, Serialize};
 
@@ -163,10 +163,10 @@ pub(super) fn machine(neighbors: Provider<ModelPeer>) -> Machine {
 /// A node with these seeds. Its size count draws one of `tickets` tickets.
 fn over_overlay(contacts: &[ModelPeer], tickets: u32) -> Machine {
     let overlay = Overlay::new(member::overlay(), contacts.to_vec());
-    let census = Census::new(member::census(tickets), 0);
+    let census = SizeEstimator::new(member::census(tickets), 0);
     // Rendezvous calls would multiply the states. They have their own suite.
     let rendezvous = Rendezvous::new(Ticks(1), []);
-    machine(Provider::Overlay(Crowd::new(GUESS, overlay, census, rendezvous)))
+    machine(Provider::Overlay(PartialView::new(GUESS, overlay, census, rendezvous)))
 }
 
 /// Nodes with these views in lockstep, and their first requests.
@@ -188,7 +188,7 @@ fn together<X: Protocol<ModelPeer>>() -> Case<X, Caller> {
     let views: [&[u8]; 3] = [&[1, 2], &[0, 2], &[0, 1]];
     let mut setting = setting(&views, &over_overlay(&[], 1), &requests);
     setting.stop = Some(Box::new(|at| has_all(at) && is_sampled(at)));
-    let sampled = Claim::new(SAMPLED, Notion::Surely, is_sampled);
+    let sampled = Claim::new(SAMPLED, PropertyKind::Surely, is_sampled);
     Case { setting, properties: vec![delivered(), proven(), found(), sampled] }
 }
 
@@ -216,15 +216,15 @@ fn listed<X: Protocol<ModelPeer>>() -> Case<X, Caller> {
 }
 
 fn delivered<X: Protocol<ModelPeer>>() -> Claim<X> {
-    Claim::new(DELIVERED, Notion::Surely, all_have_it)
+    Claim::new(DELIVERED, PropertyKind::Surely, all_have_it)
 }
 
 fn proven<X: Protocol<ModelPeer>>() -> Claim<X> {
-    Claim::new(PROVEN, Notion::Surely, is_proven)
+    Claim::new(PROVEN, PropertyKind::Surely, is_proven)
 }
 
 fn found<X: Protocol<ModelPeer>>() -> Claim<X> {
-    Claim::new(FOUND, Notion::Surely, is_found)
+    Claim::new(FOUND, PropertyKind::Surely, is_found)
 }
 
 fn has_all<X: Protocol<ModelPeer>>(at: &Snapshot<'_, X, Caller>) -> bool {
@@ -252,7 +252,7 @@ fn uses_size<X: Protocol<ModelPeer>>(
     claim: &'static str,
     size: impl Fn(&Local<X, Known>) -> u32 + Copy + Send + Sync + 'static,
 ) -> Claim<X> {
-    Claim::new(claim, Notion::Always, move |at| {
+    Claim::new(claim, PropertyKind::Always, move |at| {
         let uses_it = move |local: &Local<X, Known>| {
             let machine: Machine = recast(&local.node.protocol);
             machine.delivery.streams.fanout() == Fanout::reaching(size(local), MARGIN)

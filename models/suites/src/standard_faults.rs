@@ -17,7 +17,7 @@ use rumormill_core::stacks::provider::{self, Provider};
 use rumormill_core::stacks::standard::{Notice, Request, Standard, Timer};
 use rumormill_core::{Effect, Node, Protocol, Ticks};
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Notion, Property};
+use rumormill_models::explore::{Property, PropertyKind};
 use rumormill_models::world::{Application, Fault, Scheduler, Setting, Snapshot};
 use serde::{Deserialize, Serialize};
 
@@ -152,14 +152,14 @@ fn faulty<X: Protocol<ModelPeer>>(observer: Observer) -> Partitioned<X, Observer
 
 fn properties<X: Protocol<ModelPeer>>() -> Vec<Claim<X>> {
     vec![
-        Claim::new(COUNTED, Notion::Always, |at| {
+        Claim::new(COUNTED, PropertyKind::Always, |at| {
             outcome(at).is_none_or(|outcome| outcome.reach().have < 2 || all_have_it(at))
         }),
-        Claim::new(CONFIRMED, Notion::Always, |at| {
+        Claim::new(CONFIRMED, PropertyKind::Always, |at| {
             !matches!(outcome(at), Some(Outcome::Met(_))) || all_have_it(at)
         }),
-        Claim::new(ENDS, Notion::AgainIfFair, |at| at.is_alive(RECEIVER) || has_ended(at)),
-        Claim::new(REPORTED, Notion::Sometimes, |at| {
+        Claim::new(ENDS, PropertyKind::AgainIfFair, |at| at.is_alive(RECEIVER) || has_ended(at)),
+        Claim::new(REPORTED, PropertyKind::Sometimes, |at| {
             matches!(outcome(at), Some(Outcome::Missed(_)))
         }),
     ]

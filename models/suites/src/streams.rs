@@ -7,7 +7,7 @@ use rumormill_core::protocols::streams::{
 };
 use rumormill_core::{Effect, Protocol, Ticks};
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Notion, Property};
+use rumormill_models::explore::{Property, PropertyKind};
 use rumormill_models::world::{Application, Fault, Local, Scheduler, Setting, Snapshot, group};
 use serde::{Deserialize, Serialize};
 
@@ -167,14 +167,14 @@ fn lossy<X: Protocol<ModelPeer>>() -> Case<X, Listener> {
     let mut setting = setting(2, &[b"a", b"b"], Scheduler::Asynchronous { in_flight: 2 });
     setting.faults.loss = Fault::Unlimited;
     setting.faults.duplication = Fault::Unlimited;
-    let all_receive = all_receive(Notion::PossibleFromEverywhere, 2);
+    let all_receive = all_receive(PropertyKind::PossibleFromEverywhere, 2);
     Case { setting, properties: vec![in_order(), all_receive, bounded()] }
 }
 
 fn long<X: Protocol<ModelPeer>>() -> Case<X, Listener> {
     let mut setting = setting(2, &[b"a", b"long"], Scheduler::Rounds);
     setting.faults.loss = Fault::AtMost(1);
-    let all_receive = all_receive(Notion::AlmostSurelyIfFair, 2);
+    let all_receive = all_receive(PropertyKind::AlmostSurelyIfFair, 2);
     Case { setting, properties: vec![in_order(), all_receive, bounded()] }
 }
 
@@ -182,7 +182,7 @@ fn relayed<X: Protocol<ModelPeer>>() -> Case<X, Listener> {
     let mut setting = setting(3, &[b"long"], Scheduler::Rounds);
     setting.nodes = with_views(&[&[1], &[2], &[]], 1, &Machine::new(tiny()));
     setting.stop = Some(Box::new(|at| have_all(1, at)));
-    let all_receive = all_receive(Notion::AlmostSurelyIfFair, 1);
+    let all_receive = all_receive(PropertyKind::AlmostSurelyIfFair, 1);
     Case { setting, properties: vec![in_order(), all_receive, bounded()] }
 }
 
@@ -190,14 +190,14 @@ fn flooded<X: Protocol<ModelPeer>>() -> Case<X, Listener> {
     let mut setting = setting(3, &[b"a"], Scheduler::Rounds);
     setting.stop = Some(Box::new(|at| have_all(1, at)));
     setting.symmetric = true;
-    let all_receive = all_receive(Notion::Surely, 1);
+    let all_receive = all_receive(PropertyKind::Surely, 1);
     Case { setting, properties: vec![in_order(), all_receive, bounded()] }
 }
 
 fn crash<X: Protocol<ModelPeer>>() -> Case<X, Listener> {
     let mut setting = setting(2, &[b"a", b"b"], Scheduler::Rounds);
     setting.faults.crash = Fault::AtMost(1);
-    let goes_on = Claim::new(GOES_ON, Notion::AgainIfFair, |at| {
+    let goes_on = Claim::new(GOES_ON, PropertyKind::AgainIfFair, |at| {
         at.alive().all(|local| {
             machine(local).streams().iter().all(|stream| {
                 let mut subscribers = stream.subscribers.iter();
@@ -215,7 +215,7 @@ fn unread<X: Protocol<ModelPeer>>() -> Case<X, Listener> {
     setting.faults.loss = Fault::AtMost(1);
     let refusals = [1, 2].map(|node| (ModelPeer(node), recast(&Request::Accept(false))));
     setting.first_requests.extend(refusals);
-    let not_blocked = Claim::new(NOT_BLOCKED, Notion::AgainIfFair, |at| {
+    let not_blocked = Claim::new(NOT_BLOCKED, PropertyKind::AgainIfFair, |at| {
         at.alive().all(|local| machine(local).streams().iter().all(|it| it.subscribers.is_empty()))
     });
     Case { setting, properties: vec![in_order(), not_blocked] }
@@ -261,7 +261,7 @@ fn machine<X: Protocol<ModelPeer>>(local: &Local<X, Received>) -> Machine {
 }
 
 fn in_order<X: Protocol<ModelPeer>>() -> Claim<X> {
-    Claim::new(IN_ORDER, Notion::Always, |at| {
+    Claim::new(IN_ORDER, PropertyKind::Always, |at| {
         at.locals().all(|local| {
             let delivered = &local.application.delivered;
             let is_later = |&(origin, sequence): &(ModelPeer, u64), index: usize| {
@@ -273,7 +273,7 @@ fn in_order<X: Protocol<ModelPeer>>() -> Claim<X> {
     })
 }
 
-fn all_receive<X: Protocol<ModelPeer>>(notion: Notion, messages: usize) -> Claim<X> {
+fn all_receive<X: Protocol<ModelPeer>>(notion: PropertyKind, messages: usize) -> Claim<X> {
     Claim::new(ALL_RECEIVE, notion, move |at| have_all(messages, at))
 }
 
@@ -282,7 +282,7 @@ fn have_all<X: Protocol<ModelPeer>>(messages: usize, at: &Snapshot<'_, X, Listen
 }
 
 fn bounded<X: Protocol<ModelPeer>>() -> Claim<X> {
-    Claim::new(BOUNDED, Notion::Always, |at| at.of_each(is_bounded).all(|bounded| *bounded))
+    Claim::new(BOUNDED, PropertyKind::Always, |at| at.of_each(is_bounded).all(|bounded| *bounded))
 }
 
 fn is_bounded<X: Protocol<ModelPeer>>(local: &Local<X, Received>) -> bool {
@@ -296,7 +296,7 @@ fn is_bounded<X: Protocol<ModelPeer>>(local: &Local<X, Received>) -> bool {
 
 /// Each segment holds one message.
 fn no_false_loss<X: Protocol<ModelPeer>>() -> Claim<X> {
-    Claim::new(NO_FALSE_LOSS, Notion::Always, |at| {
+    Claim::new(NO_FALSE_LOSS, PropertyKind::Always, |at| {
         let origins = at.locals().map(|local| (local.node.me(), machine(local)));
         let stored: Vec<(ModelPeer, u64)> = origins
             .flat_map(|(me, machine)| {

@@ -2,7 +2,7 @@
 
 use rumormill_core::trace::{Title, replay};
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Limits, Notion, explore};
+use rumormill_models::explore::{Limits, PropertyKind, explore};
 use rumormill_models::world::{Fault, World, WorldError};
 
 use crate::roll_call::{At, Claim, RollCall, caller, calling, judged, none_is_ahead};
@@ -35,7 +35,7 @@ fn has_restarted(at: &At<'_>) -> bool {
 #[test]
 fn the_durable_part_survives_and_is_written_before_messages_leave() {
     let verdicts = |recover| {
-        let properties = vec![Claim::new("none is ahead", Notion::Always, none_is_ahead)];
+        let properties = vec![Claim::new("none is ahead", PropertyKind::Always, none_is_ahead)];
         judged(restarting(3, recover).expect("a world"), properties).1
     };
     assert_eq!(verdicts(keeps_its_calls), [true]);
@@ -48,7 +48,7 @@ fn a_run_with_a_recovered_machine_replays() {
     let world = restarting(2, keeps_its_calls).expect("a world");
     let recovered =
         |at: &At<'_>| has_restarted(at) && caller(at).calls == 1 && at.in_flight().count() == 0;
-    let properties = [Claim::new("recovered", Notion::Sometimes, recovered)];
+    let properties = [Claim::new("recovered", PropertyKind::Sometimes, recovered)];
     let explored = explore(&world, &properties, Limits::default()).expect("a small world");
     let story = explored.story(&world, &explored.verdicts[0]).expect("a run").expect("a witness");
     assert!(story.lines()[2].ends_with("node 0 crashes within the step"), "{:#?}", story.lines());

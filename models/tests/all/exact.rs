@@ -9,7 +9,7 @@ use rumormill_core::{Bias, Context, Never, Protocol, Ticks};
 use rumormill_models::ModelPeer;
 use rumormill_models::exact::{Answer, Effort, Exact, Extremes, Reward};
 use rumormill_models::explore::{
-    Exploration, ExploreError, Limit, Limits, Notion, Property, explore, explore_watched,
+    Exploration, ExploreError, Limit, Limits, Property, PropertyKind, explore, explore_watched,
 };
 use rumormill_models::stateright::{Asked, Encoded, Judged, Step};
 use rumormill_models::world::{Fault, Scheduler, Setting, Witness, World, group};
@@ -28,7 +28,7 @@ fn setting(nodes: u8, mode: Mode, scheduler: Scheduler, loss: Fault) -> Setting<
     setting.first_requests = vec![(ModelPeer(0), periodic_gossip::Request::Publish("a".into()))];
     setting.anonymous_senders = mode == Mode::Push;
     setting.faults.loss = loss;
-    setting.stop = Some(all_informed(Notion::Surely).holds);
+    setting.stop = Some(all_informed(PropertyKind::Surely).holds);
     setting
 }
 
@@ -36,7 +36,7 @@ fn world(nodes: u8, mode: Mode, scheduler: Scheduler, loss: Fault) -> World<Mach
     World::new(setting(nodes, mode, scheduler, loss)).expect("a world")
 }
 
-fn all_informed(notion: Notion) -> Property<Machine, Witness> {
+fn all_informed(notion: PropertyKind) -> Property<Machine, Witness> {
     Property::<Machine, Witness>::new("all informed", notion, |at| {
         at.locals().all(|l| !l.application.delivered.is_empty())
     })
@@ -44,7 +44,8 @@ fn all_informed(notion: Notion) -> Property<Machine, Witness> {
 
 fn reference(nodes: u8, mode: Mode, scheduler: Scheduler, loss: Fault) -> Exploration {
     let world = world(nodes, mode, scheduler, loss);
-    let notions = [Notion::Surely, Notion::AlmostSurely, Notion::AlmostSurelyIfFair];
+    let notions =
+        [PropertyKind::Surely, PropertyKind::AlmostSurely, PropertyKind::AlmostSurelyIfFair];
     explore(&world, &notions.map(all_informed), Limits::default()).expect("a small world")
 }
 
@@ -100,7 +101,7 @@ fn larger_reference_worlds_in_intervals_and_by_symmetry() {
     for (nodes, rounds) in known {
         let setting = setting(nodes, Mode::Push, Scheduler::Rounds, Fault::Never);
         let world = World::new(Setting { symmetric: true, ..setting }).expect("a world");
-        let notions = [all_informed(Notion::AlmostSurely)];
+        let notions = [all_informed(PropertyKind::AlmostSurely)];
         let classes = explore(&world, &notions, Limits::default()).expect("a small world");
         let exact = answers(&classes).expected(Reward::Rounds);
         assert_eq!(ends(&exact), (fraction(rounds[0]), fraction(rounds[1])), "{nodes} nodes");
@@ -174,9 +175,9 @@ fn an_adversary_that_loses_everything_is_not_fair() {
     assert_eq!(exact.expected(Reward::Rounds).greatest, Answer::Infinite);
     let verdicts: Vec<_> = exploration.verdicts.iter().map(|v| (v.notion, v.holds)).collect();
     let expected = [
-        (Notion::Surely, false),
-        (Notion::AlmostSurely, false),
-        (Notion::AlmostSurelyIfFair, true),
+        (PropertyKind::Surely, false),
+        (PropertyKind::AlmostSurely, false),
+        (PropertyKind::AlmostSurelyIfFair, true),
     ];
     assert_eq!(verdicts, expected);
 }
@@ -210,9 +211,9 @@ impl Model for Eventually {
 #[test]
 fn stateright_says_nothing_of_what_goes_round_for_ever() {
     let world = world(3, Mode::Push, Scheduler::Rounds, Fault::Unlimited);
-    let exploration = explore(&world, &[all_informed(Notion::Surely)], Limits::default());
+    let exploration = explore(&world, &[all_informed(PropertyKind::Surely)], Limits::default());
     let exploration = exploration.expect("a small world");
-    let properties = Arc::new(vec![all_informed(Notion::Surely)]);
+    let properties = Arc::new(vec![all_informed(PropertyKind::Surely)]);
     let eventually = Eventually(Judged { world: Arc::new(world), properties }.asked());
     let checker = eventually.checker().spawn_bfs().join();
     assert_eq!(checker.unique_state_count(), exploration.graph.states() as usize);
@@ -228,8 +229,11 @@ fn what_is_lost_by_chance_only_delays_it() {
     let exact = answers(&exploration);
     assert_eq!(ends(&exact.probability()), (fraction("1"), fraction("1")));
     let verdicts: Vec<_> = exploration.verdicts.iter().map(|v| (v.notion, v.holds)).collect();
-    let expected =
-        [(Notion::Surely, false), (Notion::AlmostSurely, true), (Notion::AlmostSurelyIfFair, true)];
+    let expected = [
+        (PropertyKind::Surely, false),
+        (PropertyKind::AlmostSurely, true),
+        (PropertyKind::AlmostSurelyIfFair, true),
+    ];
     assert_eq!(verdicts, expected);
 }
 
@@ -308,12 +312,13 @@ fn what_goes_slowly_is_solved_in_fractions_and_told_where_it_is_not() {
             at.locals().any(|local| local.node.protocol.at == 1)
         })
     };
-    let gone = Property::<Dawdler, ()>::new("gone", Notion::AlmostSurely, |at| {
+    let gone = Property::<Dawdler, ()>::new("gone", PropertyKind::AlmostSurely, |at| {
         at.locals().any(|local| local.node.protocol.at > 0)
     });
     let third = Bias::new(1, 3).expect("a probability");
     let half = Bias::new(1, 2).expect("a probability");
-    let properties = [at_one(Notion::AtLeast(third)), at_one(Notion::AtLeast(half)), gone];
+    let properties =
+        [at_one(PropertyKind::AtLeast(third)), at_one(PropertyKind::AtLeast(half)), gone];
     let exploration = explore(&world, &properties, Limits::default()).expect("a small world");
     let held: Vec<_> = exploration.verdicts.iter().map(|verdict| verdict.holds).collect();
     assert_eq!(held, [true, false, true]);

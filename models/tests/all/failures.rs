@@ -2,7 +2,7 @@
 
 use rumormill_core::{Context, Neighborhood, Never, Node, Protocol};
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Limits, Notion, Property, explore};
+use rumormill_models::explore::{Limits, Property, PropertyKind, explore};
 use rumormill_models::world::{Scheduler, Setting, World};
 use serde::{Deserialize, Serialize};
 
@@ -53,7 +53,7 @@ fn setting(remembered: &[u8]) -> Setting<Doubter, ()> {
 fn two_failures_in_one_step_are_accepted_in_any_order() {
     for remembered in [&[][..], &[3]] {
         let world = World::new(setting(remembered)).expect("a small world");
-        let remembers_both = Property::new("both are remembered", Notion::Sometimes, |at| {
+        let remembers_both = Property::new("both are remembered", PropertyKind::Sometimes, |at| {
             let node = at.locals().next().map(|local| &local.node.neighborhood);
             node.is_some_and(|view| {
                 view.failed().len() == 2

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use rumormill_core::{Context, Never, Protocol, Ticks};
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Exploration, Graph, Limits, Notion, Run, explore};
+use rumormill_models::explore::{Exploration, Graph, Limits, PropertyKind, Run, explore};
 use rumormill_models::world::{Scheduler, Setting, World, group};
 use serde::{Deserialize, Serialize};
 
@@ -44,7 +44,7 @@ fn walking(nodes: u8) -> (World<Walker, ()>, Exploration) {
     let nodes = group(nodes, &Walker { at: 0 });
     let world = World::new(Setting::new(nodes, (), Scheduler::Asynchronous { in_flight: 1 }));
     let world = world.expect("a world");
-    let arrived = world.property("all stand at 9", Notion::AlmostSurelyIfFair, |at| {
+    let arrived = world.property("all stand at 9", PropertyKind::AlmostSurelyIfFair, |at| {
         at.locals().all(|local| local.node.protocol.at == 9)
     });
     let exploration = explore(&world, &[arrived], Limits::default()).expect("a small world");

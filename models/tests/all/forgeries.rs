@@ -6,7 +6,7 @@ use rumormill_core::trace::{Title, replay};
 use rumormill_core::{Context, Protocol, Ticks};
 use rumormill_models::ModelPeer;
 use rumormill_models::exact::{sample, seeded};
-use rumormill_models::explore::{Exploration, Limits, Notion, Property, explore};
+use rumormill_models::explore::{Exploration, Limits, Property, PropertyKind, explore};
 use rumormill_models::stateright::{Judged, Search, second_opinion};
 use rumormill_models::world::{
     Fault, MAX_FORGERIES, Scheduler, Setting, Snapshot, World, WorldError, group,
@@ -81,7 +81,7 @@ fn a_forged_message_reaches_any_running_node_at_any_time() {
 
 #[test]
 fn without_forgeries_it_stays_closed_and_with_them_the_story_tells_why_not() {
-    let closed = || vec![Property::new("closed", Notion::Always, |at| !any_open(at))];
+    let closed = || vec![Property::new("closed", PropertyKind::Always, |at| !any_open(at))];
     let (_, honest) = explored(Setting { forgeries: Vec::new(), ..vaults(1, true) }, closed());
     assert!(honest.verdicts[0].holds);
 
@@ -98,8 +98,8 @@ fn without_forgeries_it_stays_closed_and_with_them_the_story_tells_why_not() {
 #[test]
 fn fairness_forces_no_forgery() {
     let open = vec![
-        Property::new("fairly", Notion::AlmostSurelyIfFair, any_open),
-        Property::new("possibly", Notion::PossibleFromEverywhere, any_open),
+        Property::new("fairly", PropertyKind::AlmostSurelyIfFair, any_open),
+        Property::new("possibly", PropertyKind::PossibleFromEverywhere, any_open),
     ];
     let (judged, exploration) = explored(vaults(1, true), open);
     assert_eq!(exploration.verdicts.iter().map(|v| v.holds).collect::<Vec<_>>(), [false, true]);

@@ -7,7 +7,7 @@ use rumormill_core::{Context, Neighborhood, Never, Node, Protocol};
 use rumormill_models::ModelPeer;
 use rumormill_models::exact::export::write_drn;
 use rumormill_models::exact::{Effort, Exact, Reward, sample, seeded};
-use rumormill_models::explore::{Exploration, Graph, Limits, Notion, Property, explore};
+use rumormill_models::explore::{Exploration, Graph, Limits, Property, PropertyKind, explore};
 use rumormill_models::stateright::{Judged, Search, second_opinion};
 use rumormill_models::world::{
     Fault, MAX_BUDGET, Scheduler, Setting, Snapshot, World, WorldError, later_life,
@@ -117,9 +117,13 @@ fn what_comes_before_the_start_is_lost() {
     let late = || Setting { latecomers: vec![FIRST], ..greeters(&[&[1], &[0]]) };
     assert_eq!(size(late()), (8, 8));
     let claims = vec![
-        Property::new("1 hears", Notion::Sometimes, |at| heard(at, 1, FIRST, ModelPeer(0))),
-        Property::new("1 hears for sure", Notion::Surely, |at| heard(at, 1, FIRST, ModelPeer(0))),
-        Property::new("0 hears for sure", Notion::Surely, |at| heard(at, 0, ModelPeer(0), FIRST)),
+        Property::new("1 hears", PropertyKind::Sometimes, |at| heard(at, 1, FIRST, ModelPeer(0))),
+        Property::new("1 hears for sure", PropertyKind::Surely, |at| {
+            heard(at, 1, FIRST, ModelPeer(0))
+        }),
+        Property::new("0 hears for sure", PropertyKind::Surely, |at| {
+            heard(at, 0, ModelPeer(0), FIRST)
+        }),
     ];
     let (judged, exploration) = explored(late(), claims);
     let holds: Vec<_> = exploration.verdicts.iter().map(|verdict| verdict.holds).collect();
@@ -151,21 +155,23 @@ fn replayed(
 fn what_is_meant_for_an_earlier_life_does_not_reach_a_later_one() {
     let lives_again = |at: &Snapshot<'_, Greeter, ()>| at.is_alive(second());
     let claims = vec![
-        Property::new("only for me", Notion::Always, |at: &Snapshot<'_, Greeter, ()>| {
+        Property::new("only for me", PropertyKind::Always, |at: &Snapshot<'_, Greeter, ()>| {
             let mine = |node: &Node<ModelPeer, Greeter>| {
                 node.protocol.heard.iter().all(|(to, _)| *to == node.me())
             };
             at.locals().all(|local| mine(&local.node))
         }),
-        Property::new("too late", Notion::Sometimes, move |at| {
+        Property::new("too late", PropertyKind::Sometimes, move |at| {
             lives_again(at) && at.in_flight().any(|(to, _, _)| to == FIRST)
         }),
-        Property::new("known again", Notion::Sometimes, |at| heard(at, 1, second(), ModelPeer(0))),
-        Property::new("from a former life", Notion::Sometimes, move |at| {
+        Property::new("known again", PropertyKind::Sometimes, |at| {
+            heard(at, 1, second(), ModelPeer(0))
+        }),
+        Property::new("from a former life", PropertyKind::Sometimes, move |at| {
             let of_former = |(_, from, _): (_, Option<ModelPeer>, _)| from == Some(FIRST);
             lives_again(at) && at.in_flight().any(of_former)
         }),
-        Property::new("both lives are heard", Notion::Sometimes, |at| {
+        Property::new("both lives are heard", PropertyKind::Sometimes, |at| {
             heard(at, 0, ModelPeer(0), FIRST) && heard(at, 0, ModelPeer(0), second())
         }),
     ];
@@ -186,7 +192,7 @@ fn what_is_meant_for_an_earlier_life_does_not_reach_a_later_one() {
 
 #[test]
 fn a_start_may_be_torn() {
-    let claim = Property::new("a last word", Notion::Sometimes, |at| {
+    let claim = Property::new("a last word", PropertyKind::Sometimes, |at| {
         let started = at.locals().nth(1).is_some_and(|local| local.node.me() == second());
         let speaks = |(_, from, _): (_, Option<ModelPeer>, _)| from == Some(second());
         started && !at.is_alive(second()) && at.in_flight().any(speaks)
@@ -210,7 +216,7 @@ fn renaming_keeps_the_life() {
     let claims = || {
         vec![Property::new(
             "0 hears a later life",
-            Notion::Sometimes,
+            PropertyKind::Sometimes,
             |at: &Snapshot<'_, Greeter, ()>| {
                 let mut hellos = at.locals().flat_map(|local| &local.node.protocol.heard);
                 hellos.any(|(_, from)| from.life() > 0)
@@ -231,8 +237,9 @@ fn renaming_keeps_the_life() {
 /// The random runs agree with the exploration, and the exported model has as many states.
 #[test]
 fn random_runs_and_the_written_model_are_of_this_world() {
-    let claim =
-        Property::new("known again", Notion::Sometimes, |at| heard(at, 1, second(), ModelPeer(0)));
+    let claim = Property::new("known again", PropertyKind::Sometimes, |at| {
+        heard(at, 1, second(), ModelPeer(0))
+    });
     let late = Setting { latecomers: vec![FIRST], ..greeting_a_restarted_one() };
     let (judged, Exploration { graph, .. }) = explored(late, vec![claim]);
     let runs = sample(&judged.world, &graph, 0, 500, &mut seeded(7)).expect("explored states");

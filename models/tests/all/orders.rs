@@ -7,7 +7,7 @@ use rumormill_core::{Context, Neighborhood, Never, Node, Protocol, as_set};
 use rumormill_models::ModelPeer;
 use rumormill_models::exact::{Effort, Exact, Extremes, Reward};
 use rumormill_models::explore::{
-    Exploration, ExploreError, Graph, Limits, Notion, Property, explore,
+    Exploration, ExploreError, Graph, Limits, Property, PropertyKind, explore,
 };
 use rumormill_models::stateright::{Judged, Search, second_opinion};
 use rumormill_models::world::{Fault, Scheduler, Setting, Snapshot, World, WorldError};
@@ -142,8 +142,8 @@ fn stateright_counts_the_same_states() {
     let setting = || hosting(Takes::Any, &[], greetings_and_a_call());
     let both = |at: &Snapshot<'_, Host, ()>| called(1)(at) && called(2)(at);
     let properties = vec![
-        Property::new("1 is called", Notion::Sometimes, called(1)),
-        Property::new("both are called", Notion::Sometimes, both),
+        Property::new("1 is called", PropertyKind::Sometimes, called(1)),
+        Property::new("both are called", PropertyKind::Sometimes, both),
     ];
     let (world, exploration) = explored(setting(), &properties).expect("a small world");
     let judged = Judged { world: Arc::new(world), properties: Arc::new(properties) };
@@ -164,10 +164,10 @@ fn answers(graph: &Graph) -> [Extremes; 2] {
 fn verdicts_and_probabilities_are_those_of_the_whole() {
     let properties = || {
         vec![
-            Property::new("1 is called", Notion::Sometimes, called(1)),
-            Property::new("1 is called, for sure", Notion::AlmostSurely, called(1)),
-            Property::new("1 is called, fairly", Notion::AlmostSurelyIfFair, called(1)),
-            Property::new("0 is not called", Notion::Always, |at| !called(0)(at)),
+            Property::new("1 is called", PropertyKind::Sometimes, called(1)),
+            Property::new("1 is called, for sure", PropertyKind::AlmostSurely, called(1)),
+            Property::new("1 is called, fairly", PropertyKind::AlmostSurelyIfFair, called(1)),
+            Property::new("0 is not called", PropertyKind::Always, |at| !called(0)(at)),
         ]
     };
     let explored = |unordered| {
@@ -189,7 +189,7 @@ fn verdicts_and_probabilities_are_those_of_the_whole() {
 #[test]
 fn the_run_that_shows_it_is_a_run_of_the_real_machines() {
     for node in [1, 2] {
-        let claim = Property::new("called", Notion::Sometimes, called(node));
+        let claim = Property::new("called", PropertyKind::Sometimes, called(node));
         let setting = hosting(Takes::Any, &[2, 1], vec![(ModelPeer(0), Ask::Call)]);
         let (world, exploration) = explored(setting, &[claim]).expect("a small world");
         let story = exploration.story(&world, &exploration.verdicts[0]).expect("a run");
@@ -243,7 +243,7 @@ fn a_predicate_that_sees_the_order_is_refused() {
             .next()
             .is_some_and(|local| local.node.neighborhood.peers().first() == Some(&ModelPeer(1)))
     };
-    let claim = Property::new("1 is first", Notion::Sometimes, first);
+    let claim = Property::new("1 is first", PropertyKind::Sometimes, first);
     let error = explored(hosting(Takes::Any, &[], greetings()), &[claim]).err();
     assert_eq!(error, Some(ExploreError::Distinguishes("1 is first")));
 

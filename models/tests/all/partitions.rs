@@ -2,8 +2,8 @@
 
 use rumormill_core::trace::Title;
 use rumormill_models::exact::seeded;
-use rumormill_models::explore::{Limits, Notion};
-use rumormill_models::posed::Posed;
+use rumormill_models::explore::{Limits, PropertyKind};
+use rumormill_models::posed::ErasedModel;
 use rumormill_models::world::{MAX_BUDGET, Scheduler, Setting, Successors, World, WorldError};
 
 use crate::roll_call::{At, Claim, RollCall, caller, calling, judged};
@@ -27,7 +27,7 @@ fn two_nodes_have_five_states() {
 
 #[test]
 fn one_partition_drops_any_number_of_messages() {
-    let isolated = Claim::new("isolated", Notion::Sometimes, |at| ends_with(at, 0, 0));
+    let isolated = Claim::new("isolated", PropertyKind::Sometimes, |at| ends_with(at, 0, 0));
     assert_eq!(judged(split(calling(4, false), 1), vec![isolated]).1, [true]);
 }
 
@@ -54,7 +54,8 @@ fn a_partition_that_has_healed_drops_nothing() {
 #[test]
 fn a_fair_scheduler_heals_the_partition() {
     let answered = |notion| Claim::new("answered", notion, |at| caller(at).answers > 0);
-    let properties = vec![answered(Notion::AlmostSurelyIfFair), answered(Notion::AlmostSurely)];
+    let properties =
+        vec![answered(PropertyKind::AlmostSurelyIfFair), answered(PropertyKind::AlmostSurely)];
     assert_eq!(judged(split(calling(2, true), 1), properties).1, [true, false]);
 }
 
@@ -62,7 +63,7 @@ fn a_fair_scheduler_heals_the_partition() {
 fn classes_of_partitioned_states_stand_for_all_states() {
     let (all, _) = judged(split(calling(4, false), 2), Vec::new());
     let world = split(Setting { symmetric: true, ..calling(4, false) }, 2);
-    let posed = Posed::of(&world, Vec::new());
+    let posed = ErasedModel::of(&world, Vec::new());
     let explored = posed.explore(Limits::default(), &mut |_| {}).expect("a small world");
     assert!(explored.graph.states() < all / 2);
     assert_eq!(posed.stands_for(&explored).expect("the same world").0, u128::from(all));
@@ -70,8 +71,8 @@ fn classes_of_partitioned_states_stand_for_all_states() {
 
 #[test]
 fn a_counterexample_names_the_partition() {
-    let heard = Claim::new("heard", Notion::Always, |at| !ends_with(at, 0, 0));
-    let posed = Posed::of(&split(calling(2, false), 1), vec![heard]);
+    let heard = Claim::new("heard", PropertyKind::Always, |at| !ends_with(at, 0, 0));
+    let posed = ErasedModel::of(&split(calling(2, false), 1), vec![heard]);
     let explored = posed.explore(Limits::default(), &mut |_| {}).expect("a small world");
     let title = Title { machine: "roll call".into(), about: String::new() };
     let told = posed.story(&explored, &explored.verdicts[0], &title).expect("a run");
@@ -83,7 +84,9 @@ fn a_counterexample_names_the_partition() {
 #[test]
 fn a_partition_that_never_occurs_is_noticed() {
     let world = split(calling(1, true), 1);
-    Posed::of(&world, Vec::new()).explore(Limits::default(), &mut |_| {}).expect("a small world");
+    ErasedModel::of(&world, Vec::new())
+        .explore(Limits::default(), &mut |_| {})
+        .expect("a small world");
     assert!(!world.every_fault_struck());
 }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use rumormill_core::{Context, Protocol, Ticks};
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Limits, Notion, Property, explore};
+use rumormill_models::explore::{Limits, Property, PropertyKind, explore};
 use rumormill_models::stateright::{Judged, Search, second_opinion};
 use rumormill_models::world::{Fault, Scheduler, Setting, Snapshot, World, WorldError, group};
 use serde::{Deserialize, Serialize};
@@ -74,9 +74,9 @@ fn is_ahead(at: &At<'_>) -> bool {
 
 fn claims() -> Vec<Property<Prober, ()>> {
     vec![
-        Property::new("a node gives up", Notion::Sometimes, gave_up),
-        Property::new("one is ahead", Notion::Sometimes, is_ahead),
-        Property::new("more than two in flight", Notion::Sometimes, |at: &At<'_>| {
+        Property::new("a node gives up", PropertyKind::Sometimes, gave_up),
+        Property::new("one is ahead", PropertyKind::Sometimes, is_ahead),
+        Property::new("more than two in flight", PropertyKind::Sometimes, |at: &At<'_>| {
             at.in_flight().count() > 2
         }),
     ]
@@ -113,7 +113,7 @@ fn no_node_gives_up_at_any_pace_of_its_clock() {
 fn timers_wait_for_room_and_nothing_is_crowded_out() {
     let most = |in_flight| {
         let world = World::new(setting(3, Scheduler::Prompt { in_flight })).expect("sound");
-        let bound = Property::new("bounded", Notion::Always, move |at: &At<'_>| {
+        let bound = Property::new("bounded", PropertyKind::Always, move |at: &At<'_>| {
             at.in_flight().count() < in_flight + 2
         });
         let exploration = explore(&world, &[bound], Limits::default()).expect("a small world");

@@ -8,7 +8,7 @@ use rumormill_core::protocols::periodic_gossip::{Mode, PeriodicGossip, Request};
 use rumormill_core::trace::{Title, replay};
 use rumormill_core::{Bias, Neighborhood, Protocol};
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Limits, Notion, Property, explore};
+use rumormill_models::explore::{Limits, Property, PropertyKind, explore};
 use rumormill_models::random::{Counterexample, Failure, FaultKind, RandomCheck, Summary};
 use rumormill_models::world::{Fault, Scheduler, Setting, Witness, World, WorldError, group};
 
@@ -24,7 +24,7 @@ fn lossy(nodes: u8, repeats: bool) -> Built {
     World::builder(setting).partitions(1).build()
 }
 
-fn answered(notion: Notion) -> Vec<Claim> {
+fn answered(notion: PropertyKind) -> Vec<Claim> {
     vec![Claim::new("answered", notion, |at| caller(at).answers > 0)]
 }
 
@@ -53,7 +53,7 @@ fn collecting(states: &States) -> Vec<Claim> {
         states.lock().expect("no panic").insert(format!("{locals:?} {flights:?}"));
         true
     };
-    vec![Claim::new("collects", Notion::Always, collect)]
+    vec![Claim::new("collects", PropertyKind::Always, collect)]
 }
 
 #[test]
@@ -109,8 +109,11 @@ fn random_runs_reach_the_states_of_the_explorer_and_no_others() {
 
 #[test]
 fn liveness_has_the_verdicts_of_the_explorer() {
-    for notion in [Notion::AlmostSurelyIfFair, Notion::AgainIfFair, Notion::PossibleFromEverywhere]
-    {
+    for notion in [
+        PropertyKind::AlmostSurelyIfFair,
+        PropertyKind::AgainIfFair,
+        PropertyKind::PossibleFromEverywhere,
+    ] {
         for repeats in [false, true] {
             let (_, explored) = judged(lossy(3, repeats).expect("a world"), answered(notion));
             let checked =
@@ -126,14 +129,14 @@ fn only_a_property_that_must_hold_again_fails_after_it_has_held() {
         let unanswered = Claim::new("unanswered", notion, |at| caller(at).answers == 0);
         RandomCheck::new(2).run(|nodes| World::new(calling(nodes, false)), vec![unanswered])
     };
-    check(Notion::Surely).expect("it holds at the start");
-    assert_eq!(size(&violation::<RollCall>(check(Notion::AgainIfFair))), (2, 0, 2));
+    check(PropertyKind::Surely).expect("it holds at the start");
+    assert_eq!(size(&violation::<RollCall>(check(PropertyKind::AgainIfFair))), (2, 0, 2));
 }
 
 #[test]
 fn a_run_that_is_stuck_is_printed_to_its_end() {
     let world = |nodes| World::builder(calling(nodes, false)).partitions(1).build();
-    let run = violation::<RollCall>(RandomCheck::new(5).run(world, answered(Notion::Surely)));
+    let run = violation::<RollCall>(RandomCheck::new(5).run(world, answered(PropertyKind::Surely)));
     assert_eq!(size(&run), (2, 1, 1));
     let end = "  3. node 0 is asked for (); sends Call(1) to [n1]
   4. a message from node 0 to node 1 is lost in the partition between [n1] and the rest: Call(1)
@@ -151,7 +154,7 @@ fn a_run_that_never_settles_fails_at_the_bound() {
     let done = |at: &At<'_>| caller(at).answers > 0 || !at.is_alive(ModelPeer(0));
     let check = RandomCheck::new(2).settle_within(100);
     let run = violation::<RollCall>(
-        check.run(world, vec![Claim::new("done", Notion::AgainIfFair, done)]),
+        check.run(world, vec![Claim::new("done", PropertyKind::AgainIfFair, done)]),
     );
     assert_eq!(size(&run), (2, 1, 1));
     assert!(run.to_string().ends_with("it does not hold in 100 steps without faults"), "{run}");
@@ -166,14 +169,14 @@ fn the_requests_that_a_run_makes_while_it_settles_are_printed() {
         World::new(setting)
     };
     let check = RandomCheck::new(2).settle_within(100);
-    let run = violation::<RollCall>(check.run(world, answered(Notion::Surely)));
+    let run = violation::<RollCall>(check.run(world, answered(PropertyKind::Surely)));
     assert_eq!((size(&run), run.lines.len()), ((2, 0, 0), 3), "{run}");
 }
 
 #[test]
 fn a_bug_in_the_durable_state_is_shrunk_from_fifty_nodes_to_two() {
     let check = |recover| {
-        let claims = vec![Claim::new("none is ahead", Notion::Always, none_is_ahead)];
+        let claims = vec![Claim::new("none is ahead", PropertyKind::Always, none_is_ahead)];
         RandomCheck::new(50).seeds(0..500).run(|nodes| restarting(nodes, recover), claims)
     };
     let summary = check(keeps_its_calls).expect("no violation");
@@ -197,7 +200,9 @@ fn overflowing(check: &RandomCheck) -> Result<Summary, Failure> {
     };
     check.run(
         world,
-        vec![Property::new("five bits count the informed", Notion::Always, |at| informed(at) < 32)],
+        vec![Property::new("five bits count the informed", PropertyKind::Always, |at| {
+            informed(at) < 32
+        })],
     )
 }
 
@@ -215,7 +220,7 @@ fn a_seed_alone_gives_the_same_counterexample_and_seeds_give_the_same_summary() 
     let check = |seeds, repeats| {
         RandomCheck::new(4)
             .seeds(seeds)
-            .run(|nodes| lossy(nodes, repeats), answered(Notion::Surely))
+            .run(|nodes| lossy(nodes, repeats), answered(PropertyKind::Surely))
     };
     let run = violation::<RollCall>(check(1..100, false));
     assert_eq!(violation::<RollCall>(check(run.seed..run.seed + 1, false)), run);
@@ -231,12 +236,15 @@ fn a_check_that_says_nothing_fails() {
         setting.faults.loss = Fault::Unlimited;
         World::new(setting)
     };
-    let safe = || vec![Claim::new("none is ahead", Notion::Always, none_is_ahead)];
+    let safe = || vec![Claim::new("none is ahead", PropertyKind::Always, none_is_ahead)];
     let check = RandomCheck::new(3);
     assert_eq!(check.run(idle, safe()), Err(Failure::FaultNeverOccurred(FaultKind::Loss)));
-    assert_eq!(check.run(idle, answered(Notion::Sometimes)), Err(Failure::NeverHeld("answered")));
+    assert_eq!(
+        check.run(idle, answered(PropertyKind::Sometimes)),
+        Err(Failure::NeverHeld("answered"))
+    );
     check
-        .run(|nodes| lossy(nodes, false), answered(Notion::Sometimes))
+        .run(|nodes| lossy(nodes, false), answered(PropertyKind::Sometimes))
         .expect("it holds in some run");
     assert_eq!(check.run(idle, Vec::new()), Err(Failure::Properties(0)));
     assert_eq!(check.seeds(7..7).run(idle, safe()), Err(Failure::NoSeeds));
@@ -253,18 +261,22 @@ fn what_random_runs_cannot_judge_is_refused() {
         };
         RandomCheck::new(nodes).run(world, answered(notion)).expect_err("a refusal")
     };
-    let (rounds, never, surely) = (Scheduler::Rounds, Fault::Never, Notion::Surely);
+    let (rounds, never, surely) = (Scheduler::Rounds, Fault::Never, PropertyKind::Surely);
     assert_eq!(refusal(64, rounds, never, surely), Failure::World(WorldError::Size(64)));
     assert_eq!(refusal(2, Scheduler::Lockstep, never, surely), Failure::Lockstep);
     assert_eq!(refusal(2, rounds, Fault::Chance(half), surely), Failure::FaultByChance);
-    assert_eq!(refusal(2, rounds, never, Notion::AtLeast(half)), Failure::Probability("answered"));
+    assert_eq!(
+        refusal(2, rounds, never, PropertyKind::AtLeast(half)),
+        Failure::Probability("answered")
+    );
 }
 
 #[test]
 fn a_failure_that_depends_on_hidden_state_is_no_counterexample() {
     let judged = AtomicU32::new(0);
-    let flaky =
-        Claim::new("flaky", Notion::Always, move |_| judged.fetch_add(1, Ordering::Relaxed) != 1);
+    let flaky = Claim::new("flaky", PropertyKind::Always, move |_| {
+        judged.fetch_add(1, Ordering::Relaxed) != 1
+    });
     let checked = RandomCheck::new(2).run(|nodes| World::new(calling(nodes, false)), vec![flaky]);
     assert_eq!(checked, Err(Failure::NotReproducible { seed: 0 }));
 }

@@ -14,7 +14,7 @@ use rumormill_models::ModelPeer;
 use rumormill_models::exact::{
     Answer, Effort, Estimate, Exact, Reward, Sample, Sampled, sample, seeded,
 };
-use rumormill_models::explore::{Exploration, Limits, Notion, Property, explore};
+use rumormill_models::explore::{Exploration, Limits, Property, PropertyKind, explore};
 use rumormill_models::world::{Fault, Faults, Scheduler, Setting, Witness, World, group};
 
 const GOAL: usize = 0;
@@ -29,7 +29,7 @@ impl<X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>> Known<X> {
     /// The goal: all running nodes are informed.
     fn new(setting: Setting<X, Witness>) -> Self {
         let world = World::new(setting).expect("a world");
-        let informed = Property::<X, Witness>::new("all informed", Notion::Sometimes, |at| {
+        let informed = Property::<X, Witness>::new("all informed", PropertyKind::Sometimes, |at| {
             at.alive().all(|local| !local.application.delivered.is_empty())
         });
         let exploration = explore(&world, &[informed], Limits::default()).expect("a small world");

@@ -12,7 +12,7 @@ use rumormill_core::{Bias, Context, Effect, Never, Protocol, Ticks};
 use rumormill_models::ModelPeer;
 use rumormill_models::exact::{Answer, Effort, Exact, Extremes, Reward};
 use rumormill_models::explore::{
-    Exploration, ExploreError, Graph, Limits, Notion, Property, Run, Verdict, explore,
+    Exploration, ExploreError, Graph, Limits, Property, PropertyKind, Run, Verdict, explore,
 };
 use rumormill_models::world::{
     Application, Fault, Faults, MAX_SYMMETRIC, Scheduler, Setting, Snapshot, Witness, World,
@@ -87,12 +87,12 @@ where
         at.locals().flat_map(|local| &local.application.delivered).all(|(_, times)| *times == 1)
     };
     vec![
-        Property::new("all know, surely", Notion::Surely, all_know),
-        Property::new("all know, possibly", Notion::PossibleFromEverywhere, all_know),
-        Property::new("all know, sometimes", Notion::Sometimes, all_know),
-        Property::new("all know, always", Notion::Always, all_know),
-        Property::new("all know, almost surely", Notion::AlmostSurely, all_know),
-        Property::new("once", Notion::Always, once),
+        Property::new("all know, surely", PropertyKind::Surely, all_know),
+        Property::new("all know, possibly", PropertyKind::PossibleFromEverywhere, all_know),
+        Property::new("all know, sometimes", PropertyKind::Sometimes, all_know),
+        Property::new("all know, always", PropertyKind::Always, all_know),
+        Property::new("all know, almost surely", PropertyKind::AlmostSurely, all_know),
+        Property::new("once", PropertyKind::Always, once),
     ]
 }
 
@@ -382,13 +382,14 @@ fn a_predicate_that_tells_interchangeable_machines_apart_is_refused() {
     let greeted = |at: &Snapshot<'_, Greeter, ()>, which: usize| {
         at.locals().nth(which).is_some_and(|local| local.node.protocol.greeted)
     };
-    let last = Property::new("the last is greeted", Notion::Sometimes, move |at| greeted(at, 4));
-    let two = Property::new("1 before 2", Notion::Sometimes, move |at| {
+    let last =
+        Property::new("the last is greeted", PropertyKind::Sometimes, move |at| greeted(at, 4));
+    let two = Property::new("1 before 2", PropertyKind::Sometimes, move |at| {
         greeted(at, 1)
             && !greeted(at, 2)
             && at.locals().filter(|l| l.node.protocol.greeted).count() == 3
     });
-    let zero = Property::new("0 is greeted", Notion::Sometimes, move |at| greeted(at, 0));
+    let zero = Property::new("0 is greeted", PropertyKind::Sometimes, move |at| greeted(at, 0));
     let distinguishes = |property| explored(greeting(false), &[property]).err();
     assert_eq!(distinguishes(last), Some(ExploreError::Distinguishes("the last is greeted")));
     assert_eq!(distinguishes(two), Some(ExploreError::Distinguishes("1 before 2")));
@@ -418,7 +419,7 @@ fn worlds_without_symmetry_are_refused() {
         Some(WorldError::TooManyAlike(too_many.into()).into())
     );
 
-    let fair = Property::new("all know", Notion::AlmostSurelyIfFair, all_know);
+    let fair = Property::new("all know", PropertyKind::AlmostSurelyIfFair, all_know);
     let setting = Setting { symmetric: true, ..reference(3, true) };
     assert_eq!(explored(setting, &[fair]).err(), Some(ExploreError::FairnessByName));
 

@@ -6,7 +6,7 @@ use rumormill_core::trace::{Title, replay};
 use rumormill_core::{Context, Protocol, Ticks};
 use rumormill_models::ModelPeer;
 use rumormill_models::exact::{Answer, Effort, Exact, Extremes, Reward, sample, seeded};
-use rumormill_models::explore::{Exploration, Limits, Notion, Property, explore};
+use rumormill_models::explore::{Exploration, Limits, Property, PropertyKind, explore};
 use rumormill_models::stateright::{Judged, Search, second_opinion};
 use rumormill_models::world::{Fault, Scheduler, Setting, Snapshot, World, group};
 use serde::{Deserialize, Serialize};
@@ -143,7 +143,7 @@ fn fractions(extremes: &Extremes) -> [String; 3] {
 /// are four states, and the way on is a tick, a tick or the timer, the timer.
 #[test]
 fn a_timer_of_the_start_fires_in_any_tick_of_its_delay() {
-    let asked = Property::new("asked", Notion::Surely, |at: &At<'_>| asker(at).asked);
+    let asked = Property::new("asked", PropertyKind::Surely, |at: &At<'_>| asker(at).asked);
     let (judged, exploration) = explored(probing(1, 2, 1, 0), vec![asked]);
     let graph = &exploration.graph;
     assert_eq!((graph.states(), graph.transitions()), (4, 4));
@@ -164,7 +164,7 @@ fn a_message_arrives_within_its_delay() {
     setting.nodes[0].protocol.asks = None;
     setting.first_requests = vec![(ModelPeer(0), ())];
     setting.stop = Some(Box::new(|at| at.in_flight().any(|(_, _, m)| *m == Message::Pong)));
-    let answered = Property::new("answered", Notion::Surely, |at: &At<'_>| {
+    let answered = Property::new("answered", PropertyKind::Surely, |at: &At<'_>| {
         at.in_flight().any(|(_, _, message)| *message == Message::Pong)
     });
     let (_, exploration) = explored(setting, vec![answered]);
@@ -178,7 +178,9 @@ fn a_message_arrives_within_its_delay() {
 }
 
 fn in_time() -> Property<Prober, ()> {
-    Property::new("no running node is given up", Notion::Always, |at: &At<'_>| !asker(at).gave_up)
+    Property::new("no running node is given up", PropertyKind::Always, |at: &At<'_>| {
+        !asker(at).gave_up
+    })
 }
 
 /// An answer takes up to two delays, so a machine that waits for no longer may give up just before it.
@@ -211,7 +213,8 @@ fn a_fair_scheduler_lets_time_pass() {
     setting.nodes[0].protocol.is_eager = true;
     setting.first_requests = vec![(ModelPeer(0), ())];
     let asked = |notion| Property::new("asked", notion, |at: &At<'_>| asker(at).asked);
-    let notions = [Notion::Surely, Notion::AlmostSurely, Notion::AlmostSurelyIfFair];
+    let notions =
+        [PropertyKind::Surely, PropertyKind::AlmostSurely, PropertyKind::AlmostSurelyIfFair];
     let (_, exploration) = explored(setting, notions.map(asked).into());
     assert_eq!(
         exploration.verdicts.iter().map(|v| v.holds).collect::<Vec<_>>(),
@@ -221,7 +224,8 @@ fn a_fair_scheduler_lets_time_pass() {
 
 #[test]
 fn the_others_are_interchangeable_and_so_are_their_ticks() {
-    let claims = || vec![in_time(), Property::new("heard", Notion::Surely, |at| asker(at).heard)];
+    let claims =
+        || vec![in_time(), Property::new("heard", PropertyKind::Surely, |at| asker(at).heard)];
     let setting = |patience| {
         let mut setting = probing(3, 1, patience, 1);
         setting.faults.crash = Fault::AtMost(1);

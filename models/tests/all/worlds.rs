@@ -6,7 +6,9 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use rumormill_core::{Bias, Context, Never, Protocol, Ticks};
 use rumormill_models::draws::DrawError;
-use rumormill_models::explore::{ExploreError, Graph, Limit, Limits, Notion, Property, explore};
+use rumormill_models::explore::{
+    ExploreError, Graph, Limit, Limits, Property, PropertyKind, explore,
+};
 use rumormill_models::stateright::{Judged, Search, second_opinion};
 use rumormill_models::world::{
     Application, Fault, Faults, Local, MAX_BUDGET, Price, Scheduler, Setting, Snapshot, World,
@@ -22,7 +24,7 @@ fn setting<X: Protocol<ModelPeer>>(nodes: u8, machine: &X) -> Setting<X, ()> {
 
 fn property<X: Protocol<ModelPeer>, A: Application<X>>(
     name: &'static str,
-    notion: Notion,
+    notion: PropertyKind,
     holds: impl Fn(&X) -> bool + Send + Sync + 'static,
 ) -> Property<X, A> {
     let first = move |at: &Snapshot<'_, X, A>| {
@@ -63,7 +65,7 @@ impl Protocol<ModelPeer> for Walker {
 }
 
 /// The verdict on "it comes to place 1", and the evidence if it has any.
-fn comes_to_one(ways: &[&[u8]], notion: Notion) -> (bool, Option<Option<usize>>) {
+fn comes_to_one(ways: &[&[u8]], notion: PropertyKind) -> (bool, Option<Option<usize>>) {
     let walker = Walker { ways: ways.iter().map(|way| way.to_vec()).collect(), at: 0 };
     let world = World::new(setting(1, &walker)).expect("a world");
     let claim = property("one", notion, |walker: &Walker| walker.at == 1);
@@ -75,37 +77,41 @@ fn comes_to_one(ways: &[&[u8]], notion: Notion) -> (bool, Option<Option<usize>>)
 #[test]
 fn surely_is_sound_on_cycles() {
     // 0 may go round through 2 for ever.
-    assert_eq!(comes_to_one(&[&[1, 2], &[], &[0]], Notion::Surely), (false, Some(Some(0))));
+    assert_eq!(comes_to_one(&[&[1, 2], &[], &[0]], PropertyKind::Surely), (false, Some(Some(0))));
     // It may go round before, but 1 lies on the only cycle.
-    assert_eq!(comes_to_one(&[&[2], &[0], &[1]], Notion::Surely), (true, None));
+    assert_eq!(comes_to_one(&[&[2], &[0], &[1]], PropertyKind::Surely), (true, None));
 }
 
 #[test]
 fn surely_is_sound_on_joins() {
     // Both ways join in 3; one of them passes 1, the other does not, and the world ends.
-    assert_eq!(comes_to_one(&[&[1, 2], &[3], &[3], &[]], Notion::Surely), (false, Some(None)));
-    assert_eq!(comes_to_one(&[&[1, 2], &[3], &[1], &[]], Notion::Surely), (true, None));
+    assert_eq!(
+        comes_to_one(&[&[1, 2], &[3], &[3], &[]], PropertyKind::Surely),
+        (false, Some(None))
+    );
+    assert_eq!(comes_to_one(&[&[1, 2], &[3], &[1], &[]], PropertyKind::Surely), (true, None));
 }
 
 #[test]
 fn possible_from_everywhere_sees_the_trap() {
-    assert!(comes_to_one(&[&[1, 2], &[0], &[0]], Notion::PossibleFromEverywhere).0);
-    assert!(!comes_to_one(&[&[1, 2], &[0], &[2]], Notion::PossibleFromEverywhere).0);
+    assert!(comes_to_one(&[&[1, 2], &[0], &[0]], PropertyKind::PossibleFromEverywhere).0);
+    assert!(!comes_to_one(&[&[1, 2], &[0], &[2]], PropertyKind::PossibleFromEverywhere).0);
 }
 
 #[test]
 fn sometimes_needs_a_state_and_always_all_of_them() {
-    assert_eq!(comes_to_one(&[&[2], &[], &[1]], Notion::Sometimes), (true, Some(None)));
-    assert_eq!(comes_to_one(&[&[2], &[], &[0]], Notion::Sometimes), (false, None));
-    assert_eq!(comes_to_one(&[&[1], &[1]], Notion::Always), (false, Some(None)));
+    assert_eq!(comes_to_one(&[&[2], &[], &[1]], PropertyKind::Sometimes), (true, Some(None)));
+    assert_eq!(comes_to_one(&[&[2], &[], &[0]], PropertyKind::Sometimes), (false, None));
+    assert_eq!(comes_to_one(&[&[1], &[1]], PropertyKind::Always), (false, Some(None)));
 }
 
 #[test]
 fn a_counterexample_stands_although_a_limit_was_hit() {
     let endless = Walker { ways: (1..100).map(|next| vec![next]).collect(), at: 0 };
     let world = World::new(setting(1, &endless)).expect("a world");
-    let claim =
-        |most| [property("it is near", Notion::Always, move |walker: &Walker| walker.at < most)];
+    let claim = |most| {
+        [property("it is near", PropertyKind::Always, move |walker: &Walker| walker.at < most)]
+    };
     let limits = Limits { states: 20, ..Limits::default() };
     let refuted = explore(&world, &claim(9), limits).expect("a refutation");
     let verdict = &refuted.verdicts[0];
@@ -173,7 +179,7 @@ fn a_crash_comes_between_the_destinations_of_a_send() {
     let world = World::new(flood(faults, false)).expect("a world");
     // One of the two messages has left, the other never will, and the sender is gone.
     let halfway = |reached: ModelPeer| {
-        Property::new("half sent", Notion::Sometimes, move |at| {
+        Property::new("half sent", PropertyKind::Sometimes, move |at| {
             let crashed = at.locals().next().is_some_and(|local| !local.alive);
             let to: Vec<_> = at.in_flight().map(|(to, _, ())| to).collect();
             crashed
@@ -326,7 +332,7 @@ fn what_leaves_a_torn_step_is_chosen_after_the_draw() {
     let world = World::new(setting).expect("a world");
     let claim = Property::new(
         "only the truth was heard",
-        Notion::Sometimes,
+        PropertyKind::Sometimes,
         |at: &Snapshot<'_, Oracle, ()>| {
             let mut heard = at.locals().filter_map(|local| local.node.protocol.heard);
             at.in_flight().next().is_none() && heard.next() == Some(true) && heard.next().is_none()
@@ -356,7 +362,7 @@ fn a_crash_comes_after_the_last_send_and_before_the_application_learns() {
     let mut setting = flood(faults, false);
     setting.nodes = group(2, &Flood { told: false, looks_at_the_sender: false });
     let world = World::new(setting).expect("a world");
-    let claim = Property::new("a heard node was told", Notion::Always, |at| {
+    let claim = Property::new("a heard node was told", PropertyKind::Always, |at| {
         let told = |local: &Local<Flood, ()>| local.node.protocol.told;
         let mut locals = at.locals();
         let (sender, hearer) = (locals.next(), locals.next());
@@ -371,7 +377,7 @@ fn a_crash_within_a_step_does_not_save_its_message_from_loss() {
     let loss = Fault::Chance(Bias::ALWAYS);
     let faults = Faults { loss, crash: Fault::AtMost(1), ..Faults::default() };
     let world = World::new(flood(faults, false)).expect("a world");
-    let claim = Property::new("only node 0 sends", Notion::Always, |at| {
+    let claim = Property::new("only node 0 sends", PropertyKind::Always, |at| {
         at.in_flight().all(|(_, from, ())| from == Some(ModelPeer(0)))
     });
     let exploration = explore(&world, &[claim], Limits::default()).expect("a small world");
@@ -536,8 +542,8 @@ fn stateright_counts_the_same_and_draws_the_path() {
     let world = Arc::new(World::new(flood(faults, false)).expect("a world"));
     let told = |at: &Snapshot<'_, Flood, ()>| at.locals().all(|local| local.node.protocol.told);
     let claims = vec![
-        Property::new("told", Notion::Sometimes, told),
-        Property::new("always told", Notion::Always, told),
+        Property::new("told", PropertyKind::Sometimes, told),
+        Property::new("always told", PropertyKind::Always, told),
     ];
     let exploration = explore(&world, &claims, Limits::default()).expect("a small world");
     let judged = Judged { world, properties: Arc::new(claims) };

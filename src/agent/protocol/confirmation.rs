@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use crate::SocketPeer;
 use crate::cluster::{Cluster, Recipients, Requirement, SendError, Uncertainty};
 use crate::node::Sent;
-use crate::reach::{Outcome, Reach, Wanted};
+use crate::reach::{DeliveryRequirement, Outcome, Reach};
 
 /// The delivery requirement of a message. Fields that release f6fc386 lacks are written only if they are set.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
@@ -48,9 +48,9 @@ impl Confirmation {
         Self { share: 1.0, within_ms, ..Self::default() }
     }
 
-    pub fn wanted(&self) -> Wanted {
+    pub fn wanted(&self) -> DeliveryRequirement {
         let within = Duration::from_millis(self.within_ms);
-        Wanted { share: self.share, doubt: self.doubt, within }
+        DeliveryRequirement { share: self.share, doubt: self.doubt, within }
     }
 
     /// Sends a message, and waits for the outcome. An error says why it was not sent.

@@ -7,7 +7,7 @@ use rumormill::SocketPeer;
 use rumormill::agent::protocol::confirmation::{Kind, Proof};
 use rumormill::analysis::delivery::{Group, plan};
 use rumormill::cluster::{Cluster, Event, Events};
-use rumormill::reach::Wanted;
+use rumormill::reach::DeliveryRequirement;
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
 
@@ -109,7 +109,7 @@ impl Confirmation {
     pub(super) async fn run(arguments: &Arguments, nodes: &[Cluster]) -> Result<Self> {
         let (size, loss, period) = (arguments.nodes, arguments.loss(), arguments.period());
         let group = Group { size, crashed: 0.0, loss, latency: LATENCY, period };
-        let plan = plan(&Wanted { share: 1.0, doubt: 0.0, within: TIMEOUT }, &group)?;
+        let plan = plan(&DeliveryRequirement { share: 1.0, doubt: 0.0, within: TIMEOUT }, &group)?;
         let batching = Duration::from_millis(arguments.config().reach().tick.0.into());
 
         let (sender, text) = (&nodes[0], "Do all of you have this?");

@@ -1,29 +1,29 @@
 //! What the terms on the page mean.
 
 use maud::{Markup, html};
-use rumormill::models::explore::Notion;
+use rumormill::models::explore::PropertyKind;
 
 use super::{anchor, mark, open_mark, run};
 
 /// Each kind of property, what it claims of a predicate `p`, and its counterexample or witness.
-const NOTIONS: [(Notion, &str, &str); 7] = [
+const NOTIONS: [(PropertyKind, &str, &str); 7] = [
     (
-        Notion::Always,
+        PropertyKind::Always,
         "p holds in every reachable state.",
         "If it fails: a shortest run to a state in which p does not hold.",
     ),
     (
-        Notion::Sometimes,
+        PropertyKind::Sometimes,
         "p holds in some reachable state.",
         "If it holds: a shortest run to a state in which p holds.",
     ),
     (
-        Notion::PossibleFromEverywhere,
+        PropertyKind::PossibleFromEverywhere,
         "From every reachable state, some run leads to p (AG EF p).",
         "If it fails: a shortest run to a state from which no run leads to p.",
     ),
     (
-        Notion::AlmostSurelyIfFair,
+        PropertyKind::AlmostSurelyIfFair,
         "p becomes true with probability 1 for every adversary and every strongly fair scheduler. \
          Strongly fair: a timer of a machine, or a message from one sender to it, that is ready \
          infinitely often is handled infinitely often.",
@@ -31,24 +31,24 @@ const NOTIONS: [(Notion, &str, &str); 7] = [
          and one of the fair runs that follow.",
     ),
     (
-        Notion::AgainIfFair,
+        PropertyKind::AgainIfFair,
         "The same from every reachable state: whenever p becomes false, it becomes true again.",
         "If it fails: a run as in the row above. p may have been true on the way.",
     ),
     (
-        Notion::AlmostSurely,
+        PropertyKind::AlmostSurely,
         "p becomes true with probability 1 for every scheduler and every adversary.",
         "If it fails: a run to a state from which an adversary can avoid p for ever, whatever is \
          drawn, and one of the runs that follow.",
     ),
     (
-        Notion::Surely,
+        PropertyKind::Surely,
         "p becomes true in every complete run, whatever happens and whatever is drawn (AF p).",
         "If it fails: a run that ends without p, or repeats for ever.",
     ),
 ];
 
-/// How [`Notion::AtLeast`] begins; its probability follows.
+/// How [`PropertyKind::AtLeast`] begins; its probability follows.
 const AT_LEAST: &str = "with probability at least";
 
 /// The legend.
@@ -121,11 +121,11 @@ mod tests {
 
     #[test]
     fn every_notion_is_explained() {
-        let others = [Notion::Always, Notion::AgainIfFair];
-        for wanted in Notion::OF_WHAT_IS_TO_COME.into_iter().chain(others) {
+        let others = [PropertyKind::Always, PropertyKind::AgainIfFair];
+        for wanted in PropertyKind::OF_WHAT_IS_TO_COME.into_iter().chain(others) {
             assert!(NOTIONS.iter().any(|(notion, ..)| *notion == wanted), "{wanted}");
         }
-        let likely = rumormill::Bias::new(1, 2).map(Notion::AtLeast);
+        let likely = rumormill::Bias::new(1, 2).map(PropertyKind::AtLeast);
         let name = likely.map(|notion| notion.to_string()).unwrap_or_default();
         assert!(notion(&name).into_string().contains("href"), "{name}");
     }

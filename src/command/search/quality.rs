@@ -2,7 +2,7 @@
 
 use anyhow::{Result, bail};
 use clap::Args;
-use rumormill::analysis::recall::{Limits, Overlay, Wanted, plan};
+use rumormill::analysis::recall::{Limits, Overlay, RequiredRecall, plan};
 use rumormill::protocols::search::{Mode, Settings};
 use serde::Serialize;
 
@@ -103,7 +103,8 @@ impl QualityFlags {
         }
         let processes = size + 1;
         let replicated = having / f64::from(processes);
-        let wanted = Wanted { recall, probability: self.probability.unwrap_or(0.95), replicated };
+        let wanted =
+            RequiredRecall { recall, probability: self.probability.unwrap_or(0.95), replicated };
         let loss = self.loss.unwrap_or(0.0);
         let overlay = Overlay { size: processes, view: view.min(size), loss };
         let limits = Limits { ttl: settings.max_ttl, degree: settings.degree };

@@ -185,7 +185,7 @@ fn a_token_that_is_read_too_late_is_not_applied() {
     let pipe = process::Command::new("mkfifo").args(["-m", "600", path]).status();
     assert!(pipe.is_ok_and(|status| status.success()));
     node.signal("HUP");
-    node.says_aside("a file cannot be read in time");
+    node.says_aside("timed out reading a file");
     let threads = node.threads();
     fs::write(&file, TOKEN.replace('0', "1")).expect("our pipe");
     let since = Instant::now();

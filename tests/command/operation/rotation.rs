@@ -184,7 +184,7 @@ fn the_place_of_a_created_key_is_named_and_an_unknown_member_is_not_left_out() {
     nodes.wait_for(&storing, "the cluster", |status| members(status, "alive") == 2);
     let rotate = ["keys", "rotate", "--node", &storing];
     let refused = nodes.ask(&[&rotate[..], &["--without", "127.0.0.1:1"]].concat(), "");
-    assert!(refused.error().starts_with("127.0.0.1:1 is no member; the members are "));
+    assert!(refused.error().starts_with("127.0.0.1:1 is not a member; the members are "));
     assert!(refused.err.contains(&storing) && refused.err.contains(&other), "{refused:?}");
     let halted = nodes.ask(&rotate, "");
     let place = format!("The next key is the first one of {storing}, in its key file");
@@ -205,9 +205,9 @@ fn a_member_that_has_left_keeps_the_previous_key_in_use_until_it_is_back_or_left
     nodes.wait_for(&at_a, "its leave", |status| members(status, "left") == 1);
     let rotate = ["keys", "rotate", "--node", &at_a];
     let mut interrupted = nodes.start(&rotate);
-    interrupted.says(&format!("waiting for an answer of {at_b}"));
+    interrupted.says(&format!("waiting for an answer from {at_b}"));
     let interrupted = interrupted.end("INT");
-    assert!(interrupted.err.ends_with("interrupted; run it again to go on\n"), "{interrupted:?}");
+    assert!(interrupted.err.ends_with("interrupted; run it again to resume\n"), "{interrupted:?}");
 
     let restarted = ["run", "--bind", &at_b, "--join", &at_a, "--key-file", text(&other)];
     let restarted = nodes.start(&restarted);

@@ -109,7 +109,7 @@ fn waiting_messages_leave_places_for_questions_and_are_withdrawn_with_their_clie
     let patient = send("the patient one");
     patient.shutdown(Shutdown::Write).expect("our socket");
     let mut waiting = nodes.start(&["send", "the last one"]);
-    waiting.says_aside("waiting: the group has no room");
+    waiting.says_aside("waiting: the cluster has no capacity");
     let (mut other, _) = nodes.node(&["--join", &at]);
     other.says("the last one");
     assert!(other.has_said("the patient one") && !other.has_said("withdrawn"));
@@ -165,7 +165,7 @@ fn a_file_that_blocks_a_reload_does_not_stop_the_node() {
     fs::remove_file(&file).expect("our file");
     assert!(Command::new("mkfifo").arg(&file).status().is_ok_and(|it| it.success()));
     node.signal("HUP");
-    node.says_aside("the settings are unchanged: a file cannot be read in time");
+    node.says_aside("the settings are unchanged: timed out reading a file");
     assert_eq!(nodes.only(), at);
     assert!(node.end("TERM").err.contains("datagrams sent"));
 }

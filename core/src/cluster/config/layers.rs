@@ -11,8 +11,8 @@ use crate::protocols::rendezvous::Rendezvous;
 use crate::protocols::search::{self, Search};
 use crate::protocols::{cyclon, reach, streams};
 use crate::reach::Millionths;
-use crate::stacks::census::{self, Census};
-use crate::stacks::crowd::Crowd;
+use crate::stacks::census::{self, SizeEstimator};
+use crate::stacks::crowd::PartialView;
 use crate::stacks::delivery::Delivery;
 use crate::stacks::overlay::{self, Overlay};
 use crate::stacks::provider::Provider;
@@ -155,14 +155,14 @@ impl Config {
         settings
     }
 
-    fn crowd<P: Peer>(&self, overlay: OverlayConfig, seeds: Vec<P>) -> Crowd<P> {
+    fn crowd<P: Peer>(&self, overlay: OverlayConfig, seeds: Vec<P>) -> PartialView<P> {
         let census = match self.client {
-            true => Census::aside(self.census()),
-            false => Census::new(self.census(), millionths(self.value)),
+            true => SizeEstimator::aside(self.census()),
+            false => SizeEstimator::new(self.census(), millionths(self.value)),
         };
         let rendezvous = Rendezvous::new(self.probe_ticks(), seeds.iter().copied());
         let view = Overlay::new(self.partial_view(overlay.view), seeds);
-        Crowd::new(overlay.initial_size, view, census, rendezvous)
+        PartialView::new(overlay.initial_size, view, census, rendezvous)
     }
 
     /// A shuffle fits into a datagram.

@@ -5,7 +5,7 @@ use core::hash::{Hash, Hasher};
 
 use serde::{Deserialize, Serialize, Serializer};
 
-use crate::places::Places;
+use crate::places::PeerIndex;
 use crate::protocols::membership::profile::Profile;
 use crate::protocols::membership::record::{Record, State, Versioned};
 use crate::protocols::membership::settings::Settings;
@@ -76,7 +76,7 @@ pub struct Members<P: Peer> {
     list: Vec<Member<P>>,
     /// The peers of the list, and an index of them.
     peers: Vec<P>,
-    places: Places,
+    places: PeerIndex,
     /// How many are alive or suspected.
     live: u32,
     suspected: u32,
@@ -108,7 +108,7 @@ impl<P: Peer> Members<P> {
         Self {
             list: Vec::new(),
             peers: Vec::new(),
-            places: Places::default(),
+            places: PeerIndex::default(),
             live: 0,
             suspected: 0,
             failed: 0,

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use rumormill_core::cluster::Config;
 use rumormill_core::protocols::reach::{self, Among};
 use rumormill_core::protocols::streams;
-use rumormill_core::reach::{Outcome as End, Wanted};
+use rumormill_core::reach::{DeliveryRequirement, Outcome as End};
 use rumormill_core::stacks::delivery;
 use rumormill_core::stacks::standard::{Notice, Request, Standard};
 
@@ -55,7 +55,8 @@ impl Experiment for Cluster {
 
         let joined = run.until(|run| run.all_list(self.nodes));
 
-        let wanted = Wanted { share: 1.0, doubt: 0.0, within: config.probe_interval() * LIMIT };
+        let wanted =
+            DeliveryRequirement { share: 1.0, doubt: 0.0, within: config.probe_interval() * LIMIT };
         let goal = wanted.in_ticks(Duration::from_millis(1)).expect("a valid requirement");
         let request = Request::send(0, Bytes::from_static(b"void"), Among::Members, goal);
         let _is_alive = run.simulation.request(0, request, &mut run.seen);

@@ -2,7 +2,7 @@
 //! coverage.
 
 use rumormill_core::protocols::system_size;
-use rumormill_core::stacks::census::{Census, Notice, Settings};
+use rumormill_core::stacks::census::{Notice, Settings, SizeEstimator};
 use rumormill_core::{Neighborhood, Node, Ticks};
 
 use super::views::others;
@@ -31,11 +31,11 @@ impl Counting {
         settings
     }
 
-    fn machines(&self, seed: u64) -> Vec<Node<u32, Census<u32>>> {
+    fn machines(&self, seed: u64) -> Vec<Node<u32, SizeEstimator<u32>>> {
         let mut random = seeded(seed);
         let machine = |me| {
             let known = others(me, self.view, self.nodes, &mut random);
-            Node::new(Neighborhood::of(me, known), Census::new(self.settings(), me.into()))
+            Node::new(Neighborhood::of(me, known), SizeEstimator::new(self.settings(), me.into()))
         };
         (0..self.nodes).map(machine).collect()
     }
@@ -47,8 +47,8 @@ struct Estimates(Vec<Option<Estimate>>);
 /// The interval for the size; `None` if the epoch gave no result.
 type Estimate = Option<(u64, u64)>;
 
-impl Observer<Census<u32>> for Estimates {
-    fn on_notice(&mut self, _: &Moment<'_, Census<u32>>, node: u32, notice: &Notice<u32>) {
+impl Observer<SizeEstimator<u32>> for Estimates {
+    fn on_notice(&mut self, _: &Moment<'_, SizeEstimator<u32>>, node: u32, notice: &Notice<u32>) {
         if let Notice::Size(system_size::Notice::Estimated { low, high, .. }) = notice {
             self.0[node as usize].get_or_insert(interval(*low, *high));
         }
@@ -99,7 +99,7 @@ impl Experiment for Counting {
         let periods = u64::from(ready + settings.rest / 2);
         simulation.run_periods(periods, &mut estimates);
         let given_up =
-            |node: &Node<u32, Census<u32>>| f64::from(node.protocol.averaging.given_up());
+            |node: &Node<u32, SizeEstimator<u32>>| f64::from(node.protocol.averaging.given_up());
         let given_up: f64 = simulation.group().nodes().map(given_up).sum();
         let sent = simulation.tally().sent as f64;
         let size = f64::from(self.nodes);

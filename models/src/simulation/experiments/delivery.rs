@@ -6,7 +6,7 @@ use bytes::Bytes;
 use rumormill_core::analysis::delivery::{Group as Members, Plan, Refused, plan};
 use rumormill_core::protocols::reach::{self, Among};
 use rumormill_core::protocols::streams;
-use rumormill_core::reach::{Goal, Outcome as End, Wanted};
+use rumormill_core::reach::{DeliveryRequirement, Goal, Outcome as End};
 use rumormill_core::stacks::delivery::{Delivery as Machine, Message, Notice, Request};
 use rumormill_core::{Bias, Neighborhood, Node, Ticks};
 
@@ -48,7 +48,7 @@ impl Delivery {
         (share, doubt): (Bias, Bias),
     ) -> Result<Self, Refused> {
         let within = WITHIN * PERIOD * TICK;
-        let wanted = Wanted { share: number(share), doubt: number(doubt), within };
+        let wanted = DeliveryRequirement { share: number(share), doubt: number(doubt), within };
         let group = Members {
             size: nodes,
             crashed: f64::from(crashed) / f64::from(nodes),

@@ -3,7 +3,7 @@
 //! other.
 
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::Notion;
+use rumormill_models::explore::PropertyKind;
 use rumormill_models::world::{Fault, Scheduler, Setting, later_life};
 
 use super::super::Suite;
@@ -106,7 +106,7 @@ fn doubled<X: Shuffles>() -> Case<X, ()> {
 fn crash<X: Shuffles>() -> Case<X, ()> {
     let mut setting = circle(4, 2, &simple(), PROMPT);
     setting.faults.crash = Fault::AtMost(1);
-    let possible = Notion::PossibleFromEverywhere;
+    let possible = PropertyKind::PossibleFromEverywhere;
     let whole = Claim::new(WHOLE, possible, |at| all_full(at) && none_dead(at));
     Case { setting, properties: vec![sound(), forgotten(possible), whole] }
 }
@@ -116,7 +116,7 @@ fn join<X: Shuffles>() -> Case<X, ()> {
     let nodes = with_views(&[&[1, 2], &[2, 0], &[0, 1], &[0]], 2, &Machine::new(simple()));
     let latecomers = vec![newcomer];
     let setting = Setting { latecomers, unordered: true, ..Setting::new(nodes, (), PROMPT) };
-    let welcome = Claim::new(WELCOME, Notion::PossibleFromEverywhere, move |at| {
+    let welcome = Claim::new(WELCOME, PropertyKind::PossibleFromEverywhere, move |at| {
         let knowing = at.alive().filter(|local| local.node.neighborhood.contains(&newcomer));
         knowing.count() == 2 && all_full(at)
     });
@@ -129,5 +129,5 @@ fn restart<X: Shuffles>() -> Case<X, ()> {
     setting.faults.loss = Fault::AtMost(1);
     setting.restarts = 1;
     setting.later_lives = setting.nodes.iter().filter_map(later_life).collect();
-    Case { setting, properties: vec![sound(), forgotten(Notion::AgainIfFair)] }
+    Case { setting, properties: vec![sound(), forgotten(PropertyKind::AgainIfFair)] }
 }

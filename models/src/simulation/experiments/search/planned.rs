@@ -1,6 +1,8 @@
 //! Floods that are planned for a target recall: whether they reach it.
 
-use rumormill_core::analysis::recall::{Infeasible, Limits, Overlay, Plan, Wanted, needed, plan};
+use rumormill_core::analysis::recall::{
+    Infeasible, Limits, Overlay, Plan, RequiredRecall, needed, plan,
+};
 use rumormill_core::protocols::search::Mode;
 
 use super::{SearchSetting, Unsearchable};
@@ -10,7 +12,7 @@ use crate::experiments::{Experiment, Measure, Outcome, number};
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct PlannedFlood {
     among: SearchSetting,
-    wanted: Wanted,
+    wanted: RequiredRecall,
     plan: Plan,
 }
 
@@ -39,7 +41,7 @@ impl PlannedFlood {
         among.check()?;
         let SearchSetting { nodes: size, replicated, loss, .. } = among;
         let loss = number(loss);
-        let wanted = Wanted { recall, probability, replicated };
+        let wanted = RequiredRecall { recall, probability, replicated };
         let plan = plan(wanted, Overlay { size, view: among.view(), loss }, limits)?;
         Ok(Self { among, wanted, plan })
     }

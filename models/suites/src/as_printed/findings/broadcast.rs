@@ -1,7 +1,7 @@
 //! Algorithm 5 as printed.
 
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Notion, Property};
+use rumormill_models::explore::{Property, PropertyKind};
 use rumormill_models::world::{Local, Scheduler, Setting};
 
 use super::group;
@@ -52,9 +52,10 @@ fn has_received(local: &Local<RenyiErdos, ()>) -> bool {
 }
 
 fn reaching(settings: Settings) -> Case<RenyiErdos, ()> {
-    let reached =
-        Claim::new(REACHED, Notion::PossibleFromEverywhere, |at| at.locals().all(has_received));
-    let forgets = Claim::new(FORGETS, Notion::Surely, |at| {
+    let reached = Claim::new(REACHED, PropertyKind::PossibleFromEverywhere, |at| {
+        at.locals().all(has_received)
+    });
+    let forgets = Claim::new(FORGETS, PropertyKind::Surely, |at| {
         at.all_asked(1) && at.in_flight().next().is_none() && !at.locals().any(has_received)
     });
     Case { setting: setting(settings), properties: vec![reached, forgets] }
@@ -62,6 +63,7 @@ fn reaching(settings: Settings) -> Case<RenyiErdos, ()> {
 
 /// `Surely`, since no single run refutes that another node *can* be reached.
 fn starting(settings: Settings) -> Case<RenyiErdos, ()> {
-    let another = Claim::new(ANOTHER, Notion::Surely, |at| at.locals().skip(1).any(has_received));
+    let another =
+        Claim::new(ANOTHER, PropertyKind::Surely, |at| at.locals().skip(1).any(has_received));
     Case { setting: setting(settings), properties: vec![another] }
 }

@@ -1,7 +1,7 @@
 //! Algorithm 4 as printed.
 
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Notion, Property};
+use rumormill_models::explore::{Property, PropertyKind};
 use rumormill_models::world::{Fault, Scheduler, Setting};
 
 use super::{MISSING, group, view};
@@ -66,7 +66,7 @@ fn setting(views: &[&[u8]], settings: &Settings<ModelPeer>) -> Setting<Machine, 
 
 /// No process fails in the worlds of this claim.
 fn stays(views: &'static [&'static [u8]]) -> Claim {
-    Claim::new(STAYS, Notion::Always, move |at| {
+    Claim::new(STAYS, PropertyKind::Always, move |at| {
         let mut first = at.locals().zip(views);
         first.all(|(local, first)| {
             let view = &local.node.neighborhood;
@@ -99,13 +99,13 @@ fn circle() -> Case<Machine, ()> {
 fn crash() -> Case<Machine, ()> {
     let mut setting = setting(&[&[1], &[0], &[]], &settings(&[2]));
     setting.faults.crash = Fault::AtMost(1);
-    Case { setting, properties: vec![Claim::new(GONE, Notion::AgainIfFair, none_dead)] }
+    Case { setting, properties: vec![Claim::new(GONE, PropertyKind::AgainIfFair, none_dead)] }
 }
 
 fn unheard() -> Case<Machine, ()> {
     let settings = Settings { unassigned: Unassigned::Nothing, ..settings(&[0, 1]) };
     let setting = setting(&[&[MISSING], &[0]], &settings);
-    let gone = Claim::new(GONE, Notion::AlmostSurelyIfFair, none_dead);
+    let gone = Claim::new(GONE, PropertyKind::AlmostSurelyIfFair, none_dead);
     Case { setting, properties: vec![gone] }
 }
 
@@ -113,7 +113,7 @@ fn unheard() -> Case<Machine, ()> {
 fn newcomer() -> Case<Machine, ()> {
     let mut setting = setting(&[&[1], &[0], &[]], &settings(&[2]));
     setting.faults.crash = Fault::AtMost(1);
-    let pinged = Claim::new(PINGED, Notion::AgainIfFair, |at| {
+    let pinged = Claim::new(PINGED, PropertyKind::AgainIfFair, |at| {
         let is_in_place = view(at, 0) != [ModelPeer(2)] || !at.is_alive(ModelPeer(0));
         is_in_place || at.in_flight().any(|(to, _, _)| to == ModelPeer(2))
     });
@@ -125,8 +125,8 @@ fn newcomer() -> Case<Machine, ()> {
 fn oneself() -> Case<Machine, ()> {
     let setting = setting(&[&[MISSING], &[0]], &settings(&[0, 1, MISSING]));
     let replaced =
-        Claim::new(REPLACED, Notion::AlmostSurelyIfFair, |at| view(at, 0) == [ModelPeer(1)]);
-    let as_many = Claim::new(AS_MANY, Notion::Always, |at| view(at, 0).len() == 1);
+        Claim::new(REPLACED, PropertyKind::AlmostSurelyIfFair, |at| view(at, 0) == [ModelPeer(1)]);
+    let as_many = Claim::new(AS_MANY, PropertyKind::Always, |at| view(at, 0).len() == 1);
     Case { setting, properties: vec![replaced, as_many] }
 }
 
@@ -138,7 +138,7 @@ fn complete() -> Case<Machine, ()> {
     });
     let mut setting = Setting::new(nodes, (), Scheduler::Rounds);
     setting.faults.crash = Fault::AtMost(1);
-    let ends = Claim::new(ENDS, Notion::Always, |at| {
+    let ends = Claim::new(ENDS, PropertyKind::Always, |at| {
         at.locals().all(|local| !local.node.protocol.loops())
     });
     Case { setting, properties: vec![ends] }

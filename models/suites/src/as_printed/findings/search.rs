@@ -1,7 +1,7 @@
 //! Algorithm 7 as printed.
 
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Notion, Property};
+use rumormill_models::explore::{Property, PropertyKind};
 use rumormill_models::world::{Scheduler, Setting, Snapshot};
 
 use super::{Listener, group};
@@ -76,11 +76,11 @@ const ONE_WAY: [&[u8]; 2] = [&[1], &[]];
 const MUTUAL: [&[u8]; 2] = [&[1], &[0]];
 
 fn found() -> Claim {
-    Claim::new(FOUND, Notion::Surely, has_found)
+    Claim::new(FOUND, PropertyKind::Surely, has_found)
 }
 
 fn charitable() -> Case<Machine, Listener> {
-    let ends = Claim::new(ENDS, Notion::Surely, is_over);
+    let ends = Claim::new(ENDS, PropertyKind::Surely, is_over);
     Case { setting: setting(&[&[1], &[2], &[1]], CHARITABLE, 2), properties: vec![found(), ends] }
 }
 
@@ -95,15 +95,15 @@ fn identity() -> Case<Machine, Listener> {
 }
 
 fn ttl(length: u8) -> Case<Machine, Listener> {
-    let horizon = Claim::new(HORIZON, Notion::Always, |at| received(at, 8) == 0);
-    let last = Claim::new(LAST, Notion::Surely, move |at| received(at, length - 1) == 1);
+    let horizon = Claim::new(HORIZON, PropertyKind::Always, |at| received(at, 8) == 0);
+    let last = Claim::new(LAST, PropertyKind::Surely, move |at| received(at, length - 1) == 1);
     let line = &LINE[..usize::from(length)];
     Case { setting: setting(line, CHARITABLE, length), properties: vec![horizon, last] }
 }
 
 /// The other node sends the query back to its origin.
 fn back(server: u8) -> Case<Machine, Listener> {
-    let not_itself = Claim::new(NOT_ITSELF, Notion::Always, |at| received(at, 0) == 0);
-    let ends = Claim::new(ENDS, Notion::Surely, is_over);
+    let not_itself = Claim::new(NOT_ITSELF, PropertyKind::Always, |at| received(at, 0) == 0);
+    let ends = Claim::new(ENDS, PropertyKind::Surely, is_over);
     Case { setting: setting(&MUTUAL, CHARITABLE, server), properties: vec![not_itself, ends] }
 }

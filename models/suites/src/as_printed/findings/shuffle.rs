@@ -1,7 +1,7 @@
 //! Algorithm 8 as printed.
 
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Notion, Property};
+use rumormill_models::explore::{Property, PropertyKind};
 use rumormill_models::world::{Scheduler, Setting};
 
 use super::{MISSING, group, view};
@@ -69,20 +69,22 @@ fn setting(views: &[&[u8]], settings: impl Fn(u8) -> Settings) -> Setting<Cyclon
 }
 
 fn max_degree(most: usize) -> Claim {
-    Claim::new(MAX_DEGREE, Notion::Always, move |at| {
+    Claim::new(MAX_DEGREE, PropertyKind::Always, move |at| {
         at.locals().all(|local| local.node.neighborhood.peers().len() <= most)
     })
 }
 
 /// A pointer in flight counts as a pointer of its receiver.
 fn connected_always() -> Claim {
-    Claim::new(CONNECTED, Notion::Always, |at| connected(at, |shuffle| shuffle.new_peers.clone()))
+    Claim::new(CONNECTED, PropertyKind::Always, |at| {
+        connected(at, |shuffle| shuffle.new_peers.clone())
+    })
 }
 
 /// Checked for all nodes but node 0, which may be in no view at the start. A pointer in flight
 /// counts, unless it is on its way to the node itself.
 fn known() -> Claim {
-    Claim::new(KNOWN, Notion::Always, |at| {
+    Claim::new(KNOWN, PropertyKind::Always, |at| {
         let is_known = |peer| {
             let mut shuffles = at.in_flight().filter(|&(to, _, _)| to != peer);
             at.locals().any(|local| local.node.neighborhood.contains(&peer))
@@ -97,7 +99,7 @@ fn one(reply: Reply) -> Case<Cyclon, ()> {
     let starts = |me| if me == 0 { Starts::Called } else { Starts::Once };
     let setting =
         setting(&[&[1], &[2], &[]], |me| Settings { starts: starts(me), reply, ..SETTINGS });
-    let learns = Claim::new(LEARNS, Notion::Surely, |at| view(at, 0).contains(&ModelPeer(2)));
+    let learns = Claim::new(LEARNS, PropertyKind::Surely, |at| view(at, 0).contains(&ModelPeer(2)));
     Case { setting, properties: vec![learns, max_degree(1), known(), connected_always()] }
 }
 
@@ -115,14 +117,15 @@ fn undisturbed() -> Case<Cyclon, ()> {
 
 fn again(starts: Starts) -> Case<Cyclon, ()> {
     let setting = setting(&[&[1], &[2], &[0]], |_| Settings { starts, ..SETTINGS });
-    let again =
-        Claim::new(AGAIN, Notion::PossibleFromEverywhere, |at| at.in_flight().next().is_some());
+    let again = Claim::new(AGAIN, PropertyKind::PossibleFromEverywhere, |at| {
+        at.in_flight().next().is_some()
+    });
     Case { setting, properties: vec![again] }
 }
 
 fn rounds(reply: Reply) -> Case<Cyclon, ()> {
     let setting = setting(&[&[1], &[2], &[0]], |_| Settings { reply, ..SETTINGS });
-    let complete = Claim::new(COMPLETE, Notion::Sometimes, |at| view(at, 0).len() == 2);
+    let complete = Claim::new(COMPLETE, PropertyKind::Sometimes, |at| view(at, 0).len() == 2);
     let mut properties = vec![max_degree(1), known()];
     if reply == Reply::Exchanged {
         properties.push(complete);
@@ -140,6 +143,6 @@ fn crossing() -> Case<Cyclon, ()> {
 fn failed() -> Case<Cyclon, ()> {
     let settings = Settings { length: 2, max_degree: 2, ..SETTINGS };
     let setting = setting(&[&[1, MISSING], &[0, MISSING]], |_| settings);
-    let gone = Claim::new(GONE, Notion::AlmostSurelyIfFair, none_dead);
+    let gone = Claim::new(GONE, PropertyKind::AlmostSurelyIfFair, none_dead);
     Case { setting, properties: vec![gone, max_degree(2)] }
 }

@@ -2,7 +2,7 @@
 
 use rumormill_core::Bias;
 use rumormill_models::ModelPeer;
-use rumormill_models::explore::{Notion, Property};
+use rumormill_models::explore::{Property, PropertyKind};
 use rumormill_models::world::{Fault, Scheduler, Setting, Snapshot};
 
 use super::{Listener, group, view};
@@ -66,11 +66,11 @@ fn ends_at(at: &Snapshot<'_, RandomWalk, Listener>, index: u8) -> bool {
 }
 
 fn ends() -> Claim {
-    Claim::new(ENDS, Notion::Surely, has_ended)
+    Claim::new(ENDS, PropertyKind::Surely, has_ended)
 }
 
 fn within() -> Claim {
-    Claim::new(WITHIN, Notion::Always, |at| {
+    Claim::new(WITHIN, PropertyKind::Always, |at| {
         at.in_flight().all(|(_, _, message)| match message {
             Message::Walk(walk) | Message::WalkDone(walk) => walk.hops >= 0,
         })
@@ -78,20 +78,20 @@ fn within() -> Claim {
 }
 
 fn as_many(neighbors: usize) -> Claim {
-    Claim::new(AS_MANY, Notion::Always, move |at| view(at, 0).len() == neighbors)
+    Claim::new(AS_MANY, PropertyKind::Always, move |at| view(at, 0).len() == neighbors)
 }
 
 const MUTUAL: [&[u8]; 2] = [&[1], &[0]];
 
 fn plain() -> Case<RandomWalk, Listener> {
     let setting = setting(&[&[1, 2], &[0, 2], &[0, 1]], 3);
-    let home = Claim::new(HOME, Notion::Sometimes, |at| ends_at(at, 0));
+    let home = Claim::new(HOME, PropertyKind::Sometimes, |at| ends_at(at, 0));
     Case { setting, properties: vec![within(), ends(), home, as_many(2)] }
 }
 
 /// The end is detected in flight: without a recorded path the origin is not notified.
 fn zero() -> Case<RandomWalk, Listener> {
-    let ends = Claim::new(ENDS, Notion::Surely, is_reported);
+    let ends = Claim::new(ENDS, PropertyKind::Surely, is_reported);
     Case { setting: setting(&MUTUAL, 0), properties: vec![ends, within()] }
 }
 
@@ -100,7 +100,7 @@ fn home() -> Case<RandomWalk, Listener> {
 }
 
 fn known() -> Case<RandomWalk, Listener> {
-    let known = Claim::new(KNOWN, Notion::Always, |at| {
+    let known = Claim::new(KNOWN, PropertyKind::Always, |at| {
         let is_known = |peer| at.locals().any(|local| local.node.neighborhood.contains(&peer));
         at.locals().map(|local| local.node.me()).all(is_known)
     });
@@ -120,7 +120,7 @@ fn lossy() -> Case<RandomWalk, Listener> {
 fn degrees() -> Case<RandomWalk, Listener> {
     let setting = setting(&[&[1, 2, 3], &[0, 2], &[0, 1], &[0]], 7);
     let quarter = Bias::new(1, 4).expect("a probability");
-    let as_likely = Claim::new(AS_LIKELY, Notion::AtLeast(quarter), |at| ends_at(at, 3));
-    let at_the_centre = Claim::new(AT_THE_CENTRE, Notion::Sometimes, |at| ends_at(at, 0));
+    let as_likely = Claim::new(AS_LIKELY, PropertyKind::AtLeast(quarter), |at| ends_at(at, 3));
+    let at_the_centre = Claim::new(AT_THE_CENTRE, PropertyKind::Sometimes, |at| ends_at(at, 0));
     Case { setting, properties: vec![as_likely, at_the_centre] }
 }
