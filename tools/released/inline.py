@@ -56,10 +56,18 @@ def resolve_reexports(crate: Any) -> None:
             use["id"] = definitions[(target["kind"], *target["path"])]
 
 
+def reveal_aliases(crate: Any) -> None:
+    """Counts the hidden alias of a renamed type as public API, which cargo-semver-checks does not."""
+    for item in crate["index"].values():
+        if "use" in item["inner"]:
+            item["attrs"] = [it for it in item["attrs"] if "doc(hidden)" not in str(it)]
+
+
 def main() -> None:
     out, *files = map(Path, sys.argv[1:])
     crate = merge([json.loads(file.read_bytes()) for file in files])
     resolve_reexports(crate)
+    reveal_aliases(crate)
     out.write_text(json.dumps(crate))
 
 

@@ -48,33 +48,63 @@ fn run(suites: &[Suite]) -> Vec<Report> {
     })
 }
 
-#[test]
-fn everything_holds_and_every_property_has_a_bug_that_it_catches() {
-    let (large, suites): (Vec<_>, Vec<_>) =
-        catalogue().into_iter().partition(|suite| suite.only_when_named);
-    for suite in large {
-        println!("not run here, since it is large: {}", suite.name);
-    }
-    let reports = run(&suites);
+/// These take half of the time of `rumormill check`, and have no property of their own.
+const SLOW: [&str; 11] = [
+    "cyclon-prompt-symmetric-5",
+    "cyclon-rounds-4",
+    "member-prompt-2",
+    "membership-alarm-4",
+    "neighbors-adversary-2",
+    "reference-senders-6",
+    "reference-symmetric-8",
+    "stack-4",
+    "stack-racing-4",
+    "standard-overlay-join-3",
+    "streams-relayed-3",
+];
+
+/// The suites of `rumormill check`: the slow ones, and the quick ones.
+fn default_suites() -> (Vec<Suite>, Vec<Suite>) {
+    let suites = catalogue().into_iter().filter(|suite| !suite.only_when_named);
+    suites.partition(|suite| SLOW.contains(&&*suite.name))
+}
+
+/// Checks that the suites hold, and that each property names a bug that it catches.
+fn check(suites: &[Suite]) -> Vec<Report> {
+    let reports = run(suites);
     reports.iter().for_each(|report| println!("{}", explain(report)));
-    let claims = reports.iter().flat_map(|report| &report.properties);
-    let claimed: BTreeSet<_> = claims.map(|property| property.name).collect();
-    let bugs = reports.iter().flat_map(|report| &report.bugs);
-    let catching: BTreeSet<_> = bugs.map(|bug| bug.property).collect();
     let failed: Vec<_> = reports.iter().filter(|report| !report.holds()).collect();
     assert!(failed.is_empty(), "failed: {failed:#?}");
     assert_eq!(reports.len(), suites.len());
-    assert_eq!(claimed, catching, "properties without a seeded bug that they catch");
     for report in &reports {
         for property in &report.properties {
             let catch = property.catches.as_ref();
             let catch = catch.unwrap_or_else(|| panic!("{}: {}", report.suite, property.claim));
-            let shown = reports.iter().find(|other| other.suite == catch.suite);
-            let bugs = shown.into_iter().flat_map(|report| &report.bugs);
-            let names_it = bugs.filter(|bug| bug.bug == catch.bug && bug.claim == property.claim);
-            assert_eq!(names_it.count(), 1, "{}: {catch:?}", report.suite);
+            if let Some(shown) = reports.iter().find(|other| other.suite == catch.suite) {
+                let bugs = shown.bugs.iter();
+                let names_it = bugs.filter(|it| it.bug == catch.bug && it.claim == property.claim);
+                assert_eq!(names_it.count(), 1, "{}: {catch:?}", report.suite);
+            }
         }
     }
+    reports
+}
+
+#[test]
+fn the_quick_suites_hold_and_every_property_catches_a_bug_in_them() {
+    let (slow, quick) = default_suites();
+    let reports = check(&quick);
+    let properties = |suite: &Suite| suite.properties().expect("a world that can be built");
+    let claimed: BTreeSet<_> = slow.iter().chain(&quick).flat_map(properties).collect();
+    let bugs = reports.iter().flat_map(|report| &report.bugs);
+    let catching: BTreeSet<_> = bugs.map(|bug| bug.property).collect();
+    assert_eq!(claimed, catching, "properties without a seeded bug that they catch");
+}
+
+#[test]
+#[ignore = "it takes a minute; `.ci/full slow` runs it"]
+fn the_slow_suites_hold() {
+    assert_eq!(check(&default_suites().0).len(), SLOW.len());
 }
 
 /// Programs compare the names of properties, so a name that was released is still reported.
