@@ -21,7 +21,8 @@ use super::signals::exit_interrupted;
 
 pub(super) use rumormill::agent::protocol::text::printable;
 pub(super) use stdout::{
-    DRAIN_TIMEOUT, begin_shutdown, enqueue_unbounded as print, print_then, writable,
+    DRAIN_TIMEOUT, ReadPosition, begin_shutdown, enqueue_unbounded as print, print_then,
+    read_position, writable,
 };
 
 /// Where a subcommand prints its text: to standard output, or to standard error if `--json` reserves the former.

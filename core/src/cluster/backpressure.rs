@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! backlog ≥ limit       grant no more credit; segments in flight still arrive
-//! backlog ≥ 8 · limit   discard segments before the machine sees them, as a network may
+//! backlog ≥ 4 · limit   discard segments before the machine sees them, as a network may
 //! backlog < limit / 2   grant credit again, and fetch what is still stored
 //! ```
 //!
@@ -18,7 +18,7 @@ use core::time::Duration;
 use super::{Endpoint, Request, SendError, Warning};
 
 /// Our choice: the segments in flight need less, unless many nodes send.
-const DISCARD_FACTOR: usize = 8;
+const DISCARD_FACTOR: usize = 4;
 
 #[derive(Default)]
 pub(super) struct Backpressure {
@@ -40,10 +40,16 @@ impl Endpoint {
     /// that were not polled do.
     pub fn set_backlog(&mut self, bytes: usize) {
         if bytes < self.backpressure.backlog {
-            self.on_event_read();
-            self.backpressure.has_read = true;
+            self.report_progress();
         }
         self.backpressure.backlog = bytes;
+    }
+
+    /// Reports that the application is still working on the events that it has polled. Like reading
+    /// an event, this makes the senders wait for another stall timeout.
+    pub fn report_progress(&mut self) {
+        self.on_event_read();
+        self.backpressure.has_read = true;
     }
 
     /// A deadlock is reported until the node resumes. Otherwise each event would take a stall timeout.

@@ -51,8 +51,8 @@ pub(super) struct Subscribers {
 const FIRST: u64 = 0;
 
 impl Cluster {
-    /// All events, with backpressure: while 1 MiB of them is unread, the senders wait. They give up after their
-    /// [stall timeout](super::Config::stall_timeout), and what they no longer store then is reported as
+    /// All events, with backpressure: while 1 MiB of them is unread, the senders wait. They give up if no event is
+    /// read for their [stall timeout](super::Config::stall_timeout), and what they no longer store then is reported as
     /// [`Event::Missed`]. The node acknowledges no message that the stream will not yield.
     ///
     /// The first stream begins at the start of the node, and later ones at the call. Until the first call the node
@@ -93,6 +93,12 @@ impl Events {
             Poll::Ready(event) => event,
             Poll::Pending => None,
         }
+    }
+
+    /// Reports that the application is still working on the events that it has read. Like reading an event, this makes
+    /// the senders wait for another [stall timeout](super::Config::stall_timeout).
+    pub fn report_progress(&self) {
+        self.shared.update(|state, _| state.endpoint.report_progress());
     }
 
     fn pop(&self, waker: &Waker) -> Poll<Option<Event>> {

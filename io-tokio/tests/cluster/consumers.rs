@@ -28,6 +28,28 @@ async fn a_slow_consumer_slows_the_sender_and_gets_everything() -> Result {
     Ok(())
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_sender_waits_for_a_consumer_that_reports_progress() -> Result {
+    for reports in [true, false] {
+        let [a, b] = cluster(&MemoryNetwork::new(1)).await?;
+        let mut events = b.events();
+        let consumer = async {
+            for _ in 0..30 {
+                sleep(secs(1)).await;
+                reports.then(|| events.report_progress());
+            }
+            arrivals(&mut events, 20).await
+        };
+        let producer = async {
+            for _ in 0..20 {
+                a.broadcast(vec![0; MAX_MESSAGE]).await.expect("it is sent");
+            }
+        };
+        assert_eq!(tokio::join!(consumer, producer).0 == [true; 20], reports);
+    }
+    Ok(())
+}
+
 /// Sends 20 MiB, and returns which messages were confirmed by all.
 async fn flood(sender: &Cluster) -> Result<Vec<bool>> {
     let mut confirmed = Vec::new();

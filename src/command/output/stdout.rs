@@ -50,6 +50,8 @@ struct Queue {
     callbacks: VecDeque<Option<Callback>>,
     /// The number of lines that are not written, or only in part.
     unwritten: usize,
+    /// The number of completed writes.
+    writes: u64,
     /// Nothing is written after a failure.
     failure: Option<io::Error>,
     /// Whether shutdown has begun, so that the reader has only [`DRAIN_TIMEOUT`] left.
@@ -80,6 +82,19 @@ pub(in crate::command) fn print_then(text: String, written: impl FnOnce() + Send
 /// The number of lines that wait for the reader.
 pub(super) fn unwritten() -> usize {
     STDOUT.lock().unwritten
+}
+
+/// A value that changes whenever the reader reads: the completed writes, and the bytes in a pipe.
+#[derive(Clone, Copy, PartialEq)]
+pub(in crate::command) struct ReadPosition(u64, Option<u64>);
+
+pub(in crate::command) fn read_position() -> ReadPosition {
+    // A full pipe accepts another write only when a whole page is read, but its fill level shows each byte.
+    #[cfg(unix)]
+    let unread = rustix::io::ioctl_fionread(io::stdout()).ok();
+    #[cfg(not(unix))]
+    let unread = None;
+    ReadPosition(STDOUT.lock().writes, unread)
 }
 
 /// Like [`enqueue`], but asynchronous. It can be cancelled while it waits.
@@ -155,14 +170,24 @@ impl Stdout {
             let queue = self.changed.wait_while(self.lock(), is_empty);
             let text = queue.unwrap_or_else(PoisonError::into_inner).first();
             self.written.notify_waiters();
-            let written = chunks(&text)
-                .try_for_each(|chunk| write(chunk).map(|()| self.lock().unwritten -= lines(chunk)));
+            let written = chunks(&text).try_for_each(|chunk| self.write(chunk));
             let callback = self.lock().callbacks.pop_front().flatten();
             callback.filter(|_| written.is_ok()).into_iter().for_each(|callback| callback());
             self.lock().close(written);
             self.changed.notify_all();
             self.written.notify_waiters();
         }
+    }
+
+    /// A long line takes several writes, so that a slow reader shows progress.
+    fn write(&self, text: &str) -> io::Result<()> {
+        let mut out = io::stdout().lock();
+        for bytes in text.as_bytes().chunks(ATOMIC) {
+            out.write_all(bytes).and_then(|()| out.flush())?;
+            self.lock().writes += 1;
+        }
+        self.lock().unwritten -= lines(text);
+        Ok(())
     }
 }
 
@@ -208,11 +233,6 @@ fn chunks(mut text: &str) -> impl Iterator<Item = &str> {
 
 fn lines(text: &str) -> usize {
     text.matches('\n').count()
-}
-
-fn write(text: &str) -> io::Result<()> {
-    let mut out = io::stdout().lock();
-    out.write_all(text.as_bytes()).and_then(|()| out.flush())
 }
 
 /// A copy of the error.

@@ -1,13 +1,17 @@
 //! Prints what a node receives: as text, as one JSON document, or as JSON lines.
 
 use std::ops::RangeInclusive;
+use std::time::Duration;
 
 use rumormill::SocketPeer;
 use rumormill::agent::protocol::events::{Content, Encoder, Record};
 use rumormill::cluster::{Cluster, Event, Events, Hit};
 use serde_json::{Value, json};
+use tokio::time::timeout;
 
-use crate::command::output::{log_info, log_warn, print, print_then, printable, writable};
+use crate::command::output::{
+    ReadPosition, log_info, log_warn, print, print_then, printable, read_position, writable,
+};
 use crate::command::query;
 
 /// Events are printed in batches of about this number of bytes.
@@ -33,6 +37,9 @@ pub(super) struct Printer {
     is_overlay: bool,
     /// What precedes the next delivery in the document.
     separator: &'static str,
+    /// How often a full output is checked for progress, and the result of the latest check.
+    check_interval: Duration,
+    position: ReadPosition,
 }
 
 impl Printer {
@@ -53,17 +60,29 @@ impl Printer {
             form,
             is_overlay,
             separator: "  ",
+            check_interval: cluster.config().gossip_interval / 2,
+            position: read_position(),
         }
     }
 
     /// Prints until the node stops. While the output is full, events stay unread, which slows the senders. Cancel safe.
     pub(super) async fn run(&mut self) {
         loop {
-            writable().await;
+            self.wait_for_reader().await;
             let Some(event) = self.events.next().await else { return };
             self.print_batch(event);
             // A long backlog must not keep signals and clients waiting.
             tokio::task::yield_now().await;
+        }
+    }
+
+    /// Waits until the output has capacity. The senders wait, too, as long as the reader makes any progress.
+    async fn wait_for_reader(&mut self) {
+        while timeout(self.check_interval, writable()).await.is_err() {
+            let position = read_position();
+            if std::mem::replace(&mut self.position, position) != position {
+                self.events.report_progress();
+            }
         }
     }
 

@@ -167,8 +167,8 @@ struct Flags {
     )]
     #[serde(default, deserialize_with = "readers::positive::file")]
     period_ms: Option<NonZeroU32>,
-    /// The stall timeout in gossip intervals: how long a sender waits for a slow member, and a node looks for a missing
-    /// message; from 1 to 65535, of which at most 255 count [default: 10]
+    /// The stall timeout in gossip intervals: how long a sender waits for a member that has stopped reading, and a node
+    /// looks for a missing message; from 1 to 65535, of which at most 255 count [default: 10]
     #[arg(
         long,
         value_name = "PERIODS",

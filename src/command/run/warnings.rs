@@ -33,7 +33,9 @@ pub(super) fn print(cluster: &Cluster, warning: &Warning) {
         Warning::AddressConflict(_) => format!("{warning} (--advertise)"),
         Warning::NoDirectPath(_) => format!("{warning}, and its --advertise"),
         Warning::ListFull(_) => format!("{warning} (--overlay)"),
-        Warning::Rejected(_) => format!("{warning} (--max-datagram)"),
+        Warning::Rejected(_) | Warning::LargeDatagramsLost { .. } => {
+            format!("{warning} (--max-datagram)")
+        }
         Warning::NoSizeEstimate => format!("{warning} (--upkeep-ms)"),
         Warning::SeenAt(address) => format!(
             "another node sees this one at {address}, not at the address that it advertises, and cannot add it to its \

@@ -1,8 +1,10 @@
 //! Each message arrives, in order and once, or the user gets a list of the missing ones.
 
 use std::collections::BTreeSet;
-use std::io::{self, BufRead, BufReader};
+use std::io::{self, BufRead, BufReader, Read};
 use std::ops::RangeInclusive;
+use std::thread;
+use std::time::Duration;
 
 use serde_json::{Value, json};
 
@@ -106,9 +108,34 @@ fn the_sender_gets_the_number_of_lines_that_reached_no_node() {
     );
 }
 
+/// It reads as a shell loop does, and less than a page of the pipe in two stall timeouts.
+#[test]
+fn a_reader_that_takes_single_bytes_misses_nothing() {
+    const LINES: usize = 20;
+    let (mut reader, writer) = io::pipe().expect("a pipe");
+    let mut slow = command(&["run", "--period-ms", "200"]);
+    slow.stdout(writer);
+    let mut slow = Running::of(slow);
+    let at = address(&mut slow);
+    let mut sender = Running::of(command(&["run", "--period-ms", "200", "--join", &at]));
+    sender.says_aside("joined: ");
+    thread::scope(|scope| {
+        let lines =
+            (0..LINES).flat_map(|it| format!("{} {it}\n", "x".repeat(1_000_000)).into_bytes());
+        scope.spawn(|| sender.hears(&lines.collect::<Vec<_>>()));
+        for _ in 0..100 {
+            reader.read_exact(&mut [0]).expect("a byte");
+            thread::sleep(Duration::from_millis(50));
+        }
+        for (number, line) in (0..LINES).zip(BufReader::new(reader).lines()) {
+            assert!(line.expect("a text").ends_with(&format!("x {number}")), "{number} is missing");
+        }
+    });
+}
+
 /// The numbers of messages begin with 0, and those of lines with 1.
 #[test]
-fn a_slow_reader_gets_the_list_of_the_lines_that_it_missed() {
+fn a_stopped_reader_gets_the_list_of_the_lines_that_it_missed() {
     const LINES: u64 = 20_000;
     let (reader, writer) = io::pipe().expect("a pipe");
     let mut slow = command(&["run", "--period-ms", "50", "--upkeep-ms", "50", "--events"]);
