@@ -98,7 +98,7 @@ A gossip protocol spreads a message like a rumor: each node that has it sends it
 to a few others, drawn at random, again and again. So all nodes get it without a
 server, even if datagrams are lost. Parts 1 to 3 check, run and replay the
 simplest such protocol, push gossip. Parts 4 to 6 run the complete node, with
-SWIM membership and confirmations. It broadcasts along trees, not by push gossip.";
+SWIM membership and confirmations. It broadcasts along trees instead.";
 
 #[tokio::main]
 pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {

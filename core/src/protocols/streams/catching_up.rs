@@ -16,7 +16,9 @@ use crate::{Context, Peer};
 const RECENT: u8 = 4;
 
 /// The most messages in reply to a neighbour's digest. Any other node gets one.
-const MAX_ANSWERS: usize = 64;
+///
+/// Our choice: at the default size they name a stream of each of 5,000 members.
+const MAX_ANSWERS: usize = 256;
 
 impl<P: Peer> Streams<P> {
     /// Lines 22 to 24.

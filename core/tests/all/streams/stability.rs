@@ -438,6 +438,17 @@ fn every_answer_has_the_recent_streams_however_many_there_are() {
 }
 
 #[test]
+fn an_answer_has_the_streams_of_the_largest_cluster() {
+    let large = Settings { max_message: 1100, streams: 7500, store: 10_000, ..settings() };
+    let mut node = member([1], large);
+    (10..5010).for_each(|origin| receive(&mut node, origin, 0..1));
+    let answers = sent(&node.receive(1, Message::Heads { heads: Vec::new(), answer: false }));
+    let length =
+        |(_, message)| if let Message::Heads { heads, .. } = message { heads.len() } else { 0 };
+    assert_eq!(answers.into_iter().map(length).sum::<usize>(), 5000);
+}
+
+#[test]
 fn the_state_is_a_value() {
     let mut node = origin(8);
     (10..30).for_each(|origin| receive(&mut node, origin, 0..3));
