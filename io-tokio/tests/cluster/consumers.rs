@@ -31,7 +31,7 @@ async fn a_slow_consumer_slows_the_sender_and_gets_everything() -> Result {
 #[tokio::test(start_paused = true)]
 async fn the_sender_waits_for_a_consumer_that_reports_progress() -> Result {
     for reports in [true, false] {
-        let [a, b] = cluster(&MemoryNetwork::new(1)).await?;
+        let [a, b, _c] = cluster(&MemoryNetwork::new(1)).await?;
         let mut events = b.events();
         let consumer = async {
             for _ in 0..30 {

@@ -117,7 +117,9 @@ fn a_reader_that_takes_single_bytes_misses_nothing() {
     slow.stdout(writer);
     let mut slow = Running::of(slow);
     let at = address(&mut slow);
-    let mut sender = Running::of(command(&["run", "--period-ms", "200", "--join", &at]));
+    let [mut quick, mut sender] =
+        [(); 2].map(|()| Running::of(command(&["run", "--period-ms", "200", "--join", &at])));
+    quick.says_aside("joined: ");
     sender.says_aside("joined: ");
     thread::scope(|scope| {
         let lines =
