@@ -83,8 +83,8 @@ fn check(repeats: bool) -> Result<Vec<bool>, Box<dyn Error>> {
     for verdict in &explored.verdicts {
         let mark = if verdict.holds { "✓" } else { "✗" };
         println!("{mark} {}: {}", verdict.notion, verdict.property);
-        if let Some(story) = explored.story(&world, verdict)?.filter(|_| !verdict.holds) {
-            println!("{}", story.lines().join("\n"));
+        if let Some(execution) = explored.execution(&world, verdict)?.filter(|_| !verdict.holds) {
+            println!("{}", execution.lines().join("\n"));
         }
     }
     Ok(explored.verdicts.iter().map(|verdict| verdict.holds).collect())

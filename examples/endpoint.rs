@@ -44,7 +44,9 @@ pub(crate) fn main() -> Result<(), Box<dyn std::error::Error>> {
                 Event::Outcome { outcome, .. } => println!("{}", outcome.reach()),
                 Event::StoreKeys { .. } => {
                     let keys = node.key_ring().expect("it has keys");
-                    fs::write("group.key", keys.to_text())?;
+                    fs::copy("group.key", "group.key.new")?; // This keeps its permissions.
+                    fs::write("group.key.new", keys.to_text())?;
+                    fs::rename("group.key.new", "group.key")?;
                     node.keys_stored(now, keys.ids());
                 }
                 Event::Warning(warning) => eprintln!("{warning}"),

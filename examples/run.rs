@@ -6,15 +6,16 @@ pub(crate) async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let seed = std::env::var("SEED").unwrap_or("localhost:7101".into());
     let node = Cluster::builder().name("web-1").tag("role", "web").key_file("group.key");
     let cluster = node.seed(seed).join().await?;
-    let mut events = cluster.events();
+    let (mut events, mut stop) = (cluster.events(), Box::pin(tokio::signal::ctrl_c()));
     println!("{}", cluster.send("cache v42 is void").await?.reach()); // 2 of 2 members have it
-    while let Some(event) = events.next().await {
-        match event {
-            Event::Message { payload, .. } if payload == "quit" => break,
-            Event::Message { from, payload, .. } => println!("{}: {payload:?}", from.name()),
-            Event::Failed(member) => println!("{member} has failed"),
-            _ => {}
+    loop {
+        tokio::select! {
+            Some(event) = events.next() => match event {
+                Event::Message { from, payload, .. } => println!("{from}: {payload:?}"),
+                Event::Failed(member) => println!("{member} has failed"),
+                _ => {}
+            },
+            _ = &mut stop => return Ok(cluster.leave().await?),
         }
     }
-    Ok(cluster.leave().await?)
 }

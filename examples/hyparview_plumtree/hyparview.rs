@@ -72,7 +72,7 @@ pub struct Settings {
     pub period: Ticks,
     /// The failure timeout: the number of periods without a reply after which a neighbour has
     /// failed.
-    pub patience: u8,
+    pub timeout: u8,
 }
 
 /// A message to another node.
@@ -271,7 +271,7 @@ impl<P: Peer> HyParView<P> {
     fn check_links(&mut self, context: &mut Context<'_, P, Self>) {
         for peer in active_but(context, &[]) {
             match self.silent.iter_mut().find(|(known, _)| *known == peer) {
-                Some((_, periods)) if *periods >= self.settings.patience => {
+                Some((_, periods)) if *periods >= self.settings.timeout => {
                     context.remove_neighbor(peer);
                 }
                 Some((_, periods)) => *periods += 1,
@@ -339,7 +339,7 @@ fn a_broken_connection_is_replaced_by_a_passive_node() {
         passive_walk: 1,
         shuffle: None,
         period: Ticks(1),
-        patience: 1,
+        timeout: 1,
     };
     let mut node = Node::new(Neighborhood::of(0_u8, [1, 2]), HyParView::new(settings, None));
     let mut random = FromRng(Xoshiro256PlusPlus::seed_from_u64(1));

@@ -47,9 +47,9 @@ fn check<X: Protocol<ModelPeer>, A: Application<X>>(
     let explored = explore(&world, claims, Limits::default())?;
     assert!(world.every_fault_struck(), "a world with losses loses a message");
     let claim = |verdict| {
-        let story = explored.story(&world, verdict)?.filter(|_| !verdict.holds);
+        let execution = explored.execution(&world, verdict)?.filter(|_| !verdict.holds);
         let text = format!("{}: {}", verdict.notion, verdict.property);
-        Ok(Claim { text, counterexample: story.map(|story| story.lines()) })
+        Ok(Claim { text, counterexample: execution.map(|execution| execution.lines()) })
     };
     let claims = explored.verdicts.iter().map(claim).collect::<Result<_, Box<dyn Error>>>()?;
     Ok(Checked { about, states: explored.graph.states(), claims })

@@ -63,7 +63,7 @@ pub struct Settings {
     /// As published, or corrected.
     pub version: Version,
     /// The IHAVE timeout: how long to wait for an announced message before sending GRAFT.
-    pub patience: Ticks,
+    pub timeout: Ticks,
     /// The GRAFT timeout: how long to wait before asking the next announcer.
     pub answer: Ticks,
     /// The time between two announcements of the latest messages; corrected version only.
@@ -266,7 +266,7 @@ impl<P: Peer> Plumtree<P> {
             return;
         }
         if self.missing.iter().all(|(missing, _)| *missing != id) {
-            context.set_timer(self.settings.patience, Timer::Missing(id));
+            context.set_timer(self.settings.timeout, Timer::Missing(id));
         }
         self.missing.push((id, from));
     }

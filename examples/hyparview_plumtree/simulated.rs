@@ -10,7 +10,7 @@ use rumormill::{Bias, Neighborhood, Node, Ticks};
 use crate::Version;
 use crate::hyparview::{self, HyParView};
 use crate::plumtree::{self, Broadcast, Plumtree};
-use group::{Group, Request};
+use group::{Cluster, Request};
 
 mod group {
     use rumormill::rumor::Notice;
@@ -21,7 +21,7 @@ mod group {
 
     stack! {
         /// Plumtree over the active view that HyParView keeps.
-        pub struct Group<P> notifies Notice<P> {
+        pub struct Cluster<P> notifies Notice<P> {
             membership: Membership(HyParView<P>) => of_membership,
             broadcast: Broadcast(Plumtree<P>) => Route::Application,
         }
@@ -42,8 +42,8 @@ const LATENCY: u64 = 5_000;
 /// Counts deliveries.
 struct Deliveries(u32);
 
-impl Observer<Group<u32>> for Deliveries {
-    fn on_notice(&mut self, _: &Moment<'_, Group<u32>>, _: u32, notice: &Notice<u32>) {
+impl Observer<Cluster<u32>> for Deliveries {
+    fn on_notice(&mut self, _: &Moment<'_, Cluster<u32>>, _: u32, notice: &Notice<u32>) {
         self.0 += u32::from(matches!(notice, Notice::Delivered(_)));
     }
 }
@@ -70,7 +70,7 @@ pub(crate) fn deliveries(version: Version) -> Result<u32, Box<dyn Error>> {
     Ok(delivered.0)
 }
 
-fn node(version: Version, me: u32) -> Node<u32, Group<u32>> {
+fn node(version: Version, me: u32) -> Node<u32, Cluster<u32>> {
     let membership = hyparview::Settings {
         version,
         passive: 30,
@@ -78,18 +78,18 @@ fn node(version: Version, me: u32) -> Node<u32, Group<u32>> {
         passive_walk: 3,
         shuffle: Some((3, 4)),
         period: PERIOD,
-        patience: 3,
+        timeout: 3,
     };
     let broadcast = plumtree::Settings {
         version,
-        patience: Ticks(50),
+        timeout: Ticks(50),
         answer: Ticks(20),
         period: PERIOD,
         memory: Memory { origins: NODES, forget_after: None },
         max_payload: 1000,
     };
     let contact = (me > 0).then_some(0);
-    let group = Group {
+    let group = Cluster {
         membership: HyParView::new(membership, contact),
         broadcast: Plumtree::new(broadcast),
     };

@@ -65,7 +65,7 @@ fn member(
         passive_walk: 0,
         shuffle: None,
         period: Ticks(1),
-        patience: 1,
+        timeout: 1,
     };
     let mut view = Neighborhood::new(ModelPeer(me), 2);
     for &peer in active {
@@ -118,7 +118,7 @@ fn two_broadcasts(version: Version) -> Result<Checked, Box<dyn Error>> {
 fn plumtree(version: Version) -> Plumtree<ModelPeer> {
     Plumtree::new(plumtree::Settings {
         version,
-        patience: Ticks(1),
+        timeout: Ticks(1),
         answer: Ticks(1),
         period: Ticks(1),
         memory: Memory { origins: 2, forget_after: None },

@@ -92,8 +92,9 @@ fn the_application_of_the_readme_joins_the_command() -> Result {
     application.says("2 of 2 members have it");
     seed.node.says("cache v42 is void");
     assert!(seed.call(&["members"], "").contains("role=web"));
-    seed.node.hears(b"hello\nquit\n");
-    application.says("seed: b\"hello\"");
+    seed.node.hears(b"hello\n");
+    application.says("(seed): b\"hello\"");
+    application.signal("INT");
     assert_eq!(application.finish().code, Some(0));
     assert!(seed.node.says_aside("left: ").contains("(web-1)"));
     Ok(())

@@ -96,7 +96,7 @@ impl Exploration {
     /// # Errors
     /// When the world is not the one that was explored.
     #[doc(alias("counterexample", "witness"))]
-    pub fn story<X: Protocol<ModelPeer>, A: Application<X>>(
+    pub fn execution<X: Protocol<ModelPeer>, A: Application<X>>(
         &self,
         world: &World<X, A>,
         verdict: &Verdict,
@@ -105,7 +105,17 @@ impl Exploration {
         Execution::through(world, &self.classes(run), run.back_to).map(Some)
     }
 
-    /// Like [`story`](Self::story), for a type-erased world.
+    /// The released name of [`execution`](Self::execution).
+    #[doc(hidden)]
+    pub fn story<X: Protocol<ModelPeer>, A: Application<X>>(
+        &self,
+        world: &World<X, A>,
+        verdict: &Verdict,
+    ) -> Result<Option<Execution<X>>, ExecutionError> {
+        self.execution(world, verdict)
+    }
+
+    /// Like [`execution`](Self::execution), for a type-erased world.
     pub(crate) fn told(
         &self,
         engine: &Engine,

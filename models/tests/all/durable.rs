@@ -50,7 +50,8 @@ fn a_run_with_a_recovered_machine_replays() {
         |at: &At<'_>| has_restarted(at) && caller(at).calls == 1 && at.in_flight().count() == 0;
     let properties = [Claim::new("recovered", PropertyKind::Sometimes, recovered)];
     let explored = explore(&world, &properties, Limits::default()).expect("a small world");
-    let story = explored.story(&world, &explored.verdicts[0]).expect("a run").expect("a witness");
+    let story =
+        explored.execution(&world, &explored.verdicts[0]).expect("a run").expect("a witness");
     assert!(story.lines()[2].ends_with("node 0 crashes within the step"), "{:#?}", story.lines());
     let calls: Vec<_> = story.beginning.iter().map(|node| node.protocol.calls).collect();
     assert_eq!(calls, [0, 0, 1]);

@@ -81,7 +81,7 @@ fn a_fair_counterexample_serves_all_claims_on_a_short_cycle() {
         assert_eq!(unserved(&exploration.graph, run), HashSet::new());
         assert_eq!(run.states.len(), 2 * usize::from(nodes), "{nodes} nodes");
 
-        let story = exploration.story(&world, verdict).expect("a run").expect("a story");
+        let story = exploration.execution(&world, verdict).expect("a run").expect("a story");
         // The starts, the steps, and where the run goes on.
         assert_eq!(story.lines().len(), 3 * usize::from(nodes) + 1);
     }

@@ -87,7 +87,8 @@ fn without_forgeries_it_stays_closed_and_with_them_the_story_tells_why_not() {
 
     let (judged, forged) = explored(vaults(1, true), closed());
     assert!(!forged.verdicts[0].holds);
-    let story = forged.story(&judged.world, &forged.verdicts[0]).expect("a run").expect("a story");
+    let story =
+        forged.execution(&judged.world, &forged.verdicts[0]).expect("a run").expect("a story");
     let last = story.lines().pop().expect("a line");
     assert!(last.ends_with("node 0 receives from node 9 Word; the message is forged"), "{last}");
     let trace = story.trace(&Title { machine: String::new(), about: String::new() });

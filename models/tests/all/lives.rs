@@ -144,7 +144,7 @@ fn replayed(
     exploration: &Exploration,
     verdict: usize,
 ) -> (Replayed, String) {
-    let story = exploration.story(&judged.world, &exploration.verdicts[verdict]);
+    let story = exploration.execution(&judged.world, &exploration.verdicts[verdict]);
     let story = story.expect("a run").expect("evidence");
     let trace = story.trace(&Title { machine: String::new(), about: String::new() });
     let (_, entries) = Title::read(&trace).expect("a trace");

@@ -192,7 +192,7 @@ fn the_run_that_shows_it_is_a_run_of_the_real_machines() {
         let claim = Property::new("called", PropertyKind::Sometimes, called(node));
         let setting = hosting(Takes::Any, &[2, 1], vec![(ModelPeer(0), Ask::Call)]);
         let (world, exploration) = explored(setting, &[claim]).expect("a small world");
-        let story = exploration.story(&world, &exploration.verdicts[0]).expect("a run");
+        let story = exploration.execution(&world, &exploration.verdicts[0]).expect("a run");
         let story = story.expect("a witness");
         let draw = format!("it draws positions [{}] of 2", 2 - node);
         assert!(story.lines().join("\n").contains(&draw), "{:#?}", story.lines());
@@ -224,10 +224,10 @@ fn the_refusal_says_where_the_order_matters() {
         assert_eq!(format!("{error:?}"), error.to_string());
     };
     let call = || vec![(ModelPeer(0), Ask::Call)];
-    let expected = "(node 0 is asked for Call; where Neighborhood.peers is [n1, n2], it sends Call to \
+    let expected = "(node 0 gets request Call; where Neighborhood.peers is [n1, n2], it sends Call to \
                     node 1; where it is [n2, n1], it sends Call to node 2)";
     says(Takes::FirstOfView, call(), expected);
-    let expected = "(node 0 is asked for Call; where Neighborhood.peers is [n1, n2], Host.noted \
+    let expected = "(node 0 gets request Call; where Neighborhood.peers is [n1, n2], Host.noted \
                     becomes [n1, n2]; where it is [n2, n1], Host.noted becomes [n2, n1])";
     says(Takes::Notes, call(), expected);
     let tell = vec![(ModelPeer(1), Ask::Tell(vec![ModelPeer(1), ModelPeer(2)]))];

@@ -138,7 +138,7 @@ fn a_run_that_is_stuck_is_printed_to_its_end() {
     let world = |nodes| World::builder(calling(nodes, false)).partitions(1).build();
     let run = violation::<RollCall>(RandomCheck::new(5).run(world, answered(PropertyKind::Surely)));
     assert_eq!(size(&run), (2, 1, 1));
-    let end = "  3. node 0 is asked for (); sends Call(1) to [n1]
+    let end = "  3. node 0 gets request (); sends Call(1) to [n1]
   4. a message from node 0 to node 1 is lost in the partition between [n1] and the rest: Call(1)
   … and nothing more happens";
     assert!(run.to_string().ends_with(end), "{run}");

@@ -139,7 +139,7 @@ where
     X: Protocol<ModelPeer, Notice = Notice<ModelPeer>>,
 {
     let Some(run) = &verdict.evidence else { return };
-    let story = quotient.story(world, verdict).expect("a run of the world").expect("a story");
+    let story = quotient.execution(world, verdict).expect("a run of the world").expect("a story");
     assert_eq!(story.back_to.is_some(), run.back_to.is_some());
     let trace = story.trace(&Title { machine: String::new(), about: String::new() });
     let (_, entries) = Title::read(&trace).expect("a trace");

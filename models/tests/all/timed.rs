@@ -191,7 +191,7 @@ fn an_answer_comes_within_two_delays() {
         let (judged, short) = explored(probing(2, 2, patience, delay), vec![in_time()]);
         assert!(!short.verdicts[0].holds);
         let story =
-            short.story(&judged.world, &short.verdicts[0]).expect("a run").expect("a story");
+            short.execution(&judged.world, &short.verdicts[0]).expect("a run").expect("a story");
         assert!(story.lines().iter().any(|line| line.ends_with("a tick passes")));
         let trace = story.trace(&Title { machine: String::new(), about: String::new() });
         let (_, entries) = Title::read(&trace).expect("a trace");

@@ -196,7 +196,7 @@ fn a_crash_comes_between_the_destinations_of_a_send() {
     let run = exploration.verdicts[0].evidence.as_ref().expect("a witness");
     assert_eq!(price(&exploration.graph, &run.states), (Weight::ONE, Weight::ONE));
 
-    let story = exploration.story(&world, &exploration.verdicts[0]).expect("the same world");
+    let story = exploration.execution(&world, &exploration.verdicts[0]).expect("the same world");
     let story = story.expect("a witness").lines().join("\n");
     for line in [
         "but node 0 crashes within the step",

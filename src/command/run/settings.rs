@@ -241,7 +241,7 @@ struct Flags {
     /// Write all of standard error as a log with timestamps and levels, in this format
     #[arg(long, value_name = "FORMAT")]
     log_format: Option<logs::Form>,
-    /// The log level: error, warn, info, debug or trace [default: warn; with --log-format: info]
+    /// The log level (error, warn, info, debug or trace), or a filter by target [default: warn; with --log-format: info]
     #[arg(long, value_name = "LEVEL")]
     log_level: Option<String>,
 }

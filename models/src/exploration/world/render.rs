@@ -143,7 +143,7 @@ impl Cause {
             Self::Start => format!("{node} starts"),
             Self::Message(message) => format!("{node} receives{} {message}", sender(from)),
             Self::Timer(timer) => format!("{node}'s timer {timer} fires"),
-            Self::Request(request) => format!("{node} is asked for {request}"),
+            Self::Request(request) => format!("{node} gets request {request}"),
         }
     }
 }
@@ -217,6 +217,6 @@ fn describe_effect(effect: &RenderedEffect) -> String {
             format!("sets {timer} in {} tick{plural}", after.0)
         }
         RenderedEffect::Disarm(timer) => format!("cancels {timer}"),
-        RenderedEffect::Notify(notice) => format!("tells {notice}"),
+        RenderedEffect::Notify(notice) => format!("notifies {notice}"),
     }
 }
