@@ -57,7 +57,7 @@ def resolve_reexports(crate: Any) -> None:
 
 
 def reveal_aliases(crate: Any) -> None:
-    """Counts the hidden alias of a renamed item as public API, which cargo-semver-checks does not."""
+    """Counts the hidden alias of a renamed item as public, unlike cargo-semver-checks."""
     for item in crate["index"].values():
         if "use" in item["inner"] or "function" in item["inner"]:
             item["attrs"] = [it for it in item["attrs"] if "doc(hidden)" not in str(it)]
