@@ -75,7 +75,7 @@ fn a_counterexample_names_the_partition() {
     let posed = ErasedModel::of(&split(calling(2, false), 1), vec![heard]);
     let explored = posed.explore(Limits::default(), &mut |_| {}).expect("a small world");
     let title = Title { machine: "roll call".into(), about: String::new() };
-    let told = posed.execution(&explored, &explored.verdicts[0], &title).expect("a run");
+    let told = posed.story(&explored, &explored.verdicts[0], &title).expect("a run");
     let lost = "  4. a message from node 0 to node 1 is lost in the partition between [n1] and the \
                 rest: Call(1)";
     assert_eq!(told.expect("a counterexample").lines().last().expect("a step"), lost);
