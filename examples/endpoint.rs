@@ -16,14 +16,12 @@ pub(crate) fn main() -> Result<(), Box<dyn std::error::Error>> {
     getrandom::fill(&mut entropy)?;
     let builder = Endpoint::builder().seeds([seed]).keys(keys);
     let mut node = builder.start(id, &entropy, start.elapsed())?;
-
     let (input, lines) = sync_channel(1);
     thread::spawn(move || io::stdin().lines().try_for_each(|it| input.send(it.map(Bytes::from))));
     let (mut waiting, mut buffer) = (None, [0; 1 << 16]);
     while let Some(deadline) = node.poll_timeout() {
-        // Wakes at least every 10 ms, to look at the input.
-        socket
-            .set_read_timeout(Some(deadline.saturating_sub(start.elapsed()).clamp(MS, 10 * MS)))?;
+        let wait = deadline.saturating_sub(start.elapsed());
+        socket.set_read_timeout(Some(wait.clamp(MS, 10 * MS)))?; // The input is polled, too.
         let (received, now) = (socket.recv_from(&mut buffer), start.elapsed());
         if let Ok((length, source)) = received {
             node.handle_datagram(now, source, &mut buffer[..length]);
