@@ -1,4 +1,4 @@
-//! The default stack: two ways to every process, one delivery.
+//! The `Broadcast` stack: two ways to every process, one delivery.
 
 use rumormill_core::bytes::Bytes;
 use rumormill_core::protocols::periodic_gossip::{self, Mode};

@@ -99,7 +99,7 @@ mod nested {
     use super::*;
 
     stack! {
-        /// The default stack with counted deliveries.
+        /// The `Broadcast` stack with counted deliveries.
         pub(crate) struct Nested<P> notifies Bytes {
             census: Census(Census) => tell_application,
             inner: Inner(Broadcast<P>) => tell_census,

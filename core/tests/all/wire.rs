@@ -56,7 +56,7 @@ fn rumors<P: Peer>(origins: impl Strategy<Value = P>) -> impl Strategy<Value = R
     })
 }
 
-/// Every kind of message of the default stack.
+/// Every kind of message of the `Broadcast` stack.
 fn messages<P: Peer>(
     origins: impl Strategy<Value = P> + Clone,
 ) -> impl Strategy<Value = Message<P>> {

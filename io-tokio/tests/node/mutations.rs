@@ -1,4 +1,4 @@
-//! Valid frames of both protocols of the default stack, truncated, bit-flipped and recombined.
+//! Valid frames of both protocols of the `Broadcast` stack, truncated, bit-flipped and recombined.
 
 use std::ops::Range;
 

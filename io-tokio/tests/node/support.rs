@@ -68,7 +68,7 @@ pub(crate) async fn soon<F: Future>(future: F) -> F::Output {
     tokio::time::timeout(patience, future).await.expect("it happens at all")
 }
 
-/// The default stack with periods of this length.
+/// The `Broadcast` stack with periods of this length.
 pub(crate) fn broadcast(group: u32, period: Ticks) -> Broadcast<SocketPeer> {
     let forward = renyi_erdos::Settings { margin: 64, memory: MEMORY, period, max_payload: 400 };
     let repair = periodic_gossip::Settings {
@@ -83,7 +83,7 @@ pub(crate) fn broadcast(group: u32, period: Ticks) -> Broadcast<SocketPeer> {
     Broadcast::new(group, forward, repair)
 }
 
-/// The default stack without neighbours, with periods that are too long to end.
+/// The `Broadcast` stack without neighbours, with periods that are too long to end.
 pub(crate) fn lonely_broadcast(me: SocketPeer) -> Node<SocketPeer, Broadcast<SocketPeer>> {
     Node::new(Neighborhood::of(me, []), broadcast(2, Ticks(u32::MAX)))
 }
