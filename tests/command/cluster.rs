@@ -14,6 +14,7 @@ fn is_well(row: &Value, view: u64) -> bool {
 }
 
 #[test]
+#[ignore = "slow; `.ci/full slow` runs it"]
 fn fifty_nodes_find_each_other_through_one_and_heal_when_twenty_crash() {
     let arguments = ["--nodes", "50", "--view", "8", "--kill", "0.4", "--period-ms", "100"];
     let finished = finish(&[&["cluster", "--json"], &arguments[..]].concat());

@@ -139,6 +139,8 @@ fn members_are_listed_by_address_and_chosen_by_tags() {
     let all = nodes.ask(&["members", "--node", &at_a], "").out;
     assert_eq!(all.lines().count(), 2, "{all}");
     for (line, (at, end)) in all.lines().zip(expected) {
+        // The round trip appears after the first probe.
+        let line = line.split_once("  rtt ").map_or(line, |(before, _)| before);
         assert!(line.starts_with(at) && line.ends_with(end), "{all}");
     }
     let chosen = ["members", "--node", &at_a, "--json", "--tag"];

@@ -181,6 +181,7 @@ fn addresses(out: &str, title: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow; `.ci/full slow` runs it"]
 fn what_two_of_a_hundred_nodes_have_is_found_among_two_hundred_nodes_and_two_thousand_files() {
     let library = Library::open();
     let wanted = ["blue", "--recall", "0.7", "--replicated", "0.02", "--size", "200", "--json"];

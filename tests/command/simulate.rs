@@ -103,6 +103,7 @@ fn a_table_has_means_with_intervals() {
 
 /// The mean residue is about 4e-6 (Demers et al. 1987), so most sweeps of 300 runs show none.
 #[test]
+#[ignore = "slow; `.ci/full slow` runs it"]
 fn a_rare_figure_has_a_valid_interval_and_significant_digits() {
     let rare =
         ["simulate", "mongering", "--pull", "1", "--k", "3", "--nodes", "300", "--runs", "300"];

@@ -58,6 +58,7 @@ fn write_lines(mut node: Running, stop: Arc<AtomicBool>) -> thread::JoinHandle<(
 }
 
 #[test]
+#[ignore = "slow; `.ci/full slow` runs it"]
 fn the_key_of_thirty_nodes_is_replaced_while_one_is_paused_and_no_line_is_lost() {
     const NODES: usize = 30;
     let (nodes, folder) = (Nodes::of("rotation"), folder("rotation-keys"));

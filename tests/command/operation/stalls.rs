@@ -87,6 +87,7 @@ fn each_received_line_is_printed_or_counted_at_the_end() {
 }
 
 #[test]
+#[ignore = "slow; `.ci/full slow` runs it"]
 fn waiting_messages_leave_places_for_questions_and_are_withdrawn_with_their_clients() {
     let nodes = Nodes::of("waiting-clients");
     let (mut full, at) = nodes.node(&[]);

@@ -102,7 +102,7 @@ fn the_quick_suites_hold_and_every_property_catches_a_bug_in_them() {
 }
 
 #[test]
-#[ignore = "it takes a minute; `.ci/full slow` runs it"]
+#[ignore = "slow; `.ci/full slow` runs it"]
 fn the_slow_suites_hold() {
     assert_eq!(check(&default_suites().0).len(), SLOW.len());
 }

@@ -140,7 +140,7 @@ fn kept(among: SearchSetting, mode: Mode, enough: u32, runs: u64) -> u32 {
 /// 100 runs reach it with a probability below 2e-6; for the six cases together, a false alarm has
 /// one below 1e-5. Plans have a reserve of one hop: with two hops less the test fails.
 #[test]
-#[ignore = "it takes half a minute; `.ci/full slow` runs it"]
+#[ignore = "slow; `.ci/full slow` runs it"]
 fn planned_floods_reach_the_recall_as_often_as_wanted() {
     const RUNS: u64 = 100;
     for known in [Topology::Drawn, Topology::Shuffled] {
