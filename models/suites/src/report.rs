@@ -18,7 +18,7 @@ pub enum SuiteError {
     Explore(#[from] ExploreError),
     /// A counterexample or witness cannot be reconstructed.
     #[error(transparent)]
-    ExecutionError(#[from] ExecutionError),
+    Untold(#[from] ExecutionError),
     /// A random run failed.
     #[error(transparent)]
     Sample(#[from] SampleError),
