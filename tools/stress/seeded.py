@@ -28,6 +28,8 @@ class Bug(NamedTuple):
     file: str
     right: str
     wrong: str
+    # A later safeguard that would mask the bug.
+    also: "Bug | None" = None
 
 
 BUGS = {
@@ -61,7 +63,14 @@ BUGS = {
         "protocols/streams.rs", "stream.silence = silence", "stream.silence = 0"
     ),
     "a-dead-subscriber-stays": Bug(
-        "protocols/streams.rs", "it.stalled / 2", "it.stalled.min(255) / 2"
+        "protocols/streams.rs",
+        "it.stalled / 2",
+        "it.stalled.min(255) / 2",
+        also=Bug(
+            "protocols/streams/reporting.rs",
+            "stream.subscribers.iter().any(|it| it.peer == member)",
+            "false",
+        ),
     ),
 }
 
@@ -82,7 +91,8 @@ def seed() -> None:
     link = Path("models/suites/core")
     (COPY / link).unlink()
     (COPY / link).symlink_to((ROOT / link).resolve())
-    for name, bug in BUGS.items():
+    safeguards = [(name, bug.also) for name, bug in BUGS.items() if bug.also]
+    for name, bug in [*BUGS.items(), *safeguards]:
         path = COPY / "core/src" / bug.file
         text = path.read_text()
         if text.count(bug.right) != 1:
