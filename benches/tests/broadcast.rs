@@ -20,6 +20,7 @@ fn assert_delivers(testbed: &mut Testbed, deliveries: u64) {
 }
 
 #[test]
+#[ignore = "slow; `.ci/full slow` runs it"]
 fn thirty_senders_miss_nothing_under_loss() {
     let mut testbed = local(30, 1);
     testbed.network.loss = 0.01;
@@ -88,6 +89,7 @@ fn a_member_that_joins_under_load_misses_no_later_message() {
 }
 
 #[test]
+#[ignore = "slow; `.ci/full slow` runs it"]
 fn the_survivors_of_an_origin_have_the_same_messages_and_report_the_incomplete_one() {
     let mut incomplete = 0;
     for seed in 0..6 {

@@ -304,6 +304,7 @@ fn a_sweep_leaves_tables_and_plots() {
 }
 
 #[test]
+#[ignore = "slow; `.ci/full slow` runs it"]
 fn a_quick_validation_holds_and_has_a_line_for_each_row() {
     let folder = folder("validation");
     let quick = ["simulate", "--validate", "--quick", "--json", "--out", text(&folder)];
