@@ -1,7 +1,7 @@
 //! A complete cluster node without I/O.
 //!
 //! [`Endpoint`] is the node that `rumormill run` and the tokio `Cluster` run: membership, reliable
-//! broadcast, confirmations and search, over the sessions and timers of a
+//! broadcast, confirmations, search and a replicated [`map`], over the sessions and timers of a
 //! [`Driver`](crate::endpoint::Driver). A [`Config`] configures it, and it reports flat [`Event`]s.
 //!
 //! `Driver` is generic over the protocol, and `Endpoint` is not. So the node can gain layers without
@@ -21,6 +21,7 @@ mod indirect;
 mod joining;
 mod keys;
 mod leaving;
+pub mod map;
 mod member;
 mod metrics;
 mod notices;
@@ -30,6 +31,7 @@ mod processing;
 mod queue;
 mod readiness;
 mod recent;
+mod remembered;
 mod requirement;
 mod roster;
 mod search;
@@ -53,7 +55,7 @@ pub use metrics::Metrics;
 pub use queue::EventQueue;
 pub use readiness::NotReady;
 pub use recent::RecentMessage;
-pub use requirement::{Recipients, Requirement};
+pub use requirement::{All, Recipients, Requirement};
 pub use search::{Hit, SearchId};
 pub use sending::SendError;
 pub use size::{Aggregate, Size};

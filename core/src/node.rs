@@ -60,12 +60,7 @@ impl<P: Peer, X: Protocol<P>> Node<P, X> {
         let Self { neighborhood, protocol } = self;
         let (changes, requests) = (&mut changes, &Cell::new(0));
         let context = &mut Context { neighborhood, changes, requests, random, out: effects };
-        match event {
-            Event::Start => protocol.on_start(context),
-            Event::Message { from, message } => protocol.on_message(context, from, message),
-            Event::Timer(timer) => protocol.on_timer(context, timer),
-            Event::Request(request) => protocol.on_request(context, request),
-        }
+        event.dispatch(protocol, context);
         let handled = context.changes.len();
         let mut reported = 0;
         while let Some(&change) = context.changes.get(reported) {
@@ -81,6 +76,19 @@ impl<P: Peer, X: Protocol<P>> Node<P, X> {
         if let Some(earlier) = self.neighborhood.renew(sender) {
             changes.push(Change::Down(earlier));
             changes.push(Change::Up(sender));
+        }
+    }
+}
+
+impl<P: Peer, X: Protocol<P>> Event<P, X> {
+    /// Calls the handler of this event.
+    #[inline]
+    pub(crate) fn dispatch(self, protocol: &mut X, context: &mut Context<'_, P, X>) {
+        match self {
+            Self::Start => protocol.on_start(context),
+            Self::Message { from, message } => protocol.on_message(context, from, message),
+            Self::Timer(timer) => protocol.on_timer(context, timer),
+            Self::Request(request) => protocol.on_request(context, request),
         }
     }
 }

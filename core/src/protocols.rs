@@ -5,6 +5,7 @@
 //! | member list (SWIM with Lifeguard) | [`membership`] |
 //! | reliable broadcast | [`streams`] |
 //! | delivery confirmation | [`reach`] |
+//! | replicated map | [`map`] |
 //! | search | [`search`] |
 //! | partial view | [`cyclon`], [`neighbor_management`], [`random_walk`], [`adoption`], [`rendezvous`] |
 //! | size estimation | [`averaging`], [`system_size`], [`sample_and_collide`], [`fixed_size`] |
@@ -20,6 +21,7 @@ pub mod averaging;
 pub mod cyclon;
 pub mod fixed_size;
 pub mod key_rotation;
+pub mod map;
 pub mod membership;
 pub mod neighbor_management;
 pub mod periodic_gossip;

@@ -272,6 +272,11 @@ impl Writer<'_> {
 
     /// A length-prefixed payload.
     pub fn payload(&mut self, payload: &Bytes) {
+        self.bytes(payload);
+    }
+
+    /// A length-prefixed [payload](Self::payload) from a slice.
+    pub fn bytes(&mut self, payload: &[u8]) {
         self.number(payload.len() as u64);
         self.out.extend_from_slice(payload);
     }

@@ -1,7 +1,7 @@
 //! A cluster node for tokio applications.
 //!
 //! [`Cluster`] runs an [`Endpoint`] on a UDP socket or on an [in-memory network](MemoryNetwork). It adds only I/O: one
-//! task, DNS and the key file.
+//! task, DNS, the key file and the data directory.
 //!
 //! ```no_run
 //! use rumormill_tokio::cluster::{Cluster, Event, Recipients};
@@ -24,6 +24,7 @@ mod addresses;
 mod builder;
 mod events;
 mod keys;
+pub mod map;
 mod memory;
 mod network;
 mod resolver;
@@ -135,6 +136,12 @@ impl Cluster {
         self.shared.update(|state, now| state.endpoint.forget(now, member))
     }
 
+    /// The members that this node knew before its restart, and still waits for; see [`ClusterBuilder::data_dir`].
+    #[must_use]
+    pub fn absent_members(&self) -> Vec<Member> {
+        self.shared.lock().endpoint.absent_members()
+    }
+
     /// The smoothed round-trip time to a member, from acknowledgements and probes. `None` before the first of them.
     #[must_use]
     pub fn rtt(&self, id: SocketPeer) -> Option<Duration> {
@@ -243,7 +250,7 @@ impl Cluster {
         self.shared.lock().endpoint.take_trace()
     }
 
-    /// Flushes the messages of this node for up to ten seconds, announces its departure, and stops it for all clones. Once
+    /// Flushes the messages and writes of this node for up to ten seconds, announces its departure, and stops it for all clones. Once
     /// polled, the departure goes on even if the future is dropped.
     ///
     /// # Errors
@@ -268,7 +275,7 @@ impl Cluster {
         self.closed().await;
     }
 
-    /// Waits until the node has stopped, and has released its socket. The future does not keep the node running.
+    /// Waits until the node has stopped, and has released its socket and its data directory. The future does not keep the node running.
     pub fn closed(&self) -> impl Future<Output = ()> + Send + use<> {
         let mut is_closed = self.shared.is_closed.subscribe();
         // The sender is gone only if the task is.

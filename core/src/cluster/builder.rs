@@ -1,11 +1,16 @@
 //! Starts an [`Endpoint`].
 
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 use core::time::Duration;
 
+use sha2::{Digest, Sha256};
+
 use super::config::TICK;
 use super::joining::Trust;
+use super::map::{Replication, Snapshot};
+use super::remembered::Remembered;
 use super::{Config, ConfigError, Endpoint, MACHINE};
 use crate::endpoint::session::Parameters;
 use crate::endpoint::{Driver, DriverConfig, DriverError, Loss, Recording};
@@ -23,6 +28,7 @@ pub struct EndpointBuilder {
     rng_seed: Option<u64>,
     trust: Trust,
     driver: DriverConfig,
+    snapshot: Option<Snapshot>,
 }
 
 /// Why an endpoint was not started.
@@ -44,6 +50,11 @@ pub enum StartError {
     /// A client has no seed.
     #[error("a client needs a seed; give the address of a member")]
     NoSeed,
+    /// The stored map is that of a cluster with this label.
+    #[error(
+        "the stored map belongs to the cluster {0:?}; use that label, or another data directory"
+    )]
+    OtherCluster(String),
 }
 
 impl EndpointBuilder {
@@ -75,6 +86,12 @@ impl EndpointBuilder {
         self
     }
 
+    /// Makes the node durable. It starts with the map and the members of this snapshot, and
+    /// [`Endpoint::poll_commit`] yields what to store.
+    pub fn storage(self, snapshot: Snapshot) -> Self {
+        Self { snapshot: Some(snapshot), ..self }
+    }
+
     /// Records up to 64 MiB of the machine's steps under this description; see
     /// [`Endpoint::take_trace`].
     pub fn record(mut self, about: &str) -> Self {
@@ -98,7 +115,7 @@ impl EndpointBuilder {
     ///
     /// `id` is the address at which others reach the node, with an epoch that grows at each restart:
     /// use the milliseconds since 1970. `entropy` must be fresh bytes from a cryptographic generator,
-    /// since the session keys depend on it.
+    /// since the session keys and the identity of its writes depend on it.
     ///
     /// # Errors
     /// If a setting or an address is invalid.
@@ -108,7 +125,7 @@ impl EndpointBuilder {
         entropy: &[u8; 32],
         now: Duration,
     ) -> Result<Endpoint, StartError> {
-        let Self { config, seeds, rng_seed, trust, driver } = self;
+        let Self { config, seeds, rng_seed, trust, driver, snapshot } = self;
         let contacts = || seeds.iter().copied().map(SocketPeer::contact);
         if id.names_no_process() {
             return Err(StartError::Identity(id));
@@ -116,6 +133,10 @@ impl EndpointBuilder {
             return Err(StartError::Seed(seed.address()));
         } else if config.client && seeds.is_empty() {
             return Err(StartError::NoSeed);
+        }
+        let stored_label = snapshot.as_ref().and_then(|snapshot| snapshot.label.clone());
+        if let Some(label) = stored_label.filter(|label| *label != config.label) {
+            return Err(StartError::OtherCluster(label));
         }
         let node = config.node(id, contacts())?;
         // The random draws may reveal these 64 bits. The other 192 remain secret.
@@ -135,8 +156,22 @@ impl EndpointBuilder {
             ..driver
         };
         let driver = Driver::new(&driver, node, entropy, now)?;
-        let mut endpoint = Endpoint::new(config, driver, &seeds, rng_seed.rotate_left(16), now);
+        let members = snapshot.as_ref().map(|it| it.members.clone()).unwrap_or_default();
+        let stored = (
+            Replication::new(&config, writer(id, entropy), snapshot),
+            Remembered::new(members, id, now),
+        );
+        let mut endpoint =
+            Endpoint::new(config, driver, &seeds, stored, rng_seed.rotate_left(16), now);
         endpoint.joining.trust = trust;
         Ok(endpoint)
     }
+}
+
+/// The writer of this run. It is public, so it must not reveal the entropy.
+fn writer(id: SocketPeer, entropy: &[u8; 32]) -> u128 {
+    let id = postcard::to_allocvec(&id).expect("its length is known");
+    let hash =
+        Sha256::new().chain_update("rumormill writer").chain_update(id).chain_update(entropy);
+    u128::from_be_bytes(*hash.finalize().first_chunk().expect("it is longer"))
 }

@@ -3,8 +3,21 @@
 //! The list is wrong exactly when a confirmation matters most: during a join, a restart or a
 //! partition. A node that knows of such a risk sends no confirmed message.
 
+use alloc::vec::Vec;
+
+use super::config::TICK;
 use super::requirement::missing;
 use super::{Endpoint, Member, Requirement, SendError, Uncertainty};
+use crate::SocketPeer;
+use crate::reach::Millionths;
+
+/// The recipients of a confirmation, and the share of them that meets it.
+pub(super) struct Audience {
+    pub(super) members: Vec<SocketPeer>,
+    pub(super) share: Millionths,
+    /// The failed members that were left out.
+    pub(super) excluded: u32,
+}
 
 struct Counts {
     live: u32,
@@ -52,9 +65,24 @@ impl Endpoint {
         }
     }
 
+    pub(super) fn audience(
+        &self,
+        requirement: &Requirement,
+        list: &[Member],
+    ) -> Result<Audience, SendError> {
+        let (members, mut share) =
+            (requirement.recipients.select(list), requirement.wanted().in_ticks(TICK)?.share);
+        if let Some(needed) = requirement.at_least {
+            share = share_for(needed.max(1), members.len() as u32)?;
+        } else if let Some(majority) = self.majority(requirement, list) {
+            share = share.max(share_for(majority, members.len() as u32)?);
+        }
+        Ok(Audience { members, share, excluded: requirement.recipients.excluded(list) })
+    }
+
     /// The fewest members that meet a share of more than half of the live ones. The smaller side of a
     /// partition detects the failures one by one, and could meanwhile have most of those that are left.
-    pub(super) fn majority(&self, requirement: &Requirement, members: &[Member]) -> Option<u32> {
+    fn majority(&self, requirement: &Requirement, members: &[Member]) -> Option<u32> {
         let Requirement { recipients, share, trust_member_list, .. } = requirement;
         let applies = recipients.only_live && !recipients.has_tags() && !trust_member_list;
         (applies && *share > 0.5).then(|| {
@@ -65,12 +93,29 @@ impl Endpoint {
 
     fn count(&self, members: &[Member]) -> Counts {
         let live = members.iter().filter(|member| member.is_live()).count() as u32;
-        let expected = self.config.expected_size.or(self.joining.expected_size()).unwrap_or(0);
-        Counts { live, known: live + missing(members).count() as u32, expected }
+        let known = live + missing(members).count() as u32;
+        let absent = self.remembered.absent(members).len() as u32;
+        let expected = self.config.expected_size.or(self.joining.expected_size());
+        Counts { live, known, expected: expected.unwrap_or(known + absent) }
+    }
+
+    /// The size that the node is configured to expect, or remembers.
+    pub(super) fn expected_size(&self) -> Option<u32> {
+        let remembered =
+            || (!self.remembered.is_empty()).then(|| self.count(&self.members()).expected);
+        self.config.expected_size.or_else(remembered)
     }
 
     /// With an expected size, the node need not wait for former members to find it.
     pub(super) fn may_be_restarting(&self) -> bool {
         !self.joining.is_done() && self.config.expected_size.is_none() && self.has_just_started()
     }
+}
+
+/// The share that is rounded up to `needed` of `known` recipients.
+fn share_for(needed: u32, known: u32) -> Result<Millionths, SendError> {
+    if known < needed {
+        return Err(SendError::TooFewRecipients { known, needed });
+    }
+    Ok(Millionths((u64::from(Millionths::ONE.0) * u64::from(needed) / u64::from(known)) as u32))
 }

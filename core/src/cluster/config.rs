@@ -86,6 +86,10 @@ pub struct Config {
     /// Use the cluster briefly without becoming a member. A client copies the member list once, can
     /// send and search, and is not counted.
     pub client: bool,
+    /// The size in bytes beyond which the [map](super::map) refuses writes. An entry counts with its
+    /// key, its value and 160 bytes, which is about the memory that it takes. It should be the same on
+    /// all nodes. Default: 512 MiB.
+    pub map_capacity: u64,
     #[doc(hidden)]
     #[serde(skip)]
     pub limits: Limits,
@@ -174,6 +178,7 @@ impl From<Preset> for Config {
             expected_size: None,
             overlay: None,
             client: false,
+            map_capacity: 512 << 20,
             limits: Limits::default(),
         }
     }

@@ -15,10 +15,12 @@ use super::inbound::Inbound;
 use super::joining::Joining;
 use super::keys::KeyJobs;
 use super::leaving::Departure;
+use super::map::Replication;
 use super::paths::{self, Paths};
 use super::processing::Processing;
 use super::readiness::Connectivity;
 use super::recent::Recent;
+use super::remembered::Remembered;
 use super::roster::{self, Roster};
 use super::sending::Confirming;
 use super::separations::Separations;
@@ -90,6 +92,7 @@ pub struct Endpoint {
     pub(super) roster: Roster,
     pub(super) connectivity: Connectivity,
     pub(super) joining: Joining,
+    pub(super) remembered: Remembered,
     pub(super) separations: Separations,
     /// The latest result of an overlay's estimator.
     pub(super) estimate: Option<(Size, Aggregate)>,
@@ -101,6 +104,7 @@ pub struct Endpoint {
     next_query: Duration,
     pub(super) recent: Recent,
     pub(super) key_jobs: KeyJobs,
+    pub(super) map: Replication,
     pub(super) metrics: Metrics,
 }
 
@@ -114,6 +118,7 @@ impl Endpoint {
         config: Config,
         driver: Driver<Standard<SocketPeer>>,
         seeds: &[SocketAddr],
+        (map, remembered): (Replication, Remembered),
         rng_seed: u64,
         now: Duration,
     ) -> Self {
@@ -132,6 +137,7 @@ impl Endpoint {
             roster: Roster::default(),
             connectivity: Connectivity::new(id, seeds, now),
             joining: Joining::default(),
+            remembered,
             separations: Separations::new(id, config.retention()),
             estimate: None,
             confirming: BTreeMap::new(),
@@ -139,11 +145,16 @@ impl Endpoint {
             next_query: now,
             recent: Recent::default(),
             key_jobs: KeyJobs::default(),
+            map,
             metrics: Metrics::default(),
             config,
         };
         endpoint.driver.divert(paths::is_diverted);
         endpoint.set_key_storage(Storage::Application);
+        endpoint.start_map();
+        if !endpoint.remembered.is_empty() {
+            endpoint.update_contacts();
+        }
         endpoint.handle_timeout(now);
         endpoint
     }
@@ -177,6 +188,7 @@ impl Endpoint {
         self.driver.handle_timeout(self.now);
         self.drain();
         self.handle_processing_timeout();
+        self.handle_map_timeout();
         self.handle_path_timeouts();
         // What the machine has sent is bounded only in the queues.
         if self.should_transmit() {
@@ -204,6 +216,7 @@ impl Endpoint {
             self.departure.deadline(),
             self.joining.deadline().filter(|_| !self.has_stopped_joining()),
             self.processing.deadline,
+            self.map.deadline(self.now),
             self.paths.deadline(),
             Some(self.next_review),
         ];
@@ -401,7 +414,10 @@ impl Endpoint {
         }
         self.connectivity.is_isolated = self.is_isolated(&members);
         self.review_recent(&members);
-        self.roster.replace(members);
+        self.roster.replace(members.clone());
+        self.review_remembered(&members);
+        self.review_owners(&members);
+        self.note_member_change();
         self.paths.review(self.now, |id| self.driver.node().neighborhood.contains(id));
         self.departure.newcomers.retain(|id| self.roster.get(*id).is_some());
         let streams = &self.driver.node().protocol.delivery.streams;

@@ -1,11 +1,13 @@
 //! What a node reports to its application.
 
 use alloc::boxed::Box;
+use alloc::string::String;
 use core::net::SocketAddr;
 use core::time::Duration;
 
 use bytes::Bytes;
 
+use super::map::WriteId;
 use super::{Hit, KeyList, Member, Rotation, RotationError, SearchId, Size};
 use crate::SocketPeer;
 use crate::endpoint::Mismatch;
@@ -122,6 +124,19 @@ pub enum Event {
     /// This number of events was dropped because they were not read. Dropped messages are reported
     /// as `Missed` instead, for up to 5,000 senders. Read the member list again.
     Lagged(u64),
+    /// The outcome of a [confirmed write](super::Endpoint::map_write_confirmed) of this node.
+    /// `Cluster` returns it to the writer instead.
+    #[non_exhaustive]
+    WriteOutcome {
+        /// The write.
+        write: WriteId,
+        /// How many recipients have it.
+        outcome: Outcome<SocketPeer>,
+        /// The time since it was made.
+        elapsed: Duration,
+        /// The number of failed members that [`Recipients::live`](super::Recipients::live) left out.
+        excluded: u32,
+    },
 }
 
 /// A problem that the node cannot solve itself. Its text says what to check.
@@ -179,4 +194,30 @@ pub enum Warning {
     /// The application has been behind for longer than the stall timeout.
     #[error("events are read too slowly, so the node accepts no messages and may miss some")]
     SlowConsumer,
+    /// The replica has no capacity for entries that other nodes have.
+    #[error(
+        "the map is full, so this node lacks some of its keys; delete keys, or raise map_capacity"
+    )]
+    MapFull,
+    /// A commit has failed for this reason. Further failures in a row are not reported.
+    #[error(
+        "cannot store the map, so this node refuses writes: {0}; check the disk and its free space"
+    )]
+    StoreFailed(String),
+    /// The node has left before all live members had acknowledged its writes, or before any had.
+    #[error(
+        "only {have} of {of} other members have confirmed the writes of this node; they may be lost"
+    )]
+    #[non_exhaustive]
+    UnconfirmedWrites {
+        /// The members that have them.
+        have: u32,
+        /// The members that were asked.
+        of: u32,
+    },
+    /// A member that this node [remembers](super::Endpoint::absent_members) has not answered yet.
+    #[error(
+        "{0} was a member before this node restarted, and does not answer; start it, or forget it"
+    )]
+    AbsentMember(Member),
 }

@@ -39,7 +39,7 @@ impl Endpoint {
             return Err(ForgetError::NoList);
         }
         let address = member.parse::<SocketAddr>().ok().map(|it| SocketPeer::contact(it).address());
-        let mut named = self.members();
+        let mut named = [self.members(), self.absent_members()].concat();
         named.retain(|it| {
             Some(it.address()) == address || !member.is_empty() && it.name() == member
         });
@@ -60,10 +60,13 @@ impl Endpoint {
             let news = list_message(Kind::News, [record].into());
             self.driver.send(self.now, &others, &news);
             self.driver.handle_message(self.now, member.id, news);
+            self.remembered.forget(member.id);
         }
         self.drain();
         self.connectivity.is_isolated = false;
         self.review();
-        Ok(failed.iter().map(|member| self.describe(member.id)).collect())
+        let left =
+            |it: Member| self.member(it.id).unwrap_or(Member { state: MemberState::Left, ..it });
+        Ok(failed.into_iter().map(left).collect())
     }
 }

@@ -5,21 +5,24 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::map::{WritesAck, WritesAsk};
 use super::path::Packet;
 use crate::SocketPeer;
-use crate::protocols::reach;
+use crate::protocols::{map, reach};
 use crate::stacks::standard::Message;
 use crate::wire::{Malformed, Reader, Wire, Writer};
 
 /// The tags after those of the machine's layers.
 const EXTENSION: u8 = 3;
 const PATH: u8 = 4;
+const MAP: u8 = 5;
 
 #[derive(Clone, PartialEq, Debug)]
 pub(super) enum Frame {
     Machine(Message<SocketPeer>),
     Extension(Extension),
     Path(Packet),
+    Map(map::Message<SocketPeer>),
 }
 
 /// New variants go to the end.
@@ -33,6 +36,8 @@ pub(super) enum Extension {
     Relay { to: SocketPeer, receipt: Receipt },
     /// A receipt of another node.
     Relayed { from: SocketPeer, receipt: Receipt },
+    /// A receipt of the sender.
+    Receipt(Receipt),
 }
 
 /// A node's reply to an announcement.
@@ -58,11 +63,13 @@ pub(super) enum Stage {
     Joined,
 }
 
-/// An acknowledgement request or an acknowledgement that travels through another member.
+/// An acknowledgement request or an acknowledgement that can travel through another member.
 #[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
 pub(super) enum Receipt {
     Query { origin: SocketPeer, processed: bool, key: u64, number: u64 },
     Answer { processed: bool, key: u64, first: u64, next: u64 },
+    WritesAsk(WritesAsk),
+    WritesAck(WritesAck),
 }
 
 impl Wire for Frame {
@@ -77,12 +84,18 @@ impl Wire for Frame {
                 frame.byte(PATH);
                 packet.encode(frame);
             }
+            Self::Map(message) => {
+                frame.byte(MAP);
+                message.encode(frame);
+            }
         }
     }
 
     fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
         if frame.take_if(PATH) {
             Packet::decode(frame).map(Self::Path)
+        } else if frame.take_if(MAP) {
+            map::Message::decode(frame).map(Self::Map)
         } else if frame.take_if(EXTENSION) {
             frame.value().map(Self::Extension)
         } else {
@@ -103,7 +116,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_extension_is_refused_or_reads_back(kind in 0..5_u8, fields in prop::collection::vec(0..3_u8, 0..12)) {
+        fn any_extension_is_refused_or_reads_back(kind in 0..6_u8, fields in prop::collection::vec(0..4_u8, 0..12)) {
             let label = Label::new("test").expect("it is short");
             let header = Header { label, from: Epoch(1), to: Epoch(2) };
             let (mut bytes, mut again) = (Vec::new(), Vec::new());

@@ -7,7 +7,7 @@
 use alloc::collections::VecDeque;
 
 use super::Endpoint;
-use super::frame::{Extension, Frame};
+use super::frame::{Extension, Frame, Receipt};
 use crate::protocols::reach;
 use crate::stacks::delivery::Message::Reach;
 use crate::stacks::provider::Message::List;
@@ -43,6 +43,7 @@ impl Endpoint {
         match frame {
             Frame::Machine(message) => self.receive_message(from, message),
             Frame::Path(packet) => self.on_packet(from, packet),
+            Frame::Map(message) => self.on_map_message(from, message),
             Frame::Extension(Extension::Status(status)) => {
                 self.paths.open(self.now, from);
                 self.on_status(from, status);
@@ -54,6 +55,11 @@ impl Endpoint {
             Frame::Extension(Extension::Relayed { from: origin, receipt }) => {
                 self.on_relayed(from, origin, receipt);
             }
+            Frame::Extension(Extension::Receipt(receipt)) => match receipt {
+                Receipt::WritesAsk(ask) => self.on_writes_ask(from, ask),
+                Receipt::WritesAck(ack) => self.on_writes_ack(from, ack),
+                Receipt::Query { .. } | Receipt::Answer { .. } => {}
+            },
         }
     }
 

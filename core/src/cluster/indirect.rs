@@ -42,12 +42,17 @@ impl Endpoint {
         for (query, number) in overdue(false).chain(overdue(true)).chain(flush) {
             silent.entry(query).and_modify(|it: &mut u64| *it = number.min(*it)).or_insert(number);
         }
-        let mut silent = Vec::from_iter(silent);
+        let query = |((to, processed), number)| {
+            let (origin, key) = (self.id(), self.prover(processed).key());
+            (to, Receipt::Query { origin, processed, key, number })
+        };
+        self.ask_through_others(silent.into_iter().map(query).collect());
+    }
+
+    pub(super) fn ask_through_others(&mut self, mut silent: Vec<(SocketPeer, Receipt)>) {
         let first = self.processing.random.0.random_range(0..=silent.len());
         silent.rotate_left(first);
-        for ((to, processed), number) in silent.into_iter().take(QUERIES) {
-            let (origin, key) = (self.id(), self.prover(processed).key());
-            let receipt = Receipt::Query { origin, processed, key, number };
+        for (to, receipt) in silent.into_iter().take(QUERIES) {
             let helpers = self.helpers();
             self.send_extension(&helpers, Extension::Relay { to, receipt });
         }
@@ -56,7 +61,7 @@ impl Endpoint {
     pub(super) fn on_relay(&mut self, from: SocketPeer, to: SocketPeer, receipt: Receipt) {
         let view = &self.node().neighborhood;
         if to == self.id() {
-            if let Some(receipt) = self.on_receipt(from, receipt) {
+            if let Some(receipt) = self.on_receipt(from, from, receipt) {
                 self.send_extension(&[from], Extension::Relayed { from: to, receipt });
             }
         } else if view.contains(&from) || view.contains(&to) {
@@ -65,19 +70,28 @@ impl Endpoint {
     }
 
     pub(super) fn on_relayed(&mut self, helper: SocketPeer, from: SocketPeer, receipt: Receipt) {
-        if let Some(receipt) = self.on_receipt(from, receipt) {
+        if let Some(receipt) = self.on_receipt(helper, from, receipt) {
             self.send_extension(&[helper], Extension::Relay { to: from, receipt });
         }
     }
 
     /// Returns the acknowledgement, if the receipt requests one.
-    fn on_receipt(&mut self, from: SocketPeer, receipt: Receipt) -> Option<Receipt> {
+    fn on_receipt(
+        &mut self,
+        helper: SocketPeer,
+        from: SocketPeer,
+        receipt: Receipt,
+    ) -> Option<Receipt> {
         match receipt {
             Receipt::Query { origin, processed, key, number } => {
                 let known = self.prover(processed).origins().iter().find(|it| it.peer == origin)?;
                 let (first, next) = (known.first, known.next);
                 return (number < next).then_some(Receipt::Answer { processed, key, first, next });
             }
+            Receipt::WritesAsk(ask) => {
+                return Some(Receipt::WritesAck(self.answer_writes_ask(helper, ask)));
+            }
+            Receipt::WritesAck(ack) => self.on_writes_ack(from, ack),
             Receipt::Answer { processed, key, .. } if key != self.prover(processed).key() => {}
             Receipt::Answer { processed, key, first, next } => {
                 self.metrics.indirect_acknowledgements += 1;

@@ -25,7 +25,7 @@ use core::time::Duration;
 use super::frame::{Extension, Stage, Status};
 use super::{Endpoint, NotReady, list_message};
 use crate::SocketPeer;
-use crate::protocols::membership::{Kind, Membership, Message};
+use crate::protocols::membership::{Kind, Membership, Message, State};
 use crate::stacks::provider::Provider;
 
 const ANNOUNCEMENT: u16 = u16::MAX;
@@ -145,6 +145,10 @@ impl Endpoint {
                 return false;
             }
             Kind::Piece { next, .. } => self.on_piece(from, next == 0),
+            Kind::News => {
+                let departed = message.records.iter().filter(|record| record.state == State::Left);
+                departed.for_each(|record| self.remembered.forget(record.peer));
+            }
             _ => {}
         }
         true
@@ -264,7 +268,7 @@ impl Endpoint {
             Stage::Stranded
         };
         let digest = self.list().map_or(0, Membership::digest);
-        Status { stage, digest, expected_size: self.config.expected_size }
+        Status { stage, digest, expected_size: self.expected_size() }
     }
 
     fn accepts_list(&self, seed: SocketPeer, piece: &Message<SocketPeer>) -> bool {

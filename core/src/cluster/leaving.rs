@@ -4,7 +4,7 @@
 //! accept no further messages of the application
 //! finish joining, if the node has sent messages before it had joined
 //! wait until delayed acknowledgements have left, and all confirmations have an outcome
-//! ask the live members until each has all messages of this node; or until the timeout
+//! ask the live members until each has all messages and writes of this node; or until the timeout
 //! announce the departure
 //! wait for the handshakes that the announcement needs
 //! ```
@@ -95,6 +95,7 @@ impl Endpoint {
         let (earliest, latest) = (now + 2 * BATCHING_DELAY, now.saturating_add(timeout));
         self.departure.phase = Phase::Flushing { retry: earliest, earliest, latest };
         self.await_members();
+        self.flush_writes(timeout);
     }
 
     /// Makes the flush wait for the members that are on the list now.
@@ -111,6 +112,7 @@ impl Endpoint {
     /// Stops the node at once, as a crash would. Its state can still be read.
     pub fn abort(&mut self) {
         self.departure.phase = Phase::Closed;
+        self.end_pending_writes();
         while self.driver.poll_transmit(1).is_some() {
             self.driver.transmit_failed(SendFailure::OTHER);
         }
@@ -184,6 +186,7 @@ impl Endpoint {
                 self.ask_lagging();
             }
             if latest <= self.now || earliest <= self.now && (self.is_idle() || self.is_alone()) {
+                self.end_pending_writes();
                 self.flush_paths();
                 self.request(Request::leave());
                 self.departure.phase = Phase::Announcing { latest: self.now + LINGER };
@@ -212,6 +215,7 @@ impl Endpoint {
 
     fn is_idle(&self) -> bool {
         self.confirming.is_empty()
+            && !self.has_pending_writes()
             && !self.has_sent_unjoined()
             && self.departure.lagging.is_empty()
             && self.node().protocol.is_flushed(&self.node().neighborhood)

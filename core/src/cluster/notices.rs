@@ -128,12 +128,16 @@ impl Endpoint {
     ) {
         let member = self.roster.change(self.describe(id), change, self.system_time);
         self.emit(event(member));
+        self.review_owner(id);
+        self.note_member_change();
     }
 
     /// The silence needs no warning if its cause was reported: a mismatch, a failure or a departure.
     fn on_silent_seed(&mut self, seed: SocketPeer) {
-        let was_member = self.members().iter().any(|member| member.id.shares_place_with(&seed));
-        if !was_member && self.connectivity.mismatch(seed).is_none() {
+        let is_it = |member: &Member| member.id.shares_place_with(&seed);
+        if let Some(member) = self.absent_members().into_iter().find(is_it) {
+            self.warn(Warning::AbsentMember(member));
+        } else if !self.members().iter().any(is_it) && self.connectivity.mismatch(seed).is_none() {
             self.warn(Warning::SilentSeed(seed.address()));
         }
     }

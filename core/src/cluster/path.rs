@@ -1,6 +1,6 @@
 //! The path to one peer: ordered delivery with retransmission, congestion control and pacing.
 //!
-//! The messages of the broadcast trees travel in numbered chunks, each in one datagram. Loss detection,
+//! The messages of the broadcast trees and the [frames of the map](bulk) travel in numbered chunks, each in one datagram. Loss detection,
 //! the window and pacing follow RFC 9002, as RFC 8085 asks of bulk transfers over UDP. Small messages
 //! share a chunk, and a path that drops large datagrams gets them in fragments.
 //!
@@ -8,6 +8,7 @@
 //! will still retransmit, and the receiver skips to that. The machine sees this as a loss, which it
 //! repairs as on any network. So either end can drop a path at any time.
 
+mod bulk;
 mod congestion;
 mod packet;
 mod queue;
@@ -17,6 +18,7 @@ mod sender;
 
 use core::time::Duration;
 
+pub(super) use bulk::{Bulk, FRAGMENT, Fragment, Incoming};
 use packet::Chunk;
 pub(super) use packet::Packet;
 pub(super) use receiver::Receiver;

@@ -4,6 +4,8 @@
 //! credit, until it has shown that it has them: by joining, or by its answer to a [`hello`].
 //! Probes, confirmations and polls never wait in a path.
 
+mod bulk;
+
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -14,11 +16,13 @@ use bytes::Bytes;
 use hashbrown::hash_map::{Entry, HashMap};
 
 use super::frame::Frame;
-use super::path::{self, Packet, Receiver, Rtt, Scratch, Sender};
+use super::path::{self, FRAGMENT, Fragment, Incoming, Packet, Receiver, Rtt, Scratch, Sender};
 use super::{Config, Endpoint, MAX_MEMBERS, Message, Warning};
 use crate::SocketPeer;
+use crate::endpoint::Driver;
 use crate::protocols::membership::{self, Kind};
 use crate::protocols::streams::{self, ANY};
+use crate::stacks::standard::Standard;
 use crate::stacks::{delivery, provider};
 use crate::wire::{MAX_LABEL, MAX_OVERHEAD, Reader, Wire};
 
@@ -56,6 +60,9 @@ pub(super) struct Paths {
     /// The sums of what waits in the senders and in the receivers.
     queued: usize,
     reordered: usize,
+    /// The paths on which many bulk frames may wait, and the bytes of incomplete ones.
+    backlogged: BTreeSet<SocketPeer>,
+    reassembling: usize,
     scratch: Scratch,
     /// The target, the number and the time of the latest ping.
     ping: Option<(SocketPeer, u16, Duration)>,
@@ -64,12 +71,26 @@ pub(super) struct Paths {
 struct Path {
     sender: Sender,
     receiver: Receiver,
-    /// Whether the peer is known to support paths; otherwise when to ask it again.
-    is_open: bool,
+    incoming: Incoming,
+    /// When the peer may be asked again whether it supports paths.
     next_hello: Duration,
     is_ready: bool,
     deadline: Option<Duration>,
     used_at: Duration,
+}
+
+impl Path {
+    fn say_hello(
+        &mut self,
+        now: Duration,
+        to: SocketPeer,
+        driver: &mut Driver<Standard<SocketPeer>>,
+    ) {
+        if !self.sender.is_open && self.next_hello <= now {
+            self.next_hello = now + HELLO_INTERVAL;
+            driver.send(now, &[to], &wrap(hello()));
+        }
+    }
 }
 
 /// Asks whether the receiver supports paths. A node that does not reads it as unsubscribing from an
@@ -110,6 +131,8 @@ impl Paths {
             first_number: 0,
             queued: 0,
             reordered: 0,
+            backlogged: BTreeSet::new(),
+            reassembling: 0,
             scratch: Scratch::default(),
             ping: None,
         }
@@ -137,7 +160,7 @@ impl Paths {
                         self.max_datagram,
                     ),
                     receiver: Receiver::default(),
-                    is_open: false,
+                    incoming: Incoming::default(),
                     next_hello: now,
                     is_ready: false,
                     deadline: None,
@@ -161,15 +184,20 @@ impl Paths {
 
     /// Records that the peer supports paths.
     pub(super) fn open(&mut self, now: Duration, peer: SocketPeer) {
-        self.with(now, peer, |path| path.is_open = true);
+        self.with(now, peer, |path| path.sender.is_open = true);
     }
 
     /// Frees the memory of idle paths, and forgets those to former neighbours.
     pub(super) fn review(&mut self, now: Duration, is_neighbor: impl Fn(&SocketPeer) -> bool) {
         self.table.retain(|peer, path| {
             let is_idle = !path.is_ready && path.deadline.is_none();
-            if is_idle {
+            // Bulk frames wait for the answer to one hello.
+            if is_idle && (path.sender.is_open || path.next_hello <= now) {
                 path.sender.clear();
+                self.backlogged.remove(peer);
+            }
+            if now >= path.used_at + IDLE {
+                self.reassembling -= core::mem::take(&mut path.incoming).buffered();
             }
             let is_kept = !is_idle || now < path.used_at + IDLE || is_neighbor(peer);
             if !is_kept {
@@ -227,8 +255,8 @@ impl Endpoint {
     pub(super) fn on_packet(&mut self, from: SocketPeer, Packet { ack, serial, data }: Packet) {
         let (now, may_wait) = (self.now, self.paths.reordered < REORDERED);
         let serial = serial.filter(|_| !self.inbound.is_full());
-        let received = self.paths.with(now, from, |Path { sender, receiver, is_open, .. }| {
-            *is_open = true;
+        let received = self.paths.with(now, from, |Path { sender, receiver, .. }| {
+            sender.is_open = true;
             let sample = ack.and_then(|ack| sender.on_ack(now, &ack));
             (sample, serial.map(|serial| receiver.on_packet(now, serial, data, may_wait)))
         });
@@ -240,8 +268,15 @@ impl Endpoint {
     fn receive_encoded(&mut self, from: SocketPeer, messages: &Bytes) {
         let mut reader = Reader::new(messages);
         while reader.remaining() > 0 {
+            if reader.take_if(FRAGMENT) {
+                let Ok(fragment) = Fragment::decode(&mut reader) else {
+                    return self.refuse_garbled();
+                };
+                self.receive_fragment(from, fragment);
+                continue;
+            }
             let Ok(message) = path::Message::decode(&mut reader) else {
-                return self.metrics.refuse("a path has carried a garbled message");
+                return self.refuse_garbled();
             };
             self.adjust_flow();
             self.receive_message(from, wrap(message));
@@ -249,12 +284,16 @@ impl Endpoint {
         }
     }
 
+    fn refuse_garbled(&mut self) {
+        self.metrics.refuse("a path has carried a garbled message");
+    }
+
     pub(super) fn handle_path_timeouts(&mut self) {
         while let Some(&(at, peer)) = self.paths.deadlines.first().filter(|it| it.0 <= self.now) {
             self.paths.deadlines.remove(&(at, peer));
             self.paths.with(self.now, peer, |path| {
                 path.deadline = None;
-                path.is_open &= path.sender.handle_timeout(self.now);
+                path.sender.handle_timeout(self.now);
             });
         }
     }
@@ -279,14 +318,10 @@ impl Endpoint {
     fn enqueue(&mut self, to: SocketPeer, message: path::Message) {
         let (now, mut message) = (self.now, Some(message));
         let most = if self.paths.queued < ALL_QUEUES { QUEUE } else { SHORT_QUEUE };
-        self.paths.with(now, to, |path| match message.take_if(|_| path.is_open) {
+        self.paths.with(now, to, |path| match message.take_if(|_| path.sender.is_open) {
             Some(message) if path.sender.queued() < most => path.sender.push(message),
             Some(_) => self.metrics.discarded_segments += 1,
-            None if path.next_hello <= now => {
-                path.next_hello = now + HELLO_INTERVAL;
-                self.driver.send(now, &[to], &wrap(hello()));
-            }
-            None => {}
+            None => path.say_hello(now, to, &mut self.driver),
         });
         message.into_iter().for_each(|plain| self.driver.send(now, &[to], &wrap(plain)));
     }
@@ -315,6 +350,8 @@ impl Endpoint {
             deadline.replace(next).inspect(|at| _ = deadlines.remove(&(*at, peer)));
             deadlines.insert((next, peer));
         }
+        let backlog = sender.bulk.bytes();
+        self.paths.note_backlog(peer, backlog);
         if let Some(bytes) = dropped {
             self.warn(Warning::LargeDatagramsLost { to: self.describe(peer), bytes });
         }

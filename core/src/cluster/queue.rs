@@ -80,7 +80,9 @@ fn size(event: &Event) -> usize {
             Event::Message { payload, .. } | Event::SearchRequest { query: payload, .. } => {
                 payload.len()
             }
-            Event::Outcome { outcome, .. } => size_of_val(&outcome.reach().silent[..]),
+            Event::Outcome { outcome, .. } | Event::WriteOutcome { outcome, .. } => {
+                size_of_val(&outcome.reach().silent[..])
+            }
             Event::SearchHit(_, hit) => hit.results.iter().map(|result| result.len()).sum(),
             _ => 0,
         }

@@ -1,6 +1,7 @@
 //! The seeds of a node, and whether it reaches its cluster.
 
 use alloc::collections::{BTreeMap, VecDeque};
+use alloc::vec::Vec;
 use core::net::SocketAddr;
 use core::time::Duration;
 
@@ -61,6 +62,7 @@ pub enum NotReady {
 }
 
 pub(super) struct Connectivity {
+    configured: Vec<SocketPeer>,
     /// The seeds other than this node, with the setting that prevents joining through each.
     seeds: BTreeMap<SocketPeer, Option<Mismatch>>,
     /// Whether further seeds are being resolved.
@@ -85,6 +87,7 @@ pub(super) enum Subject {
 impl Connectivity {
     pub(super) fn new(me: SocketPeer, seeds: &[SocketAddr], now: Duration) -> Self {
         let mut new = Self {
+            configured: Vec::new(),
             seeds: BTreeMap::new(),
             expects_seeds: false,
             is_own_seed: false,
@@ -99,6 +102,7 @@ impl Connectivity {
 
     fn set_seeds(&mut self, me: SocketPeer, seeds: &[SocketAddr]) {
         let seeds = seeds.iter().copied().map(SocketPeer::contact);
+        self.configured = seeds.clone().collect();
         self.is_own_seed = seeds.clone().any(|seed| seed.shares_place_with(&me));
         let others = seeds.filter(|seed| !seed.shares_place_with(&me));
         self.seeds = others.map(|seed| (seed, self.mismatch(seed))).collect();
@@ -127,7 +131,15 @@ impl Endpoint {
     pub fn set_seeds(&mut self, now: Duration, seeds: &[SocketAddr]) {
         self.advance(now);
         self.connectivity.set_seeds(self.id(), seeds);
-        self.request(Request::contacts(seeds.iter().copied().map(SocketPeer::contact).collect()));
+        self.update_contacts();
+    }
+
+    /// The machine joins through the seeds, and through the members that the node remembers.
+    pub(super) fn update_contacts(&mut self) {
+        let mut contacts = self.connectivity.configured.clone();
+        contacts
+            .extend(self.remembered.seeds().filter(|it| !self.connectivity.seeds.contains_key(it)));
+        self.request(Request::contacts(contacts));
     }
 
     /// States that further seeds are being resolved. Until the next [`set_seeds`](Self::set_seeds),
@@ -137,7 +149,7 @@ impl Endpoint {
     }
 
     /// Whether the node has joined, and still reaches its cluster. A node without seeds is ready
-    /// alone, unless other members have failed.
+    /// alone, unless other members have failed; one that remembers members first looks for them.
     ///
     /// # Errors
     /// The reason why it is not ready.
@@ -156,7 +168,7 @@ impl Endpoint {
             Err(rejection)
         } else if self.is_alone() && self.is_isolated(&self.members()) {
             Err(NotReady::Isolated)
-        } else if state.is_founder() {
+        } else if state.is_founder() && (self.remembered.is_empty() || !self.has_just_started()) {
             Ok(())
         } else {
             Err(self.joining.obstacle())
@@ -205,6 +217,7 @@ impl Endpoint {
             self.await_members();
         }
         self.review();
+        self.continue_first_synchronization();
     }
 
     /// Members try a lost seed or a failed member again within this time.
@@ -225,7 +238,9 @@ impl Endpoint {
 
     /// A node may be its own seed, if all have the same ones.
     pub(super) fn has_reached_a_seed(&self) -> bool {
-        self.connectivity.is_own_seed || self.connectivity.seeds.keys().any(|it| self.lists(it))
+        self.connectivity.is_own_seed
+            || self.remembered.has_met_one()
+            || self.connectivity.seeds.keys().any(|it| self.lists(it))
     }
 
     pub(super) fn has_reached_all_seeds(&self) -> bool {

@@ -65,6 +65,16 @@ impl Recipients {
     }
 }
 
+/// Short for [`Recipients::all`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct All;
+
+impl From<All> for Recipients {
+    fn from(All: All) -> Self {
+        Self::all()
+    }
+}
+
 /// The failed members that no later process with the same name has replaced.
 pub(super) fn missing(members: &[Member]) -> impl Iterator<Item = &Member> {
     // A successor has started later. Two processes that share a name may both be running.

@@ -5,6 +5,7 @@ use core::time::Duration;
 
 use bytes::Bytes;
 
+use super::certainty::Audience;
 use super::config::TICK;
 use super::{Endpoint, Event, Member, Notice, Request, Requirement, Uncertainty};
 use crate::SocketPeer;
@@ -122,15 +123,12 @@ impl Endpoint {
         }
         let members = self.members();
         self.check_list(requirement, &members)?;
-        let recipients = requirement.recipients.select(&members);
-        if let Some(needed) = requirement.at_least {
-            goal.share = share_for(needed.max(1), recipients.len() as u32)?;
-        } else if let Some(majority) = self.majority(requirement, &members) {
-            goal.share = goal.share.max(share_for(majority, recipients.len() as u32)?);
-        }
+        let Audience { members: recipients, share, excluded } =
+            self.audience(requirement, &members)?;
+        goal.share = share;
         // The ticket of a message is its sequence number.
-        let (ticket, excluded) = (self.metrics.sent, requirement.recipients.excluded(&members));
-        self.confirming.insert(ticket, Confirming { share: goal.share, sent: self.now, excluded });
+        let ticket = self.metrics.sent;
+        self.confirming.insert(ticket, Confirming { share, sent: self.now, excluded });
         let reply = if requirement.processed {
             let (payload, among) = (payload.clone(), Among::These(recipients));
             let request = reach::Request::Send { ticket, payload, among, goal };
@@ -208,14 +206,6 @@ impl Endpoint {
         let possible = reach.of - reach.silent.iter().filter(is_gone).count() as u32;
         if possible < share.of(reach.of) { Outcome::Missed(reach) } else { Outcome::Open(reach) }
     }
-}
-
-/// The share that is rounded up to `needed` of `known` recipients.
-fn share_for(needed: u32, known: u32) -> Result<Millionths, SendError> {
-    if known < needed {
-        return Err(SendError::TooFewRecipients { known, needed });
-    }
-    Ok(Millionths((u64::from(Millionths::ONE.0) * u64::from(needed) / u64::from(known)) as u32))
 }
 
 fn reply(notice: &reach::Notice<SocketPeer>) -> Option<Result<Progress<SocketPeer>, SendError>> {

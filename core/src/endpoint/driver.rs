@@ -4,6 +4,7 @@ mod inbound;
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
+use core::cell::Cell;
 use core::fmt;
 use core::net::SocketAddr;
 use core::time::Duration;
@@ -20,9 +21,10 @@ use super::session::Sessions;
 use super::timers::{Step, Timers};
 use super::{Counters, DriverConfig, DriverError, Gate, Mismatch, SendFailure, Transmit};
 use crate::keys::KeyRing;
+use crate::protocol::Changes;
 use crate::protocols::key_rotation;
 use crate::wire::{MAGIC, Wire};
-use crate::{Effect, Effects, Event, FromRng, Node, Protocol, SocketPeer};
+use crate::{Context, Effect, Effects, Event, FromRng, Node, Protocol, Randomness, SocketPeer};
 
 pub use inbound::Dropped;
 
@@ -138,6 +140,23 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
     pub(crate) fn send(&mut self, now: Duration, to: &[SocketPeer], message: &impl Wire) {
         self.outbound.send(&mut self.sessions, MAGIC, to, message, &mut self.counters.outgoing);
         self.arm_handshake_timer(now);
+    }
+
+    /// Passes an event to another protocol that shares the view of the state machine, and does not
+    /// change it.
+    pub(crate) fn step_beside<Y: Protocol<SocketPeer>>(
+        &mut self,
+        protocol: &mut Y,
+        event: Event<SocketPeer, Y>,
+        random: &mut dyn Randomness,
+        effects: &mut Effects<SocketPeer, Y>,
+    ) {
+        effects.clear();
+        let (neighborhood, changes) = (&mut self.node.neighborhood, &mut Changes::new());
+        let context =
+            &mut Context { neighborhood, changes, requests: &Cell::new(0), random, out: effects };
+        event.dispatch(protocol, context);
+        debug_assert!(changes.is_empty(), "the state machine would not be notified");
     }
 
     /// From now on, these messages of the state machine go to [`poll_diverted`](Self::poll_diverted).

@@ -14,6 +14,7 @@ use tokio::time::{Instant, timeout};
 
 use super::addresses::check_advertised;
 use super::keys::{KeyStore, StoreKeys};
+use super::map::{Store, StoreError};
 use super::network::Network;
 use super::resolver::Resolver;
 use super::shared::Shared;
@@ -37,6 +38,7 @@ pub struct ClusterBuilder {
     keys: Option<KeyRing>,
     key_file: Option<PathBuf>,
     store_keys: Option<StoreKeys>,
+    data_dir: Option<PathBuf>,
     join_timeout: Duration,
     catalogue: Arc<dyn Catalogue>,
     network: Network,
@@ -53,6 +55,9 @@ pub enum JoinError {
     /// The key file cannot be used.
     #[error(transparent)]
     KeyFile(#[from] KeyFileError),
+    /// The data directory cannot be used.
+    #[error(transparent)]
+    Store(#[from] StoreError),
     /// This seed is malformed.
     #[error("`{0}` is not a seed: {1}")]
     InvalidSeed(String, InvalidSeed),
@@ -91,6 +96,7 @@ impl Default for ClusterBuilder {
             keys: None,
             key_file: None,
             store_keys: None,
+            data_dir: None,
             join_timeout: Duration::from_secs(10),
             catalogue: Arc::new(Memory::default()),
             network: Network::System,
@@ -171,6 +177,16 @@ impl ClusterBuilder {
         Self { store_keys: Some(Arc::new(move |keys| Box::pin(store(keys)))), ..self }
     }
 
+    /// Stores the [map](Cluster::map) and the members in this directory, which is created if necessary. Only one node can
+    /// use it at a time.
+    ///
+    /// After a restart the node joins through the members that it remembers, so it needs no seed. Until they are
+    /// [back](Cluster::absent_members), it confirms nothing for "all members". Give it a fixed address, or a name, so that
+    /// the others recognise it.
+    pub fn data_dir(self, directory: impl Into<PathBuf>) -> Self {
+        Self { data_dir: Some(directory.into()), ..self }
+    }
+
     /// Limits the wait for DNS and for the seeds. Default: ten seconds.
     pub fn join_timeout(self, join_timeout: Duration) -> Self {
         Self { join_timeout, ..self }
@@ -235,7 +251,7 @@ impl ClusterBuilder {
     /// [timeout](Self::join_timeout).
     ///
     /// # Errors
-    /// If a setting is invalid, the key file cannot be used, or the socket cannot be bound.
+    /// If a setting is invalid, the key file or the data directory cannot be used, or the socket cannot be bound.
     pub async fn start(self) -> Result<Cluster, JoinError> {
         self.launch(self.bind.is_none() || self.config.client).await
     }
@@ -243,7 +259,9 @@ impl ClusterBuilder {
     async fn join_once(&self) -> Result<Cluster, JoinError> {
         let begun = Instant::now();
         let cluster = self.launch(true).await?;
-        let ready = timeout(self.join_timeout.saturating_sub(begun.elapsed()), cluster.ready());
+        // Reading a large map takes a while.
+        let spent = if self.data_dir.is_some() { Duration::ZERO } else { begun.elapsed() };
+        let ready = timeout(self.join_timeout.saturating_sub(spent), cluster.ready());
         let Err(reason) = ready.await.unwrap_or_else(|_| cluster.readiness()) else {
             return Ok(cluster);
         };
@@ -256,6 +274,12 @@ impl ClusterBuilder {
         let mut endpoint = self.endpoint.clone().config(self.effective_config());
         if let Some(keys) = self.read_keys().await? {
             endpoint = endpoint.keys(keys.into());
+        }
+
+        let mut data = None;
+        if let Some(directory) = self.data_dir.clone() {
+            let (store, snapshot) = Store::open(directory).await?;
+            (endpoint, data) = (endpoint.storage(snapshot), Some(store));
         }
 
         let (bind, advertise) = (parse(&self.bind)?, parse(&self.advertise)?);
@@ -281,7 +305,7 @@ impl ClusterBuilder {
         resolver.follow(&shared);
         let store = KeyStore::spawn(&shared, self.key_file.clone(), self.store_keys.clone());
         tokio::spawn(
-            Task::new(Arc::clone(&shared), socket, Arc::clone(&self.catalogue), store).run(),
+            Task::new(Arc::clone(&shared), socket, Arc::clone(&self.catalogue), store).run(data),
         );
         Ok(Cluster::new(shared))
     }

@@ -90,8 +90,8 @@ impl Cluster {
 
 impl ConfirmedSend {
     /// Counts only these members.
-    pub fn confirmed_by(mut self, recipients: Recipients) -> Self {
-        self.requirement.recipients = recipients;
+    pub fn confirmed_by(mut self, recipients: impl Into<Recipients>) -> Self {
+        self.requirement.recipients = recipients.into();
         self
     }
 

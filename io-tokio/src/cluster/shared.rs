@@ -6,12 +6,14 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::Waker;
 use std::time::Duration;
 
 use rumormill_core::SocketPeer;
-use rumormill_core::cluster::{Endpoint, Hit, SearchId};
+use rumormill_core::cluster::map::{WatchId, WriteId};
+use rumormill_core::cluster::{Endpoint, Hit, Outcome, SearchId};
 use tokio::runtime;
-use tokio::sync::{self, Notify, mpsc, watch};
+use tokio::sync::{self, Notify, mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -46,6 +48,9 @@ pub(super) struct State {
     pub(super) endpoint: Endpoint,
     /// The confirmed messages by their sequence numbers.
     pub(super) confirmations: BTreeMap<u64, Reporter>,
+    /// The confirmed writes, and the watches that wait for a change.
+    pub(super) writes: BTreeMap<WriteId, oneshot::Sender<Outcome<SocketPeer>>>,
+    pub(super) watchers: BTreeMap<WatchId, Waker>,
     /// The protocol limits the hits of a search.
     pub(super) searches: BTreeMap<SearchId, mpsc::UnboundedSender<Hit>>,
     pub(super) key_operations: KeyOperations,
@@ -71,6 +76,8 @@ impl Shared {
             state: Mutex::new(State {
                 endpoint,
                 confirmations: BTreeMap::new(),
+                writes: BTreeMap::new(),
+                watchers: BTreeMap::new(),
                 searches: BTreeMap::new(),
                 key_operations: KeyOperations::new(),
                 asked: QueryCounters::default(),
@@ -117,6 +124,8 @@ impl Shared {
         let mut state = self.lock();
         state.endpoint.abort();
         state.confirmations.clear();
+        state.writes.clear();
+        std::mem::take(&mut state.watchers).into_values().for_each(Waker::wake);
         state.searches.clear();
         state.resolver.abort_all();
         drop(state);

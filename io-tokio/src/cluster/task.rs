@@ -10,6 +10,7 @@ use tokio::task::{coop, yield_now};
 use tokio::time::sleep_until;
 
 use super::keys::KeyStore;
+use super::map::Store;
 use super::network::Socket;
 use super::shared::{Shared, State, lock};
 use crate::catalogue::{Catalogue, QueryResponder};
@@ -45,13 +46,20 @@ impl Task {
         Self { socket, responder, key_store, deferred: Vec::new(), closer: Closer(shared) }
     }
 
-    pub(super) async fn run(mut self) {
+    pub(super) async fn run(mut self, store: Option<Store>) {
         let shared = Arc::clone(&self.closer.0);
+        match store {
+            Some(store) => _ = tokio::join!(self.drive(&shared), store.run(&shared)),
+            None => self.drive(&shared).await,
+        }
+    }
+
+    async fn drive(&mut self, shared: &Shared) {
         let mut timer = pin!(sleep_until(shared.start));
         tracing::info!(target: TARGET, me = %shared.id, "started");
         loop {
-            let (deadline, is_busy) = self.turn(&shared);
-            self.handle_deferred(&shared);
+            let (deadline, is_busy) = self.turn(shared);
+            self.handle_deferred(shared);
             shared.progress.notify_waiters();
             let Some(deadline) = deadline else { break };
             if is_busy {
@@ -118,7 +126,8 @@ impl Task {
 
     /// Passes each event to the call that waits for it, or to the subscribers.
     fn dispatch(&mut self, state: &mut State, shared: &Shared) {
-        let State { endpoint, confirmations, searches, key_operations, .. } = state;
+        let State { endpoint, confirmations, searches, key_operations, writes, watchers, .. } =
+            state;
         let mut subscribers = lock(&shared.subscribers);
         while let Some(event) = endpoint.poll_event() {
             match event {
@@ -128,6 +137,10 @@ impl Task {
                 Event::Outcome { sequence, ref outcome, .. } => {
                     confirmations.entry(sequence).and_modify(|sent| sent.end(outcome));
                     subscribers.publish(event);
+                }
+                Event::WriteOutcome { write, outcome, .. } => {
+                    // The application may have dropped the future.
+                    drop(writes.remove(&write).map(|report| report.send(outcome)));
                 }
                 Event::SearchHit(id, hit) => {
                     // The application may have dropped the search.
@@ -147,6 +160,9 @@ impl Task {
             }
         }
         endpoint.set_backlog(subscribers.wake());
+        watchers
+            .extract_if(.., |id, _| endpoint.has_changes(*id))
+            .for_each(|(_, waker)| waker.wake());
     }
 
     fn handle_deferred(&mut self, shared: &Shared) {

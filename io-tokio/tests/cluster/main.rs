@@ -5,6 +5,7 @@ mod consumers;
 mod joining;
 mod keys;
 mod leaving;
+mod map;
 mod members;
 mod network;
 mod sending;

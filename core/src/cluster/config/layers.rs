@@ -9,7 +9,7 @@ use crate::protocols::membership::guest::Guest;
 use crate::protocols::membership::{self, Membership};
 use crate::protocols::rendezvous::Rendezvous;
 use crate::protocols::search::{self, Search};
-use crate::protocols::{cyclon, reach, streams};
+use crate::protocols::{cyclon, map, reach, streams};
 use crate::reach::Millionths;
 use crate::stacks::census::{self, SizeEstimator};
 use crate::stacks::crowd::PartialView;
@@ -133,6 +133,25 @@ impl Config {
             silence: Millionths::ZERO,
             keys: u32::MAX,
         }
+    }
+
+    /// The settings of the map. A digest in every other gossip interval keeps an idle node at five
+    /// datagrams a second.
+    #[must_use]
+    pub fn map(&self) -> map::Settings {
+        let period = ticks(self.gossip_interval.saturating_mul(2));
+        let mut settings = map::Settings::every(period);
+        if let Some(overlay) = self.overlay {
+            let fanout = libm::log(overlay.initial_size.into()) + self.fanout_margin;
+            settings.spread = map::Spread::Rumor { fanout: (libm::ceil(fanout) as u8).max(1) };
+        }
+        settings.timeout =
+            self.stall_timeout.as_millis().div_ceil(period.0.into()).try_into().unwrap_or(u8::MAX);
+        settings.batch = self.limits.batch;
+        settings.capacity = self.map_capacity;
+        settings.tombstones = self.limits.tombstones;
+        settings.retention = ticks(self.limits.retention);
+        settings
     }
 
     /// The settings of search.

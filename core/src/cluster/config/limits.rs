@@ -1,5 +1,7 @@
 //! The sizes of a node's tables.
 
+use core::time::Duration;
+
 use super::MAX_MESSAGE;
 
 /// Not part of the public API. The stress test makes them tiny, so that every table fills.
@@ -19,6 +21,12 @@ pub struct Limits {
     pub confirmations: u32,
     /// The bytes of unread events at which the node applies backpressure.
     pub backlog: usize,
+    /// The most bytes of the map's tombstones.
+    pub tombstones: u64,
+    /// For how long the map keeps tombstones, and the ephemeral entries of an absent owner.
+    pub retention: Duration,
+    /// The size after which a message of the map takes no further entries.
+    pub batch: u32,
 }
 
 /// Our choices: the store holds eight of the longest messages, an origin is remembered for half an
@@ -33,6 +41,9 @@ impl Default for Limits {
             credit: 256,
             confirmations: 1000,
             backlog: 1 << 20,
+            tombstones: 8 << 20,
+            retention: Duration::from_secs(3600),
+            batch: 256 << 10,
         }
     }
 }

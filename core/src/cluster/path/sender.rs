@@ -6,6 +6,7 @@ use core::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 
+use super::bulk::Outgoing;
 use super::congestion::Congestion;
 use super::packet::{Ack, Data, OVERHEAD};
 use super::queue::Queue;
@@ -36,6 +37,9 @@ pub(in crate::cluster) struct Sender {
     pub(in crate::cluster) rtt: Rtt,
     congestion: Congestion,
     queue: Queue,
+    pub(in crate::cluster) bulk: Outgoing,
+    /// Whether the peer is known to support paths. Until then, bulk frames wait.
+    pub(in crate::cluster) is_open: bool,
     /// What is left of a message that is sent in fragments.
     rest: Bytes,
 
@@ -110,6 +114,9 @@ impl Sender {
             rtt,
             congestion: Congestion::new(max_datagram),
             queue: Queue::default(),
+            // No chunk has more than 2¹⁶ bytes.
+            bulk: Outgoing::at(first << 16),
+            is_open: false,
             rest: Bytes::new(),
             flight: VecDeque::new(),
             floor: first,
@@ -140,6 +147,11 @@ impl Sender {
         self.queue.len()
     }
 
+    /// Whether the peer may have failed.
+    pub(in crate::cluster) fn is_stalled(&self) -> bool {
+        !self.is_open || self.timeouts >= PERSISTENT
+    }
+
     /// The number of the next new chunk.
     pub(in crate::cluster) fn next_number(&self) -> u64 {
         self.floor + self.flight.len() as u64
@@ -148,6 +160,7 @@ impl Sender {
     /// Drops all that is not acknowledged, and frees the memory.
     pub(in crate::cluster) fn clear(&mut self) {
         self.queue = Queue::default();
+        self.bulk.clear();
         self.abandon();
     }
 
@@ -170,28 +183,27 @@ impl Sender {
 
     /// When the next chunk may be sent, if there is one and the window allows it.
     fn release(&self) -> Option<Duration> {
-        let has_new = self.queue.len() > 0 || !self.rest.is_empty();
+        let has_bulk = self.is_open && self.bulk.bytes() > 0;
+        let has_new = self.queue.len() > 0 || has_bulk || !self.rest.is_empty();
         let has_chunk = self.lost > 0 || has_new && (self.flight.len() as u64) < WINDOW;
         has_chunk.then(|| self.congestion.release(self.in_flight, self.rtt.smoothed()))?
     }
 
-    /// Returns false if the peer has stopped answering. The path is then cleared.
-    pub(in crate::cluster) fn handle_timeout(&mut self, now: Duration) -> bool {
+    /// If the peer has stopped answering, the path is cleared and no longer open.
+    pub(in crate::cluster) fn handle_timeout(&mut self, now: Duration) {
         if self.timer().is_none_or(|deadline| deadline > now) {
-            return true;
+            return;
         } else if self.loss_deadline.is_some() {
-            self.detect_losses(now);
-            return true;
+            return self.detect_losses(now);
         }
         (self.timeouts, self.probe) = (self.timeouts + 1, Some(Probe::Chunk));
         if self.timeouts == PERSISTENT && self.rtt.measured().is_some() {
             self.congestion.on_persistent_congestion();
         }
-        let is_given_up = self.timeouts > GIVE_UP;
-        if is_given_up {
+        if self.timeouts > GIVE_UP {
+            self.is_open = false;
             self.clear();
         }
-        !is_given_up
     }
 
     /// The next packet that may be sent now. `limit` is the most bytes of a packet.
@@ -264,7 +276,12 @@ impl Sender {
         if is_first {
             let encoded = &mut scratch.encoded;
             encoded.clear();
+            // Messages and bulk frames take turns in coming first.
+            if self.next_number().is_multiple_of(2) {
+                self.bulk.fill(encoded, limit);
+            }
             while self.queue.pop_if(|message| append(message, encoded, limit)) {}
+            self.bulk.fill(encoded, limit);
             self.rest = scratch.freeze();
         }
         let length = self.rest.len().min(limit);

@@ -37,6 +37,8 @@ struct Link {
     /// For each packet in turn, its delay in milliseconds, or its loss. Later ones take a millisecond.
     fates: Vec<Option<u64>>,
     received: Vec<Message>,
+    incoming: Incoming,
+    frames: Vec<Bytes>,
 }
 
 impl Link {
@@ -51,6 +53,8 @@ impl Link {
             chunks: 0,
             fates,
             received: Vec::new(),
+            incoming: Incoming::default(),
+            frames: Vec::new(),
         }
     }
 
@@ -70,16 +74,21 @@ impl Link {
         for messages in self.receiver.on_packet(self.now, serial, data, true) {
             let reader = &mut Reader::new(&messages);
             while reader.remaining() > 0 {
-                self.received.push(Message::decode(reader).expect("it is whole"));
+                if reader.take_if(FRAGMENT) {
+                    let fragment = Fragment::decode(reader).expect("it is whole");
+                    self.frames.extend(self.incoming.join(fragment, true));
+                } else {
+                    self.received.push(Message::decode(reader).expect("it is whole"));
+                }
             }
         }
     }
 
     /// Runs until nothing is left to do. Returns false if the sender has given up.
     fn run(&mut self) -> bool {
-        let mut is_open = true;
+        self.sender.is_open = true;
         loop {
-            is_open &= self.sender.handle_timeout(self.now);
+            self.sender.handle_timeout(self.now);
             while let Some(packet) = self.sender.poll(self.now, LIMIT, &mut self.scratch) {
                 self.send(&packet);
             }
@@ -89,7 +98,7 @@ impl Link {
             }
             let arrival = self.packets.keys().next().map(|(at, _)| *at);
             let next = [arrival, self.sender.deadline(), self.receiver.ack_deadline()];
-            let Some(next) = next.into_iter().flatten().min() else { return is_open };
+            let Some(next) = next.into_iter().flatten().min() else { return self.sender.is_open };
             self.now = self.now.max(next);
             if arrival == Some(next) {
                 let (_, bytes) = self.packets.pop_first().expect("it is there");
@@ -111,6 +120,25 @@ proptest! {
         let is_open = link.run();
         prop_assert!(messages.starts_with(&link.received));
         prop_assert!(!is_open || link.received.len() == messages.len());
+    }
+
+    /// The second half is sent after the path may have been given up.
+    #[test]
+    fn bulk_frames_arrive_whole_or_not_at_all(
+        lengths in prop::collection::vec(1..3000_usize, 2..20),
+        fates in prop::collection::vec(prop::option::weighted(0.5, 1..30_u64), 0..300),
+    ) {
+        let frames: Vec<Bytes> = (0..).zip(lengths).map(|(byte, length)| vec![byte; length].into()).collect();
+        let (mut link, mut is_open) = (Link::new(fates), true);
+        for half in frames.chunks(frames.len().div_ceil(2)) {
+            half.iter().for_each(|it| link.sender.bulk.push(Bulk { bytes: it.clone(), is_paced: true }));
+            link.sender.push(segment(1, 0, 300));
+            is_open &= link.run();
+        }
+        let mut sent = frames.iter();
+        prop_assert!(link.frames.iter().all(|frame| sent.any(|it| it == frame)));
+        prop_assert!(!is_open || link.frames.len() == frames.len() && link.received.len() == 2);
+        prop_assert_eq!(link.sender.bulk.paced_bytes(), 0);
     }
 
     #[test]

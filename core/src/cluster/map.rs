@@ -1,0 +1,218 @@
+//! The replicated map of an [`Endpoint`]: writes, reads, watches and storage.
+//!
+//! The node runs [`protocols::map`](crate::protocols::map) beside its machine, on the same view. This
+//! module adds what depends on the member list, the clock or a disk.
+//!
+//! ```
+//! use std::time::Duration;
+//! use rumormill_core::cluster::Endpoint;
+//! use rumormill_core::cluster::map::{Change, Write};
+//! use rumormill_core::{Epoch, SocketPeer};
+//!
+//! let (id, now) = (SocketPeer::new("192.0.2.1:7101".parse()?, Epoch(1)), Duration::ZERO);
+//! let mut node = Endpoint::builder().start(id, &[1; 32], now)?;
+//! let watch = node.map_watch("flags/");
+//! assert_eq!(node.poll_watch(watch), Some(Change::EndOfSnapshot));
+//!
+//! node.map_write(now, &Write::put("flags/dark-mode", "on"))?;
+//! let item = node.map_get("flags/dark-mode").expect("a write is visible at once");
+//! assert_eq!(item.value(), "on");
+//! assert_eq!(node.poll_watch(watch), Some(Change::Put(item)));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+
+mod acknowledging;
+mod confirming;
+mod format;
+mod owners;
+mod reading;
+mod starting;
+mod storage;
+mod watch;
+mod writing;
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use rand::rngs::Xoshiro256PlusPlus;
+use rand::{RngExt, SeedableRng};
+
+pub(super) use acknowledging::{WritesAck, WritesAsk};
+pub use format::{FORMAT, LoadError, Snapshot};
+pub use reading::{Item, MapStatus};
+pub use storage::Commit;
+pub use watch::{Change, WatchId};
+pub use writing::{Write, WriteError, WriteId};
+
+use self::acknowledging::Askers;
+use self::confirming::Confirmations;
+use self::owners::Owners;
+use self::starting::Starting;
+use self::storage::Storage;
+use self::watch::Watches;
+use super::config::TICK;
+use super::frame::Frame;
+use super::{Config, Endpoint, Warning};
+use crate::protocols::map::{Comparison, Entry, Map, Message, Notice, Request, Timer};
+pub use crate::protocols::map::{InvalidEntry, MAX_KEY, MAX_VALUE, Refusal};
+use crate::{Effect, Effects, Event, FromRng, SocketPeer};
+
+type Machine = Map<SocketPeer>;
+
+/// The map's machine, and what the node keeps around it.
+pub(super) struct Replication {
+    machine: Machine,
+    effects: Effects<SocketPeer, Machine>,
+    random: FromRng<Xoshiro256PlusPlus>,
+    timers: Vec<(Duration, Timer)>,
+    starting: Starting,
+    owners: Owners,
+    watches: Watches,
+    confirmations: Confirmations,
+    askers: Askers,
+    storage: Option<Storage>,
+    /// The counters of [`MapStatus`].
+    changes: u64,
+    repairs: u64,
+    incomplete_repairs: u64,
+    compared: Option<Duration>,
+}
+
+impl Replication {
+    pub(super) fn new(config: &Config, writer: u128, snapshot: Option<Snapshot>) -> Self {
+        let storage = snapshot.as_ref().map(Storage::new);
+        let replica = snapshot.map(|snapshot| snapshot.replica).unwrap_or_default();
+        Self {
+            owners: Owners::of(&replica),
+            machine: Map::new(config.map(), writer, replica),
+            effects: Effects::new(),
+            random: FromRng(SeedableRng::seed_from_u64(writer as u64)),
+            timers: Vec::new(),
+            starting: Starting::default(),
+            watches: Watches::default(),
+            confirmations: Confirmations::default(),
+            askers: Askers::default(),
+            storage,
+            changes: 0,
+            repairs: 0,
+            incomplete_repairs: 0,
+            compared: None,
+        }
+    }
+
+    pub(super) fn deadline(&self, now: Duration) -> Option<Duration> {
+        let others = [
+            self.starting.deadline(),
+            self.confirmations.deadline(),
+            self.askers.deadline(now),
+            self.storage.as_ref().and_then(|storage| storage.deadline(now)),
+        ];
+        self.timers.iter().map(|(at, _)| *at).chain(others.into_iter().flatten()).min()
+    }
+}
+
+impl Endpoint {
+    /// A client has no replica.
+    pub(super) fn start_map(&mut self) {
+        if !self.config.client {
+            self.step_map(Event::Start);
+            for (at, _) in &mut self.map.timers {
+                let delay = (*at - self.now).as_micros() as u64;
+                *at -= Duration::from_micros(self.map.random.0.random_range(0..delay));
+            }
+        }
+    }
+
+    pub(super) fn on_map_message(&mut self, from: SocketPeer, message: Message<SocketPeer>) {
+        if self.config.client {
+            return;
+        }
+        let message = match message {
+            Message::Digest(digest) => {
+                self.paths.open(self.now, from);
+                self.map.starting.on_digest(self.now, &digest);
+                Some(message)
+            }
+            Message::Query(_) => Some(message).filter(|_| self.paths.has_room_for_reply()),
+            Message::Answer(_) => self.defer_answer(from, message),
+            Message::Writes { .. } => Some(message),
+        };
+        message.into_iter().for_each(|message| self.step_map(Event::Message { from, message }));
+    }
+
+    pub(super) fn handle_map_timeout(&mut self) {
+        while let Some(due) = self.map.timers.iter().position(|(at, _)| *at <= self.now) {
+            let (_, timer) = self.map.timers.remove(due);
+            self.step_map(Event::Timer(timer));
+        }
+        self.resume_pass();
+        self.continue_first_synchronization();
+        self.continue_confirmations();
+        self.acknowledge_writes();
+    }
+
+    fn request_map(&mut self, request: Request<SocketPeer>) {
+        self.step_map(Event::Request(request));
+    }
+
+    /// Passes an event to the map's machine, and carries out its effects.
+    fn step_map(&mut self, event: Event<SocketPeer, Machine>) {
+        let Replication { machine, effects, random, .. } = &mut self.map;
+        let was_full = machine.is_full();
+        self.driver.step_beside(machine, event, random, effects);
+        let mut effects = core::mem::take(effects);
+        for effect in effects.drain() {
+            match effect {
+                Effect::Send { to, message } => self.send_map_message(&to, message),
+                Effect::Arm { timer, after } => {
+                    self.map.timers.retain(|(_, armed)| *armed != timer);
+                    self.map.timers.push((self.now + TICK * after.0, timer));
+                }
+                Effect::Disarm { timer } => self.map.timers.retain(|(_, armed)| *armed != timer),
+                Effect::Notify(Notice::Changed { old, new }) => self.on_entry_changed(old, new),
+                Effect::Notify(Notice::Compared { with, result }) => self.on_compared(with, result),
+                // Each write is checked before.
+                Effect::Notify(Notice::Refused(_)) => {}
+            }
+        }
+        self.map.effects = effects;
+        self.map.askers.note_progress();
+        if self.map.machine.is_full() && !was_full {
+            self.warn(Warning::MapFull);
+        }
+        self.restore_own_entries();
+    }
+
+    /// A digest needs no retransmission, so it costs one datagram.
+    fn send_map_message(&mut self, to: &[SocketPeer], message: Message<SocketPeer>) {
+        match message {
+            Message::Digest(_) if to.iter().all(|peer| self.paths.is_open(*peer)) => {
+                self.driver.send(self.now, to, &Frame::Map(message));
+            }
+            Message::Writes { .. } => self.send_bulk(to, &Frame::Map(message), true),
+            _ => self.send_bulk(to, &Frame::Map(message), false),
+        }
+    }
+
+    fn on_entry_changed(&mut self, old: Option<Entry>, new: Option<Entry>) {
+        let Some(key) = old.as_ref().or(new.as_ref()).map(reading::key) else { return };
+        let was_visible = old.as_ref().is_some_and(|old| self.map.owners.is_visible(old));
+        self.track_owners(old.as_ref(), new.as_ref());
+        let is_visible = new.as_ref().is_some_and(|new| self.map.owners.is_visible(new));
+        self.map.changes += u64::from(was_visible || is_visible);
+        self.map.watches.on_change(key, was_visible, is_visible);
+        if let Some(storage) = &mut self.map.storage {
+            storage.on_change(key, self.map.machine.replica());
+        }
+    }
+
+    fn on_compared(&mut self, peer: SocketPeer, result: Comparison) {
+        if result == Comparison::Incomplete {
+            self.map.incomplete_repairs += 1;
+        } else {
+            self.map.repairs += u64::from(result == Comparison::Repaired);
+            self.map.compared = Some(self.now);
+            self.map.starting.on_agreement(self.now, peer);
+        }
+    }
+}

@@ -1,0 +1,225 @@
+//! Counts the members that have a write of this node, or have stored it.
+//!
+//! ```text
+//! after confirmed writes, and then in every gossip interval
+//!   send(ASK, writer, the latest of them) to the silent recipients; on a retry also through others
+//! function Ack(q, have, stored)
+//!   count q for each pending write below `have`; or below `stored`, if it must be stored
+//! ```
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::{WriteId, WritesAck, WritesAsk};
+use crate::SocketPeer;
+use crate::cluster::certainty::Audience;
+use crate::cluster::frame::Receipt;
+use crate::cluster::roster::neighbors;
+use crate::cluster::{Endpoint, Event, Member, Outcome, Requirement, SendError, Warning};
+use crate::reach::{Millionths, Reach};
+
+#[derive(Default)]
+pub(super) struct Confirmations {
+    /// In the order of their writes.
+    pending: Vec<Pending>,
+    /// When the earliest of them needs attention; possibly earlier.
+    deadline: Option<Duration>,
+}
+
+struct Pending {
+    /// `None` for the flush of a node that leaves.
+    id: Option<WriteId>,
+    /// The number of this node's writes that a recipient must have.
+    writes: u64,
+    is_stored: bool,
+    recipients: u32,
+    needed: u32,
+    excluded: u32,
+    silent: BTreeSet<SocketPeer>,
+    /// The silent recipients that have no store.
+    unable: BTreeSet<SocketPeer>,
+    sent: Duration,
+    next_ask: Duration,
+    until: Duration,
+}
+
+impl Confirmations {
+    pub(super) fn len(&self) -> usize {
+        self.pending.len()
+    }
+
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.deadline
+    }
+}
+
+impl Pending {
+    fn have(&self) -> u32 {
+        self.recipients - self.silent.len() as u32
+    }
+
+    /// Whether waiting longer would not change the outcome.
+    fn is_decided(&self) -> bool {
+        self.have() >= self.needed || self.recipients - (self.unable.len() as u32) < self.needed
+    }
+}
+
+impl Endpoint {
+    /// A number of members does not depend on the member list, so a partial view can confirm it.
+    pub(super) fn write_audience(&self, requirement: &Requirement) -> Result<Audience, SendError> {
+        let members = self.members();
+        if requirement.at_least.is_none() {
+            self.check_list(requirement, &members)?;
+        }
+        let audience = self.audience(requirement, &members)?;
+        if audience.members.is_empty() { Err(SendError::NoRecipients) } else { Ok(audience) }
+    }
+
+    pub(super) fn confirm_write(
+        &mut self,
+        id: WriteId,
+        audience: Audience,
+        is_stored: bool,
+        timeout: Duration,
+    ) {
+        self.await_writes(Some(id), audience, is_stored, timeout);
+        self.count_own_replica();
+    }
+
+    /// Makes a node that leaves wait until the members with a map have its writes. In an overlay, one
+    /// neighbour is enough.
+    pub(in crate::cluster) fn flush_writes(&mut self, timeout: Duration) {
+        let mut members: Vec<_> = neighbors(self.node()).collect();
+        if members.iter().any(|member| self.paths.is_open(*member)) {
+            members.retain(|member| self.paths.is_open(*member));
+        }
+        if self.map.machine.next_dot().counter > 0 && !members.is_empty() {
+            let share = if self.config.overlay.is_some() { Millionths(1) } else { Millionths::ONE };
+            self.await_writes(None, Audience { members, share, excluded: 0 }, false, timeout);
+        }
+    }
+
+    pub(in crate::cluster) fn has_pending_writes(&self) -> bool {
+        self.map.confirmations.len() > 0
+    }
+
+    /// The node is about to stop.
+    pub(in crate::cluster) fn end_pending_writes(&mut self) {
+        let Confirmations { pending, .. } = core::mem::take(&mut self.map.confirmations);
+        pending.into_iter().for_each(|pending| self.end_confirmation(pending));
+    }
+
+    fn await_writes(
+        &mut self,
+        id: Option<WriteId>,
+        audience: Audience,
+        is_stored: bool,
+        timeout: Duration,
+    ) {
+        let recipients = audience.members.len() as u32;
+        self.map.confirmations.deadline = Some(self.now);
+        self.map.confirmations.pending.push(Pending {
+            id,
+            writes: self.map.machine.next_dot().counter,
+            is_stored,
+            recipients,
+            needed: audience.share.of(recipients),
+            excluded: audience.excluded,
+            silent: audience.members.into_iter().collect(),
+            unable: BTreeSet::new(),
+            sent: self.now,
+            next_ask: self.now,
+            until: self.now.saturating_add(timeout),
+        });
+    }
+
+    pub(super) fn count_own_replica(&mut self) {
+        self.on_writes_ack(self.id(), self.writes_ack(self.map.machine.next_dot().writer));
+    }
+
+    pub(in crate::cluster) fn on_writes_ack(&mut self, from: SocketPeer, ack: WritesAck) {
+        if ack.writer != self.map.machine.next_dot().writer {
+            return;
+        }
+        let Confirmations { pending, deadline } = &mut self.map.confirmations;
+        for pending in pending {
+            match if pending.is_stored { ack.stored } else { Some(ack.have) } {
+                Some(writes) if writes >= pending.writes => _ = pending.silent.remove(&from),
+                None if pending.silent.contains(&from) => _ = pending.unable.insert(from),
+                _ => {}
+            }
+            if pending.is_decided() {
+                *deadline = Some(self.now);
+            }
+        }
+    }
+
+    pub(super) fn continue_confirmations(&mut self) {
+        let now = self.now;
+        if self.map.confirmations.deadline.is_none_or(|at| at > now) {
+            return;
+        }
+        let mut pending = core::mem::take(&mut self.map.confirmations.pending);
+        // A flush waits for no member that has gone.
+        let is_over = |it: &mut Pending| {
+            it.is_decided() || it.until <= now || it.id.is_none() && self.expected(it) == 0
+        };
+        for ended in Vec::from_iter(pending.extract_if(.., is_over)) {
+            self.end_confirmation(ended);
+        }
+        self.ask_for_writes(&mut pending);
+        let deadline = pending.iter().map(|it| it.next_ask.min(it.until)).min();
+        self.map.confirmations = Confirmations { pending, deadline };
+    }
+
+    /// A member remembers one request of each node, so a request covers all pending writes.
+    fn ask_for_writes(&mut self, pending: &mut [Pending]) {
+        let writer = self.map.machine.next_dot().writer;
+        let latest = |is_stored| {
+            pending.iter().rfind(|it| it.is_stored == is_stored).map_or(0, |it| it.writes)
+        };
+        let ask = WritesAsk { writer, have: latest(false), stored: latest(true), is_retry: false };
+        let mut due = BTreeMap::new();
+        for pending in pending.iter_mut().filter(|it| it.next_ask <= self.now) {
+            let is_retry = pending.next_ask > pending.sent;
+            pending.next_ask = self.now + self.config.gossip_interval;
+            for member in pending.silent.difference(&pending.unable) {
+                *due.entry(*member).or_insert(false) |= is_retry;
+            }
+        }
+        due.remove(&self.id());
+        let members =
+            |is_retry| Vec::from_iter(due.iter().filter(|it| *it.1 == is_retry).map(|it| *it.0));
+        let (new, overdue) = (members(false), members(true));
+        self.send_receipt(&new, Receipt::WritesAsk(ask));
+        let retry = Receipt::WritesAsk(WritesAsk { is_retry: true, ..ask });
+        self.send_receipt(&overdue, retry);
+        self.ask_through_others(overdue.into_iter().map(|member| (member, retry)).collect());
+    }
+
+    /// The silent recipients that may still acknowledge.
+    fn expected(&self, pending: &Pending) -> u32 {
+        let is_live = |id: &&SocketPeer| self.roster.get(**id).is_some_and(Member::is_live);
+        pending.silent.difference(&pending.unable).filter(is_live).count() as u32
+    }
+
+    fn end_confirmation(&mut self, pending: Pending) {
+        let (have, expected) = (pending.have(), self.expected(&pending));
+        let Pending { id, recipients: of, needed, excluded, silent, sent, .. } = pending;
+        let Some(write) = id else {
+            if have == 0 || have < needed && expected > 0 {
+                self.warn(Warning::UnconfirmedWrites { have, of });
+            }
+            return;
+        };
+        let reach =
+            Reach { have, of, doubt: Millionths::ZERO, silent: silent.into_iter().collect() };
+        let outcome = match have {
+            _ if have >= needed => Outcome::Met(reach),
+            _ if have + expected < needed => Outcome::Missed(reach),
+            _ => Outcome::Open(reach),
+        };
+        self.emit(Event::WriteOutcome { write, outcome, elapsed: self.now - sent, excluded });
+    }
+}

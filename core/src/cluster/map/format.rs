@@ -1,0 +1,140 @@
+//! The format of a stored map: records for any transactional key-value store.
+//!
+//! | key | value |
+//! |---|---|
+//! | `e`, then the map's key | the [entry](Entry) |
+//! | `s`, then an [interval](Interval::encode) of seen dots | nothing |
+//! | `m` | the members, as identities and names |
+//! | `h` | the header: [`FORMAT`], the cluster's label, the floor, and a checksum |
+//!
+//! The last two are encoded with postcard. The checksum covers the entries, the intervals and the
+//! floor, so a store that has lost a part of a commit is refused.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use bytes::Bytes;
+
+use crate::SocketPeer;
+use crate::protocols::map::{Entry, Interval, Replica};
+
+/// The version of the format of a stored map.
+pub const FORMAT: u32 = 1;
+
+const ENTRY: u8 = b'e';
+const HEADER: u8 = b'h';
+const MEMBERS: u8 = b'm';
+const SEEN: u8 = b's';
+
+/// A key of the store, and its value; `None` removes it.
+pub(super) type Record = (Vec<u8>, Option<Bytes>);
+
+pub(super) type Members = Vec<(SocketPeer, String)>;
+
+type Header = (String, u64, u128);
+
+/// What a node has stored; see [`EndpointBuilder::storage`](crate::cluster::EndpointBuilder::storage).
+/// The default is that of a new node.
+#[derive(Clone, Default)]
+pub struct Snapshot {
+    pub(super) replica: Replica,
+    pub(in crate::cluster) members: Members,
+    /// `None` if nothing was stored.
+    pub(in crate::cluster) label: Option<String>,
+}
+
+/// Why the records of a store were refused.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum LoadError {
+    /// They have this later version of the format.
+    #[error("it has format {0}, and this release reads format {FORMAT}")]
+    Format(u32),
+    /// A record cannot be decoded.
+    #[error("a record is malformed")]
+    Malformed,
+    /// Records are missing or altered.
+    #[error("its checksum is wrong")]
+    Checksum,
+}
+
+impl Snapshot {
+    /// Reads all keys and values of a store, in any order, and verifies them.
+    ///
+    /// # Errors
+    /// If they are not the result of a series of whole [commits](super::Commit). Start without them
+    /// then: the node copies the map from the others.
+    pub fn load<K: AsRef<[u8]>, V: AsRef<[u8]>>(
+        records: impl IntoIterator<Item = (K, V)>,
+    ) -> Result<Self, LoadError> {
+        let (mut entries, mut seen, mut members, mut header) =
+            (Vec::new(), Vec::new(), Vec::new(), None);
+        let (mut is_empty, mut is_valid) = (true, true);
+        for (key, value) in records {
+            let value = value.as_ref();
+            let read = match key.as_ref() {
+                [ENTRY, key @ ..] => Entry::decode(value)
+                    .ok()
+                    .filter(|it| it.key() == key)
+                    .map(|it| entries.push(it)),
+                [SEEN, interval @ ..] => Interval::decode(interval).map(|it| seen.push(it)),
+                [MEMBERS] => postcard::from_bytes(value).ok().map(|it| members = it),
+                [HEADER] => {
+                    header = Some(read_header(value)?);
+                    Some(())
+                }
+                _ => None,
+            };
+            (is_empty, is_valid) = (false, is_valid && read.is_some());
+        }
+        let (label, floor, stored) = match header {
+            _ if is_empty => return Ok(Self::default()),
+            _ if !is_valid => return Err(LoadError::Malformed),
+            header => header.ok_or(LoadError::Checksum)?,
+        };
+        let replica = Replica::restore(entries, seen, floor);
+        if checksum(&replica) != stored {
+            return Err(LoadError::Checksum);
+        }
+        Ok(Self { replica, members, label: Some(label) })
+    }
+}
+
+impl core::fmt::Debug for Snapshot {
+    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        f.debug_struct("Snapshot").field("keys", &self.replica.values()).finish_non_exhaustive()
+    }
+}
+
+fn read_header(bytes: &[u8]) -> Result<Header, LoadError> {
+    match postcard::take_from_bytes(bytes) {
+        Ok((FORMAT, rest)) => postcard::from_bytes(rest).map_err(|_| LoadError::Malformed),
+        Ok((format, _)) => Err(LoadError::Format(format)),
+        Err(_) => Err(LoadError::Malformed),
+    }
+}
+
+pub(super) fn checksum(replica: &Replica) -> u128 {
+    replica.fingerprint().wrapping_add(replica.floor().into())
+}
+
+pub(super) fn header(label: &str, replica: &Replica) -> Record {
+    encoded(HEADER, &(FORMAT, label, replica.floor(), checksum(replica)))
+}
+
+pub(super) fn members(members: &Members) -> Record {
+    encoded(MEMBERS, members)
+}
+
+pub(super) fn entry(key: &[u8], entry: Option<&Entry>) -> Record {
+    ([&[ENTRY], key].concat(), entry.map(|entry| Bytes::from_owner(entry.encoded().clone())))
+}
+
+pub(super) fn interval(interval: &Interval, is_present: bool) -> Record {
+    ([&[SEEN], &interval.encode()[..]].concat(), is_present.then(Bytes::new))
+}
+
+fn encoded(key: u8, value: &impl serde::Serialize) -> Record {
+    let value = postcard::to_allocvec(value).expect("its length is known");
+    ([key].into(), Some(value.into()))
+}

@@ -1,0 +1,85 @@
+//! The first synchronisation.
+//!
+//! ```text
+//! from the moment at which the node is ready, until its replica is synchronised:
+//!   compare it with those of a few neighbours, ten times in a probe interval
+//!   if it has all of a synchronised replica, it is synchronised      ▷ The machine notices this
+//!   if it has all of every neighbour's replica, it is synchronised   ▷ They have started together
+//!   if no neighbour was synchronised for the stall timeout, so it is ▷ They are many, or have no map
+//! ```
+
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use rand::RngExt;
+
+use crate::SocketPeer;
+use crate::cluster::Endpoint;
+use crate::cluster::roster::neighbors;
+use crate::protocols::map::{Digest, Request};
+
+/// The neighbours of an attempt, and the attempts in a probe interval.
+const ASKED: usize = 3;
+const ATTEMPTS: u32 = 10;
+
+#[derive(Default)]
+pub(super) struct Starting {
+    /// `None` unless the node is ready, and waits for the first synchronisation.
+    next_attempt: Option<Duration>,
+    /// Since when nothing has shown that there is more to wait for.
+    quiet_since: Duration,
+    agreeing: BTreeSet<SocketPeer>,
+}
+
+impl Starting {
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.next_attempt
+    }
+
+    pub(super) fn on_digest(&mut self, now: Duration, digest: &Digest) {
+        if digest.is_synchronized() {
+            self.quiet_since = now;
+        }
+    }
+
+    pub(super) fn on_agreement(&mut self, now: Duration, peer: SocketPeer) {
+        if let Some(next_attempt) = &mut self.next_attempt
+            && self.agreeing.insert(peer)
+        {
+            *next_attempt = now;
+        }
+    }
+}
+
+impl Endpoint {
+    pub(in crate::cluster) fn continue_first_synchronization(&mut self) {
+        if self.map.machine.is_synchronized() || !self.can_synchronize() {
+            self.map.starting = Starting { quiet_since: self.now, ..Starting::default() };
+            return;
+        } else if self.map.starting.next_attempt.is_some_and(|at| at > self.now) {
+            return;
+        }
+        let Starting { next_attempt, quiet_since, agreeing } = &mut self.map.starting;
+        *next_attempt = Some(self.now + self.config.probe_interval() / ATTEMPTS);
+        let machine = &self.map.machine;
+        if machine.is_full() || machine.source().is_some_and(|peer| !agreeing.contains(&peer)) {
+            *quiet_since = self.now;
+        }
+        let mut others: Vec<_> =
+            neighbors(self.driver.node()).filter(|it| !agreeing.contains(it)).collect();
+        if others.is_empty() || self.now >= quiet_since.saturating_add(self.config.stall_timeout) {
+            return self.request_map(Request::Synchronized);
+        }
+        for _ in 0..ASKED.min(others.len()) {
+            let peer = others.swap_remove(self.map.random.0.random_range(0..others.len()));
+            self.request_map(Request::Compare(peer));
+        }
+    }
+
+    /// Whether the neighbours are the cluster, as far as the node can know.
+    fn can_synchronize(&self) -> bool {
+        let may_be_found = self.may_be_restarting() && (self.is_alone() || !self.joining.is_done());
+        !self.config.client && !may_be_found && self.readiness().is_ok()
+    }
+}

@@ -1,0 +1,412 @@
+//! A replicated map: direct mail and anti-entropy (Demers et al., 1987), with tombstones that can be
+//! purged at any time.
+//!
+//! Each key has at most one [`Entry`]: a value or a tombstone, with a *stamp* and a *dot*. The dot
+//! identifies the write: it is the writer, which is new at every start, and a counter. A replica
+//! also keeps the set of dots that it has *seen*, as intervals. **A dot that is seen but not held is
+//! dead.** That set, and not a tombstone, keeps a deleted version from returning.
+//!
+//! ```text
+//!  1: function Write(key, value, time)
+//!  2:   stamp ← max(time, stamp of the held entry + 1, floor + 1); dot ← (writer, next counter)
+//!  3:   Receive(entry); send(WRITES, entry) to all members
+//!  4: function Receive(entry)
+//!  5:   Merge(entry); seen ← seen ∪ {dot}, unless the replica is full
+//!  6: function Merge(entry)
+//!  7:   if dot ∉ seen then hold the entry with the greater (stamp, dot); seen ← seen ∪ {the other dot}
+//!  8: function Purge(tombstone)                ▷ When it is old, over the budget, or below the floor
+//!  9:   drop it; seen ← seen ∪ {dot}; floor ← max(floor, stamp)
+//! 10: every period
+//! 11:   send(DIGEST, fingerprint, floor, |seen|) to GetNeighbors(1)
+//! 12: function Digest(q, digest)
+//! 13:   floor ← max(floor, floor of q)
+//! 14:   if the fingerprints differ then Pull(q) if q has seen as many, otherwise send(DIGEST) to q
+//! 15: function Pull(q)                         ▷ A pass
+//! 16:   staged ← the intervals of q in the ranges in which the two sets `seen` differ
+//! 17:   for each range of keys in which the entries differ do
+//! 18:     send the held dots to q, which returns its other entries, its floor, and the dead dots
+//! 19:     in one step: drop the dead entries; Merge those of q
+//! 20:   seen ← seen ∪ staged, if all ranges are done and every entry has fitted
+//! ```
+//!
+//! - **Ranges that differ** are found by range-based set reconciliation (Meyer, 2023): a range is
+//!   split until its fingerprints are equal, or it has few entries. So d differences among n keys
+//!   cost O(d log(n/d)), and an empty replica copies in key order. The responder keeps no state.
+//! - **The floor** makes a write outrank the tombstones that its node has purged. It is shared, so
+//!   all replicas purge the same tombstones without a pass.
+//! - **Restarts, restored backups and cloned disks** are one case, because a writer is never stored.
+//!   A [`Replica`] must be stored atomically: an entry that is missing while its dot is seen would
+//!   be deleted everywhere.
+//! - **Writers break ties.** They are random numbers, unrelated to peers, so the protocol is still
+//!   symmetric in its peers.
+//! - **Nothing is retransmitted.** A lost write is repaired by a pass, and a pass with a lost message
+//!   times out, keeping the entries that it has merged. Messages can be larger than a datagram, so
+//!   the driver needs a transport with fragments.
+
+use alloc::vec::Vec;
+use core::mem;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Context, Peer, Protocol};
+
+mod entry;
+mod message;
+mod pass;
+mod replica;
+mod seen;
+mod settings;
+mod tree;
+
+pub use crate::protocols::map::entry::{Dot, Entry, InvalidEntry, MAX_KEY, MAX_VALUE, Write};
+pub use crate::protocols::map::message::{Answer, Digest, Message, Query};
+use crate::protocols::map::pass::Pass;
+pub use crate::protocols::map::replica::Replica;
+pub use crate::protocols::map::seen::{Interval, Seen};
+pub use crate::protocols::map::settings::{
+    Comparison, Notice, Refusal, Request, Settings, Spread, Timer,
+};
+
+/// The upper bound on stamps and counters.
+const LAST: u64 = 1 << 62;
+
+/// A replicated map; see the [module documentation](self).
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub struct Map<P: Peer> {
+    settings: Settings,
+    replica: Replica,
+    /// The dot of this node's next write.
+    next: Dot,
+    /// The writes that wait for [`Timer::Batch`] and their size, while it is armed.
+    batch: Option<(Vec<Entry>, u64)>,
+    /// The floor after [`Timer::Purge`], while it is armed.
+    next_floor: Option<u64>,
+    pass: Option<Pass<P>>,
+    /// The number of the latest query.
+    queries: u64,
+    /// The differing digests since the latest pass.
+    declined: u8,
+    /// Whether an entry did not fit since the replica last agreed with another one.
+    is_full: bool,
+    /// The periods until a full replica takes part in anti-entropy again.
+    backoff: u8,
+    is_synchronized: bool,
+}
+
+impl<P: Peer> Map<P> {
+    /// Creates a node with an empty or a stored replica. `writer` must be a random number that no
+    /// other node, and no earlier run of this one, has used.
+    #[must_use]
+    pub fn new(settings: Settings, writer: u128, replica: Replica) -> Self {
+        Self {
+            settings,
+            replica,
+            next: Dot { writer, counter: 0 },
+            batch: None,
+            next_floor: None,
+            pass: None,
+            queries: 0,
+            declined: 0,
+            is_full: false,
+            backoff: 0,
+            is_synchronized: false,
+        }
+    }
+
+    /// The state that a durable node stores.
+    #[must_use]
+    pub fn replica(&self) -> &Replica {
+        &self.replica
+    }
+
+    /// The dot of this node's next write.
+    #[must_use]
+    pub fn next_dot(&self) -> Dot {
+        self.next
+    }
+
+    /// Whether the replica has caught up with one that was synchronised, or was
+    /// [declared](Request::Synchronized) to be.
+    #[must_use]
+    pub fn is_synchronized(&self) -> bool {
+        self.is_synchronized
+    }
+
+    /// Whether the replica lacks entries for want of capacity.
+    #[must_use]
+    pub fn is_full(&self) -> bool {
+        self.is_full
+    }
+
+    /// The peer of the pass in progress.
+    #[must_use]
+    pub fn source(&self) -> Option<P> {
+        self.pass.as_ref().map(|pass| pass.peer)
+    }
+
+    /// Checks whether a write would be accepted now.
+    ///
+    /// # Errors
+    /// The reason for which it would be refused.
+    pub fn check(&self, write: &Write) -> Result<(), Refusal> {
+        write.validate()?;
+        let Settings { capacity, intervals, .. } = self.settings;
+        if write.value.is_some() && !self.replica.fits(write.key.as_bytes(), write.size(), capacity)
+        {
+            Err(Refusal::Full { used: self.replica.size(), capacity })
+        } else if self.next.counter == 0 && self.replica.seen().len() >= intervals as usize / 2 {
+            Err(Refusal::TooManyWriters)
+        } else if self.stamp(write) >= LAST {
+            Err(Refusal::StampOverflow)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Line 2.
+    fn stamp(&self, write: &Write) -> u64 {
+        let held = self.replica.get(write.key.as_bytes()).map_or(0, Entry::stamp);
+        write.time.max(held + 1).max(self.replica.floor() + 1)
+    }
+
+    /// Lines 1 to 3. A write leaves at once, and those that follow it within a tick together.
+    fn write(&mut self, context: &mut Context<'_, P, Self>, write: &Write) {
+        if let Err(why) = self.check(write) {
+            return context.notify(Notice::Refused(why));
+        }
+        let replaces = self.replica.get(write.key.as_bytes()).map(Entry::dot);
+        let entry = Entry::new(write, self.stamp(write), self.next, replaces);
+        self.next.counter += 1;
+        self.receive(context, &entry);
+        let Some((batch, size)) = &mut self.batch else {
+            return self.send_batch(context, Vec::from([entry]));
+        };
+        *size += entry.size();
+        batch.push(entry);
+        if *size >= self.settings.batch.into() {
+            let batch = mem::take(batch);
+            self.send_batch(context, batch);
+        }
+    }
+
+    fn send_batch(&mut self, context: &mut Context<'_, P, Self>, entries: Vec<Entry>) {
+        self.batch = (!entries.is_empty()).then(Default::default);
+        if self.batch.is_some() {
+            context.set_timer(self.settings.tick, Timer::Batch);
+            match self.settings.spread {
+                Spread::Mail { .. } => {
+                    let members = context.neighborhood().peers().to_vec();
+                    self.mail(context, entries, members);
+                }
+                Spread::Rumor { fanout } => gossip(context, entries, fanout),
+            }
+        }
+    }
+
+    /// Sends to each of the members. If they are many, it sends to one of each group, which relays.
+    fn mail(&self, context: &mut Context<'_, P, Self>, entries: Vec<Entry>, mut members: Vec<P>) {
+        let fanout = self.settings.spread.fanout();
+        if members.len() <= fanout {
+            return context.send(Message::Writes { entries, relay: Vec::new() }, &members);
+        }
+        let first = context.random(members.len() as u32);
+        members.rotate_left(first as usize);
+        for group in members.chunks(members.len().div_ceil(fanout)) {
+            let (entries, relay) = (entries.clone(), group[1..].to_vec());
+            context.send(Message::Writes { entries, relay }, &group[..1]);
+        }
+    }
+
+    fn on_writes(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        mut entries: Vec<Entry>,
+        mut relay: Vec<P>,
+    ) {
+        if !relay.is_empty() {
+            relay.retain(|member| context.neighborhood().contains(member));
+            self.mail(context, entries.clone(), relay);
+        }
+        // Each may open a gap. A pass closes them.
+        if self.replica.seen().len() < self.settings.intervals as usize {
+            entries
+                .retain(|it| !self.replica.seen().contains(it.dot()) && self.receive(context, it));
+            if let Spread::Rumor { fanout } = self.settings.spread {
+                gossip(context, entries, fanout);
+            }
+        }
+    }
+
+    /// Lines 4 and 5. Returns whether the entry has fitted.
+    fn receive(&mut self, context: &mut Context<'_, P, Self>, entry: &Entry) -> bool {
+        let fits = self.admit(entry);
+        if fits {
+            self.merge(context, entry);
+            self.replica.see(entry.dot().into());
+        }
+        fits
+    }
+
+    /// Whether there is capacity to merge an entry. Concurrent writers can exceed the capacity
+    /// together, so a replica has a reserve.
+    fn admit(&mut self, entry: &Entry) -> bool {
+        let limit = self.settings.capacity.saturating_add(self.settings.capacity / 4);
+        let fits = entry.is_tombstone()
+            || self.replica.fits(entry.key(), entry.size(), limit)
+            || self.replica.has(entry);
+        self.is_full |= !fits;
+        fits
+    }
+
+    /// Lines 6 and 7.
+    fn merge(&mut self, context: &mut Context<'_, P, Self>, entry: &Entry) {
+        if self.replica.has(entry) {
+            return;
+        }
+        let rank = |entry: &Entry| (entry.stamp(), entry.dot());
+        if self.replica.get(entry.key()).is_some_and(|held| rank(held) > rank(entry)) {
+            return self.replica.bury(entry);
+        }
+        let old = self.replica.hold(entry.clone());
+        context.notify(Notice::Changed { old, new: Some(entry.clone()) });
+    }
+
+    /// Drops the entry of a key. Its dot is dead from now on.
+    fn discard(&mut self, context: &mut Context<'_, P, Self>, key: &[u8]) {
+        if let Some(old) = self.replica.discard(key) {
+            context.notify(Notice::Changed { old: Some(old), new: None });
+        }
+    }
+
+    /// Lines 8 and 9.
+    fn purge(&mut self, context: &mut Context<'_, P, Self>, entry: &Entry) {
+        self.discard(context, entry.key());
+        self.replica.raise_floor(entry.stamp());
+    }
+
+    /// Ends each step.
+    fn purge_tombstones(&mut self, context: &mut Context<'_, P, Self>) {
+        while let Some(oldest) = self.replica.purgeable(self.settings.tombstones) {
+            self.purge(context, &oldest);
+        }
+        if self.next_floor.is_none()
+            && let Some(newest) = self.replica.newest_tombstone()
+        {
+            self.next_floor = Some(newest);
+            context.set_timer(self.settings.retention, Timer::Purge);
+        }
+    }
+
+    /// Lines 10 and 11. A map that was never written to causes no traffic.
+    fn on_period(&mut self, context: &mut Context<'_, P, Self>) {
+        self.backoff = self.backoff.saturating_sub(1);
+        self.time_pass(context);
+        if !self.is_busy() && !self.replica.is_blank() {
+            context.send_to_neighbors(Message::Digest(self.digest(false)), 1);
+        }
+        context.set_timer(self.settings.period, Timer::Period);
+    }
+
+    fn is_busy(&self) -> bool {
+        self.pass.is_some() || self.backoff > 0
+    }
+
+    /// A full replica stays behind, so it asks the others to pull its writes nevertheless.
+    fn digest(&self, is_reply: bool) -> Digest {
+        Digest {
+            fingerprint: self.replica.fingerprint(),
+            floor: self.replica.floor(),
+            seen: if self.is_full { u64::MAX } else { self.replica.seen().dots() },
+            is_synchronized: self.is_synchronized,
+            is_reply,
+        }
+    }
+
+    /// Lines 12 to 14. Only the one that is behind pulls, since the other would learn little. A node
+    /// that writes all the time is never behind, so it pulls after `timeout` digests.
+    fn on_digest(&mut self, context: &mut Context<'_, P, Self>, from: P, theirs: Digest) {
+        self.replica.raise_floor(theirs.floor);
+        self.purge_tombstones(context);
+        if self.is_busy() {
+            return;
+        }
+        let differs = theirs.fingerprint != self.replica.fingerprint();
+        let is_behind = theirs.seen >= self.replica.seen().dots();
+        let is_overdue = !self.is_synchronized || self.declined >= self.settings.timeout;
+        if !differs {
+            self.agree(theirs.is_synchronized);
+            context.notify(Notice::Compared { with: from, result: Comparison::Equal });
+        } else if is_behind || is_overdue && theirs.is_synchronized {
+            return self.pull(context, from, theirs.is_synchronized);
+        } else if theirs.is_synchronized {
+            self.declined += 1;
+        }
+        if !theirs.is_reply && (differs || !theirs.is_synchronized) {
+            context.send(Message::Digest(self.digest(true)), &[from]);
+        }
+    }
+
+    /// The replica has all that another one had.
+    fn agree(&mut self, is_other_synchronized: bool) {
+        self.is_synchronized |= is_other_synchronized;
+        (self.declined, self.is_full) = (0, false);
+    }
+}
+
+/// Infect and die: each node forwards the entries that are new to it.
+fn gossip<P: Peer>(context: &mut Context<'_, P, Map<P>>, entries: Vec<Entry>, fanout: u8) {
+    if !entries.is_empty() {
+        context.send_to_neighbors(Message::Writes { entries, relay: Vec::new() }, fanout.into());
+    }
+}
+
+impl<P: Peer> Protocol<P> for Map<P> {
+    type Message = Message<P>;
+    type Timer = Timer;
+    type Request = Request<P>;
+    type Notice = Notice<P>;
+
+    fn on_start(&mut self, context: &mut Context<'_, P, Self>) {
+        context.set_timer(self.settings.period, Timer::Period);
+    }
+
+    fn on_message(&mut self, context: &mut Context<'_, P, Self>, from: P, message: Message<P>) {
+        match message {
+            Message::Writes { entries, relay } => self.on_writes(context, entries, relay),
+            Message::Digest(digest) => self.on_digest(context, from, digest),
+            Message::Query(query) => context.send(Message::Answer(self.answer(query)), &[from]),
+            Message::Answer(answer) => self.on_answer(context, from, answer),
+        }
+        self.purge_tombstones(context);
+    }
+
+    fn on_timer(&mut self, context: &mut Context<'_, P, Self>, timer: Timer) {
+        match timer {
+            Timer::Batch => {
+                let (batch, _) = self.batch.take().unwrap_or_default();
+                self.send_batch(context, batch);
+            }
+            Timer::Period => self.on_period(context),
+            Timer::Purge => self.replica.raise_floor(self.next_floor.take().unwrap_or_default()),
+        }
+        self.purge_tombstones(context);
+    }
+
+    fn on_request(&mut self, context: &mut Context<'_, P, Self>, request: Request<P>) {
+        match request {
+            Request::Write(write) => self.write(context, &write),
+            Request::Expire(key) => {
+                if let Some(entry) = self.replica.get(key.as_bytes()).cloned() {
+                    self.purge(context, &entry);
+                }
+            }
+            Request::Compare(peer) if !self.is_busy() => {
+                context.send(Message::Digest(self.digest(false)), &[peer]);
+            }
+            Request::Compare(_) => {}
+            Request::Synchronized => self.is_synchronized = true,
+        }
+        self.purge_tombstones(context);
+    }
+}

@@ -1,0 +1,285 @@
+//! The messages of [`Map`](super::Map), and their wire format.
+
+use alloc::borrow::ToOwned;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use crate::protocols::map::LAST;
+use crate::protocols::map::entry::{DOT, Dot, Entry, MAX_ENTRY, MAX_KEY};
+use crate::protocols::map::seen::Interval;
+use crate::protocols::map::tree::{Range, shared_prefix};
+use crate::wire::{Malformed, Reader, Wire, Writer};
+use crate::{Peer, as_set};
+
+/// The most parts of a range, and the most dots in a fetch.
+pub(super) const MAX_BRANCHING: usize = 16;
+
+/// The most ranges in a query.
+pub(super) const MAX_PROBES: usize = 1024;
+
+/// The most entries, intervals or peers in a list: more than a batch of the shortest.
+const MAX_LIST: usize = 1 << 14;
+
+/// A message between nodes.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+#[non_exhaustive]
+pub enum Message<P: Peer> {
+    /// New entries.
+    #[non_exhaustive]
+    Writes {
+        /// The entries.
+        entries: Vec<Entry>,
+        /// The members to which the receiver passes them on.
+        #[serde(serialize_with = "as_set")]
+        relay: Vec<P>,
+    },
+    /// Begins a round of anti-entropy.
+    Digest(Digest),
+    /// A step of a pass.
+    Query(Query),
+    /// The reply to a query.
+    Answer(Answer),
+}
+
+/// A summary of a replica. Its size does not depend on the number of keys.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub struct Digest {
+    pub(super) fingerprint: u128,
+    pub(super) floor: u64,
+    /// The number of seen dots.
+    pub(super) seen: u64,
+    pub(super) is_synchronized: bool,
+    /// A reply gets no reply.
+    pub(super) is_reply: bool,
+}
+
+impl Digest {
+    /// Whether its sender is [synchronised](super::Map::is_synchronized).
+    #[must_use]
+    pub fn is_synchronized(&self) -> bool {
+        self.is_synchronized
+    }
+}
+
+/// Asks about ranges of a replica.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub struct Query {
+    pub(super) number: u64,
+    pub(super) table: Table,
+    pub(super) probes: Vec<(Range, Probe)>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub(super) enum Table {
+    Seen,
+    Entries,
+}
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub(super) enum Probe {
+    /// Whether the range has this fingerprint.
+    Compare(u128),
+    /// The items of the range, other than the entries with these dots.
+    Fetch(Vec<Dot>),
+}
+
+impl Probe {
+    /// About the most bytes that it takes with its range.
+    pub(super) fn size(&self, range: &Range) -> usize {
+        let dots = if let Self::Fetch(dots) = self { dots.len() } else { 0 };
+        range.start.len() + range.end.as_ref().map_or(0, Vec::len) + DOT * (dots + 1)
+    }
+}
+
+/// Answers each range of a [`Query`].
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub struct Answer {
+    pub(super) number: u64,
+    pub(super) floor: u64,
+    pub(super) replies: Vec<Reply>,
+}
+
+/// With `rest`, a reply covers only the keys before that one.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub(super) enum Reply {
+    Equal,
+    Differs,
+    Intervals {
+        intervals: Vec<Interval>,
+        rest: Option<Vec<u8>>,
+    },
+    Entries {
+        entries: Vec<Entry>,
+        /// The dots of the fetch that were seen, and are not held among the covered keys.
+        dead: Vec<Dot>,
+        rest: Option<Vec<u8>>,
+    },
+}
+
+impl<P: Peer> Wire for Message<P> {
+    fn encode(&self, frame: &mut Writer<'_>) {
+        match self {
+            Self::Writes { entries, relay } => {
+                frame.byte(0);
+                frame.list(entries, write_entry);
+                frame.list(relay, |frame, member| frame.value(member));
+            }
+            Self::Digest(Digest { fingerprint, floor, seen, is_synchronized, is_reply }) => {
+                frame.byte(1);
+                frame.value(&(fingerprint.to_be_bytes(), floor, seen, is_synchronized, is_reply));
+            }
+            Self::Query(Query { number, table, probes }) => {
+                frame.byte(2);
+                frame.value(&(number, table));
+                let mut bounds = Bounds::default();
+                frame.list(probes, |frame, (range, probe)| {
+                    bounds.write(frame, Some(&range.start));
+                    bounds.write(frame, range.end.as_deref());
+                    probe.encode(frame);
+                });
+            }
+            Self::Answer(Answer { number, floor, replies }) => {
+                frame.byte(3);
+                frame.value(&(number, floor));
+                frame.list(replies, |frame, reply| reply.encode(frame));
+            }
+        }
+    }
+
+    fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
+        Ok(match frame.byte()? {
+            0 => Self::Writes {
+                entries: frame.list(MAX_LIST, read_entry)?,
+                relay: frame.list(MAX_LIST, Reader::value)?,
+            },
+            1 => Self::Digest(Digest {
+                fingerprint: u128::from_be_bytes(frame.value()?),
+                floor: read_floor(frame)?,
+                seen: frame.number()?,
+                is_synchronized: frame.value()?,
+                is_reply: frame.value()?,
+            }),
+            2 => {
+                let ((number, table), mut bounds) = (frame.value()?, Bounds::default());
+                let probes = frame.list(MAX_PROBES, |frame| {
+                    let start = bounds.read(frame)?.ok_or(Malformed::Garbled)?;
+                    Ok((Range { start, end: bounds.read(frame)? }, Probe::decode(frame)?))
+                })?;
+                Self::Query(Query { number, table, probes })
+            }
+            3 => Self::Answer(Answer {
+                number: frame.number()?,
+                floor: read_floor(frame)?,
+                replies: frame.list(MAX_PROBES, Reply::decode)?,
+            }),
+            tag => return Err(Malformed::UnknownKind { tag }),
+        })
+    }
+}
+
+impl Wire for Probe {
+    fn encode(&self, frame: &mut Writer<'_>) {
+        match self {
+            Self::Compare(fingerprint) => frame.value(&(0_u8, fingerprint.to_be_bytes())),
+            Self::Fetch(dots) => {
+                frame.byte(1);
+                frame.list(dots, write_dot);
+            }
+        }
+    }
+
+    fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
+        match frame.byte()? {
+            0 => frame.value().map(u128::from_be_bytes).map(Self::Compare),
+            1 => frame.list(MAX_BRANCHING, read_dot).map(Self::Fetch),
+            tag => Err(Malformed::UnknownKind { tag }),
+        }
+    }
+}
+
+impl Wire for Reply {
+    fn encode(&self, frame: &mut Writer<'_>) {
+        match self {
+            Self::Equal => frame.byte(0),
+            Self::Differs => frame.byte(1),
+            Self::Intervals { intervals, rest } => {
+                frame.byte(2);
+                frame.list(intervals, |frame, interval| frame.value(&interval.encode()));
+                Bounds::default().write(frame, rest.as_deref());
+            }
+            Self::Entries { entries, dead, rest } => {
+                frame.byte(3);
+                frame.list(entries, write_entry);
+                frame.list(dead, write_dot);
+                Bounds::default().write(frame, rest.as_deref());
+            }
+        }
+    }
+
+    fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let interval = |frame: &mut Reader<'_>| {
+            Interval::decode(&frame.value::<[u8; Interval::LENGTH]>()?).ok_or(Malformed::Garbled)
+        };
+        Ok(match frame.byte()? {
+            0 => Self::Equal,
+            1 => Self::Differs,
+            2 => Self::Intervals {
+                intervals: frame.list(MAX_LIST, interval)?,
+                rest: Bounds::default().read(frame)?,
+            },
+            3 => Self::Entries {
+                entries: frame.list(MAX_LIST, read_entry)?,
+                dead: frame.list(MAX_BRANCHING, read_dot)?,
+                rest: Bounds::default().read(frame)?,
+            },
+            tag => return Err(Malformed::UnknownKind { tag }),
+        })
+    }
+}
+
+/// Front coding: a bound is written as 1 + the length of the prefix that it shares with the previous
+/// one, and its remainder. 0 is the end of all keys.
+#[derive(Default)]
+struct Bounds(Vec<u8>);
+
+impl Bounds {
+    fn write(&mut self, frame: &mut Writer<'_>, bound: Option<&[u8]>) {
+        let Some(bound) = bound else { return frame.number(0) };
+        let shared = shared_prefix(&self.0, bound);
+        frame.number(shared as u64 + 1);
+        frame.bytes(&bound[shared..]);
+        bound.clone_into(&mut self.0);
+    }
+
+    fn read(&mut self, frame: &mut Reader<'_>) -> Result<Option<Vec<u8>>, Malformed> {
+        let Some(shared) = frame.number()?.checked_sub(1) else { return Ok(None) };
+        if shared > self.0.len() as u64 {
+            return Err(Malformed::Garbled);
+        }
+        self.0.truncate(shared as usize);
+        self.0.extend_from_slice(&frame.payload(MAX_KEY - self.0.len())?);
+        Ok(Some(self.0.clone()))
+    }
+}
+
+fn write_entry(frame: &mut Writer<'_>, entry: &Entry) {
+    frame.bytes(entry.encoded());
+}
+
+fn read_entry(frame: &mut Reader<'_>) -> Result<Entry, Malformed> {
+    Entry::decode(&frame.payload(MAX_ENTRY)?).map_err(|_| Malformed::Garbled)
+}
+
+fn write_dot(frame: &mut Writer<'_>, dot: &Dot) {
+    frame.value(&(dot.writer.to_be_bytes(), dot.counter));
+}
+
+fn read_dot(frame: &mut Reader<'_>) -> Result<Dot, Malformed> {
+    Ok(Dot { writer: u128::from_be_bytes(frame.value()?), counter: frame.number()? })
+}
+
+fn read_floor(frame: &mut Reader<'_>) -> Result<u64, Malformed> {
+    Some(frame.number()?).filter(|floor| *floor < LAST).ok_or(Malformed::Garbled)
+}

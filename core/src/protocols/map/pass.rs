@@ -1,0 +1,245 @@
+//! A pass of anti-entropy: lines 15 to 20 of [`map`](super).
+//!
+//! The node that pulls keeps a stack of ranges that may differ, and has one query in flight. Of a
+//! range with many items it sends the fingerprints of the parts; a range with few it fetches.
+
+use alloc::vec::Vec;
+use core::mem;
+
+use serde::{Deserialize, Serialize};
+
+use crate::protocols::map::entry::{Dot, Entry};
+use crate::protocols::map::message::{
+    Answer, MAX_BRANCHING, MAX_PROBES, Message, Probe, Query, Reply, Table,
+};
+use crate::protocols::map::seen::Interval;
+use crate::protocols::map::tree::{Item, Range, Tree};
+use crate::protocols::map::{Comparison, Map, Notice};
+use crate::{Context, Peer};
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub(super) struct Pass<P: Peer> {
+    /// One run of the other node: after a restart it may lack what was staged.
+    pub(super) peer: P,
+    is_peer_synchronized: bool,
+    table: Table,
+    /// The ranges that are left, the lowest last.
+    todo: Vec<Range>,
+    /// The ranges of the query in flight, and for how many periods it is.
+    asked: Vec<Range>,
+    waited: u8,
+    staged: Vec<Interval>,
+    /// Whether every entry has fitted so far.
+    is_complete: bool,
+}
+
+impl<P: Peer> Map<P> {
+    /// Line 15.
+    pub(super) fn pull(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        peer: P,
+        is_peer_synchronized: bool,
+    ) {
+        let pass = Pass {
+            peer,
+            is_peer_synchronized,
+            table: Table::Seen,
+            todo: Vec::from([Range::default()]),
+            asked: Vec::new(),
+            waited: 0,
+            staged: Vec::new(),
+            is_complete: true,
+        };
+        self.ask(context, pass);
+    }
+
+    /// Sends the next query. The entries are compared after all intervals are staged, so that they
+    /// reflect every staged dot.
+    fn ask(&mut self, context: &mut Context<'_, P, Self>, mut pass: Pass<P>) {
+        if pass.todo.is_empty() {
+            if pass.table == Table::Entries {
+                return self.finish(context, pass);
+            }
+            (pass.table, pass.todo) = (Table::Entries, Vec::from([Range::default()]));
+        }
+        let (mut probes, mut size) = (Vec::new(), 0);
+        while probes.len() + MAX_BRANCHING <= MAX_PROBES
+            && (probes.is_empty() || size < self.settings.batch as usize)
+            && let Some(range) = pass.todo.pop()
+        {
+            let new = match pass.table {
+                Table::Seen => self.probes(&self.replica.seen().intervals, range, |_| None),
+                Table::Entries => self.probes(&self.replica.entries, range, |it| Some(it.dot())),
+            };
+            size += new.iter().map(|(range, probe)| probe.size(range)).sum::<usize>();
+            probes.extend(new);
+        }
+        (pass.asked, pass.waited) = (probes.iter().map(|(range, _)| range.clone()).collect(), 0);
+        self.queries += 1;
+        let query = Query { number: self.queries, table: pass.table, probes };
+        context.send(Message::Query(query), &[pass.peer]);
+        self.pass = Some(pass);
+    }
+
+    fn probes<T: Item>(
+        &self,
+        tree: &Tree<T>,
+        range: Range,
+        dot: fn(&T) -> Option<Dot>,
+    ) -> Vec<(Range, Probe)> {
+        let branching = usize::from(self.settings.branching).clamp(2, MAX_BRANCHING);
+        if tree.count(&range) <= branching {
+            let held = tree.range(&range).filter_map(dot).collect();
+            return Vec::from([(range, Probe::Fetch(held))]);
+        }
+        let probe = |part| {
+            let fingerprint = tree.fingerprint_of(&part);
+            (part, Probe::Compare(fingerprint))
+        };
+        tree.split(&range, branching).into_iter().map(probe).collect()
+    }
+
+    /// Line 18, at the other node. A fetch that no longer fits into the answer is asked again.
+    pub(super) fn answer(&self, query: Query) -> Answer {
+        let (entries, intervals) = (&self.replica.entries, &self.replica.seen().intervals);
+        let mut room = u64::from(self.settings.batch).max(1);
+        let reply = |(range, probe): (Range, Probe)| match (probe, query.table) {
+            (Probe::Compare(theirs), Table::Seen) => compare(intervals, &range, theirs),
+            (Probe::Compare(theirs), Table::Entries) => compare(entries, &range, theirs),
+            (Probe::Fetch(_), _) if room == 0 => Reply::Differs,
+            (Probe::Fetch(_), Table::Seen) => {
+                let size = |_: &Interval| Interval::LENGTH as u64;
+                let (intervals, rest) = take(intervals.range(&range), size, &mut room);
+                Reply::Intervals { intervals, rest }
+            }
+            (Probe::Fetch(mut dead), Table::Entries) => {
+                let is_new =
+                    |entry: &&Entry| dead.extract_if(.., |dot| *dot == entry.dot()).count() == 0;
+                let new = entries.range(&range).filter(is_new);
+                let (entries, rest) = take(new, Entry::size, &mut room);
+                dead.retain(|dot| self.replica.seen().contains(*dot));
+                Reply::Entries { entries, dead, rest }
+            }
+        };
+        let replies = query.probes.into_iter().map(reply).collect();
+        Answer { number: query.number, floor: self.replica.floor(), replies }
+    }
+
+    /// Lines 16 to 19.
+    pub(super) fn on_answer(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        from: P,
+        answer: Answer,
+    ) {
+        self.replica.raise_floor(answer.floor);
+        let is_awaited = |pass: &mut Pass<P>| {
+            pass.peer == from
+                && answer.number == self.queries
+                && answer.replies.len() == pass.asked.len()
+        };
+        let Some(mut pass) = self.pass.take_if(is_awaited) else {
+            return self.on_late_answer(context, answer);
+        };
+        let mut differing = Vec::new();
+        for (range, reply) in mem::take(&mut pass.asked).into_iter().zip(answer.replies) {
+            let rest = match reply {
+                Reply::Equal => None,
+                Reply::Differs => Some(range.start),
+                Reply::Intervals { intervals, rest } => {
+                    let room = (self.settings.intervals as usize).saturating_sub(pass.staged.len());
+                    pass.staged.extend(intervals.into_iter().take(room));
+                    rest
+                }
+                Reply::Entries { entries, dead, rest } => {
+                    let end = rest.clone().or(range.end.clone());
+                    let covered = Range { start: range.start, end };
+                    pass.is_complete &= self.reconcile(context, &covered, &entries, &dead);
+                    rest
+                }
+            };
+            differing.extend(rest.map(|start| Range { start, end: range.end }));
+        }
+        pass.todo.extend(differing.into_iter().rev());
+        self.ask(context, pass);
+    }
+
+    /// On a link that is too slow for the timeout, each pass still makes progress.
+    fn on_late_answer(&mut self, context: &mut Context<'_, P, Self>, answer: Answer) {
+        for reply in answer.replies {
+            if let Reply::Entries { entries, .. } = reply {
+                self.reconcile(context, &Range::default(), &entries, &[]);
+            }
+        }
+    }
+
+    /// Line 19. Returns whether all entries have fitted. A dead entry stays while its replacement
+    /// does not fit: this node would otherwise report it as deleted.
+    fn reconcile(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        range: &Range,
+        entries: &[Entry],
+        dead: &[Dot],
+    ) -> bool {
+        let held = self.replica.entries.range(range).filter(|held| dead.contains(&held.dot()));
+        let mut dead: Vec<_> = held.take(dead.len()).cloned().collect();
+        let mut is_complete = true;
+        for entry in entries {
+            let is_replacement = dead.extract_if(.., |it| it.key() == entry.key()).count() > 0;
+            if !self.admit(entry) {
+                is_complete = false;
+                continue;
+            } else if is_replacement {
+                self.discard(context, entry.key());
+            }
+            self.merge(context, entry);
+        }
+        dead.iter().for_each(|deleted| self.discard(context, deleted.key()));
+        is_complete
+    }
+
+    /// Line 20.
+    fn finish(&mut self, context: &mut Context<'_, P, Self>, pass: Pass<P>) {
+        let result = if pass.is_complete {
+            pass.staged.into_iter().for_each(|interval| self.replica.see(interval));
+            self.agree(pass.is_peer_synchronized);
+            Comparison::Repaired
+        } else {
+            self.backoff = self.settings.timeout;
+            Comparison::Incomplete
+        };
+        context.notify(Notice::Compared { with: pass.peer, result });
+    }
+
+    /// Counts a period, and ends a pass that has timed out.
+    pub(super) fn time_pass(&mut self, context: &mut Context<'_, P, Self>) {
+        if let Some(pass) = self.pass.take_if(|pass| pass.waited >= self.settings.timeout) {
+            context.notify(Notice::Compared { with: pass.peer, result: Comparison::Incomplete });
+        }
+        self.pass.iter_mut().for_each(|pass| pass.waited += 1);
+    }
+}
+
+fn compare<T: Item>(tree: &Tree<T>, range: &Range, theirs: u128) -> Reply {
+    if tree.fingerprint_of(range) == theirs { Reply::Equal } else { Reply::Differs }
+}
+
+/// The first items, until there is no more room, and the key of the next one.
+fn take<'a, T: Item + Clone + 'a>(
+    mut items: impl Iterator<Item = &'a T>,
+    size: fn(&T) -> u64,
+    room: &mut u64,
+) -> (Vec<T>, Option<Vec<u8>>) {
+    let mut taken = Vec::new();
+    while *room > 0
+        && let Some(item) = items.next()
+    {
+        *room = room.saturating_sub(size(item));
+        taken.push(item.clone());
+    }
+    let rest = if *room == 0 { items.next() } else { None };
+    (taken, rest.map(|item| item.key().to_vec()))
+}

@@ -1,0 +1,148 @@
+//! The state that replicas exchange and store: entries, seen dots and the floor.
+
+use alloc::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::protocols::map::entry::Entry;
+use crate::protocols::map::seen::{Interval, Seen};
+use crate::protocols::map::tree::Tree;
+
+/// One node's copy of the map.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+pub struct Replica {
+    pub(super) entries: Tree<Entry>,
+    seen: Seen,
+    floor: u64,
+    /// The tombstones among the entries, by their stamps.
+    tombstones: BTreeSet<(u64, Entry)>,
+    /// The sizes of the values, and of the tombstones.
+    sizes: [u64; 2],
+}
+
+impl Replica {
+    /// Rebuilds a replica from its stored parts. They must all be of the same moment; compare the
+    /// [`fingerprint`](Self::fingerprint) with a stored one.
+    pub fn restore(
+        entries: impl IntoIterator<Item = Entry>,
+        seen: impl IntoIterator<Item = Interval>,
+        floor: u64,
+    ) -> Self {
+        let mut replica = Self { floor, ..Self::default() };
+        entries.into_iter().for_each(|entry| drop(replica.hold(entry)));
+        seen.into_iter().for_each(|interval| replica.see(interval));
+        replica
+    }
+
+    /// The entry of a key, which may be a tombstone.
+    #[must_use]
+    pub fn get(&self, key: &[u8]) -> Option<&Entry> {
+        self.entries.get(key)
+    }
+
+    /// The entries from this key on, in order, with the tombstones.
+    pub fn entries<'a>(&'a self, start: &[u8]) -> impl Iterator<Item = &'a Entry> + use<'a> {
+        self.entries.from(start)
+    }
+
+    /// The dots of the writes that have arrived. An entry that a pass has brought may be held before
+    /// its dot is among them.
+    #[must_use]
+    pub fn seen(&self) -> &Seen {
+        &self.seen
+    }
+
+    /// No purged entry had a greater stamp.
+    #[must_use]
+    pub fn floor(&self) -> u64 {
+        self.floor
+    }
+
+    /// A hash of the entries and the seen dots.
+    #[must_use]
+    pub fn fingerprint(&self) -> u128 {
+        self.entries.fingerprint().wrapping_add(self.seen.intervals.fingerprint())
+    }
+
+    /// The number of keys with a value.
+    #[must_use]
+    pub fn values(&self) -> usize {
+        self.entries.len() - self.tombstones()
+    }
+
+    /// The number of tombstones.
+    #[must_use]
+    pub fn tombstones(&self) -> usize {
+        self.tombstones.len()
+    }
+
+    /// The sum of the [sizes](Entry::size_of) of the entries with a value.
+    #[must_use]
+    pub fn size(&self) -> u64 {
+        self.sizes[0]
+    }
+
+    /// Whether the entry is held or dead.
+    pub(super) fn has(&self, entry: &Entry) -> bool {
+        self.seen.contains(entry.dot())
+            || self.get(entry.key()).is_some_and(|held| held.dot() == entry.dot())
+    }
+
+    /// Whether the replica has never heard of a write.
+    pub(super) fn is_blank(&self) -> bool {
+        self.entries.len() == 0 && self.seen.len() == 0
+    }
+
+    /// Whether a value of this size keeps the replica within the limit, or does not enlarge it.
+    pub(super) fn fits(&self, key: &[u8], size: u64, limit: u64) -> bool {
+        let held = || self.get(key).filter(|held| !held.is_tombstone()).map_or(0, Entry::size);
+        self.size() + size <= limit || self.size() + size - held() <= limit.max(self.size())
+    }
+
+    /// Replaces the entry of a key, and returns the former one, which is dead.
+    pub(super) fn hold(&mut self, entry: Entry) -> Option<Entry> {
+        self.sizes[usize::from(entry.is_tombstone())] += entry.size();
+        if entry.is_tombstone() {
+            self.tombstones.insert((entry.stamp(), entry.clone()));
+        }
+        self.entries.insert(entry).inspect(|old| self.release(old))
+    }
+
+    /// Removes the entry of a key, and returns it. It is dead.
+    pub(super) fn discard(&mut self, key: &[u8]) -> Option<Entry> {
+        self.entries.remove(key).inspect(|old| self.release(old))
+    }
+
+    fn release(&mut self, old: &Entry) {
+        self.sizes[usize::from(old.is_tombstone())] -= old.size();
+        if old.is_tombstone() {
+            self.tombstones.remove(&(old.stamp(), old.clone()));
+        }
+        self.bury(old);
+    }
+
+    /// Records that an entry is dead, and so is the one that it has replaced. While an entry is
+    /// held, it outranks that one itself.
+    pub(super) fn bury(&mut self, entry: &Entry) {
+        self.see(entry.dot().into());
+        entry.replaces().into_iter().for_each(|dot| self.see(dot.into()));
+    }
+
+    pub(super) fn see(&mut self, dots: Interval) {
+        self.seen.insert(dots);
+    }
+
+    pub(super) fn raise_floor(&mut self, stamp: u64) {
+        self.floor = self.floor.max(stamp);
+    }
+
+    /// The oldest tombstone, if it is not above the floor, or if the tombstones exceed the budget.
+    pub(super) fn purgeable(&self, budget: u64) -> Option<Entry> {
+        let (stamp, oldest) = self.tombstones.first()?;
+        (*stamp <= self.floor || self.sizes[1] > budget).then(|| oldest.clone())
+    }
+
+    pub(super) fn newest_tombstone(&self) -> Option<u64> {
+        self.tombstones.last().map(|(stamp, _)| *stamp)
+    }
+}

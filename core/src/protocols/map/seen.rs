@@ -1,0 +1,168 @@
+//! The dots that a replica has seen, as intervals of each writer's counters.
+
+use core::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::protocols::map::LAST;
+use crate::protocols::map::entry::{DOT, Dot};
+use crate::protocols::map::tree::{Item, Tree, fingerprint};
+
+/// Consecutive dots of one writer.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Interval {
+    first: [u8; DOT],
+    next: u64,
+}
+
+impl Interval {
+    /// The length of its encoding.
+    pub const LENGTH: usize = DOT + 8;
+
+    /// Reads its [encoding](Self::encode); `None` if that is invalid.
+    #[must_use]
+    pub fn decode(bytes: &[u8]) -> Option<Self> {
+        let (first, next) = bytes.split_first_chunk()?;
+        let interval = Self { first: *first, next: u64::from_be_bytes(next.try_into().ok()?) };
+        (interval.first().counter < interval.next && interval.next <= LAST).then_some(interval)
+    }
+
+    /// Its first dot, and the counter after its last. Encodings are ordered as intervals are.
+    #[must_use]
+    pub fn encode(&self) -> [u8; Self::LENGTH] {
+        let mut bytes = [0; Self::LENGTH];
+        bytes[..DOT].copy_from_slice(&self.first);
+        bytes[DOT..].copy_from_slice(&self.next.to_be_bytes());
+        bytes
+    }
+
+    fn first(&self) -> Dot {
+        Dot::read(&self.first)
+    }
+
+    fn len(&self) -> u64 {
+        self.next - self.first().counter
+    }
+
+    /// Whether it overlaps or adjoins one that does not begin earlier.
+    fn reaches(&self, later: &Self) -> bool {
+        self.first().writer == later.first().writer && self.next >= later.first().counter
+    }
+}
+
+impl From<Dot> for Interval {
+    fn from(dot: Dot) -> Self {
+        Self { first: dot.to_bytes(), next: dot.counter + 1 }
+    }
+}
+
+impl Item for Interval {
+    fn key(&self) -> &[u8] {
+        &self.first
+    }
+
+    fn fingerprint(&self) -> u128 {
+        fingerprint(&self.encode())
+    }
+}
+
+impl fmt::Debug for Interval {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Dot { writer, counter } = self.first();
+        write!(f, "{writer:x}:{counter}..{}", self.next)
+    }
+}
+
+/// A set of dots. It takes one interval for each run of a node that has written, and one for each
+/// gap. Deleted keys take none.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+pub struct Seen {
+    /// No two overlap or adjoin, so equal sets have equal intervals.
+    pub(super) intervals: Tree<Interval>,
+    dots: u64,
+}
+
+impl Seen {
+    /// Whether the dot is in the set.
+    #[must_use]
+    pub fn contains(&self, dot: Dot) -> bool {
+        self.next(dot) > dot.counter
+    }
+
+    /// The first counter of this writer that is not in the set.
+    #[must_use]
+    pub fn prefix(&self, writer: u128) -> u64 {
+        self.next(Dot { writer, counter: 0 })
+    }
+
+    /// Its intervals, in order.
+    pub fn intervals(&self) -> impl Iterator<Item = &Interval> {
+        self.intervals.iter()
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.intervals.len()
+    }
+
+    /// The number of dots, modulo 2⁶⁴.
+    pub(super) fn dots(&self) -> u64 {
+        self.dots
+    }
+
+    /// The end of the writer's last interval that begins at this dot or earlier.
+    fn next(&self, dot: Dot) -> u64 {
+        let interval = self.intervals.at_or_before(&dot.to_bytes());
+        interval.filter(|it| it.first().writer == dot.writer).map_or(0, |it| it.next)
+    }
+
+    pub(super) fn insert(&mut self, mut new: Interval) {
+        if let Some(before) = self.intervals.at_or_before(&new.first).filter(|it| it.reaches(&new))
+        {
+            if before.next >= new.next {
+                return;
+            }
+            new.first = before.first;
+        }
+        while let Some(after) = self.after(&new).filter(|after| new.reaches(after)) {
+            new.next = new.next.max(after.next);
+            self.intervals.remove(&after.first);
+            self.dots = self.dots.wrapping_sub(after.len());
+        }
+        let replaced = self.intervals.insert(new).map_or(0, |it| it.len());
+        self.dots = self.dots.wrapping_add(new.len() - replaced);
+    }
+
+    fn after(&self, interval: &Interval) -> Option<Interval> {
+        self.intervals.from(&interval.first).find(|it| it.first > interval.first).copied()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::collections::BTreeSet;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn intervals_behave_as_a_set_of_dots(
+            intervals in prop::collection::vec((0..3_u128, 0..30_u64, 1..6_u64), 0..20),
+        ) {
+            let (mut seen, mut dots) = (Seen::default(), BTreeSet::new());
+            for (writer, counter, length) in intervals {
+                seen.insert(Interval { next: counter + length, ..Dot { writer, counter }.into() });
+                dots.extend((counter..counter + length).map(|counter| Dot { writer, counter }));
+            }
+            for (writer, counter) in (0..4).flat_map(|writer| (0..40).map(move |it| (writer, it))) {
+                let dot = Dot { writer, counter };
+                prop_assert_eq!(seen.contains(dot), dots.contains(&dot));
+            }
+            let mut one_by_one = Seen::default();
+            dots.iter().rev().for_each(|dot| one_by_one.insert((*dot).into()));
+            prop_assert_eq!(seen.dots(), dots.len() as u64);
+            prop_assert_eq!(seen, one_by_one);
+        }
+    }
+}

@@ -1,0 +1,297 @@
+//! An ordered set that knows the fingerprint of any range: a B+ tree of two levels.
+//!
+//! The fingerprint of a set is the sum of those of its items, so an update costs one addition.
+
+use alloc::vec::Vec;
+use core::fmt;
+use core::hash::{Hash, Hasher};
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use siphasher::sip128::SipHasher13;
+
+/// The most items in a leaf. Our choice: with a million items, neither level is slow to shift.
+const LEAF: usize = 256;
+
+pub(super) trait Item {
+    fn key(&self) -> &[u8];
+    fn fingerprint(&self) -> u128;
+}
+
+/// Part of the wire format and of the disk format.
+pub(super) fn fingerprint(bytes: &[u8]) -> u128 {
+    SipHasher13::new().hash(bytes).as_u128()
+}
+
+/// The keys from `start` to before `end`, or all from `start` on. The default is all keys.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Range {
+    pub(super) start: Vec<u8>,
+    pub(super) end: Option<Vec<u8>>,
+}
+
+/// Equality, hashing and serialisation do not depend on how the items are divided into leaves.
+#[derive(Clone)]
+pub(super) struct Tree<T> {
+    /// None is empty.
+    leaves: Vec<Leaf<T>>,
+    len: usize,
+    fingerprint: u128,
+}
+
+#[derive(Clone)]
+struct Leaf<T> {
+    items: Vec<T>,
+    fingerprint: u128,
+}
+
+impl<T: Item> Leaf<T> {
+    fn new(items: Vec<T>) -> Self {
+        Self { fingerprint: sum(items.iter().map(T::fingerprint)), items }
+    }
+}
+
+impl<T: Item> Tree<T> {
+    pub(super) fn len(&self) -> usize {
+        self.len
+    }
+
+    pub(super) fn fingerprint(&self) -> u128 {
+        self.fingerprint
+    }
+
+    pub(super) fn get(&self, key: &[u8]) -> Option<&T> {
+        self.at_or_before(key).filter(|item| item.key() == key)
+    }
+
+    /// The last item whose key is not greater.
+    pub(super) fn at_or_before(&self, key: &[u8]) -> Option<&T> {
+        let (leaf, index) = self.seek(key);
+        let index = index.map_or_else(|index| index.checked_sub(1), Some)?;
+        Some(&self.leaves[leaf].items[index])
+    }
+
+    /// Returns the item that had the same key.
+    pub(super) fn insert(&mut self, item: T) -> Option<T> {
+        let ((leaf, index), added) = (self.seek(item.key()), item.fingerprint());
+        if self.leaves.is_empty() {
+            self.leaves.push(Leaf::new(Vec::new()));
+        }
+        match index {
+            Ok(index) => {
+                let old = core::mem::replace(&mut self.leaves[leaf].items[index], item);
+                self.add(leaf, added.wrapping_sub(old.fingerprint()));
+                return Some(old);
+            }
+            Err(index) if self.leaves[leaf].items.len() == LEAF => {
+                // Keys that arrive in order fill their leaves.
+                let is_last = index == LEAF && leaf + 1 == self.leaves.len();
+                let at = if is_last { LEAF - 1 } else { LEAF / 2 };
+                let right = Leaf::new(self.leaves[leaf].items.split_off(at));
+                let left = &mut self.leaves[leaf].fingerprint;
+                *left = left.wrapping_sub(right.fingerprint);
+                self.leaves.insert(leaf + 1, right);
+                return self.insert(item);
+            }
+            Err(index) => self.leaves[leaf].items.insert(index, item),
+        }
+        self.add(leaf, added);
+        self.len += 1;
+        None
+    }
+
+    pub(super) fn remove(&mut self, key: &[u8]) -> Option<T> {
+        let (leaf, Ok(index)) = self.seek(key) else { return None };
+        let old = self.leaves[leaf].items.remove(index);
+        self.add(leaf, old.fingerprint().wrapping_neg());
+        self.len -= 1;
+        let length = |leaf: usize| self.leaves[leaf].items.len();
+        if length(leaf) == 0 || leaf > 0 && length(leaf - 1) + length(leaf) <= LEAF / 2 {
+            let Leaf { items, fingerprint } = self.leaves.remove(leaf);
+            if let Some(left) = self.leaves[..leaf].last_mut() {
+                left.items.extend(items);
+                left.fingerprint = left.fingerprint.wrapping_add(fingerprint);
+            }
+        } else if 4 * length(leaf) < self.leaves[leaf].items.capacity() {
+            self.leaves[leaf].items.shrink_to_fit();
+        }
+        Some(old)
+    }
+
+    /// The items from this key on, in order.
+    pub(super) fn from<'a>(&'a self, start: &[u8]) -> impl Iterator<Item = &'a T> + use<'a, T> {
+        self.slices(start, None).flat_map(|(_, items)| items)
+    }
+
+    pub(super) fn range<'a>(&'a self, range: &Range) -> impl Iterator<Item = &'a T> + use<'a, T> {
+        self.slices(&range.start, range.end.as_deref()).flat_map(|(_, items)| items)
+    }
+
+    pub(super) fn count(&self, range: &Range) -> usize {
+        self.slices(&range.start, range.end.as_deref()).map(|(_, items)| items.len()).sum()
+    }
+
+    pub(super) fn fingerprint_of(&self, range: &Range) -> u128 {
+        sum(self.slices(&range.start, range.end.as_deref()).map(|(leaf, items)| {
+            let is_whole = items.len() == leaf.items.len();
+            if is_whole { leaf.fingerprint } else { sum(items.iter().map(T::fingerprint)) }
+        }))
+    }
+
+    /// Divides a range into `parts` with equally many items; it must have at least one for each.
+    /// The bounds are as short as possible.
+    pub(super) fn split(&self, range: &Range, parts: usize) -> Vec<Range> {
+        let count = self.count(range);
+        let key = |rank| self.range(range).nth(rank).expect("it is counted").key();
+        let (mut ranges, mut start) = (Vec::new(), range.start.clone());
+        for rank in (1..parts).map(|part| count * part / parts) {
+            let bound = key(rank)[..=shared_prefix(key(rank - 1), key(rank))].to_vec();
+            ranges.push(Range { start, end: Some(bound.clone()) });
+            start = bound;
+        }
+        ranges.push(Range { start, end: range.end.clone() });
+        ranges
+    }
+
+    /// The leaf for a key, and the result of a binary search in it.
+    fn seek(&self, key: &[u8]) -> (usize, Result<usize, usize>) {
+        let leaf = self.leaves.partition_point(|it| it.items[0].key() <= key).saturating_sub(1);
+        let items = self.leaves.get(leaf).map_or(&[][..], |leaf| &leaf.items);
+        (leaf, items.binary_search_by(|item| item.key().cmp(key)))
+    }
+
+    /// The leaves that a range touches, each with its items in that range.
+    fn slices<'a>(
+        &'a self,
+        start: &[u8],
+        end: Option<&[u8]>,
+    ) -> impl Iterator<Item = (&'a Leaf<T>, &'a [T])> + use<'a, T> {
+        let position = |key| {
+            let (leaf, Ok(index) | Err(index)) = self.seek(key);
+            (leaf, index)
+        };
+        let start = position(start);
+        let end = end.map_or((self.leaves.len(), 0), position).max(start);
+        self.leaves.iter().enumerate().take(end.0 + 1).skip(start.0).map(move |(at, leaf)| {
+            let first = if at == start.0 { start.1 } else { 0 };
+            let next = if at == end.0 { end.1 } else { leaf.items.len() };
+            (leaf, &leaf.items[first..next])
+        })
+    }
+
+    fn add(&mut self, leaf: usize, fingerprint: u128) {
+        for sum in [&mut self.leaves[leaf].fingerprint, &mut self.fingerprint] {
+            *sum = sum.wrapping_add(fingerprint);
+        }
+    }
+}
+
+fn sum(fingerprints: impl Iterator<Item = u128>) -> u128 {
+    fingerprints.fold(0, u128::wrapping_add)
+}
+
+pub(super) fn shared_prefix(a: &[u8], b: &[u8]) -> usize {
+    a.iter().zip(b).take_while(|(a, b)| a == b).count()
+}
+
+impl<T> Tree<T> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = &T> {
+        self.leaves.iter().flat_map(|leaf| &leaf.items)
+    }
+}
+
+impl<T> Default for Tree<T> {
+    fn default() -> Self {
+        Self { leaves: Vec::new(), len: 0, fingerprint: 0 }
+    }
+}
+
+impl<T: PartialEq> PartialEq for Tree<T> {
+    fn eq(&self, other: &Self) -> bool {
+        self.fingerprint == other.fingerprint && self.iter().eq(other.iter())
+    }
+}
+
+impl<T: Eq> Eq for Tree<T> {}
+
+impl<T> Hash for Tree<T> {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.fingerprint.hash(state);
+    }
+}
+
+impl<T: fmt::Debug> fmt::Debug for Tree<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.iter()).finish()
+    }
+}
+
+impl<T: Serialize> Serialize for Tree<T> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        Vec::from_iter(self.iter()).serialize(serializer)
+    }
+}
+
+impl<'de, T: Item + Deserialize<'de>> Deserialize<'de> for Tree<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let mut tree = Self::default();
+        Vec::deserialize(deserializer)?.into_iter().for_each(|item| drop(tree.insert(item)));
+        Ok(tree)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::collections::BTreeMap;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    type Pair = ([u8; 2], u8);
+
+    impl Item for Pair {
+        fn key(&self) -> &[u8] {
+            &self.0
+        }
+
+        fn fingerprint(&self) -> u128 {
+            fingerprint(&[self.0[0], self.0[1], self.1])
+        }
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(32))]
+
+        /// Runs of keys are inserted or removed, so that leaves split and merge.
+        #[test]
+        fn a_tree_behaves_as_an_ordered_map(
+            runs in prop::collection::vec((0..1500_u16, 1..600_u16, prop::option::of(0..3_u8)), 1..10),
+            (start, end, parts) in (0..1000_u16, 0..2500_u16, 2..17_usize),
+        ) {
+            let (mut tree, mut map) = (Tree::<Pair>::default(), BTreeMap::new());
+            for (first, length, value) in runs {
+                for key in (first..first + length).map(u16::to_be_bytes) {
+                    let (ours, theirs) = match value {
+                        Some(value) => (tree.insert((key, value)), map.insert(key, value)),
+                        None => (tree.remove(&key), map.remove(&key)),
+                    };
+                    prop_assert_eq!(ours.map(|it| it.1), theirs);
+                }
+            }
+            let all: Vec<Pair> = map.into_iter().collect();
+            prop_assert!(tree.iter().eq(&all) && tree.len() == all.len());
+            prop_assert_eq!(tree.fingerprint(), sum(all.iter().map(Pair::fingerprint)));
+
+            let (start, end) = (start.to_be_bytes(), end.to_be_bytes());
+            prop_assert_eq!(tree.at_or_before(&end), all.iter().rfind(|it| it.0 <= end));
+            let range = Range { start: start.into(), end: Some(end.into()) };
+            let within: Vec<_> = all.iter().filter(|it| (start..end).contains(&it.0)).collect();
+            prop_assert_eq!(tree.fingerprint_of(&range), sum(within.iter().map(|it| it.fingerprint())));
+            if within.len() >= parts {
+                let parts = tree.split(&range, parts);
+                prop_assert!(parts.iter().all(|part| tree.count(part).abs_diff(within.len() / parts.len()) <= 1));
+                prop_assert!(parts.iter().flat_map(|part| tree.range(part)).eq(within));
+            }
+        }
+    }
+}

@@ -1,0 +1,142 @@
+//! A replicated map: every member has all keys, reads them locally, and writes even in a partition.
+//!
+//! Of two concurrent writes to a key, the one with the later timestamp wins. There is no compare-and-set, no lock and no
+//! transaction. With a [data directory](super::ClusterBuilder::data_dir) the map survives restarts.
+//!
+//! ```
+//! use rumormill_tokio::cluster::map::Change;
+//! use rumormill_tokio::cluster::{All, Cluster, MemoryNetwork, Outcome};
+//!
+//! # #[tokio::main(flavor = "current_thread", start_paused = true)]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! # let network = MemoryNetwork::new(7);
+//! # let cluster = Cluster::builder().network(&network).join().await?;
+//! # let other = Cluster::builder().network(&network).seed(cluster.address()).join().await?;
+//! let outcome = cluster.map().put("flags/dark-mode", "on").confirmed_by(All).await?;
+//! assert!(matches!(outcome, Outcome::Met(_)));
+//! assert_eq!(other.map().get("flags/dark-mode").as_deref(), Some(&b"on"[..]));
+//!
+//! let mut changes = other.map().watch("flags/");
+//! assert!(matches!(changes.next().await, Some(Change::Put(item)) if item.value() == "on"));
+//! assert_eq!(changes.next().await, Some(Change::EndOfSnapshot));
+//! cluster.map().delete("flags/dark-mode").await?;
+//! assert_eq!(changes.next().await, Some(Change::Delete("flags/dark-mode".into())));
+//! # Ok(())
+//! # }
+//! ```
+
+mod store;
+mod typed;
+mod watch;
+mod writing;
+
+use std::{iter, vec};
+
+use bytes::Bytes;
+pub use rumormill_core::cluster::map::*;
+
+pub(super) use self::store::Store;
+pub use self::store::StoreError;
+pub use self::typed::{DecodeError, Decoded, TypedMap};
+pub use self::watch::Watch;
+pub use self::writing::{ConfirmedWrite, PendingWrite};
+use super::{Cluster, NotReady};
+
+/// The keys that a list reads under one lock.
+const PAGE: usize = 256;
+
+/// The replicated map of a node; see the [module documentation](self). It is a handle of the node, as a [`Cluster`] is.
+#[derive(Clone, Debug)]
+pub struct Map {
+    cluster: Cluster,
+}
+
+impl Cluster {
+    /// The replicated map. That of a [client](super::Config::client) is empty, and refuses writes.
+    #[must_use]
+    pub fn map(&self) -> Map {
+        Map { cluster: self.clone() }
+    }
+}
+
+impl Map {
+    /// The value of a key in the local replica. It may be stale, or missing before the
+    /// [first synchronisation](Self::synchronized).
+    #[must_use]
+    pub fn get(&self, key: &str) -> Option<Bytes> {
+        self.item(key).map(|item| item.value())
+    }
+
+    /// As [`get`](Self::get), with the owner and the timestamp.
+    #[must_use]
+    pub fn item(&self, key: &str) -> Option<Item> {
+        self.cluster.shared.lock().endpoint.map_get(key)
+    }
+
+    /// The keys with this prefix and their values, in the order of their bytes.
+    ///
+    /// The iterator reads as it goes, and blocks no write. It yields each key at most once, and all that exist throughout.
+    pub fn list(&self, prefix: &str) -> impl Iterator<Item = Item> + Send + use<> {
+        let (cluster, prefix) = (self.cluster.weak_clone(), prefix.to_owned());
+        let (mut page, mut after) = (vec::IntoIter::default(), String::new());
+        iter::from_fn(move || {
+            if page.len() == 0 {
+                let items: Vec<_> =
+                    cluster.shared.lock().endpoint.map_list(&prefix, &after).take(PAGE).collect();
+                items.last()?.key().clone_into(&mut after);
+                page = items.into_iter();
+            }
+            page.next()
+        })
+    }
+
+    /// A snapshot of the keys with this prefix, and then their changes. A slow watcher skips to the latest value of each
+    /// key, and blocks no write.
+    pub fn watch(&self, prefix: &str) -> Watch {
+        Watch::new(&self.cluster.shared, prefix, |item| item)
+    }
+
+    /// Sets the value of a key. A key has 1 to [`MAX_KEY`] bytes and no control character, and a value at most
+    /// [`MAX_VALUE`] bytes.
+    pub fn put(&self, key: impl Into<String>, value: impl Into<Bytes>) -> PendingWrite {
+        self.write(Write::put(key, value))
+    }
+
+    /// Deletes a key, whether this node has it or not.
+    pub fn delete(&self, key: impl Into<String>) -> PendingWrite {
+        self.write(Write::delete(key))
+    }
+
+    /// Makes a put or a delete that was built before.
+    pub fn write(&self, write: Write) -> PendingWrite {
+        PendingWrite::new(&self.cluster, Ok(write))
+    }
+
+    /// A view whose values are of this type, as JSON.
+    #[must_use]
+    pub fn typed<T>(&self) -> TypedMap<T> {
+        TypedMap::new(self.clone())
+    }
+
+    /// Waits for the first synchronisation: until the replica has all that the cluster had when this node joined.
+    ///
+    /// A node without seeds that is still alone waits for six probe intervals, in which members of an earlier run may
+    /// find it. An [expected size](super::Config::expected_size) avoids that.
+    ///
+    /// # Errors
+    /// If the node has left, or is a client.
+    pub async fn synchronized(&self) -> Result<(), WriteError> {
+        let attempt = self.cluster.shared.wait(|state, _| match &state.endpoint {
+            node if node.is_map_synchronized() => Some(Ok(())),
+            node if node.config().client => Some(Err(WriteError::Client)),
+            node => (node.readiness() == Err(NotReady::Closed)).then_some(Err(WriteError::Closed)),
+        });
+        attempt.await
+    }
+
+    /// The state of the local replica.
+    #[must_use]
+    pub fn status(&self) -> MapStatus {
+        self.cluster.shared.lock().endpoint.map_status()
+    }
+}

@@ -1,0 +1,158 @@
+//! Writes that wait for capacity, and for their confirmation.
+
+use std::pin::Pin;
+use std::time::Duration;
+
+use rumormill_core::SocketPeer;
+use rumormill_core::cluster::map::{Write, WriteError};
+use rumormill_core::cluster::{Recipients, Requirement};
+use rumormill_core::reach::{Millionths, Outcome, Reach};
+use tokio::sync::oneshot;
+use tokio::task::coop;
+use tokio::time::{Instant, timeout};
+
+use crate::cluster::Cluster;
+
+/// A put or a delete. Await it to apply it to the local replica, from which it spreads; this waits only while the
+/// cluster or the disk is slower than the writer.
+///
+/// An error means that no replica has changed. So does a future that is dropped before it completes.
+#[derive(Debug)]
+#[must_use = "nothing is written unless this is awaited"]
+pub struct PendingWrite {
+    cluster: Cluster,
+    write: Result<Write, WriteError>,
+}
+
+/// A write with a delivery requirement. Await it for the outcome, which is as that of a [message](Cluster::send).
+///
+/// A member counts once it has the write, or a version that replaces it. An error means that no replica has changed.
+/// After any outcome, the write still spreads.
+#[derive(Debug)]
+#[must_use = "nothing is written unless this is awaited"]
+pub struct ConfirmedWrite {
+    write: PendingWrite,
+    requirement: Requirement,
+}
+
+impl PendingWrite {
+    pub(super) fn new(cluster: &Cluster, write: Result<Write, WriteError>) -> Self {
+        Self { cluster: cluster.clone(), write }
+    }
+
+    /// Binds the value to the life of this node, for service discovery. A member hides it while it lists this node as
+    /// failed or left, and drops it after an hour of that. A restarted node is a new one, and must put it again.
+    pub fn ephemeral(self) -> Self {
+        Self { write: self.write.map(Write::ephemeral), ..self }
+    }
+
+    /// Waits until these members have the write, for ten seconds by default.
+    pub fn confirmed_by(self, recipients: impl Into<Recipients>) -> ConfirmedWrite {
+        self.require(recipients.into().into())
+    }
+
+    /// Waits until all members have the write on their disks; see [`ConfirmedWrite::stored`].
+    pub fn stored(self) -> ConfirmedWrite {
+        self.require(Requirement::default()).stored()
+    }
+
+    /// Waits until this requirement is met. All recipients are counted, so its `error_probability` has no effect, nor has
+    /// `processed`.
+    pub fn require(self, requirement: Requirement) -> ConfirmedWrite {
+        ConfirmedWrite { write: self, requirement }
+    }
+}
+
+impl ConfirmedWrite {
+    /// Counts only these members.
+    pub fn confirmed_by(mut self, recipients: impl Into<Recipients>) -> Self {
+        self.requirement.recipients = recipients.into();
+        self
+    }
+
+    /// Counts a member, this one too, only when the write is on its disk. One without a
+    /// [data directory](crate::cluster::ClusterBuilder::data_dir) never counts; if there are too many, the outcome is
+    /// `Missed` at once.
+    pub fn stored(mut self) -> Self {
+        self.write.write = self.write.write.map(Write::stored);
+        self
+    }
+
+    /// Requires this share of the recipients, above 0 and up to 1. Default: 1.
+    pub fn share(mut self, share: f64) -> Self {
+        self.requirement.share = share;
+        self
+    }
+
+    /// Requires this number of the recipients instead of a share. The writer is one of them if it matches.
+    pub fn at_least(mut self, members: u32) -> Self {
+        self.requirement.at_least = Some(members);
+        self
+    }
+
+    /// Counts the recipients on the member list even if the node has not joined, or the list [may be
+    /// incomplete](crate::cluster::Uncertainty).
+    pub fn trust_member_list(mut self) -> Self {
+        self.requirement.trust_member_list = true;
+        self
+    }
+
+    /// Limits the whole time: for the join, for capacity, and for the acknowledgements. Default: ten seconds.
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.requirement.timeout = timeout;
+        self
+    }
+
+    async fn outcome(self) -> Result<Outcome<SocketPeer>, WriteError> {
+        let Self { write: PendingWrite { cluster, write }, mut requirement } = self;
+        let (write, begun, limit) = (write?, Instant::now(), requirement.timeout);
+        let mut obstacle = WriteError::Blocked;
+        let writing = cluster.shared.wait(|state, now| {
+            let shortest = limit.min(Duration::from_millis(1));
+            requirement.timeout = limit.saturating_sub(begun.elapsed()).max(shortest);
+            match state.endpoint.map_write_confirmed(now, &write, &requirement) {
+                Err(error) if error.is_transient() => {
+                    obstacle = error;
+                    None
+                }
+                result => Some(result.map(|id| {
+                    let (report, outcome) = oneshot::channel();
+                    state.writes.insert(id, report);
+                    outcome
+                })),
+            }
+        });
+        let outcome = timeout(limit, writing).await.unwrap_or(Err(obstacle))?;
+        cluster.shared.work.notify_one();
+        // The node's task has ended without a report.
+        let unknown = Reach { have: 0, of: 1, doubt: Millionths::ZERO, silent: Vec::new() };
+        Ok(outcome.await.unwrap_or(Outcome::Open(unknown)))
+    }
+}
+
+impl IntoFuture for PendingWrite {
+    type Output = Result<(), WriteError>;
+    type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(async move {
+            // A loop of writes must not starve the node's task on a single-threaded runtime.
+            coop::consume_budget().await;
+            let (shared, write) = (&self.cluster.shared, self.write?);
+            let is_final = |result: &_| *result != Err(WriteError::Blocked);
+            let result = shared
+                .wait(|state, now| Some(state.endpoint.map_write(now, &write)).filter(is_final));
+            result.await.inspect(|()| shared.work.notify_one())
+        })
+    }
+}
+
+/// If the future is dropped, the write may have been made.
+impl IntoFuture for ConfirmedWrite {
+    type Output = Result<Outcome<SocketPeer>, WriteError>;
+    type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(self.outcome())
+    }
+}
