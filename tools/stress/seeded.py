@@ -35,7 +35,7 @@ class Bug(NamedTuple):
 BUGS = {
     "a-minority-confirms": Bug(
         "cluster/certainty.rs",
-        "Counts { live, known: live + missing(members).count() as u32, expected }",
+        "Counts { live, known, expected: expected.unwrap_or(known + absent) }",
         "Counts { live, known: live, expected: 0 }",
     ),
     "a-shrinking-minority-confirms": Bug("cluster/certainty.rs", "*share > 0.5", "false"),

@@ -206,14 +206,12 @@ pub enum Warning {
     StoreFailed(String),
     /// The node has left before all live members had acknowledged its writes, or before any had.
     #[error(
-        "only {have} of {of} other members have confirmed the writes of this node; they may be lost"
+        "the node has left with writes that only {have} other members have confirmed; they may be lost"
     )]
     #[non_exhaustive]
     UnconfirmedWrites {
         /// The members that have them.
         have: u32,
-        /// The members that were asked.
-        of: u32,
     },
     /// A member that this node [remembers](super::Endpoint::absent_members) has not answered yet.
     #[error(

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! accept no further messages of the application
-//! finish joining, if the node has sent messages before it had joined
+//! finish joining, if the node has sent messages or writes before it had joined
 //! wait until delayed acknowledgements have left, and all confirmations have an outcome
 //! ask the live members until each has all messages and writes of this node; or until the timeout
 //! announce the departure
@@ -95,11 +95,13 @@ impl Endpoint {
         let (earliest, latest) = (now + 2 * BATCHING_DELAY, now.saturating_add(timeout));
         self.departure.phase = Phase::Flushing { retry: earliest, earliest, latest };
         self.await_members();
-        self.flush_writes(timeout);
     }
 
     /// Makes the flush wait for the members that are on the list now.
     pub(super) fn await_members(&mut self) {
+        if let Phase::Flushing { latest, .. } = self.departure.phase {
+            self.flush_writes(latest.saturating_sub(self.now));
+        }
         let is_offered = self.own_stream().is_told(&self.config.streams())
             || self.first_uncopied() < self.metrics.sent;
         if is_offered && self.config.overlay.is_none() {
@@ -152,17 +154,21 @@ impl Endpoint {
         self.departure.phase != Phase::Running
     }
 
-    /// A node that leaves stops joining, unless its messages have to reach the cluster.
+    /// A node that leaves stops joining, unless its messages or writes have to reach the cluster.
     pub(super) fn has_stopped_joining(&self) -> bool {
         match self.departure.phase {
             Phase::Running => false,
-            Phase::Flushing { .. } => self.metrics.sent == 0,
+            Phase::Flushing { .. } => self.metrics.sent == 0 && !self.has_written(),
             Phase::Announcing { .. } | Phase::Closed => true,
         }
     }
 
     fn has_sent_unjoined(&self) -> bool {
-        self.metrics.sent > 0 && !self.joining.is_done() && !self.has_joined()
+        self.metrics.sent > 0 && self.is_unjoined()
+    }
+
+    pub(super) fn is_unjoined(&self) -> bool {
+        !self.joining.is_done() && !self.has_joined()
     }
 
     pub(super) fn is_closed(&self) -> bool {
@@ -186,7 +192,7 @@ impl Endpoint {
                 self.ask_lagging();
             }
             if latest <= self.now || earliest <= self.now && (self.is_idle() || self.is_alone()) {
-                self.end_pending_writes();
+                self.end_flush_of_writes();
                 self.flush_paths();
                 self.request(Request::leave());
                 self.departure.phase = Phase::Announcing { latest: self.now + LINGER };

@@ -52,6 +52,7 @@ use self::storage::Storage;
 use self::watch::Watches;
 use super::config::TICK;
 use super::frame::Frame;
+use super::path::Bulk;
 use super::{Config, Endpoint, Warning};
 use crate::protocols::map::{Comparison, Entry, Map, Message, Notice, Request, Timer};
 pub use crate::protocols::map::{InvalidEntry, MAX_KEY, MAX_VALUE, Refusal};
@@ -75,6 +76,7 @@ pub(super) struct Replication {
     changes: u64,
     repairs: u64,
     incomplete_repairs: u64,
+    repair_bytes: u64,
     compared: Option<Duration>,
 }
 
@@ -96,6 +98,7 @@ impl Replication {
             changes: 0,
             repairs: 0,
             incomplete_repairs: 0,
+            repair_bytes: 0,
             compared: None,
         }
     }
@@ -189,8 +192,13 @@ impl Endpoint {
             Message::Digest(_) if to.iter().all(|peer| self.paths.is_open(*peer)) => {
                 self.driver.send(self.now, to, &Frame::Map(message));
             }
-            Message::Writes { .. } => self.send_bulk(to, &Frame::Map(message), true),
-            _ => self.send_bulk(to, &Frame::Map(message), false),
+            Message::Digest(_) => self.send_bulk(to, Bulk::new(&Frame::Map(message))),
+            Message::Writes { .. } => self.send_bulk(to, Bulk::new(&Frame::Map(message)).paced()),
+            Message::Query(_) | Message::Answer(_) => {
+                let bulk = Bulk::new(&Frame::Map(message));
+                self.map.repair_bytes += bulk.bytes.len() as u64;
+                self.send_bulk(to, bulk);
+            }
         }
     }
 

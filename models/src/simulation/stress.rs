@@ -15,8 +15,11 @@
 
 mod application;
 mod audience;
+mod convergence;
 mod coverage;
+mod disk;
 mod draw;
+mod history;
 mod ledger;
 mod network;
 mod process;
@@ -26,6 +29,7 @@ mod shrink;
 mod steps;
 mod violation;
 mod world;
+mod writing;
 
 use std::panic::{self, AssertUnwindSafe};
 

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::SocketPeer;
 use crate::cluster::frame::{Extension, Frame, Receipt};
+use crate::cluster::path::Bulk;
 use crate::cluster::{Endpoint, MAX_MEMBERS};
 use crate::protocols::map::Request;
 
@@ -109,6 +110,6 @@ impl Endpoint {
 
     /// It follows the writes on their path, and is retransmitted as they are.
     pub(super) fn send_receipt(&mut self, to: &[SocketPeer], receipt: Receipt) {
-        self.send_bulk(to, &Frame::Extension(Extension::Receipt(receipt)), false);
+        self.send_bulk(to, Bulk::new(&Frame::Extension(Extension::Receipt(receipt))));
     }
 }

@@ -94,14 +94,30 @@ impl Endpoint {
         if members.iter().any(|member| self.paths.is_open(*member)) {
             members.retain(|member| self.paths.is_open(*member));
         }
-        if self.map.machine.next_dot().counter > 0 && !members.is_empty() {
+        if self.has_written() && !members.is_empty() {
             let share = if self.config.overlay.is_some() { Millionths(1) } else { Millionths::ONE };
             self.await_writes(None, Audience { members, share, excluded: 0 }, false, timeout);
         }
     }
 
     pub(in crate::cluster) fn has_pending_writes(&self) -> bool {
-        self.map.confirmations.len() > 0
+        self.map.confirmations.len() > 0 || self.has_written() && self.is_unjoined()
+    }
+
+    pub(in crate::cluster) fn has_written(&self) -> bool {
+        self.map.machine.next_dot().counter > 0
+    }
+
+    /// A node that is cut off, or has not joined, has had no member to ask.
+    pub(in crate::cluster) fn end_flush_of_writes(&mut self) {
+        let is_unasked = self.map.confirmations.pending.iter().all(|it| it.id.is_some());
+        if self.has_written()
+            && is_unasked
+            && (self.is_unjoined() || self.is_isolated(&self.members()))
+        {
+            self.warn(Warning::UnconfirmedWrites { have: 0 });
+        }
+        self.end_pending_writes();
     }
 
     /// The node is about to stop.
@@ -209,7 +225,7 @@ impl Endpoint {
         let Pending { id, recipients: of, needed, excluded, silent, sent, .. } = pending;
         let Some(write) = id else {
             if have == 0 || have < needed && expected > 0 {
-                self.warn(Warning::UnconfirmedWrites { have, of });
+                self.warn(Warning::UnconfirmedWrites { have });
             }
             return;
         };

@@ -94,6 +94,8 @@ pub struct MapStatus {
     pub repairs: u64,
     /// The passes that have timed out, or have met entries that did not fit.
     pub incomplete_repairs: u64,
+    /// The bytes that this node has sent for its own passes and those of others, with the values.
+    pub repair_bytes: u64,
 }
 
 impl Replication {
@@ -140,6 +142,13 @@ impl Endpoint {
         self.map.machine.is_synchronized()
     }
 
+    /// For the stress test; not part of the public API.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn map_machine(&self) -> &super::Machine {
+        &self.map.machine
+    }
+
     /// The state of the local replica.
     #[must_use]
     pub fn map_status(&self) -> MapStatus {
@@ -162,6 +171,7 @@ impl Endpoint {
             changes: self.map.changes,
             repairs: self.map.repairs,
             incomplete_repairs: self.map.incomplete_repairs,
+            repair_bytes: self.map.repair_bytes,
         }
     }
 }

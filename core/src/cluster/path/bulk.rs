@@ -30,6 +30,18 @@ pub(in crate::cluster) struct Bulk {
     pub(in crate::cluster) is_paced: bool,
 }
 
+impl Bulk {
+    pub(in crate::cluster) fn new(frame: &impl Wire) -> Self {
+        let mut bytes = Vec::new();
+        encode_message(frame, &mut bytes);
+        Self { bytes: bytes.into(), is_paced: false }
+    }
+
+    pub(in crate::cluster) fn paced(self) -> Self {
+        Self { is_paced: true, ..self }
+    }
+}
+
 pub(in crate::cluster) struct Fragment {
     position: u64,
     is_first: bool,

@@ -1,13 +1,11 @@
 //! Sends [frames of any length](crate::cluster::path::Bulk) over paths, and bounds what they take.
 
-use alloc::vec::Vec;
-
 use super::{Path, Paths};
 use crate::SocketPeer;
 use crate::cluster::Endpoint;
 use crate::cluster::frame::Frame;
 use crate::cluster::path::{Bulk, Fragment};
-use crate::wire::{Reader, Wire, encode_message};
+use crate::wire::{Reader, Wire};
 
 /// The most bytes that wait in a path; further frames are dropped. The paths share most of them.
 const QUEUE: usize = 4 << 20;
@@ -54,18 +52,8 @@ impl Paths {
 impl Endpoint {
     /// Sends a frame with retransmission and congestion control. It is lost if the peer has no
     /// paths, stops answering, or is far behind.
-    pub(in crate::cluster) fn send_bulk(
-        &mut self,
-        to: &[SocketPeer],
-        frame: &Frame,
-        is_paced: bool,
-    ) {
-        if to.is_empty() {
-            return;
-        }
-        let (now, mut bytes) = (self.now, Vec::new());
-        encode_message(frame, &mut bytes);
-        let bulk = Bulk { bytes: bytes.into(), is_paced };
+    pub(in crate::cluster) fn send_bulk(&mut self, to: &[SocketPeer], bulk: Bulk) {
+        let now = self.now;
         for &peer in to {
             let backlog = self.paths.with(now, peer, |path| {
                 path.say_hello(now, peer, &mut self.driver);

@@ -13,7 +13,7 @@ use super::violation::{Verdict, ensure};
 use super::world::World;
 
 /// How long a confirmed send waits for the node, and then for the members: the library's default.
-const TIMEOUT: Duration = Duration::from_secs(10);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What an event costs as a backlog besides its payload, as in the node.
 const OVERHEAD: usize = 128;
@@ -59,13 +59,7 @@ impl World<'_> {
             None => drop(process.endpoint.broadcast(now, payload.clone())?),
         }
         let known = self.audiences.of(pid);
-        let is_calm = self.audiences.is_calm(self.now);
-        let is_live = |it: &Pid| is_calm && self.audiences.is_established(*it);
-        let claim = confirmation.map(|confirmation| Claim {
-            confirmation,
-            live: known.iter().copied().filter(is_live).collect(),
-            known: known.clone(),
-        });
+        let claim = confirmation.map(|confirmation| self.claim(pid, confirmation));
         let ledger = &mut self.ledgers[pid];
         ledger.open += usize::from(claim.is_some());
         ledger.audience = if self.audiences.is_split { Default::default() } else { known };
@@ -80,6 +74,12 @@ impl World<'_> {
             is_met: false,
         });
         Ok(())
+    }
+
+    pub(super) fn claim(&self, pid: Pid, confirmation: Confirmation) -> Claim {
+        let (known, is_calm) = (self.audiences.of(pid), self.audiences.is_calm(self.now));
+        let is_live = |it: &Pid| is_calm && self.audiences.is_established(*it);
+        Claim { confirmation, live: known.iter().copied().filter(is_live).collect(), known }
     }
 
     /// While the network is calm, and a member reads, each other member may stall a sender once. One that
@@ -133,6 +133,13 @@ impl World<'_> {
                 Event::Outcome { sequence, outcome, .. } => {
                     self.judge_outcome(pid, *sequence, outcome)?
                 }
+                Event::WriteOutcome { write, outcome, .. } => {
+                    self.judge_write_outcome(pid, *write, outcome)?
+                }
+                Event::Warning(Warning::UnconfirmedWrites { .. }) => {
+                    self.processes[pid].map.has_warned = true
+                }
+                Event::Warning(Warning::MapFull) => self.coverage.count(Counter::ReplicaFull),
                 Event::StoreKeys { .. } => {
                     let process = &mut self.processes[pid];
                     let keys = process.endpoint.key_ring().expect("it has keys").clone();
@@ -188,7 +195,7 @@ fn counter(error: SendError) -> Option<Counter> {
     })
 }
 
-fn requirement(Confirmation { by, processed }: Confirmation) -> Requirement {
+pub(super) fn requirement(Confirmation { by, processed }: Confirmation) -> Requirement {
     let (recipients, percent, at_least) = match by {
         Quorum::All { percent } => (Recipients::all(), percent, None),
         Quorum::Live { percent } => (Recipients::live(), percent, None),

@@ -1,6 +1,8 @@
 //! Generates a random scenario. Each has only some kinds of steps (swarm testing: Groce et al.
 //! 2012), since a run with all of them rarely gets far in any one direction.
 
+mod map;
+
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
@@ -56,6 +58,8 @@ impl Scenario {
             is_encrypted: false,
             has_drift: false,
             latency: Duration::ZERO,
+            disk: None,
+            has_small_node: false,
             steps: Vec::new(),
         };
         let mut draw = Draw { source: seeded(seed), scenario };
@@ -70,6 +74,9 @@ impl Scenario {
         for _ in 0..draw.number(1..=8) {
             let at = draw.uniform_time(span + 15_000);
             draw.step(at, |it| Action::Send(it.question()));
+        }
+        if draw.sometimes(2) {
+            draw.use_map(span + 15_000);
         }
         draw.scenario.steps.sort_by_key(|step| step.at);
         draw.scenario
@@ -108,6 +115,7 @@ impl Draw {
                 credit: self.one_of(&[2, 8, 64]),
                 confirmations: self.one_of(&[2, 16]),
                 backlog: self.one_of(&[1, 8]) * segment,
+                ..Limits::default()
             };
         }
         self.scenario.config = config;

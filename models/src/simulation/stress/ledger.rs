@@ -24,6 +24,8 @@ pub(super) struct Ledger {
     pub(super) open: usize,
     /// The members that a flush has to wait for.
     pub(super) audience: Pids,
+    /// The same for its writes.
+    pub(super) readers: Pids,
     /// For each member, the first message that was sent when this process was ready, and had to count it.
     pub(super) first_owed: BTreeMap<Pid, u64>,
     /// When the process stopped.
@@ -39,7 +41,8 @@ pub(super) struct Message {
     pub(super) is_met: bool,
 }
 
-/// What `Met` means for a message.
+/// What `Met` means for a message or a write.
+#[derive(Clone)]
 pub(super) struct Claim {
     pub(super) confirmation: Confirmation,
     /// The members that the sender has to count, and those of them that it has to take for live.
@@ -141,29 +144,47 @@ impl World<'_> {
         sequence: u64,
         outcome: &Outcome<SocketPeer>,
     ) -> Verdict {
-        let (process, ledger) = (&self.processes[sender], &mut self.ledgers[sender]);
-        let (name, reach) = (&process.name, outcome.reach());
+        let ledger = &mut self.ledgers[sender];
         let Message { claim, holders, is_met, .. } = &mut ledger.messages[sequence as usize];
-        let Claim { confirmation, known, live } =
-            claim.as_ref().expect("only a confirmed message has an outcome");
         ledger.open -= 1;
-        holders.extend((!process.is_client()).then_some(sender));
-        let count = holders.len() as u32;
+        holders.extend((!self.processes[sender].is_client()).then_some(sender));
+        *is_met = matches!(outcome, Outcome::Met(_));
+        let (claim, holders) =
+            (claim.clone().expect("only a confirmed message has an outcome"), holders.clone());
+        self.judge_claim(sender, &format!("message {sequence}"), (&claim, &holders), outcome)?;
+        match outcome {
+            Outcome::Open(_) => self.coverage.count(Counter::Open),
+            Outcome::Missed(_) => self.coverage.count(Counter::NotMet),
+            Outcome::Met(_) => {
+                self.coverage.count(Counter::Met);
+                self.coverage.add(
+                    Counter::MetAudience,
+                    u64::from(claim.known.iter().any(|it| *it != sender)),
+                );
+                self.coverage.add(Counter::MetProcessed, u64::from(claim.confirmation.processed));
+            }
+        }
+        Ok(())
+    }
+
+    /// Compares an outcome with the members that really have a message or a write.
+    pub(super) fn judge_claim(
+        &self,
+        sender: Pid,
+        what: &str,
+        (Claim { confirmation, known, live }, holders): (&Claim, &Pids),
+        outcome: &Outcome<SocketPeer>,
+    ) -> Verdict {
+        let (name, reach, count) =
+            (&self.processes[sender].name, outcome.reach(), holders.len() as u32);
         ensure!(
             reach.have <= count,
             Acknowledgement,
-            "{name} reports \"{reach}\" for message {sequence}, but {count} do"
+            "{name} reports \"{reach}\" for {what}, but {count} do"
         );
-        *is_met = matches!(outcome, Outcome::Met(_));
-        if !*is_met {
-            self.coverage.count(if matches!(outcome, Outcome::Open(_)) {
-                Counter::Open
-            } else {
-                Counter::NotMet
-            });
+        if !matches!(outcome, Outcome::Met(_)) {
             return Ok(());
         }
-
         let expected = self.scenario.config.expected_size.unwrap_or(0);
         let size = expected.max(known.len() as u32);
         let share = |percent: u32, of: u32| (percent * of).div_ceil(100);
@@ -180,21 +201,19 @@ impl World<'_> {
             ensure!(
                 false,
                 Confirmation,
-                "{name} reports Met, \"{reach}\", but {member} lacks message {sequence}"
+                "{name} reports Met, \"{reach}\", but {member} lacks {what}"
             );
         }
         ensure!(
             count >= needed,
             Confirmation,
-            "{name} reports Met, \"{reach}\", but {needed} would have to have message {sequence}"
+            "{name} reports Met, \"{reach}\", but {needed} would have to have {what}"
         );
-        self.coverage.count(Counter::Met);
-        self.coverage.add(Counter::MetAudience, u64::from(known.iter().any(|it| *it != sender)));
-        self.coverage.add(Counter::MetProcessed, u64::from(confirmation.processed));
         Ok(())
     }
 
     pub(super) fn judge_departure(&mut self, sender: Pid) -> Verdict {
+        self.judge_flushed_writes(sender)?;
         let (process, ledger) = (&self.processes[sender], &self.ledgers[sender]);
         let Some(latest) = ledger.messages.last() else { return Ok(()) };
         if process.endpoint.flushed().is_err() {

@@ -9,6 +9,7 @@ use rumormill_core::SocketPeer;
 use rumormill_core::cluster::{Endpoint, Event};
 
 use super::scenario::Burst;
+use super::writing::MapUser;
 
 /// Identifies a process, in order of start.
 pub(super) type Pid = usize;
@@ -39,6 +40,7 @@ pub(super) struct Process {
     /// When the application last resumed reading.
     pub(super) unread_until: Duration,
     pub(super) time_per_message: Duration,
+    pub(super) map: MapUser,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -61,10 +63,11 @@ pub(super) struct Nat {
 }
 
 impl Process {
-    pub(super) fn new(name: String, node: usize, endpoint: Endpoint, clock: Clock) -> Self {
+    pub(super) fn new(name: String, node: usize, mut endpoint: Endpoint, clock: Clock) -> Self {
         Self {
             name,
             node,
+            map: MapUser::new(&mut endpoint),
             endpoint,
             state: State::Running,
             clock,

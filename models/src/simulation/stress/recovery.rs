@@ -19,9 +19,12 @@ const LAST_MESSAGE: Burst = Burst {
 
 impl World<'_> {
     pub(super) fn recover(&mut self) -> Verdict {
-        // An operator restarts what has stopped. Slow applications speed up.
+        // An operator restarts what has stopped, and raises a small capacity. Slow applications speed up.
+        if std::mem::take(&mut self.has_small_node) {
+            self.running(self.scenario.nodes - 1).into_iter().for_each(|pid| self.crash(pid));
+        }
         for node in 0..self.scenario.nodes {
-            self.start_node(node, false);
+            self.start_node(node, false)?;
         }
         self.members().collect::<Vec<_>>().into_iter().for_each(|pid| self.unchain(pid));
         self.processes.iter_mut().for_each(|process| process.time_per_message = Duration::ZERO);
@@ -53,7 +56,7 @@ impl World<'_> {
             self.wait_for_recovery(limit)?;
             senders.retain(|pid| !has_reached_all(self, *pid));
         }
-        Ok(())
+        self.converge(limit)
     }
 
     fn wait_for_recovery(&mut self, limit: Duration) -> Verdict {

@@ -22,6 +22,10 @@ pub struct Scenario {
     /// Clocks differ in speed by up to 2 %.
     pub(super) has_drift: bool,
     pub(super) latency: Duration,
+    /// The time of a commit, if the nodes have data directories.
+    pub(super) disk: Option<Duration>,
+    /// Whether the last node has little capacity for the map, until the faults end.
+    pub(super) has_small_node: bool,
     /// In the order of their times. One that does not apply to the state of its node is skipped.
     pub(super) steps: Vec<Step>,
 }
@@ -60,6 +64,41 @@ pub(super) enum Action {
         other: usize,
     },
     Network(Fault, Duration),
+    Write(Writes),
+    /// Puts an ephemeral entry.
+    Register,
+    /// Sets the system time to the true one plus this number of seconds.
+    SetClock(i64),
+    FailDisk(Duration),
+    BackUp,
+    /// Takes effect when the node starts again.
+    ReplaceDisk(Replacement),
+}
+
+/// Puts or deletes of consecutive keys.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub(super) struct Writes {
+    pub(super) key: u32,
+    pub(super) count: u32,
+    /// The length of the values; `None` for deletes.
+    pub(super) bytes: Option<usize>,
+    /// `processed` stands for stored.
+    pub(super) confirmation: Option<Confirmation>,
+}
+
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub(super) enum Replacement {
+    Empty,
+    Backup,
+    Clone { other: usize },
+    Damaged,
+}
+
+impl Scenario {
+    /// Whether the clocks of the nodes can differ.
+    pub(super) fn has_skew(&self) -> bool {
+        self.has_drift || self.steps.iter().any(|step| matches!(step.action, Action::SetClock(_)))
+    }
 }
 
 /// A fault of the network. The first three affect all nodes.
@@ -134,6 +173,8 @@ impl fmt::Display for Scenario {
             (!self.late.is_empty(), format!("not started: {}", names(&self.late))),
             (self.is_chained, "each other node joins through the one before it".into()),
             (self.has_drift, "clocks drift".into()),
+            (self.disk.is_some(), format!("a commit takes {:?}", self.disk.unwrap_or_default())),
+            (self.has_small_node, "the last node has a small map_capacity".into()),
             (config.preset != usual.preset, format!("preset: {:?}", config.preset)),
             (
                 config.gossip_interval != usual.gossip_interval,
@@ -181,6 +222,20 @@ impl fmt::Display for Step {
             Action::ReadSlowly(time) => write!(f, "{node} takes {time:?} for each message"),
             Action::RotateKey => write!(f, "{node} rotates the key"),
             Action::Forget { other } => write!(f, "{node} forgets n{other}, if that has failed"),
+            Action::Write(writes) => write!(f, "{node} {writes}"),
+            Action::Register => write!(f, "{node} puts an ephemeral entry"),
+            Action::SetClock(seconds) => write!(f, "the clock of {node} is off by {seconds} s"),
+            Action::FailDisk(time) => write!(f, "the disk of {node} is full for {time:?}"),
+            Action::BackUp => write!(f, "the disk of {node} is backed up"),
+            Action::ReplaceDisk(replacement) => {
+                write!(f, "at its next start, {node} has ")?;
+                match replacement {
+                    Replacement::Empty => write!(f, "an empty disk"),
+                    Replacement::Backup => write!(f, "its backup"),
+                    Replacement::Clone { other } => write!(f, "a clone of the disk of n{other}"),
+                    Replacement::Damaged => write!(f, "a damaged disk"),
+                }
+            }
             Action::Network(fault, time) => {
                 match fault {
                     Fault::Loss { percent } => write!(f, "{percent} % of the datagrams are lost"),
@@ -208,9 +263,28 @@ impl fmt::Display for Step {
 impl fmt::Display for Burst {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} × {} B", self.count, self.bytes)?;
-        let Some(Confirmation { by, processed }) = self.confirmation else { return Ok(()) };
-        write!(f, ", to be {} by ", if processed { "processed" } else { "received" })?;
-        match by {
+        self.confirmation.map_or(Ok(()), |it| it.describe(f, "processed"))
+    }
+}
+
+impl fmt::Display for Writes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.bytes {
+            Some(bytes) => write!(f, "puts {bytes} B into ")?,
+            None => write!(f, "deletes ")?,
+        }
+        match self.count {
+            1 => write!(f, "key {}", self.key)?,
+            count => write!(f, "keys {} to {}", self.key, self.key + count - 1)?,
+        }
+        self.confirmation.map_or(Ok(()), |it| it.describe(f, "stored"))
+    }
+}
+
+impl Confirmation {
+    fn describe(self, f: &mut fmt::Formatter<'_>, processed: &str) -> fmt::Result {
+        write!(f, ", to be {} by ", if self.processed { processed } else { "received" })?;
+        match self.by {
             Quorum::All { percent } => write!(f, "{percent} % of all members"),
             Quorum::Live { percent } => write!(f, "{percent} % of the live members"),
             Quorum::AtLeast(members) => write!(f, "at least {members}"),

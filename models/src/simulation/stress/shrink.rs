@@ -5,11 +5,13 @@ use std::time::Duration;
 use rumormill_core::cluster::{Config, Limits};
 
 use super::Scenario;
-use super::scenario::{Action, Fault, Step};
+use super::scenario::{Action, Fault, Replacement, Step};
 
 const SETTINGS: &[fn(&mut Scenario)] = &[
     |it| it.is_encrypted = false,
     |it| it.has_drift = false,
+    |it| it.disk = None,
+    |it| it.has_small_node = false,
     |it| it.seeds = 1,
     |it| it.is_chained = false,
     |it| it.latency = Duration::from_millis(1),
@@ -38,6 +40,16 @@ const STEPS: &[fn(&mut Action)] = &[
     |action| {
         if let Action::Send(burst) = action {
             burst.confirmation = None;
+        }
+    },
+    |action| {
+        if let Action::Write(writes) = action {
+            writes.count = writes.count.div_ceil(2);
+        }
+    },
+    |action| {
+        if let Action::Write(writes) = action {
+            (writes.bytes, writes.confirmation) = (writes.bytes.and(Some(4)), None);
         }
     },
 ];
@@ -111,6 +123,7 @@ impl Scenario {
         self.steps.retain_mut(|Step { node, action, .. }| match action {
             Action::SendWhenReady { other, .. }
             | Action::Forget { other }
+            | Action::ReplaceDisk(Replacement::Clone { other })
             | Action::Network(Fault::Block { other }, _) => keep(other) && keep(node),
             Action::Network(Fault::Partition { others, .. }, _) => {
                 others.retain_mut(keep);

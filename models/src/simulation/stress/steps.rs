@@ -11,13 +11,16 @@ use rumormill_core::{Epoch, SocketPeer};
 use super::coverage::Counter;
 use super::ledger::Ledger;
 use super::process::{Clock, Nat, Pid, Process, State};
-use super::scenario::{Action, Burst, Step};
+use super::scenario::{Action, Burst, Step, Writes};
 use super::violation::Verdict;
 use super::world::World;
 use crate::simulate::below;
 
 /// As in `Cluster::leave`.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// It holds a few short values.
+const SMALL_CAPACITY: u64 = 600;
 
 const FOREVER: Duration = Duration::from_secs(1 << 30);
 
@@ -33,7 +36,7 @@ impl World<'_> {
     pub(super) fn take_step(&mut self, Step { node, action, .. }: &Step) -> Verdict {
         let (now, node) = (self.now, *node);
         match (action, self.running(node)) {
-            (Action::Start { moves }, _) => self.start_node(node, *moves),
+            (Action::Start { moves }, _) => self.start_node(node, *moves)?,
             (Action::Client { is_behind_nat, burst }, _) => {
                 self.start_client(node, *is_behind_nat, *burst)
             }
@@ -45,7 +48,21 @@ impl World<'_> {
                     self.unreachable_until = self.unreachable_until.max(now + *length);
                 }
             }
+            (Action::FailDisk(length), _) => self.nodes[node].disk.fails_until = now + *length,
+            (Action::BackUp, _) => self.nodes[node].disk.back_up(),
+            (Action::ReplaceDisk(replacement), _) => {
+                self.nodes[node].disk.replacement = Some(*replacement)
+            }
             (_, None) => {}
+            (Action::Write(writes), Some(_)) => self.enqueue_writes(node, *writes),
+            (Action::Register, Some(pid)) => self.register(pid),
+            (Action::SetClock(seconds), Some(pid)) => {
+                let time =
+                    Duration::from_millis(BEGINNING.saturating_add_signed(1000 * seconds)) + now;
+                let process = &mut self.processes[pid];
+                process.endpoint.set_system_time(process.clock.read(now), time);
+                self.coverage.count(Counter::ClockSet);
+            }
             (Action::Send(burst), Some(_)) => self.enqueue(node, *burst),
             (Action::SendWhenReady { other, burst }, Some(_)) => match self.running(*other) {
                 Some(pid) if !self.processes[pid].was_ready => {
@@ -101,6 +118,13 @@ impl World<'_> {
         }
     }
 
+    pub(super) fn enqueue_writes(&mut self, node: usize, writes: Writes) {
+        if let Some(pid) = self.running(node) {
+            self.processes[pid].map.outbox.push_back(writes);
+            self.wake(pid, self.now);
+        }
+    }
+
     pub(super) fn leave(&mut self, pid: Pid) {
         let process = &mut self.processes[pid];
         process.state = State::Leaving;
@@ -113,7 +137,7 @@ impl World<'_> {
         self.wake(pid, self.now);
     }
 
-    fn crash(&mut self, pid: Pid) {
+    pub(super) fn crash(&mut self, pid: Pid) {
         self.stop(pid);
         self.audiences.stop(self.now, pid);
         self.last_churn = self.now;
@@ -134,13 +158,13 @@ impl World<'_> {
     }
 
     /// A process that is still leaving is killed first, as by a service manager. Seeds keep their addresses.
-    pub(super) fn start_node(&mut self, node: usize, moves: bool) {
+    pub(super) fn start_node(&mut self, node: usize, moves: bool) -> Verdict {
         let lives = &self.nodes[node].lives;
         let (count, previous) = (lives.len(), lives.last().copied());
         let mut own = address(node);
         if let Some(previous) = previous {
             match self.processes[previous].state {
-                State::Running => return,
+                State::Running => return Ok(()),
                 State::Leaving => self.stop(previous),
                 State::Stopped => {}
             }
@@ -151,6 +175,9 @@ impl World<'_> {
         }
         let mut config = self.scenario.config.clone();
         config.name = format!("n{node}");
+        if self.has_small_node && node + 1 == self.scenario.nodes {
+            config.map_capacity = SMALL_CAPACITY;
+        }
         let name = if count < 4 {
             config.name.clone() + &"'".repeat(count)
         } else {
@@ -161,7 +188,15 @@ impl World<'_> {
             true => vec![self.address_of(node - 1)],
             false => (0..self.scenario.seeds).filter(|_| !is_founder).map(address).collect(),
         };
-        let pid = self.spawn(name, node, Endpoint::builder().config(config).seeds(seeds), own);
+        let mut builder = Endpoint::builder().config(config).seeds(seeds);
+        if let Some(snapshot) = self.mount(node)? {
+            builder = builder.storage(snapshot);
+        }
+        let pid = self.spawn(name, node, builder, own);
+        self.judge_restored(node, &self.processes[pid].endpoint)?;
+        self.processes[pid].map.shown =
+            self.nodes[node].disk.contents().cloned().unwrap_or_default();
+        self.processes[pid].map.owed = Some(self.common_writes());
 
         let has_cluster = (0..self.scenario.seeds)
             .filter_map(|it| self.running(it))
@@ -178,6 +213,8 @@ impl World<'_> {
         }
         self.nodes[node].lives.push(pid);
         self.last_churn = self.now;
+        self.count_holder(pid, true);
+        Ok(())
     }
 
     /// Ends the dependence of a node on the one before it.

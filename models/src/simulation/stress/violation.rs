@@ -25,6 +25,16 @@ pub enum Invariant {
     NoPanic,
     /// While an origin runs, a member that stays reachable and keeps reading misses none of its messages.
     Stability,
+    /// After the faults, all replicas of the map are equal. A synchronised one has had the earlier writes.
+    Convergence,
+    /// A write outranks those that its node has seen, and only a later write displaces it.
+    Precedence,
+    /// A version that a replica has dropped does not return, and tombstones stay within their limit.
+    Deletion,
+    /// A node restores what it has stored, or refuses a damaged disk.
+    Durability,
+    /// Equal replicas exchange only digests, and one difference costs a logarithm of the keys.
+    Cost,
 }
 
 /// An invariant that does not hold.
@@ -40,7 +50,9 @@ pub struct Violation {
 }
 
 /// Whether the run may go on.
-pub(super) type Verdict = Result<(), (Invariant, String)>;
+pub(super) type Verdict = Result<(), Failure>;
+
+pub(super) type Failure = (Invariant, String);
 
 /// Ends the run unless the condition holds.
 macro_rules! ensure {
@@ -64,6 +76,11 @@ impl fmt::Display for Invariant {
             Self::Progress => "no member blocks a sender for long",
             Self::Recovery => "the cluster recovers after the faults",
             Self::Stability => "a member that is reachable and reads misses nothing",
+            Self::Convergence => "the replicas of the map converge",
+            Self::Precedence => "the later write wins",
+            Self::Deletion => "a deleted version stays deleted, and takes no space",
+            Self::Durability => "a node restores what it has stored",
+            Self::Cost => "anti-entropy costs in proportion to the difference",
             Self::NoPanic => "the node does not panic",
         })
     }

@@ -13,11 +13,14 @@ use rumormill_core::rand::RngExt;
 
 use super::audience::Audiences;
 use super::coverage::{Counter, Coverage};
+use super::disk::Disk;
+use super::history::History;
 use super::ledger::Ledger;
 use super::network::Network;
 use super::process::{Pid, Process, State};
 use super::scenario::Action;
-use super::violation::{Verdict, ensure};
+use super::violation::{Failure, Verdict, ensure};
+use super::writing::Confirmations;
 use super::{Invariant, Scenario};
 use crate::simulate::{EventQueue, Slab, Source, seeded, source};
 
@@ -53,6 +56,9 @@ pub(super) struct World<'a> {
 
     /// For each process, its messages.
     pub(super) ledgers: Vec<Ledger>,
+    pub(super) history: History,
+    pub(super) confirming: Confirmations,
+    pub(super) has_small_node: bool,
     pub(super) audiences: Audiences,
     pub(super) settling: Duration,
     /// When a member last started or stopped.
@@ -65,10 +71,10 @@ pub(super) struct World<'a> {
 }
 
 /// The state of a node that survives restarts.
-#[derive(Clone)]
 pub(super) struct Node {
     pub(super) lives: Vec<Pid>,
     pub(super) keys: Option<KeyRing>,
+    pub(super) disk: Disk,
 }
 
 #[derive(Clone, Copy)]
@@ -88,6 +94,7 @@ impl<'a> World<'a> {
     pub(super) fn new(scenario: &'a Scenario) -> Self {
         let mut seeds = seeded(!scenario.seed);
         let keys = scenario.is_encrypted.then(|| KeyRing::new(Key::from_bytes([1; 32])));
+        let node = |_| Node { lives: Vec::new(), keys: keys.clone(), disk: Disk::default() };
         let settling = scenario.config.probe_interval() * SETTLING;
         Self {
             scenario,
@@ -97,13 +104,16 @@ impl<'a> World<'a> {
             events: EventQueue::new(),
             datagrams: Slab::new(),
             noise: NOISE.clone(),
-            nodes: vec![Node { lives: Vec::new(), keys }; scenario.nodes],
+            nodes: (0..scenario.nodes).map(node).collect(),
             processes: Vec::new(),
             addresses: BTreeMap::new(),
             pids: BTreeMap::new(),
             last_epoch: 0,
             may_lock_out: false,
             ledgers: Vec::new(),
+            history: History::default(),
+            confirming: Confirmations::new(),
+            has_small_node: scenario.has_small_node,
             audiences: Audiences::new(settling),
             settling,
             last_churn: Duration::ZERO,
@@ -116,7 +126,7 @@ impl<'a> World<'a> {
     pub(super) fn run(&mut self) -> Verdict {
         let scenario = self.scenario;
         for node in (0..scenario.nodes).filter(|node| !scenario.late.contains(node)) {
-            self.start_node(node, false);
+            self.start_node(node, false)?;
         }
         self.schedule(AUDIT_INTERVAL, Due::Audit);
         let mut end = Duration::ZERO;
@@ -126,6 +136,7 @@ impl<'a> World<'a> {
             end = end.max(match step.action {
                 Action::Network(_, length)
                 | Action::Pause(length)
+                | Action::FailDisk(length)
                 | Action::StopReading(length) => step.at + length,
                 _ => step.at + 5 * scenario.config.probe_interval(),
             });
@@ -166,7 +177,7 @@ impl<'a> World<'a> {
         (0..self.nodes.len()).filter_map(|node| self.running(node))
     }
 
-    pub(super) fn pid(&self, id: SocketPeer) -> Result<Pid, (Invariant, String)> {
+    pub(super) fn pid(&self, id: SocketPeer) -> Result<Pid, Failure> {
         self.pids
             .get(&id)
             .copied()
@@ -189,6 +200,13 @@ impl<'a> World<'a> {
         self.coverage.add(Counter::Discarded, metrics.discarded_segments);
         self.coverage.add(Counter::Rejected, metrics.rejected_segments);
         self.coverage.add(Counter::Indirect, metrics.indirect_acknowledgements);
+        let map = self.processes[pid].endpoint.map_status();
+        self.coverage.add(Counter::Repaired, map.repairs);
+        self.coverage.add(Counter::Unrepaired, map.incomplete_repairs);
+        self.confirming.retain(|(writer, _), _| *writer != pid);
+        if !self.processes[pid].is_client() {
+            self.interrupt_commit(self.processes[pid].node);
+        }
     }
 
     fn schedule(&mut self, at: Duration, due: Due) {
@@ -226,6 +244,7 @@ impl<'a> World<'a> {
         process.endpoint.handle_timeout(process.clock.read(self.now));
         self.notice_readiness(pid);
         self.send(pid)?;
+        self.use_map(pid)?;
         self.handle_events(pid)?;
         self.read(pid)?;
         self.transmit(pid);
@@ -244,7 +263,12 @@ impl<'a> World<'a> {
             return self.judge_departure(pid);
         };
         let reads_at = if process.inbox.is_empty() { Duration::MAX } else { process.reads_at };
-        self.wake(pid, process.clock.reaches(deadline).min(reads_at));
+        let commits_at = if process.is_client() {
+            Duration::MAX
+        } else {
+            self.nodes[process.node].disk.deadline()
+        };
+        self.wake(pid, process.clock.reaches(deadline).min(reads_at).min(commits_at));
         Ok(())
     }
 
@@ -299,6 +323,7 @@ impl<'a> World<'a> {
                 "{name} has delivered {backlog} bytes that are unread"
             );
         }
+        members.iter().try_for_each(|pid| self.judge_map_limits(*pid))?;
         // Only the seeds are sure to bring all members together.
         let has_seeds = (0..self.scenario.seeds).all(|seed| self.running(seed).is_some());
         if !has_seeds || members.iter().any(|pid| !self.processes[*pid].was_ready) {
