@@ -332,7 +332,8 @@ impl<P: Peer> Map<P> {
             return;
         }
         let differs = theirs.fingerprint != self.replica.fingerprint();
-        let is_behind = theirs.seen >= self.replica.seen().dots();
+        let is_behind =
+            (theirs.seen, theirs.floor) >= (self.replica.seen().dots(), self.replica.floor());
         let is_overdue = !self.is_synchronized || self.declined >= self.settings.timeout;
         if !differs {
             self.agree(theirs.is_synchronized);

@@ -10,4 +10,5 @@ mod members;
 mod network;
 mod sending;
 mod services;
+mod storage;
 mod support;

@@ -25,11 +25,8 @@ pub(crate) async fn until_all_have(nodes: &[&Cluster], expected: &[(&str, &'stat
 
 /// The changes that are waiting, as `+key=value`, `-key`, and `|` for the end of the snapshot.
 fn changes(watch: &mut Watch) -> String {
-    let text = |change| match change {
-        Change::Put(item) => {
-            let item: rumormill_tokio::cluster::map::Item = item;
-            format!("+{}={}", item.key(), item.value().escape_ascii())
-        }
+    let text = |change: Change| match change {
+        Change::Put(item) => format!("+{}={}", item.key(), item.value().escape_ascii()),
         Change::Delete(key) => format!("-{key}"),
         _ => "|".into(),
     };
