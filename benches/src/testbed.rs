@@ -11,6 +11,7 @@ use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
 use rumormill_core::SocketPeer;
 use rumormill_core::bytes::Bytes;
+use rumormill_core::cluster::map::{Write, WriteError};
 use rumormill_core::cluster::{Config, Endpoint, Event, Warning};
 
 use crate::Identity;
@@ -55,6 +56,8 @@ pub struct Record {
     pub datagrams: u64,
     #[expect(missing_docs, reason = "see above")]
     pub lost: u64,
+    /// The bytes of the sent datagrams, with the headers of IPv4 and UDP.
+    pub bytes: u64,
     /// The datagrams that came to the bottleneck, and those that it has dropped.
     pub offered: u64,
     #[expect(missing_docs, reason = "see above")]
@@ -188,6 +191,29 @@ impl Testbed {
     pub fn send(&mut self, node: usize, payload: Bytes) {
         self.nodes[node].outbox.push_back(payload);
         self.turn(node);
+    }
+
+    /// Writes to the map of a node. Time passes while the node applies backpressure.
+    ///
+    /// # Panics
+    /// If the node refuses a write.
+    pub fn write(&mut self, node: usize, writes: impl IntoIterator<Item = Write>) {
+        for write in writes {
+            while let Err(error) = self.nodes[node].endpoint.map_write(self.now, &write) {
+                assert_eq!(error, WriteError::Blocked);
+                self.turn(node);
+                self.run_for(Duration::from_millis(1));
+            }
+        }
+        self.turn(node);
+    }
+
+    /// Whether the replicas of the running nodes are equal.
+    #[must_use]
+    pub fn has_converged(&self) -> bool {
+        let running = self.nodes.iter().filter(|node| node.is_running);
+        let mut fingerprints = running.map(|it| it.endpoint.map_machine().replica().fingerprint());
+        fingerprints.next().is_none_or(|first| fingerprints.all(|other| other == first))
     }
 
     /// Stops a node without announcing it.
@@ -331,6 +357,7 @@ impl Testbed {
     fn arrival(&mut self, to: usize, size: usize) -> Option<Duration> {
         let Network { delay, jitter, loss, bottleneck, mtu } = self.network;
         self.record.datagrams += 1;
+        self.record.bytes += size as u64;
         if self.random.random_bool(loss) || to == 0 && mtu.is_some_and(|mtu| size > mtu) {
             self.record.lost += 1;
             return None;

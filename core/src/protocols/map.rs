@@ -20,12 +20,12 @@
 //! 11:   send(DIGEST, fingerprint, floor, |seen|) to GetNeighbors(1)
 //! 12: function Digest(q, digest)
 //! 13:   floor ← max(floor, floor of q)
-//! 14:   if the fingerprints differ then Pull(q) if q has seen as many, otherwise send(DIGEST) to q
+//! 14:   if the fingerprints differ then Pull(q) if q has seen more, otherwise send(DIGEST) to q
 //! 15: function Pull(q)                         ▷ A pass
 //! 16:   staged ← the intervals of q in the ranges in which the two sets `seen` differ
 //! 17:   for each range of keys in which the entries differ do
 //! 18:     send the held dots to q, which returns its other entries, its floor, and the dead dots
-//! 19:     in one step: drop the dead entries; Merge those of q
+//! 19:     in one step: drop the dead entries; Merge those of q; send(WRITES, those that q lacks) to q
 //! 20:   seen ← seen ∪ staged, if all ranges are done and every entry has fitted
 //! ```
 //!
@@ -332,8 +332,8 @@ impl<P: Peer> Map<P> {
             return;
         }
         let differs = theirs.fingerprint != self.replica.fingerprint();
-        let is_behind =
-            (theirs.seen, theirs.floor) >= (self.replica.seen().dots(), self.replica.floor());
+        let ours = (self.replica.seen().dots(), self.replica.floor(), self.replica.fingerprint());
+        let is_behind = (theirs.seen, theirs.floor, theirs.fingerprint) > ours;
         let is_overdue = !self.is_synchronized || self.declined >= self.settings.timeout;
         if !differs {
             self.agree(theirs.is_synchronized);

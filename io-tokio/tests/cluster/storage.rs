@@ -4,7 +4,10 @@ use std::fs;
 use std::path::Path;
 
 use rumormill_tokio::cluster::map::{StoreError, WriteError};
-use rumormill_tokio::cluster::{All, Cluster, ClusterBuilder, JoinError, MemoryNetwork, Outcome, SendError, StartError, Uncertainty};
+use rumormill_tokio::cluster::{
+    All, Cluster, ClusterBuilder, JoinError, MemoryNetwork, Outcome, SendError, StartError,
+    Uncertainty,
+};
 use tempfile::tempdir;
 use tokio::time::{Instant, sleep};
 
@@ -35,7 +38,9 @@ async fn a_cluster_restarts_without_seeds_and_knows_its_size() -> Result {
     let (network, root) = (MemoryNetwork::new(1), tempdir()?);
     let nodes = three(&network, root.path()).await?;
     nodes[1].map().put("service", "up").ephemeral().await?;
-    assert!(matches!(nodes[1].map().put("a", "1").stored().await?, Outcome::Met(reach) if reach.have == 3));
+    assert!(
+        matches!(nodes[1].map().put("a", "1").stored().await?, Outcome::Met(reach) if reach.have == 3)
+    );
     crash(nodes).await;
 
     let c = durable(&network, root.path(), 2).join().await?;
@@ -43,7 +48,14 @@ async fn a_cluster_restarts_without_seeds_and_knows_its_size() -> Result {
     let b = durable(&network, root.path(), 1).join().await?;
     let refused = b.map().put("b", "2").confirmed_by(All).await;
     assert!(
-        matches!(refused, Err(WriteError::Unconfirmable(SendError::Uncertain(Uncertainty::BelowExpectedSize { known: 2, expected: 3, .. })))),
+        matches!(
+            refused,
+            Err(WriteError::Unconfirmable(SendError::Uncertain(Uncertainty::BelowExpectedSize {
+                known: 2,
+                expected: 3,
+                ..
+            })))
+        ),
         "{refused:?}"
     );
     assert_eq!(b.absent_members().iter().map(|it| it.name()).collect::<Vec<_>>(), ["n0"]);
@@ -92,7 +104,10 @@ async fn a_restored_backup_and_its_clone_undo_no_delete_and_lose_no_write() -> R
     fs::copy(root.path().join("n2/map.redb"), root.path().join("n3/map.redb"))?;
     let _ = a.map().delete("gone").stored().await?;
 
-    let (c, d) = (durable(&network, root.path(), 2).start().await?, durable(&network, root.path(), 3).start().await?);
+    let (c, d) = (
+        durable(&network, root.path(), 2).start().await?,
+        durable(&network, root.path(), 3).start().await?,
+    );
     c.map().put("c", "1").await?;
     d.map().put("d", "2").await?;
     until_all_have(&[&a, &b, &c, &d], &[("c", "1"), ("d", "2")]).await;
@@ -108,7 +123,9 @@ async fn a_member_without_a_directory_never_counts_as_having_stored() -> Result 
     let outcome = a.map().put("a", "1").stored().await?;
     assert!(matches!(outcome, Outcome::Missed(reach) if reach.silent.contains(&b.id())));
     assert!(begun.elapsed() < secs(1));
-    assert!(matches!(b.map().put("b", "2").stored().at_least(1).await?, Outcome::Met(reach) if reach.silent == [b.id()]));
+    assert!(
+        matches!(b.map().put("b", "2").stored().at_least(1).await?, Outcome::Met(reach) if reach.silent == [b.id()])
+    );
     Ok(())
 }
 
@@ -132,18 +149,27 @@ async fn a_directory_is_refused_to_a_second_node_and_to_another_cluster() -> Res
 #[tokio::test(start_paused = true)]
 async fn a_damaged_file_is_refused_or_whole() -> Result {
     let (network, root) = (MemoryNetwork::new(7), tempdir()?);
-    let (start, file) = (|| node(&network).data_dir(root.path()).start(), root.path().join("map.redb"));
+    let (start, file) =
+        (|| node(&network).data_dir(root.path()).start(), root.path().join("map.redb"));
     let first = start().await?;
     for number in 0..60 {
-        let _ = first.map().put(format!("key-{number}"), vec![number; 200]).stored().at_least(1).await?;
+        let _ = first
+            .map()
+            .put(format!("key-{number}"), vec![number; 200])
+            .stored()
+            .at_least(1)
+            .await?;
     }
     let (expected, crashed) = (contents(&first.map()), fs::read(&file)?);
     first.leave().await?;
 
     let mut refused = 0;
     for whole in [crashed, fs::read(&file)?] {
-        let pages = whole.chunks(4096).enumerate().filter(|(_, page)| page.iter().any(|byte| *byte != 0));
-        let offsets = pages.flat_map(|(page, _)| [2, 100].map(|at| 4096 * page + at)).chain((0..320).step_by(11));
+        let pages =
+            whole.chunks(4096).enumerate().filter(|(_, page)| page.iter().any(|byte| *byte != 0));
+        let offsets = pages
+            .flat_map(|(page, _)| [2, 100].map(|at| 4096 * page + at))
+            .chain((0..320).step_by(11));
         let flipped = offsets.map(|at| [&whole[..at], &[!whole[at]], &whole[at + 1..]].concat());
         for damaged in flipped.chain([0, 100, 5000].map(|length| whole[..length].to_vec())) {
             fs::write(&file, damaged)?;
@@ -170,12 +196,14 @@ async fn a_damaged_file_is_refused_or_whole() -> Result {
 async fn deleted_keys_do_not_fill_the_file() -> Result {
     let (network, root) = (MemoryNetwork::new(8), tempdir()?);
     let a = durable(&network, root.path(), 0).join().await?;
-    for number in 0..200_000 {
+    for number in 0..1_000_000 {
         a.map().put(format!("session/{number}"), vec![0; 100]).await?;
         a.map().delete(format!("session/{number}")).await?;
     }
     until(|| a.map().status().unstored == 0).await;
     assert!(a.map().status().tombstones < 50_000);
-    assert!(fs::metadata(root.path().join("n0/map.redb"))?.len() < 40 << 20);
+    let length = fs::metadata(root.path().join("n0/map.redb"))?.len();
+    println!("the file has {length} bytes");
+    assert!(length < 40 << 20);
     Ok(())
 }

@@ -7,6 +7,8 @@
 //!   if it has all of every neighbour's replica, it is synchronised   ▷ They have started together
 //!   if no neighbour was synchronised for the stall timeout, so it is ▷ They are many, or have no map
 //! ```
+//!
+//! The last two need a member list that would do for a confirmation by the live members.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -54,7 +56,7 @@ impl Starting {
 
 impl Endpoint {
     pub(in crate::cluster) fn continue_first_synchronization(&mut self) {
-        if self.map.machine.is_synchronized() || !self.can_synchronize() {
+        if self.map.machine.is_synchronized() || self.config.client || self.readiness().is_err() {
             self.map.starting = Starting { quiet_since: self.now, ..Starting::default() };
             return;
         } else if self.map.starting.next_attempt.is_some_and(|at| at > self.now) {
@@ -68,7 +70,8 @@ impl Endpoint {
         }
         let mut others: Vec<_> =
             neighbors(self.driver.node()).filter(|it| !agreeing.contains(it)).collect();
-        if others.is_empty() || self.now >= quiet_since.saturating_add(self.config.stall_timeout) {
+        let is_quiet = self.now >= quiet_since.saturating_add(self.config.stall_timeout);
+        if (others.is_empty() || is_quiet) && self.sees_the_cluster() {
             return self.request_map(Request::Synchronized);
         }
         for _ in 0..ASKED.min(others.len()) {
@@ -77,9 +80,9 @@ impl Endpoint {
         }
     }
 
-    /// Whether the neighbours are the cluster, as far as the node can know.
-    fn can_synchronize(&self) -> bool {
-        let may_be_found = self.may_be_restarting() && (self.is_alone() || !self.joining.is_done());
-        !self.config.client && !may_be_found && self.readiness().is_ok()
+    /// Whether the neighbours are most of the cluster, as far as the node can know.
+    fn sees_the_cluster(&self) -> bool {
+        !self.may_be_restarting()
+            && (self.config.overlay.is_some() || self.uncertainty(true, &self.members()).is_none())
     }
 }

@@ -114,6 +114,8 @@ pub(super) enum Reply {
         entries: Vec<Entry>,
         /// The dots of the fetch that were seen, and are not held among the covered keys.
         dead: Vec<Dot>,
+        /// Those that were neither seen nor held there.
+        unknown: Vec<Dot>,
         rest: Option<Vec<u8>>,
     },
 }
@@ -209,10 +211,11 @@ impl Wire for Reply {
                 frame.list(intervals, |frame, interval| frame.value(&interval.encode()));
                 Bounds::default().write(frame, rest.as_deref());
             }
-            Self::Entries { entries, dead, rest } => {
+            Self::Entries { entries, dead, unknown, rest } => {
                 frame.byte(3);
                 frame.list(entries, write_entry);
                 frame.list(dead, write_dot);
+                frame.list(unknown, write_dot);
                 Bounds::default().write(frame, rest.as_deref());
             }
         }
@@ -232,6 +235,7 @@ impl Wire for Reply {
             3 => Self::Entries {
                 entries: frame.list(MAX_LIST, read_entry)?,
                 dead: frame.list(MAX_BRANCHING, read_dot)?,
+                unknown: frame.list(MAX_BRANCHING, read_dot)?,
                 rest: Bounds::default().read(frame)?,
             },
             tag => return Err(Malformed::UnknownKind { tag }),

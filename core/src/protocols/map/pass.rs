@@ -114,13 +114,14 @@ impl<P: Peer> Map<P> {
                 let (intervals, rest) = take(intervals.range(&range), size, &mut room);
                 Reply::Intervals { intervals, rest }
             }
-            (Probe::Fetch(mut dead), Table::Entries) => {
+            (Probe::Fetch(mut dots), Table::Entries) => {
                 let is_new =
-                    |entry: &&Entry| dead.extract_if(.., |dot| *dot == entry.dot()).count() == 0;
+                    |entry: &&Entry| dots.extract_if(.., |dot| *dot == entry.dot()).count() == 0;
                 let new = entries.range(&range).filter(is_new);
                 let (entries, rest) = take(new, Entry::size, &mut room);
-                dead.retain(|dot| self.replica.seen().contains(*dot));
-                Reply::Entries { entries, dead, rest }
+                let (dead, unknown) =
+                    dots.iter().partition(|dot| self.replica.seen().contains(**dot));
+                Reply::Entries { entries, dead, unknown, rest }
             }
         };
         let replies = query.probes.into_iter().map(reply).collect();
@@ -143,7 +144,7 @@ impl<P: Peer> Map<P> {
         let Some(mut pass) = self.pass.take_if(is_awaited) else {
             return self.on_late_answer(context, answer);
         };
-        let mut differing = Vec::new();
+        let (mut differing, mut lacking) = (Vec::new(), Vec::new());
         for (range, reply) in mem::take(&mut pass.asked).into_iter().zip(answer.replies) {
             let rest = match reply {
                 Reply::Equal => None,
@@ -153,14 +154,20 @@ impl<P: Peer> Map<P> {
                     pass.staged.extend(intervals.into_iter().take(room));
                     rest
                 }
-                Reply::Entries { entries, dead, rest } => {
+                Reply::Entries { entries, dead, unknown, rest } => {
                     let end = rest.clone().or(range.end.clone());
                     let covered = Range { start: range.start, end };
                     pass.is_complete &= self.reconcile(context, &covered, &entries, &dead);
+                    lacking.extend(self.held(&covered, &unknown));
                     rest
                 }
             };
             differing.extend(rest.map(|start| Range { start, end: range.end }));
+        }
+        // What exceeds a batch is left to a pass of the other node.
+        let (entries, _) = take(lacking.iter(), Entry::size, &mut self.settings.batch.into());
+        if !entries.is_empty() {
+            context.send(Message::Writes { entries, relay: Vec::new() }, &[from]);
         }
         pass.todo.extend(differing.into_iter().rev());
         self.ask(context, pass);
@@ -184,8 +191,7 @@ impl<P: Peer> Map<P> {
         entries: &[Entry],
         dead: &[Dot],
     ) -> bool {
-        let held = self.replica.entries.range(range).filter(|held| dead.contains(&held.dot()));
-        let mut dead: Vec<_> = held.take(dead.len()).cloned().collect();
+        let mut dead = self.held(range, dead);
         let mut is_complete = true;
         for entry in entries {
             let is_replacement = dead.extract_if(.., |it| it.key() == entry.key()).count() > 0;
@@ -199,6 +205,12 @@ impl<P: Peer> Map<P> {
         }
         dead.iter().for_each(|deleted| self.discard(context, deleted.key()));
         is_complete
+    }
+
+    /// The entries in a range that have these dots.
+    fn held(&self, range: &Range, dots: &[Dot]) -> Vec<Entry> {
+        let held = self.replica.entries.range(range).filter(|held| dots.contains(&held.dot()));
+        held.take(dots.len()).cloned().collect()
     }
 
     /// Line 20.

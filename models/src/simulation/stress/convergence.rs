@@ -19,10 +19,15 @@ impl World<'_> {
         self.members().try_for_each(|pid| self.judge_contents(pid))?;
 
         // Tombstones are purged without a pass, but a hidden entry expires at one node first.
-        let may_expire = self.members().any(|pid| self.processes[pid].endpoint.map_status().hidden > 0);
+        let may_expire =
+            self.members().any(|pid| self.processes[pid].endpoint.map_status().hidden > 0);
         let before = self.repair_bytes();
         self.run_until(self.now + 6 * self.scenario.config.gossip_interval)?;
-        ensure!(self.repair_bytes() == before || may_expire, Cost, "equal replicas exchange more than digests");
+        ensure!(
+            self.repair_bytes() == before || may_expire,
+            Cost,
+            "equal replicas exchange more than digests"
+        );
         let keys = self.members().map(|pid| self.processes[pid].endpoint.map_status().keys).max();
         match keys.filter(|keys| *keys >= 100 && self.scenario.disk.is_some()) {
             Some(keys) => self.judge_repair(keys, limit),

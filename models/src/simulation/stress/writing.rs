@@ -237,10 +237,10 @@ impl World<'_> {
         else {
             return Ok(());
         };
-        if self.audiences.is_calm(self.now)
-            && self.last_churn == process.clock.started
-            && !owed.is_empty()
-        {
+        let process = &self.processes[pid];
+        let is_latest =
+            self.last_churn == process.clock.started && self.members().all(|it| it <= pid);
+        if self.audiences.is_calm(self.now) && is_latest && !owed.is_empty() {
             let lacking = owed.iter().find(|it| !self.history.is_covered(**it, &process.map.shown));
             ensure!(
                 lacking.is_none(),
