@@ -10,6 +10,7 @@ macro_rules! pages {
 pages! {
     Readme: "README.md",
     Embedding: "docs/embedding.md",
+    Map: "docs/map.md",
     Writing: "docs/writing.md",
     Checking: "docs/checking.md",
     Simulating: "docs/simulating.md",

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks that `rumormill stress` finds faults that the node once had.
+"""Checks that `rumormill stress` finds faults that the node once had, or could easily have.
 
     tools/stress/seeded.py [BUG...]
 
@@ -71,6 +71,20 @@ BUGS = {
             "stream.subscribers.iter().any(|it| it.peer == member)",
             "false",
         ),
+    ),
+    "a-restarted-seed-is-synchronised": Bug(
+        "cluster/map/starting.rs", "self.sees_the_cluster()", "true"
+    ),
+    "writes-ignore-the-floor": Bug("protocols/map.rs", "self.replica.floor() + 1", "0"),
+    "dead-versions-return": Bug(
+        "protocols/map/replica.rs", "self.seen.contains(entry.dot())", "false"
+    ),
+    "stored-before-the-commit": Bug("cluster/map/acknowledging.rs", "it.prefix(writer)", "have"),
+    "a-failed-commit-is-forgotten": Bug(
+        "cluster/map/storage.rs", "changed.append(&mut keys)", "()"
+    ),
+    "a-repair-compares-all-keys": Bug(
+        "protocols/map/pass.rs", "tree.fingerprint_of(range) == theirs", "false"
     ),
 }
 
