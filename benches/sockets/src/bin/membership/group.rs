@@ -10,8 +10,8 @@ use std::{env, thread};
 
 use anyhow::{Context, Result};
 use rustix::process::{Pid, Signal, kill_process};
+use sockets::counters;
 
-use crate::counters;
 use crate::node::Change;
 
 pub struct Group {

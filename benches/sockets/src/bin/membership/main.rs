@@ -2,7 +2,6 @@
 //!
 //! The contestants do not do the same work: see `README.md`.
 
-mod counters;
 mod group;
 mod node;
 mod run;
@@ -10,7 +9,7 @@ mod table;
 
 use std::env;
 use std::num::NonZero;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 
 use anyhow::{Context, Result, bail, ensure};
 
@@ -54,13 +53,9 @@ fn compare(runs: usize) -> Result<()> {
     Ok(())
 }
 
-/// Starts a run in a network of its own, so that only the packets of its group count.
 fn start(name: &str) -> Result<Child> {
-    Command::new("unshare")
-        .args(["--user", "--map-root-user", "--net", "sh", "-c"])
-        .arg(r#"ip link set lo up && exec "$0" run "$1""#)
-        .arg(env::current_exe()?)
-        .arg(name)
+    sockets::isolated()?
+        .args(["run", name])
         .stdout(Stdio::piped())
         .spawn()
         .context("cannot start `unshare`; install util-linux")

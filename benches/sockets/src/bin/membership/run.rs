@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use rustix::process::Signal;
 use serde::{Deserialize, Serialize};
+use sockets::counters::Traffic;
 
-use crate::counters::Traffic;
 use crate::group::{Group, Node};
 
 const NODES: usize = 32;

@@ -1,0 +1,18 @@
+//! What the comparisons share.
+
+pub mod counters;
+
+use std::env;
+use std::process::Command;
+
+use anyhow::Result;
+
+/// A command that runs this program in a network namespace of its own, so that only its packets count.
+pub fn isolated() -> Result<Command> {
+    let mut command = Command::new("unshare");
+    command
+        .args(["--user", "--map-root-user", "--net", "sh", "-c"])
+        .arg(r#"ip link set lo up && exec "$0" "$@""#)
+        .arg(env::current_exe()?);
+    Ok(command)
+}
