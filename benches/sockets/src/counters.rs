@@ -1,4 +1,4 @@
-//! What Linux counts: packets and bytes of this network namespace, and the processor time of a process.
+//! What Linux counts: packets and bytes of this network namespace, and the processor time and memory of a process.
 
 use std::fs;
 use std::time::Duration;
@@ -42,4 +42,11 @@ pub fn processor_time(process: u32) -> Result<Duration> {
         time += Duration::from_nanos(worked.parse()?);
     }
     Ok(time)
+}
+
+/// The peak resident set size of this process, in bytes.
+pub fn peak_memory() -> Result<u64> {
+    let text = fs::read_to_string("/proc/self/status")?;
+    let peak = text.lines().find_map(|line| line.strip_prefix("VmHWM:")?.strip_suffix("kB"));
+    Ok(1024 * peak.context("the status of the process lacks VmHWM")?.trim().parse::<u64>()?)
 }

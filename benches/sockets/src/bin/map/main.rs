@@ -1,0 +1,47 @@
+//! The replicated map on loopback: beside the `chitchat` crate, and alone with a million keys.
+//!
+//! The contestants do not do the same work: see `README.md`.
+
+mod compare;
+mod copy;
+mod entry;
+mod filled;
+mod replica;
+mod spread;
+
+use std::env;
+use std::num::NonZero;
+use std::os::unix::process::CommandExt;
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail};
+
+const USAGE: &str = "usage: map [--interval MILLISECONDS] | map copy [KEYS]";
+
+fn main() -> Result<()> {
+    let arguments: Vec<String> = env::args().skip(1).collect();
+    let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
+    match arguments[..] {
+        [] => isolate("500"),
+        ["--interval", interval] => isolate(interval),
+        ["copy"] => copy::print(1_000_000),
+        ["copy", keys] => copy::print(positive(keys)?),
+        // The measuring process starts itself so.
+        ["compare", interval] => compare::print(Duration::from_millis(positive(interval)? as u64)),
+        ["source", keys] => copy::node::source(positive(keys)?, None),
+        ["source", keys, data_dir] => copy::node::source(positive(keys)?, Some(data_dir)),
+        ["new", keys, seed] => copy::node::new(positive(keys)?, seed, None),
+        ["new", keys, seed, data_dir] => copy::node::new(positive(keys)?, seed, Some(data_dir)),
+        _ => bail!(USAGE),
+    }
+}
+
+/// Continues with the comparison in a network namespace of its own.
+fn isolate(interval: &str) -> Result<()> {
+    let error = sockets::isolated()?.args(["compare", interval]).exec();
+    Err(error).context("cannot start `unshare`; install util-linux")
+}
+
+fn positive(argument: &str) -> Result<usize> {
+    Ok(argument.parse::<NonZero<usize>>().context(USAGE)?.get())
+}
