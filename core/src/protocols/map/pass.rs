@@ -151,7 +151,8 @@ impl<P: Peer> Map<P> {
                 Reply::Differs => Some(range.start),
                 Reply::Intervals { intervals, rest } => {
                     let room = (self.settings.intervals as usize).saturating_sub(pass.staged.len());
-                    pass.staged.extend(intervals.into_iter().take(room));
+                    let new = intervals.into_iter().filter(|it| !self.replica.seen().covers(it));
+                    pass.staged.extend(new.take(room));
                     rest
                 }
                 Reply::Entries { entries, dead, unknown, rest } => {

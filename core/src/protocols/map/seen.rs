@@ -100,6 +100,11 @@ impl Seen {
         self.intervals.iter()
     }
 
+    /// Whether all dots of the interval are in the set.
+    pub(super) fn covers(&self, interval: &Interval) -> bool {
+        self.next(interval.first()) >= interval.next
+    }
+
     pub(super) fn len(&self) -> usize {
         self.intervals.len()
     }
