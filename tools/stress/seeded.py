@@ -77,7 +77,7 @@ BUGS = {
     ),
     "writes-ignore-the-floor": Bug("protocols/map.rs", "self.replica.floor() + 1", "0"),
     "dead-versions-return": Bug(
-        "protocols/map/replica.rs", "self.seen.contains(entry.dot())", "false"
+        "protocols/map/replica.rs", "self.seen.insert(dots)", "()"
     ),
     "stored-before-the-commit": Bug("cluster/map/acknowledging.rs", "it.prefix(writer)", "have"),
     "a-failed-commit-is-forgotten": Bug(

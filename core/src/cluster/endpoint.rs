@@ -414,9 +414,9 @@ impl Endpoint {
         }
         self.connectivity.is_isolated = self.is_isolated(&members);
         self.review_recent(&members);
-        self.roster.replace(members.clone());
-        self.review_remembered(&members);
-        self.review_owners(&members);
+        self.roster.replace(members);
+        self.review_remembered();
+        self.review_owners();
         self.note_member_change();
         self.paths.review(self.now, |id| self.driver.node().neighborhood.contains(id));
         self.departure.newcomers.retain(|id| self.roster.get(*id).is_some());

@@ -89,11 +89,11 @@ impl Endpoint {
         self.remembered.absent(&self.members())
     }
 
-    pub(super) fn review_remembered(&mut self, members: &[Member]) {
+    pub(super) fn review_remembered(&mut self) {
         if self.remembered.is_empty() {
             return;
         }
-        let absent = self.remembered.absent(members);
+        let absent = self.absent_members();
         let is_live = |id| self.roster.get(id).is_some_and(Member::is_live);
         let Remembered { absent: all, since, has_met_one, has_met_survivor } = &mut self.remembered;
         let before = all.len();

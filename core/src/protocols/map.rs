@@ -27,6 +27,7 @@
 //! 18:     send the held dots to q, which returns its other entries, its floor, and the dead dots
 //! 19:     in one step: drop the dead entries; Merge those of q; send(WRITES, those that q lacks) to q
 //! 20:   seen ← seen ∪ staged, if all ranges are done and every entry has fitted
+//! 21:   ask q to pull in turn, if it holds an entry that is deleted here
 //! ```
 //!
 //! - **Ranges that differ** are found by range-based set reconciliation (Meyer, 2023): a range is
@@ -51,6 +52,7 @@ use serde::{Deserialize, Serialize};
 use crate::{Context, Peer, Protocol};
 
 mod entry;
+mod leaf;
 mod message;
 mod pass;
 mod replica;
@@ -254,22 +256,25 @@ impl<P: Peer> Map<P> {
         let limit = self.settings.capacity.saturating_add(self.settings.capacity / 4);
         let fits = entry.is_tombstone()
             || self.replica.fits(entry.key(), entry.size(), limit)
-            || self.replica.has(entry);
+            || self.replica.seen().contains(entry.dot());
         self.is_full |= !fits;
         fits
     }
 
     /// Lines 6 and 7.
     fn merge(&mut self, context: &mut Context<'_, P, Self>, entry: &Entry) {
-        if self.replica.has(entry) {
+        if self.replica.seen().contains(entry.dot()) {
             return;
         }
         let rank = |entry: &Entry| (entry.stamp(), entry.dot());
-        if self.replica.get(entry.key()).is_some_and(|held| rank(held) > rank(entry)) {
-            return self.replica.bury(entry);
+        match self.replica.get(entry.key()) {
+            Some(held) if held.dot() == entry.dot() => {}
+            Some(held) if rank(held) > rank(entry) => self.replica.bury(entry),
+            _ => {
+                let old = self.replica.hold(entry.clone());
+                context.notify(Notice::Changed { old, new: Some(entry.clone()) });
+            }
         }
-        let old = self.replica.hold(entry.clone());
-        context.notify(Notice::Changed { old, new: Some(entry.clone()) });
     }
 
     /// Drops the entry of a key. Its dot is dead from now on.

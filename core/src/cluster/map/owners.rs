@@ -96,7 +96,7 @@ impl Endpoint {
     }
 
     /// A node that may be cut off lets nothing expire, since the absent owners may be the cluster.
-    pub(in crate::cluster) fn review_owners(&mut self, members: &[Member]) {
+    pub(in crate::cluster) fn review_owners(&mut self) {
         self.map.owners.all.retain(|_, owner| !owner.keys.is_empty());
         Vec::from_iter(self.map.owners.all.keys().copied())
             .into_iter()
@@ -108,7 +108,10 @@ impl Endpoint {
                 expired.extend(owner.keys.iter().cloned());
             }
         }
-        if !expired.is_empty() && self.has_joined() && self.uncertainty(true, members).is_none() {
+        if !expired.is_empty()
+            && self.has_joined()
+            && self.uncertainty(true, &self.members()).is_none()
+        {
             expired.into_iter().for_each(|key| self.request_map(Request::Expire(key)));
         }
     }

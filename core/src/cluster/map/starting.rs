@@ -62,16 +62,20 @@ impl Endpoint {
         } else if self.map.starting.next_attempt.is_some_and(|at| at > self.now) {
             return;
         }
+        let sees_the_cluster = self.sees_the_cluster();
         let Starting { next_attempt, quiet_since, agreeing } = &mut self.map.starting;
         *next_attempt = Some(self.now + self.config.probe_interval() / ATTEMPTS);
         let machine = &self.map.machine;
-        if machine.is_full() || machine.source().is_some_and(|peer| !agreeing.contains(&peer)) {
+        let is_pulling = machine.source().is_some_and(|peer| !agreeing.contains(&peer));
+        if is_pulling || machine.is_full() || !sees_the_cluster {
             *quiet_since = self.now;
         }
         let mut others: Vec<_> =
             neighbors(self.driver.node()).filter(|it| !agreeing.contains(it)).collect();
-        let is_quiet = self.now >= quiet_since.saturating_add(self.config.stall_timeout);
-        if (others.is_empty() || is_quiet) && self.sees_the_cluster() {
+        let is_quiet = self.now
+            >= quiet_since
+                .saturating_add(self.config.stall_timeout.max(self.config.probe_interval()));
+        if others.is_empty() && sees_the_cluster || is_quiet {
             return self.request_map(Request::Synchronized);
         }
         for _ in 0..ASKED.min(others.len()) {

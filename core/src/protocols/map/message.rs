@@ -48,7 +48,7 @@ pub enum Message<P: Peer> {
 pub struct Digest {
     pub(super) fingerprint: u128,
     pub(super) floor: u64,
-    /// The number of seen dots.
+    /// The number of seen dots; the greatest number asks the receiver to pull.
     pub(super) seen: u64,
     pub(super) is_synchronized: bool,
     /// A reply gets no reply.

@@ -1,4 +1,4 @@
-//! A pass of anti-entropy: lines 15 to 20 of [`map`](super).
+//! A pass of anti-entropy: lines 15 to 21 of [`map`](super).
 //!
 //! The node that pulls keeps a stack of ranges that may differ, and has one query in flight. Of a
 //! range with many items it sends the fingerprints of the parts; a range with few it fetches.
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::protocols::map::entry::{Dot, Entry};
 use crate::protocols::map::message::{
-    Answer, MAX_BRANCHING, MAX_PROBES, Message, Probe, Query, Reply, Table,
+    Answer, Digest, MAX_BRANCHING, MAX_PROBES, Message, Probe, Query, Reply, Table,
 };
 use crate::protocols::map::seen::Interval;
 use crate::protocols::map::tree::{Item, Range, Tree};
@@ -32,6 +32,8 @@ pub(super) struct Pass<P: Peer> {
     staged: Vec<Interval>,
     /// Whether every entry has fitted so far.
     is_complete: bool,
+    /// Whether the peer holds a deleted entry, which only a pass of its own drops.
+    is_peer_stale: bool,
 }
 
 impl<P: Peer> Map<P> {
@@ -51,6 +53,7 @@ impl<P: Peer> Map<P> {
             waited: 0,
             staged: Vec::new(),
             is_complete: true,
+            is_peer_stale: false,
         };
         self.ask(context, pass);
     }
@@ -159,6 +162,7 @@ impl<P: Peer> Map<P> {
                     let end = rest.clone().or(range.end.clone());
                     let covered = Range { start: range.start, end };
                     pass.is_complete &= self.reconcile(context, &covered, &entries, &dead);
+                    pass.is_peer_stale |= entries.iter().any(|entry| self.is_deleted(entry));
                     lacking.extend(self.held(&covered, &unknown));
                     rest
                 }
@@ -214,7 +218,11 @@ impl<P: Peer> Map<P> {
         held.take(dots.len()).cloned().collect()
     }
 
-    /// Line 20.
+    fn is_deleted(&self, entry: &Entry) -> bool {
+        self.replica.seen().contains(entry.dot()) && self.replica.get(entry.key()).is_none()
+    }
+
+    /// Lines 20 and 21.
     fn finish(&mut self, context: &mut Context<'_, P, Self>, pass: Pass<P>) {
         let result = if pass.is_complete {
             pass.staged.into_iter().for_each(|interval| self.replica.see(interval));
@@ -224,6 +232,10 @@ impl<P: Peer> Map<P> {
             self.backoff = self.settings.timeout;
             Comparison::Incomplete
         };
+        if pass.is_peer_stale {
+            let digest = Digest { seen: u64::MAX, ..self.digest(true) };
+            context.send(Message::Digest(digest), &[pass.peer]);
+        }
         context.notify(Notice::Compared { with: pass.peer, result });
     }
 

@@ -82,12 +82,6 @@ impl Replica {
         self.sizes[0]
     }
 
-    /// Whether the entry is held or dead.
-    pub(super) fn has(&self, entry: &Entry) -> bool {
-        self.seen.contains(entry.dot())
-            || self.get(entry.key()).is_some_and(|held| held.dot() == entry.dot())
-    }
-
     /// Whether the replica has never heard of a write.
     pub(super) fn is_blank(&self) -> bool {
         self.entries.len() == 0 && self.seen.len() == 0

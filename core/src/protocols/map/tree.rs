@@ -9,8 +9,10 @@ use core::hash::{Hash, Hasher};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use siphasher::sip128::SipHasher13;
 
+use crate::protocols::map::leaf::Leaf;
+
 /// The most items in a leaf. Our choice: with a million items, neither level is slow to shift.
-const LEAF: usize = 256;
+const LEAF: usize = 128;
 
 pub(super) trait Item {
     fn key(&self) -> &[u8];
@@ -32,22 +34,10 @@ pub(super) struct Range {
 /// Equality, hashing and serialisation do not depend on how the items are divided into leaves.
 #[derive(Clone)]
 pub(super) struct Tree<T> {
-    /// None is empty.
+    /// The first has the empty key as its bound. None is empty, unless it is the only one.
     leaves: Vec<Leaf<T>>,
     len: usize,
     fingerprint: u128,
-}
-
-#[derive(Clone)]
-struct Leaf<T> {
-    items: Vec<T>,
-    fingerprint: u128,
-}
-
-impl<T: Item> Leaf<T> {
-    fn new(items: Vec<T>) -> Self {
-        Self { fingerprint: sum(items.iter().map(T::fingerprint)), items }
-    }
 }
 
 impl<T: Item> Tree<T> {
@@ -60,59 +50,49 @@ impl<T: Item> Tree<T> {
     }
 
     pub(super) fn get(&self, key: &[u8]) -> Option<&T> {
-        self.at_or_before(key).filter(|item| item.key() == key)
+        let (leaf, index) = self.seek(key);
+        self.leaves[leaf].items.get(index.ok()?)
     }
 
     /// The last item whose key is not greater.
     pub(super) fn at_or_before(&self, key: &[u8]) -> Option<&T> {
-        let (leaf, index) = self.seek(key);
-        let index = index.map_or_else(|index| index.checked_sub(1), Some)?;
-        Some(&self.leaves[leaf].items[index])
+        match self.seek(key) {
+            (leaf, Ok(index)) => self.leaves[leaf].items.get(index),
+            (leaf, Err(0)) => self.leaves[..leaf].last()?.items.last(),
+            (leaf, Err(index)) => self.leaves[leaf].items.get(index - 1),
+        }
     }
 
     /// Returns the item that had the same key.
     pub(super) fn insert(&mut self, item: T) -> Option<T> {
-        let ((leaf, index), added) = (self.seek(item.key()), item.fingerprint());
-        if self.leaves.is_empty() {
-            self.leaves.push(Leaf::new(Vec::new()));
+        let (leaf, index) = self.seek(item.key());
+        let before = self.leaves[leaf].fingerprint;
+        let old = self.leaves[leaf].insert(index, item);
+        self.fingerprint =
+            self.fingerprint.wrapping_add(self.leaves[leaf].fingerprint.wrapping_sub(before));
+        self.len += usize::from(old.is_none());
+        if self.leaves[leaf].items.len() == LEAF {
+            // Keys that arrive in order fill their leaves.
+            let is_last = index == Err(LEAF - 1) && leaf + 1 == self.leaves.len();
+            let right = self.leaves[leaf].split_off(if is_last { LEAF - 1 } else { LEAF / 2 });
+            self.leaves.insert(leaf + 1, right);
+            [leaf, leaf + 1].into_iter().for_each(|leaf| self.index(leaf));
         }
-        match index {
-            Ok(index) => {
-                let old = core::mem::replace(&mut self.leaves[leaf].items[index], item);
-                self.add(leaf, added.wrapping_sub(old.fingerprint()));
-                return Some(old);
-            }
-            Err(index) if self.leaves[leaf].items.len() == LEAF => {
-                // Keys that arrive in order fill their leaves.
-                let is_last = index == LEAF && leaf + 1 == self.leaves.len();
-                let at = if is_last { LEAF - 1 } else { LEAF / 2 };
-                let right = Leaf::new(self.leaves[leaf].items.split_off(at));
-                let left = &mut self.leaves[leaf].fingerprint;
-                *left = left.wrapping_sub(right.fingerprint);
-                self.leaves.insert(leaf + 1, right);
-                return self.insert(item);
-            }
-            Err(index) => self.leaves[leaf].items.insert(index, item),
-        }
-        self.add(leaf, added);
-        self.len += 1;
-        None
+        old
     }
 
     pub(super) fn remove(&mut self, key: &[u8]) -> Option<T> {
         let (leaf, Ok(index)) = self.seek(key) else { return None };
-        let old = self.leaves[leaf].items.remove(index);
-        self.add(leaf, old.fingerprint().wrapping_neg());
+        let old = self.leaves[leaf].remove(index);
+        self.fingerprint = self.fingerprint.wrapping_sub(old.fingerprint());
         self.len -= 1;
-        let length = |leaf: usize| self.leaves[leaf].items.len();
-        if length(leaf) == 0 || leaf > 0 && length(leaf - 1) + length(leaf) <= LEAF / 2 {
-            let Leaf { items, fingerprint } = self.leaves.remove(leaf);
-            if let Some(left) = self.leaves[..leaf].last_mut() {
-                left.items.extend(items);
-                left.fingerprint = left.fingerprint.wrapping_add(fingerprint);
-            }
-        } else if 4 * length(leaf) < self.leaves[leaf].items.capacity() {
-            self.leaves[leaf].items.shrink_to_fit();
+        let left = leaf.saturating_sub(1);
+        if let [a, b, ..] = &self.leaves[left..]
+            && (self.leaves[leaf].items.is_empty() || a.items.len() + b.items.len() <= LEAF / 2)
+        {
+            let right = self.leaves.remove(left + 1);
+            self.leaves[left].append(right);
+            self.index(left);
         }
         Some(old)
     }
@@ -144,7 +124,7 @@ impl<T: Item> Tree<T> {
         let key = |rank| self.range(range).nth(rank).expect("it is counted").key();
         let (mut ranges, mut start) = (Vec::new(), range.start.clone());
         for rank in (1..parts).map(|part| count * part / parts) {
-            let bound = key(rank)[..=shared_prefix(key(rank - 1), key(rank))].to_vec();
+            let bound = separator(key(rank - 1), key(rank)).to_vec();
             ranges.push(Range { start, end: Some(bound.clone()) });
             start = bound;
         }
@@ -154,9 +134,15 @@ impl<T: Item> Tree<T> {
 
     /// The leaf for a key, and the result of a binary search in it.
     fn seek(&self, key: &[u8]) -> (usize, Result<usize, usize>) {
-        let leaf = self.leaves.partition_point(|it| it.items[0].key() <= key).saturating_sub(1);
-        let items = self.leaves.get(leaf).map_or(&[][..], |leaf| &leaf.items);
-        (leaf, items.binary_search_by(|item| item.key().cmp(key)))
+        let leaf = self.leaves[1..].partition_point(|leaf| *leaf.bound <= *key);
+        (leaf, self.leaves[leaf].search(key))
+    }
+
+    /// The bounds of a leaf have changed.
+    fn index(&mut self, leaf: usize) {
+        let end = self.leaves.get(leaf + 1).map_or(&[][..], |next| &next.bound);
+        let prefix = shared_prefix(&self.leaves[leaf].bound, end);
+        self.leaves[leaf].index(prefix);
     }
 
     /// The leaves that a range touches, each with its items in that range.
@@ -177,20 +163,19 @@ impl<T: Item> Tree<T> {
             (leaf, &leaf.items[first..next])
         })
     }
-
-    fn add(&mut self, leaf: usize, fingerprint: u128) {
-        for sum in [&mut self.leaves[leaf].fingerprint, &mut self.fingerprint] {
-            *sum = sum.wrapping_add(fingerprint);
-        }
-    }
 }
 
-fn sum(fingerprints: impl Iterator<Item = u128>) -> u128 {
+pub(super) fn sum(fingerprints: impl Iterator<Item = u128>) -> u128 {
     fingerprints.fold(0, u128::wrapping_add)
 }
 
 pub(super) fn shared_prefix(a: &[u8], b: &[u8]) -> usize {
     a.iter().zip(b).take_while(|(a, b)| a == b).count()
+}
+
+/// The shortest prefix of a key that is greater than the key before it.
+pub(super) fn separator<'a>(before: &[u8], key: &'a [u8]) -> &'a [u8] {
+    &key[..=shared_prefix(before, key)]
 }
 
 impl<T> Tree<T> {
@@ -201,7 +186,7 @@ impl<T> Tree<T> {
 
 impl<T> Default for Tree<T> {
     fn default() -> Self {
-        Self { leaves: Vec::new(), len: 0, fingerprint: 0 }
+        Self { leaves: Vec::from([Leaf::default()]), len: 0, fingerprint: 0 }
     }
 }
 
@@ -247,7 +232,13 @@ mod tests {
 
     use super::*;
 
-    type Pair = ([u8; 2], u8);
+    type Pair = ([u8; 12], u8);
+
+    /// Keys with long common prefixes, which the heads of a leaf do not tell apart.
+    fn key(number: u16) -> [u8; 12] {
+        let [high, low] = number.to_be_bytes();
+        [7, high, low / 64, 0, 0, 0, 0, 0, 0, 0, 0, low]
+    }
 
     impl Item for Pair {
         fn key(&self) -> &[u8] {
@@ -255,7 +246,7 @@ mod tests {
         }
 
         fn fingerprint(&self) -> u128 {
-            fingerprint(&[self.0[0], self.0[1], self.1])
+            fingerprint(&[&self.0[..], &[self.1]].concat())
         }
     }
 
@@ -270,7 +261,7 @@ mod tests {
         ) {
             let (mut tree, mut map) = (Tree::<Pair>::default(), BTreeMap::new());
             for (first, length, value) in runs {
-                for key in (first..first + length).map(u16::to_be_bytes) {
+                for key in (first..first + length).map(key) {
                     let (ours, theirs) = match value {
                         Some(value) => (tree.insert((key, value)), map.insert(key, value)),
                         None => (tree.remove(&key), map.remove(&key)),
@@ -282,7 +273,7 @@ mod tests {
             prop_assert!(tree.iter().eq(&all) && tree.len() == all.len());
             prop_assert_eq!(tree.fingerprint(), sum(all.iter().map(Pair::fingerprint)));
 
-            let (start, end) = (start.to_be_bytes(), end.to_be_bytes());
+            let (start, end) = (key(start), key(end));
             prop_assert_eq!(tree.at_or_before(&end), all.iter().rfind(|it| it.0 <= end));
             let range = Range { start: start.into(), end: Some(end.into()) };
             let within: Vec<_> = all.iter().filter(|it| (start..end).contains(&it.0)).collect();

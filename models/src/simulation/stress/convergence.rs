@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::Invariant;
 use super::coverage::Counter;
 use super::history::{PLAIN, identify};
 use super::process::Pid;
@@ -18,21 +19,24 @@ impl World<'_> {
         self.wait_for_agreement(limit)?;
         self.members().try_for_each(|pid| self.judge_contents(pid))?;
 
-        // Tombstones are purged without a pass, but a hidden entry expires at one node first.
-        let may_expire =
-            self.members().any(|pid| self.processes[pid].endpoint.map_status().hidden > 0);
-        let before = self.repair_bytes();
-        self.run_until(self.now + 6 * self.scenario.config.gossip_interval)?;
-        ensure!(
-            self.repair_bytes() == before || may_expire,
-            Cost,
-            "equal replicas exchange more than digests"
-        );
+        self.judge_idle()?;
         let keys = self.members().map(|pid| self.processes[pid].endpoint.map_status().keys).max();
         match keys.filter(|keys| *keys >= 100 && self.scenario.disk.is_some()) {
             Some(keys) => self.judge_repair(keys, limit),
             None => Ok(()),
         }
+    }
+
+    /// A delayed digest may still cause a pass, and so does a hidden entry that expires at one node first.
+    fn judge_idle(&mut self) -> Verdict {
+        for _ in 0..4 + self.processes.len() {
+            let before = self.repair_bytes();
+            self.run_until(self.now + 6 * self.scenario.config.gossip_interval)?;
+            if self.repair_bytes() == before {
+                return Ok(());
+            }
+        }
+        Err((Invariant::Cost, "equal replicas keep exchanging more than digests".into()))
     }
 
     /// A node is down during one write, and restarts from its disk.
@@ -60,6 +64,7 @@ impl World<'_> {
         while let Some(obstacle) = self.disagreement() {
             ensure!(self.now < end, Convergence, "after {limit:?} without faults, {obstacle}");
             self.run_until(self.now + self.scenario.config.gossip_interval)?;
+            self.hand_out_keys();
         }
         Ok(())
     }

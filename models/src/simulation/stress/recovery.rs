@@ -70,7 +70,7 @@ impl World<'_> {
     }
 
     /// A rotation locks out the nodes that it cannot know of. An operator gives those the new key.
-    fn hand_out_keys(&mut self) {
+    pub(super) fn hand_out_keys(&mut self) {
         let Some(keys) = self.nodes[0].keys.clone().filter(|_| self.may_lock_out) else { return };
         for pid in self.members().collect::<Vec<_>>() {
             let process = &mut self.processes[pid];
