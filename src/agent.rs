@@ -1,7 +1,7 @@
 //! The control socket and the HTTP server of a node.
 //!
-//! With the control socket, `rumormill members`, `status`, `send`, `events` and `keys` work on an application. The HTTP
-//! server has health probes, Prometheus metrics and a status page.
+//! With the control socket, `rumormill members`, `status`, `send`, `events`, `kv` and `keys` work on an application. The HTTP
+//! server has health probes, Prometheus metrics, a status page and the map.
 //!
 //! ```no_run
 //! use rumormill::{Cluster, agent};

@@ -20,6 +20,8 @@ mod explore;
 #[cfg(feature = "command")]
 mod figure;
 mod keys;
+#[cfg(unix)]
+mod kv;
 mod lines;
 #[cfg(unix)]
 mod local;
@@ -36,6 +38,8 @@ mod replay;
 mod replays;
 #[cfg(feature = "command")]
 mod report;
+#[cfg(unix)]
+mod requirement;
 mod run;
 mod search;
 #[cfg(unix)]
@@ -63,7 +67,7 @@ pub(crate) enum Outcome {
     Fails,
     /// Nothing failed, but a limit was reached before everything was checked.
     Incomplete,
-    /// The timeout expired, and a message may still spread.
+    /// The timeout expired, and a message or a write may still spread.
     #[cfg(unix)]
     Open,
     /// The command was interrupted. What it has printed is complete.
@@ -88,6 +92,8 @@ pub(crate) enum Command {
     Events(events::Arguments),
     #[cfg(unix)]
     Send(send::Arguments),
+    #[cfg(unix)]
+    Kv(kv::Arguments),
     Search(search::Arguments),
     Keygen(keys::Arguments),
     #[cfg(unix)]
@@ -161,6 +167,8 @@ impl Command {
             Self::Send(arguments) => send::run(&arguments),
             #[cfg(unix)]
             Self::Events(arguments) => events::run(&arguments),
+            #[cfg(unix)]
+            Self::Kv(arguments) => kv::run(&arguments),
             Self::Search(arguments) => search::run(&arguments),
             Self::Keygen(arguments) => keys::generate(&arguments),
             #[cfg(unix)]

@@ -6,7 +6,7 @@ use clap::Command;
 const GROUPS: [(&str, &[&str]); 4] = [
     (
         "Run and operate a cluster",
-        &["run", "status", "members", "events", "send", "search", "keygen", "keys", "replay"],
+        &["run", "status", "members", "events", "send", "kv", "search", "keygen", "keys", "replay"],
     ),
     ("Check protocols", &["check", "exact", "explore"]),
     ("Simulate", &["simulate", "stress"]),

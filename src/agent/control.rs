@@ -1,5 +1,6 @@
 //! The control socket: serves the local clients of a node.
 
+mod map;
 pub(super) mod socket;
 
 use std::io;
@@ -19,6 +20,7 @@ use tokio::time::{error::Elapsed, sleep, timeout};
 
 use super::protocol::Answer;
 use super::protocol::events::{Encoder, Record};
+use super::protocol::map::{Delete, Import, Prefix, Put};
 use super::protocol::request::{LONGEST, Request, Rotate};
 use super::protocol::status::{Member, Status};
 use super::service::{Result, Service, count_refused, count_slow};
@@ -163,8 +165,10 @@ impl Client {
                 gone = self.has_gone() => return gone,
             };
             match answered {
-                Ok(Some(answer)) => self.write(&answer).await?,
-                Ok(None) => return self.pass_on_events(service).await,
+                Ok(Reply::Answer(answer)) => self.write(&answer).await?,
+                Ok(Reply::Events) => return self.pass_on_events(service).await,
+                Ok(Reply::List(prefix)) => self.list(service, &prefix).await?,
+                Ok(Reply::Watch(prefix)) => return self.watch(service, &prefix).await,
                 Err(error) => return self.refuse(&error.to_string()).await,
             }
         }
@@ -232,9 +236,16 @@ impl Client {
     }
 }
 
-/// The response to a request; `None` if an event stream follows.
-async fn answer(service: &Service, request: Request) -> Result<Option<Answer<Status>>> {
-    Ok(Some(match request {
+/// The response to a request: one line, or a stream.
+enum Reply {
+    Answer(Box<Answer<Status>>),
+    Events,
+    List(String),
+    Watch(String),
+}
+
+async fn answer(service: &Service, request: Request) -> Result<Reply> {
+    Ok(Reply::Answer(Box::new(match request {
         Request::Members(_) => Answer::Members(service.members()),
         Request::Status(_) => Answer::Status(service.status()),
         Request::Send(mut payload) => match payload.wanted.take() {
@@ -253,8 +264,20 @@ async fn answer(service: &Service, request: Request) -> Result<Option<Answer<Sta
             let members = service.cluster.forget(&request.member)?;
             Answer::Forgotten(members.iter().map(|member| Member::new(member, None)).collect())
         }
-        Request::Events(_) => return Ok(None),
-    }))
+        Request::Get(request) => Answer::Value(service.get(&request.key).await),
+        Request::Put(Put { entry, ephemeral, wanted }) => {
+            Answer::Written(service.put(&entry, ephemeral, wanted.as_ref()).await?)
+        }
+        Request::Delete(Delete { key, wanted }) => {
+            Answer::Written(service.delete(&key, wanted.as_ref()).await?)
+        }
+        Request::Import(Import { entries, wanted }) => {
+            Answer::Written(service.import(entries, wanted.as_ref()).await?)
+        }
+        Request::Events(_) => return Ok(Reply::Events),
+        Request::List(Prefix { prefix }) => return Ok(Reply::List(prefix)),
+        Request::Watch(Prefix { prefix }) => return Ok(Reply::Watch(prefix)),
+    })))
 }
 
 /// Takes one step of a key rotation. The errors name the flags of `rumormill keys rotate`.

@@ -12,6 +12,11 @@
 //! {"rotate":{}}               {"rotation":{"key":"5e6f7a8b","members":3,"progress":"accepts",…}}
 //! {"forget":{"member":"web-1"}}   {"forgotten":[…]}
 //! {"events":{}}               {"event":"message",…}, and a line for each further event
+//! {"get":{"key":"a"}}         {"value":{"item":{"key":"a","text":"on",…},"synchronized":true}}
+//! {"put":{"key":"a","text":"on"}}, {"delete":{"key":"a"}}, {"import":{"entries":[…]}}
+//!                             {"written":{"writes":1,"neighbors":2}}
+//! {"list":{"prefix":"a"}}     {"event":"put",…} for each key, and {"event":"end_of_snapshot",…}
+//! {"watch":{"prefix":"a"}}    the same, and a line for each change
 //! anything else               {"error":"…"}
 //! ```
 //!
@@ -20,6 +25,7 @@
 pub mod confirmation;
 pub mod events;
 pub mod keys;
+pub mod map;
 pub mod request;
 pub mod status;
 pub mod text;
@@ -28,9 +34,10 @@ use serde::{Deserialize, Serialize};
 
 use confirmation::Proof;
 use keys::{Keys, Rotation};
+use map::{Lookup, Written};
 use status::Member;
 
-/// The response to a [request] other than `events`.
+/// The response to a [request] other than `events`, `list` and `watch`.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Answer<S> {
@@ -41,7 +48,14 @@ pub enum Answer<S> {
     Keys(Keys),
     Rotation(Rotation),
     Forgotten(Vec<Member>),
+    Value(Lookup),
+    Written(Written),
     Error(String),
+}
+
+/// A response or an event as a line of JSON.
+pub fn line(record: &impl Serialize) -> String {
+    serde_json::to_string(record).expect("a record is an object with text keys") + "\n"
 }
 
 /// A message that the node has accepted, without confirmation that another node has it.

@@ -1,4 +1,6 @@
-//! The operations that both servers share: reporting the status, and sending messages for clients.
+//! The operations that both servers share: reporting the status, and sending messages and writes for clients.
+
+pub(super) mod map;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -13,7 +15,7 @@ use super::protocol::status::{Member, Message, Obstacle, Status, Totals, now};
 use super::protocol::text::beginning;
 use crate::cluster::{self, Cluster, NotReady, RecentMessage};
 
-/// How many clients of a server may wait with a message. Its other slots remain for queries.
+/// How many clients of a server may wait with a message or a write. Its other slots remain for queries.
 const SENDERS: usize = 48;
 
 /// The number of log lines that this process has dropped.
@@ -90,6 +92,8 @@ impl Service {
             reason: reason.map(|reason| reason.to_string()),
             behind: metrics.paused,
             members,
+            absent: cluster.absent_members().iter().map(|it| Member::new(it, None)).collect(),
+            map: cluster.map().status(),
             messages: messages.iter().map(|message| self.message(message, &prediction)).collect(),
             totals: Totals {
                 sent: metrics.sent,

@@ -11,17 +11,24 @@ use super::numbers::{counted, seconds};
 /// How many silent members are named in a line.
 const NAMED: usize = 8;
 
-/// The outcome of a message as a sentence.
+/// The outcome of a message or a write as a sentence.
 pub(super) fn describe(proof: &Proof) -> impl fmt::Display {
     fmt::from_fn(move |f| {
         let &Proof { have, of, doubt, .. } = proof;
         let doubt = Millionths((doubt * 1e6).round() as u32);
         let reach = Reach::<SocketPeer> { have, of, doubt, silent: Vec::new() };
-        let verb = if proof.processed { "have processed it" } else { "have it" };
+        let verb = match proof {
+            Proof { processed: true, .. } => "have processed it",
+            Proof { stored: true, .. } => "have stored it",
+            _ => "have it",
+        };
         let reach = reach.to_string().replacen("have it", verb, 1);
         write!(f, "{reach} after {}", seconds(proof.seconds))?;
         match proof.outcome {
             Kind::Met => {}
+            Kind::Missed if proof.no_data_dir => {
+                write!(f, ", and too many others run without --data-dir")?
+            }
             Kind::Missed => write!(f, ", and too many others count as failed, left or skipped it")?,
             Kind::Open => write!(f, ", and it may still spread")?,
         }
@@ -56,7 +63,7 @@ mod tests {
         let silent = (have..30).map(|port| member(port as u16)).collect();
         let outcome = outcome(Reach { have, of: 30, doubt: Millionths::ZERO, silent });
         let name = |peer: &SocketPeer| peer.address().port().to_string();
-        Proof::of((member(1), 0), &outcome, Duration::from_millis(410), name)
+        Proof::of((member(1), Some(0)), &outcome, Duration::from_millis(410), name)
     }
 
     #[test]

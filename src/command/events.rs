@@ -1,7 +1,5 @@
 //! `rumormill events`: streams the events of a running node.
 
-use std::io::{self, ErrorKind};
-
 use anyhow::{Context, Result, bail};
 use clap::Args;
 use rumormill::agent::protocol::confirmation::Proof;
@@ -11,7 +9,7 @@ use serde_json::Value;
 use super::Outcome;
 use super::confirmation::describe;
 use super::local::{Connection, Target};
-use super::output::{Output, log_info, printable, stdout_failure};
+use super::output::{Output, log_info, printable, while_read};
 
 /// Stream the events of a local node: messages, losses and membership changes
 #[derive(Args)]
@@ -27,17 +25,7 @@ pub(crate) struct Arguments {
 pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     let mut node = arguments.target.connect().await?;
     node.write(&Request::Events(Nothing {})).await?;
-    tokio::select! {
-        printed = print(&mut node, arguments.json) => printed?,
-        error = stdout_failure() => {
-            let cause = error.downcast_ref::<io::Error>().map(io::Error::kind);
-            // `head` has read enough.
-            if cause != Some(ErrorKind::BrokenPipe) {
-                return Err(error);
-            }
-        }
-    }
-    Ok(Outcome::Holds)
+    while_read(print(&mut node, arguments.json)).await.map(|()| Outcome::Holds)
 }
 
 /// Prints events until the node shuts down.
@@ -91,7 +79,7 @@ fn text(event: &Value) -> Option<String> {
         }
         "reach" => {
             let proof = serde_json::from_value::<Proof>(event.clone()).ok()?;
-            format!("message {} of this node: {}", proof.sequence, describe(&proof))
+            format!("message {} of this node: {}", proof.sequence?, describe(&proof))
         }
         "result" => format!("found: {}  @ {}", field("text").map(printable)?, address("server")?),
         other => format!("{other}: {event}"),

@@ -138,9 +138,30 @@ impl Connection {
         let _closed = self.write(request).await;
         let line = self.next_line().await?.context("the node has shut down")?;
         match serde_json::from_str(&line)? {
-            Answer::Error(reason) => bail!("the node at {} refuses: {reason}", self.node),
+            Answer::Error(reason) => Err(self.refusal(&reason)),
             answer => Ok(answer),
         }
+    }
+
+    fn refusal(&self, reason: &str) -> anyhow::Error {
+        match reason.starts_with("unknown variant") {
+            true => unexpected(),
+            false => anyhow!("the node at {} refuses: {reason}", self.node),
+        }
+    }
+
+    /// The next line of a stream; `None` at the end of the connection.
+    pub(super) async fn next_record<T: DeserializeOwned>(&mut self) -> Result<Option<T>> {
+        let Some(line) = self.next_line().await? else { return Ok(None) };
+        serde_json::from_str(&line).map(Some).map_err(|_| match serde_json::from_str(&line) {
+            Ok(Answer::<Value>::Error(reason)) => self.refusal(&reason),
+            _ => unexpected(),
+        })
+    }
+
+    /// Whether another whole line can be read without waiting.
+    pub(super) fn has_line(&self) -> bool {
+        self.stream.buffer().contains(&b'\n')
     }
 
     pub(super) async fn write(&mut self, request: &Request) -> Result<()> {

@@ -41,6 +41,15 @@ pub(in crate::command) fn seconds(seconds: f64) -> String {
     }
 }
 
+/// A number of bytes in its largest binary unit.
+pub(in crate::command) fn bytes(bytes: u64) -> String {
+    let units = [("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10)];
+    match units.into_iter().find(|&(_, unit)| bytes >= unit) {
+        Some((name, unit)) => format!("{} {name}", rounded(bytes as f64 / unit as f64, 3)),
+        None => counted(bytes as usize, "byte", "bytes"),
+    }
+}
+
 /// A confidence, rounded down so that it is never overstated.
 pub(in crate::command) fn surely(confidence: f64) -> String {
     let percent = (1000.0 * confidence + 1e-9).floor() / 10.0;

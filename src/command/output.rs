@@ -72,8 +72,13 @@ impl Output {
 
     /// Prints the document if `--json` was given.
     pub(super) fn document<T: Serialize>(self, document: &T) -> Result<()> {
+        self.encoded_document(|| Ok(serde_json::to_string_pretty(document)?))
+    }
+
+    /// Like [`document`](Self::document), with another encoding.
+    pub(super) fn encoded_document(self, encode: impl FnOnce() -> Result<String>) -> Result<()> {
         if self.json {
-            let text = serde_json::to_string_pretty(document)?;
+            let text = encode()?;
             let mut documented = documented();
             stdout::enqueue(text + "\n");
             *documented = true;
@@ -115,10 +120,7 @@ impl Output {
 /// Waits until everything is written, but at most [`DRAIN_TIMEOUT`] after a shutdown signal. Returns whether everything is
 /// written. A broken pipe is not an error.
 pub(super) fn finish() -> Result<bool> {
-    match stdout::finish() {
-        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(true),
-        written => written.context(UNWRITABLE),
-    }
+    stdout::finish().or_else(|error| unless_closed(error).map(|()| true))
 }
 
 /// Warns how much standard output is lost if the process exits now.
@@ -130,6 +132,25 @@ pub(super) fn warn_of_unwritten() {
 /// Returns when the standard output can no longer be written, with the reason.
 pub(super) async fn stdout_failure() -> Error {
     Error::new(stdout::failure().await).context(UNWRITABLE)
+}
+
+/// Prints until `printing` ends, or the reader, such as `head`, has read enough.
+pub(super) async fn while_read(printing: impl Future<Output = Result<()>>) -> Result<()> {
+    tokio::select! {
+        printed = printing => printed,
+        error = stdout::failure() => unless_closed(error),
+    }
+}
+
+/// Writes bytes that need not be text. They bypass the queue, so they must be all of the output.
+pub(super) fn print_bytes(bytes: &[u8]) -> Result<()> {
+    let mut out = io::stdout().lock();
+    out.write_all(bytes).and_then(|()| out.flush()).or_else(unless_closed)
+}
+
+/// A broken pipe is not an error.
+fn unless_closed(error: io::Error) -> Result<()> {
+    if error.kind() == io::ErrorKind::BrokenPipe { Ok(()) } else { Err(error).context(UNWRITABLE) }
 }
 
 fn documented() -> MutexGuard<'static, bool> {

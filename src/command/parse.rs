@@ -42,6 +42,18 @@ pub(super) fn duration(text: &str) -> Result<Duration, String> {
     time.ok_or_else(|| "give a time in ms, s, m or h, such as 500ms, 10s or 2m".into())
 }
 
+/// A number of bytes, not zero, with an optional unit.
+pub(super) fn size(text: &str) -> Result<u64, String> {
+    let (number, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
+    let decimal = [("", 1_u64), ("B", 1), ("kB", 1000), ("MB", 1_000_000), ("GB", 1_000_000_000)];
+    let mut units = decimal.iter().chain(&[("KiB", 1 << 10), ("MiB", 1 << 20), ("GiB", 1 << 30)]);
+    let unit = units.find(|(name, _)| name.eq_ignore_ascii_case(unit));
+    let bytes = unit.and_then(|&(_, unit)| Some(number.trim().parse::<f64>().ok()? * unit as f64));
+    let bytes = bytes.filter(|bytes| (1.0..=2_f64.powi(53)).contains(bytes));
+    let advice = "give a size in bytes, kB, MB, GB, KiB, MiB or GiB, such as 512MiB";
+    bytes.map(|bytes| bytes.round() as u64).ok_or_else(|| advice.into())
+}
+
 /// A key and its value.
 pub(super) fn tag(text: &str) -> Result<(String, String), String> {
     let tag = text.split_once('=').filter(|(key, _)| !key.is_empty());
@@ -120,7 +132,23 @@ fn missing(text: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+
     use super::*;
+
+    proptest! {
+        #[test]
+        fn a_size_is_its_number_times_its_unit(number in 1..1_u64 << 20, space in " ?") {
+            for (unit, bytes) in [("", 1), ("kb", 1000), ("MiB", 1 << 20), ("GB", 1_000_000_000)] {
+                prop_assert_eq!(size(&format!("{number}{space}{unit}")), Ok(number * bytes));
+            }
+        }
+
+        #[test]
+        fn any_text_is_a_positive_size_or_refused(text in "-?[0-9.]{0,22}(|M|MiB|e9|inf|\\PC)") {
+            prop_assert!(size(&text).map_or_else(|advice| advice.contains("such as"), |it| it > 0));
+        }
+    }
 
     #[test]
     fn a_number_outside_its_range_is_refused_with_the_range() {

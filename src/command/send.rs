@@ -5,9 +5,7 @@ mod via;
 
 use std::convert::identity;
 use std::io;
-use std::num::NonZeroU32;
 use std::path::PathBuf;
-use std::time::Duration;
 
 use super::Outcome;
 use super::confirmation::describe;
@@ -15,7 +13,7 @@ use super::lines::{Line, Lines};
 use super::local::{Connection, Target, unexpected};
 use super::numbers::counted;
 use super::output::{Output, log_info};
-use super::parse::{by_key, duration, tag};
+use super::requirement::{Requirement, outcome};
 use super::signals::exit_on_signal;
 use anyhow::{Error, Result, bail};
 use clap::Args;
@@ -43,35 +41,15 @@ pub(crate) struct Arguments {
     /// Join through this seed as a temporary client, which does not count as a member; may be repeated
     #[arg(long, value_name = "HOST:PORT", conflicts_with = "node")]
     via: Vec<Seed>,
-    /// The share of the members that must have the message [default with confirmation: 1]
-    #[arg(long, value_name = "SHARE", allow_negative_numbers = true)]
-    share: Option<f64>,
-    /// The number of members that must have the message, instead of a share
-    #[arg(long, value_name = "MEMBERS", conflicts_with = "share", allow_negative_numbers = true)]
-    at_least: Option<NonZeroU32>,
-    /// Count failed members, too, until they leave, are replaced or are forgotten
-    #[arg(long)]
-    all: bool,
-    /// Count only live members; they must be a majority of those that the node knows [default]
-    #[arg(long, conflicts_with = "all")]
-    live: bool,
+    #[command(flatten)]
+    requirement: Requirement,
     /// Count a member only when its application has processed the message; `run` does that by writing the line
     #[arg(long)]
     processed: bool,
-    /// Send even if the member list may be incomplete: the node has not joined, has just started alone, sees no
-    /// majority, or knows fewer members than expected
-    #[arg(long)]
-    trust_list: bool,
     /// The maximum error probability of the confirmation; above 0, a random sample is asked instead of every member
     /// [default: 0]
     #[arg(long, value_name = "PROBABILITY", allow_negative_numbers = true)]
     doubt: Option<f64>,
-    /// How long to wait for acknowledgements, such as 500ms, 10s or 2m [default: 10s]
-    #[arg(long, value_name = "TIME", value_parser = duration)]
-    within: Option<Duration>,
-    /// Count only the members with this tag; may be repeated
-    #[arg(long, value_name = "KEY=VALUE", value_parser = tag)]
-    tag: Vec<(String, String)>,
     /// With --via: the name of the cluster, at most 32 bytes [default: rumormill]
     #[arg(long, value_name = "NAME", requires = "via", conflicts_with = "node")]
     label: Option<String>,
@@ -140,39 +118,18 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
         log_info("no message was sent: the standard input is empty");
     }
     output.document(&Report { messages: log.messages })?;
-    Ok(match log.worst {
-        None | Some(Kind::Met) => Outcome::Holds,
-        Some(Kind::Missed) => Outcome::Fails,
-        Some(Kind::Open) => Outcome::Open,
-    })
+    Ok(outcome(log.worst))
 }
 
 impl Arguments {
     /// The delivery requirement; `None` if it is enough that a node accepts the message.
     fn required(&self) -> Result<Option<Confirmation>> {
-        let Self { via, share, doubt, within, tag: tags, .. } = self;
-        let &Self { at_least, all, live, processed, trust_list, .. } = self;
-        let is_wanted = share.is_some() || doubt.is_some() || within.is_some() || !tags.is_empty();
-        let is_wanted = is_wanted || at_least.is_some() || all || live || processed || trust_list;
-        if via.is_empty() && !is_wanted {
+        let &Self { doubt, processed, .. } = self;
+        let is_wanted = self.requirement.is_stated() || doubt.is_some() || processed;
+        if self.via.is_empty() && !is_wanted {
             return Ok(None);
         }
-        let mut required = Confirmation {
-            at_least,
-            all,
-            processed,
-            trust_list,
-            ..Confirmation::of_all(self.time())
-        };
-        (required.share, required.doubt) = (share.unwrap_or(1.0), doubt.unwrap_or(0.0));
-        required.tags = by_key(tags)?;
-        required.wanted().in_ticks(Duration::from_millis(1))?;
-        Ok(Some(required))
-    }
-
-    /// How long to wait for acknowledgements.
-    fn time(&self) -> Duration {
-        self.within.unwrap_or(Duration::from_secs(10))
+        Ok(Some(Confirmation { processed, ..self.requirement.confirmation(doubt.unwrap_or(0.0))? }))
     }
 
     async fn open(&self) -> Result<Route> {
@@ -180,12 +137,13 @@ impl Arguments {
             return Ok(Route::Local(self.target.connect().await?));
         }
         let (label, key_file) = (self.label.as_deref(), self.key_file.as_deref());
-        let trust = match (self.trust_list, self.at_least) {
+        let trust = match (self.requirement.trust_list, self.requirement.at_least) {
             (true, _) => ClusterBuilder::trust_unjoined_seeds,
             (false, Some(_)) => ClusterBuilder::trust_seeds,
             (false, None) => identity,
         };
-        let client = Client::join(&self.via, label, key_file, self.time(), trust).await?;
+        let client =
+            Client::join(&self.via, label, key_file, self.requirement.time(), trust).await?;
         Ok(Route::Client(Box::new(client)))
     }
 }

@@ -10,9 +10,9 @@ use serde_json::Value;
 
 use super::Outcome;
 use super::local::{Target, unexpected};
-use super::members::duration;
-use super::numbers::{count, counted};
-use super::output::Output;
+use super::members::{address, duration};
+use super::numbers::{bytes, count, counted};
+use super::output::{Output, printable};
 use super::signals::exit_on_signal;
 
 /// Print the status of a local node; exits with 1 if it does not reach its cluster
@@ -36,7 +36,22 @@ struct Shown {
     obstacle: Option<Obstacle>,
     reason: Option<String>,
     members: Vec<Member>,
+    #[serde(default)]
+    absent: Vec<Member>,
     totals: Totals,
+    /// Earlier releases have none.
+    map: Option<Map>,
+}
+
+#[derive(Deserialize)]
+struct Map {
+    keys: usize,
+    bytes: u64,
+    capacity: u64,
+    synchronized: bool,
+    full: bool,
+    durable: bool,
+    store_error: Option<String>,
 }
 
 #[tokio::main(flavor = "current_thread")]
@@ -60,11 +75,21 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
         output.say(format_args!("{address} in `{cluster}`: {state}; started {since} ago{secrecy}"));
         if let Some(reason) = &shown.reason {
             output.say(format_args!("reason: {reason}"));
+        } else if shown.obstacle == Some(Obstacle::Joining) && !shown.absent.is_empty() {
+            output.say("reason: no seed answers, nor a member that it knew before its restart");
         } else if let Some(obstacle) = shown.obstacle {
             output.say(format_args!("reason: {obstacle}; the log of the node may have details"));
         }
         output.say(format_args!("members: {}", members(&shown.members)));
+        if !shown.absent.is_empty() {
+            let advice = "start them, or remove them with `rumormill members forget`";
+            output
+                .say(format_args!("absent since the restart: {}; {advice}", named(&shown.absent)));
+        }
         output.say(format_args!("messages: {}", messages(&shown.totals)));
+        if let Some(status) = &shown.map {
+            output.say(format_args!("map: {}", map(status)));
+        }
     }
     output.document(&status)?;
     Ok(Outcome::of(shown.ready))
@@ -75,6 +100,26 @@ fn members(members: &[Member]) -> String {
     let states = states.iter().filter(|(count, _)| *count > 0);
     let states = states.map(|(number, name)| format!("{} {name}", count(*number as u64)));
     states.collect::<Vec<_>>().join(", ")
+}
+
+fn named(members: &[Member]) -> String {
+    let name = |member: &Member| match &member.name[..] {
+        "" => address(member).into(),
+        name => format!("{} ({})", address(member), printable(name)),
+    };
+    members.iter().map(name).collect::<Vec<_>>().join(", ")
+}
+
+fn map(map: &Map) -> String {
+    let keys = counted(map.keys, "key", "keys");
+    let mut parts = vec![
+        format!("{keys}, {} of {}", bytes(map.bytes), bytes(map.capacity)),
+        if map.synchronized { "synchronised" } else { "not synchronised yet" }.into(),
+        if map.durable { "durable" } else { "in memory only" }.into(),
+    ];
+    parts.extend(map.full.then(|| "full, so keys are missing: raise --map-capacity".into()));
+    parts.extend(map.store_error.as_ref().map(|it| format!("cannot be stored: {}", printable(it))));
+    parts.join("; ")
 }
 
 /// Losses are named only if there are any.

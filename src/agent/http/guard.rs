@@ -52,7 +52,7 @@ pub(super) enum Access {
     Probe,
     /// The static status page, which contains no data.
     Page,
-    /// The status of the node.
+    /// The status of the node, or its map.
     Read,
     /// A change of state.
     Change,

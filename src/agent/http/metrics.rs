@@ -5,6 +5,7 @@ use std::fmt::Write;
 use serde_json::{Value, json};
 
 use crate::agent::protocol::status::{State, Status};
+use crate::cluster::map::MapStatus;
 use crate::node::Counters;
 
 /// Metrics, one family after the other.
@@ -36,6 +37,8 @@ pub(super) fn of(status: &Status) -> String {
     }
     let neighbors = status.members.iter().filter(|member| member.links.neighbor).count();
     text.gauge("rumormill_neighbors", "Neighbours in the overlay.", neighbors as u64);
+    let absent = "Members that the node knew before its restart, and still waits for.";
+    text.gauge("rumormill_absent_members", absent, status.absent.len() as u64);
     let unconfirmed = "Messages of this node that no other node has acknowledged yet.";
     text.gauge("rumormill_unconfirmed_messages", unconfirmed, totals.unconfirmed);
 
@@ -82,7 +85,38 @@ pub(super) fn of(status: &Status) -> String {
     text.by_reason("unsent_datagrams", "Datagrams that were not sent.", unsent);
     let refused = status.refused.iter().map(|(reason, &count)| (reason.clone(), count)).collect();
     text.by_reason("refused_messages", "Messages that the protocols refused.", refused);
+    map(&mut text, &status.map);
     text.0
+}
+
+fn map(text: &mut Text, map: &MapStatus) {
+    for (name, help, value) in [
+        ("keys", "Visible keys of the map.", map.keys),
+        ("hidden_keys", "Ephemeral entries whose owners are not live.", map.hidden),
+        ("tombstones", "Deleted keys that are still marked as such.", map.tombstones),
+        ("bytes", "Size of the map.", map.bytes),
+        ("capacity_bytes", "Limit of that size.", map.capacity),
+        ("synchronized", "Whether the first synchronisation is complete.", map.synchronized.into()),
+        ("full", "Whether the replica lacks keys for want of capacity.", map.full.into()),
+        ("durable", "Whether the node has a data directory.", map.durable.into()),
+        ("unstored_keys", "Changed keys that are not stored yet.", map.unstored),
+        ("store_failed", "Whether the latest commit has failed.", map.store_error.is_some().into()),
+    ] {
+        text.gauge(&format!("rumormill_map_{name}"), help, value);
+    }
+    let age = "rumormill_map_comparison_age_seconds";
+    text.head(age, "gauge", "Time since the replica last had all that another one had.");
+    if let Some(time) = map.since_comparison {
+        text.sample(age, &[], time.as_secs_f64());
+    }
+    for (name, help, value) in [
+        ("map_writes", "Writes of this node.", map.writes),
+        ("map_changes", "Changes of visible keys, by any node.", map.changes),
+        ("map_repairs", "Completed passes of anti-entropy.", map.repairs),
+        ("map_incomplete_repairs", "Passes that timed out or did not fit.", map.incomplete_repairs),
+    ] {
+        text.counter(name, help, value);
+    }
 }
 
 /// The counts in a JSON object, by key.

@@ -5,19 +5,18 @@ use std::time::Duration;
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use bytes::Bytes;
-use http_body_util::{BodyExt, Channel, Either, Full, Limited};
+use http_body_util::{BodyExt, Limited};
 use hyper::body::Incoming;
 use hyper::header::{self, HeaderValue};
-use hyper::{Method, Request, Response, StatusCode};
+use hyper::{Method, Request, StatusCode};
 use rand::TryRng;
 use rand::rngs::SysRng;
-use serde::Serialize;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use super::guard::{Access, Guard, Refusal};
-use super::{metrics, updates};
+use super::response::{EVENTS, Response, content, json, stream, text};
+use super::{map, metrics, updates};
 use crate::agent::protocol::status::now;
 use crate::agent::service::{Result, Service, count_refused};
 use crate::cluster::{MAX_MESSAGE, SendError};
@@ -27,31 +26,34 @@ const SEND_TIMEOUT: Duration = Duration::from_secs(8);
 
 const PAGE: &str = include_str!("page.html");
 
-/// A complete body, or a stream of server-sent events.
-type Body = Either<Full<Bytes>, Channel<Bytes>>;
+/// The methods of a path that only reads.
+const READ: &str = "GET, HEAD";
 
 pub(super) async fn respond(
     request: Request<Incoming>,
     guard: &Guard,
     service: &Service,
     progress: &Arc<Notify>,
-) -> Response<Body> {
+) -> Response {
     let (head, body) = request.into_parts();
     let path = head.uri.path();
-    let (access, method) = match path {
-        "/live" | "/ready" => (Access::Probe, Method::GET),
-        "/" => (Access::Page, Method::GET),
-        "/metrics" | "/status" | "/updates" => (Access::Read, Method::GET),
-        "/messages" => (Access::Change, Method::POST),
+    let is_read = matches!(head.method, Method::GET | Method::HEAD);
+    let (access, allowed) = match path {
+        "/live" | "/ready" => (Access::Probe, READ),
+        "/" => (Access::Page, READ),
+        "/metrics" | "/status" | "/updates" | "/kv" | "/watch" | "/export" => (Access::Read, READ),
+        "/messages" | "/import" => (Access::Change, "POST"),
+        _ if path.starts_with(map::KEY) => {
+            (if is_read { Access::Read } else { Access::Change }, "GET, HEAD, PUT, DELETE")
+        }
         _ => return text(StatusCode::NOT_FOUND, "there is no such page"),
     };
     if let Err(refusal) = guard.check(&head, access) {
         count_refused();
         return refused(refusal, access);
     }
-    if head.method != method && !(head.method == Method::HEAD && method == Method::GET) {
-        let mut response = text(StatusCode::METHOD_NOT_ALLOWED, &format!("use {method}"));
-        let allowed = if method == Method::GET { "GET, HEAD" } else { "POST" };
+    if !allowed.split(", ").any(|method| head.method == method) {
+        let mut response = text(StatusCode::METHOD_NOT_ALLOWED, &format!("use {allowed}"));
         response.headers_mut().insert(header::ALLOW, HeaderValue::from_static(allowed));
         return response;
     }
@@ -60,20 +62,21 @@ pub(super) async fn respond(
         "/ready" => Ok(ready(service)),
         "/" => page(),
         "/metrics" => Ok(metrics(service)),
-        "/status" => json(&service.status()),
+        "/status" => Ok(json(&service.status())),
         "/updates" => Ok(updates(service, progress)),
-        _ => send(body, service, progress).await,
+        "/messages" => send(body, service, progress).await,
+        _ => Ok(map::respond(&head, body, service, progress).await),
     };
     response.unwrap_or_else(|error| text(StatusCode::SERVICE_UNAVAILABLE, &error.to_string()))
 }
 
 /// This takes the lock of the node, so the probe of a stuck node times out.
-fn live(service: &Service) -> Response<Body> {
+fn live(service: &Service) -> Response {
     let _any = service.cluster.readiness();
     text(StatusCode::OK, "live")
 }
 
-fn ready(service: &Service) -> Response<Body> {
+fn ready(service: &Service) -> Response {
     match service.cluster.readiness() {
         Ok(()) => text(StatusCode::OK, "ready"),
         // A probe needs no token, so it does not get the details.
@@ -82,7 +85,7 @@ fn ready(service: &Service) -> Response<Body> {
 }
 
 /// The status page. Its content security policy allows only the script and the style with this response's nonce.
-fn page() -> Result<Response<Body>> {
+fn page() -> Result<Response> {
     let mut key = [0; 16];
     SysRng.try_fill_bytes(&mut key)?;
     let key = BASE64_STANDARD.encode(key);
@@ -96,22 +99,16 @@ fn page() -> Result<Response<Body>> {
     Ok(response)
 }
 
-fn metrics(service: &Service) -> Response<Body> {
+fn metrics(service: &Service) -> Response {
     content("text/plain; version=0.0.4; charset=utf-8", metrics::of(&service.status()))
 }
 
-fn json(document: &impl Serialize) -> Result<Response<Body>> {
-    Ok(content("application/json", serde_json::to_string(document)? + "\n"))
-}
-
-fn updates(service: &Service, progress: &Arc<Notify>) -> Response<Body> {
-    let (sender, body) = Channel::new(1);
-    tokio::spawn(updates::send(sender, service.clone(), Arc::clone(progress)));
-    with_headers("text/event-stream", Either::Right(body))
+fn updates(service: &Service, progress: &Arc<Notify>) -> Response {
+    stream(EVENTS, |client| updates::send(client, service.clone(), Arc::clone(progress)))
 }
 
 /// Broadcasts the body of the request as a message.
-async fn send(body: Incoming, service: &Service, progress: &Notify) -> Result<Response<Body>> {
+async fn send(body: Incoming, service: &Service, progress: &Notify) -> Result<Response> {
     let Ok(message) = Limited::new(body, MAX_MESSAGE).collect().await else {
         let reason = format!("the message is truncated, or longer than {MAX_MESSAGE} bytes");
         return Ok(text(StatusCode::PAYLOAD_TOO_LARGE, &reason));
@@ -121,38 +118,15 @@ async fn send(body: Incoming, service: &Service, progress: &Notify) -> Result<Re
         return Ok(text(StatusCode::BAD_REQUEST, "the message is empty; nothing was sent"));
     }
     progress.notify_one();
-    json(&timeout(SEND_TIMEOUT, service.broadcast(message)).await.or(Err(SendError::Blocked))??)
+    let sent = timeout(SEND_TIMEOUT, service.broadcast(message)).await;
+    Ok(json(&sent.or(Err(SendError::Blocked))??))
 }
 
-fn refused(refusal: Refusal, access: Access) -> Response<Body> {
+fn refused(refusal: Refusal, access: Access) -> Response {
     let mut response = text(refusal.status(), &refusal.to_string());
     if refusal.status() == StatusCode::UNAUTHORIZED {
         let ask = HeaderValue::from_static(access.challenge());
         response.headers_mut().insert(header::WWW_AUTHENTICATE, ask);
-    }
-    response
-}
-
-fn text(status: StatusCode, text: &str) -> Response<Body> {
-    let mut response = content("text/plain; charset=utf-8", format!("{text}\n"));
-    *response.status_mut() = status;
-    response
-}
-
-fn content(kind: &'static str, content: String) -> Response<Body> {
-    with_headers(kind, Either::Left(Full::new(content.into())))
-}
-
-fn with_headers(kind: &'static str, body: Body) -> Response<Body> {
-    let mut response = Response::new(body);
-    for (name, value) in [
-        (header::CONTENT_TYPE, kind),
-        (header::CACHE_CONTROL, "no-store"),
-        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
-        (header::REFERRER_POLICY, "no-referrer"),
-        (header::HeaderName::from_static("cross-origin-resource-policy"), "same-origin"),
-    ] {
-        response.headers_mut().insert(name, HeaderValue::from_static(value));
     }
     response
 }

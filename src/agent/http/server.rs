@@ -68,7 +68,8 @@ pub enum HttpError {
     TokenRequired(SocketAddr),
 }
 
-/// Serves the page `/`, `/live`, `/ready`, `/metrics`, `/status`, `/updates` and `POST /messages` until the node stops.
+/// Serves the page `/`, `/live`, `/ready`, `/metrics`, `/status`, `/updates` and `POST /messages` until the node stops,
+/// and the map at `/kv`, `/watch`, `/export` and `/import`. On a loopback address, any local user can read the map.
 ///
 /// # Errors
 /// If the address cannot be bound, or other hosts can reach it and there is no [token](HttpOptions::token).
@@ -85,7 +86,7 @@ impl HttpOptions {
         Self { address: address.to_string(), token: None, hosts: Vec::new() }
     }
 
-    /// Sets the token that `POST /messages` needs. Unless the address is a loopback address, all requests but the probes
+    /// Sets the token that messages and writes need. Unless the address is a loopback address, all requests but the probes
     /// need it.
     pub fn token(self, token: Token) -> Self {
         Self { token: Some(token), ..self }

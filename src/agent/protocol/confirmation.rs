@@ -10,11 +10,12 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use crate::SocketPeer;
+use crate::cluster::map::{Write, WriteError};
 use crate::cluster::{Cluster, Recipients, Requirement, SendError, Uncertainty};
 use crate::node::Sent;
 use crate::reach::{DeliveryRequirement, Outcome, Reach};
 
-/// The delivery requirement of a message. Fields that release f6fc386 lacks are written only if they are set.
+/// The delivery requirement of a message or a write. Fields that release f6fc386 lacks are written only if they are set.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Confirmation {
@@ -36,12 +37,18 @@ pub struct Confirmation {
     /// Whether the applications must have processed it.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub processed: bool,
+    /// Whether the members must have stored the write.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub stored: bool,
     /// Whether to send even if the node's member list may be incomplete.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub trust_list: bool,
 }
 
 impl Confirmation {
+    /// The default timeout.
+    pub const WITHIN: Duration = Duration::from_secs(10);
+
     /// Requires all live members, with certainty.
     pub fn of_all(within: Duration) -> Self {
         let within_ms = u64::try_from(within.as_millis()).unwrap_or(u64::MAX);
@@ -59,11 +66,57 @@ impl Confirmation {
         cluster: &Cluster,
         message: Bytes,
     ) -> Result<(Proof, Outcome<SocketPeer>), String> {
+        if self.stored {
+            return Err("a message is not stored; leave `stored` out".into());
+        }
         let requirement = self.requirement();
         let send = cluster.send(message).require(requirement.clone());
-        let sent = send.start().await.map_err(|error| self.explain(error))?;
+        let sent =
+            send.start().await.map_err(|error| self.explain(error, "the message was not sent"))?;
         let (proof, outcome) = Proof::wait(cluster, &sent, &requirement.recipients).await;
         Ok((Proof { processed: self.processed, ..proof }, outcome))
+    }
+
+    /// Rejects a requirement that no write can have.
+    pub fn check_for_write(&self) -> Result<(), String> {
+        if self.processed || self.doubt != 0.0 {
+            return Err("`processed` and `doubt` are for messages; leave them out".into());
+        }
+        self.wanted().in_ticks(Duration::from_millis(1)).map(drop).map_err(|it| it.to_string())
+    }
+
+    /// Makes a write, and waits for the outcome.
+    pub async fn write(&self, cluster: &Cluster, write: Write) -> Result<Proof, WriteError> {
+        let (requirement, begun) = (self.requirement(), Instant::now());
+        let failed = requirement.recipients.excluded(&cluster.members());
+        let write = if self.stored { write.stored() } else { write };
+        let outcome = cluster.map().write(write).require(requirement).await?;
+        let time = begun.elapsed();
+        // Only members without a store make a write miss its requirement early.
+        let is_missed_early = matches!(outcome, Outcome::Missed(_)) && time < self.wanted().within;
+        Ok(Proof {
+            stored: self.stored,
+            no_data_dir: self.stored && is_missed_early,
+            ..Proof::at(cluster, None, &outcome, time, failed)
+        })
+    }
+
+    /// Why a write with this requirement was not made.
+    pub fn explain_for_write(&self, error: SendError) -> String {
+        const REFUSED: &str = "the write was not made";
+        let reason = match error {
+            SendError::Uncertain(_) => return self.explain(error, REFUSED),
+            SendError::Overlay => {
+                "a node of an overlay cannot count the members; use --at-least".into()
+            }
+            SendError::TooFewRecipients { known, needed, .. } => {
+                format!(
+                    "{needed} members must have it, but only {known} count; wait, or require fewer"
+                )
+            }
+            error => self.explain(error, REFUSED),
+        };
+        format!("{REFUSED}: {reason}")
     }
 
     fn requirement(&self) -> Requirement {
@@ -77,7 +130,7 @@ impl Confirmation {
     }
 
     /// The errors name the flags of `rumormill send`.
-    fn explain(&self, error: SendError) -> String {
+    fn explain(&self, error: SendError, refused: &str) -> String {
         let tags: Vec<_> = self.tags.iter().map(|(key, value)| format!("{key}={value}")).collect();
         match error {
             SendError::NoRecipients => {
@@ -95,7 +148,7 @@ impl Confirmation {
                     }
                     _ => "wait for the other members",
                 };
-                format!("{why}, so the message was not sent; {remedy}, or {TRUST}")
+                format!("{why}, so {refused}; {remedy}, or {TRUST}")
             }
             SendError::NotJoined => format!("{error}, or {TRUST}"),
             error => error.to_string(),
@@ -111,8 +164,9 @@ pub const TRUST: &str = "count the members that it knows with --trust-list";
 pub struct Proof {
     /// The node that sent it: its address, `#` and its epoch.
     pub origin: String,
-    /// The sequence number of the message.
-    pub sequence: u64,
+    /// The sequence number of the message. A write has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sequence: Option<u64>,
     pub outcome: Kind,
     /// A lower bound on the number of members that have it.
     pub have: u32,
@@ -124,6 +178,12 @@ pub struct Proof {
     /// Whether `have` counts the members that have processed it.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub processed: bool,
+    /// Whether `have` counts the members that have stored it.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub stored: bool,
+    /// Whether it was missed because too many members have no data directory.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub no_data_dir: bool,
     /// The error probability: that `have` is too high.
     pub doubt: f64,
     /// The time until the outcome.
@@ -150,13 +210,13 @@ impl Proof {
     ) -> (Self, Outcome<SocketPeer>) {
         let (begun, failed) = (Instant::now(), recipients.excluded(&cluster.members()));
         let outcome = sent.outcome().await;
-        (Self::at(cluster, sent.number(), &outcome, begun.elapsed(), failed), outcome)
+        (Self::at(cluster, Some(sent.number()), &outcome, begun.elapsed(), failed), outcome)
     }
 
-    /// The outcome of a message of this node, with the names on its member list.
+    /// The outcome of a message or a write of this node, with the names on its member list.
     pub fn at(
         cluster: &Cluster,
-        sequence: u64,
+        sequence: Option<u64>,
         outcome: &Outcome<SocketPeer>,
         time: Duration,
         failed: u32,
@@ -169,7 +229,7 @@ impl Proof {
 
     /// The outcome of message number `sequence` of a node.
     pub fn of(
-        (origin, sequence): (SocketPeer, u64),
+        (origin, sequence): (SocketPeer, Option<u64>),
         outcome: &Outcome<SocketPeer>,
         time: Duration,
         name: impl Fn(&SocketPeer) -> String,
@@ -190,6 +250,8 @@ impl Proof {
             of: *of,
             failed: 0,
             processed: false,
+            stored: false,
+            no_data_dir: false,
             doubt: (*doubt).into(),
             seconds: time.as_secs_f64(),
             silent,

@@ -97,7 +97,7 @@ impl<'a> Encoder<'a> {
                 Record::Missed { origin: from.id().to_string(), first, last, cause }
             }
             Event::Outcome { sequence, ref outcome, elapsed, excluded, .. } => {
-                Record::Reach(Proof::at(self.cluster, sequence, outcome, elapsed, excluded))
+                Record::Reach(Proof::at(self.cluster, Some(sequence), outcome, elapsed, excluded))
             }
             Event::Joined(ref member) => self.member("joined", member),
             Event::Updated(ref member) => self.member("described", member),
@@ -121,6 +121,6 @@ impl<'a> Encoder<'a> {
 
 impl Record<'_> {
     pub fn line(&self) -> String {
-        serde_json::to_string(self).expect("a record is an object with text keys") + "\n"
+        super::line(self)
     }
 }

@@ -9,11 +9,13 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::confirmation::Confirmation;
+use super::map::{Delete, Get, Import, Prefix, Put};
 use crate::cluster::MAX_MESSAGE;
+use crate::cluster::map::{MAX_KEY, MAX_VALUE};
 use crate::node::KeyId;
 
-/// The maximum size of a request in bytes: the largest message in base64, plus the JSON around it.
-pub const LONGEST: usize = (MAX_MESSAGE / 3 + 1) * 4 + 1024;
+/// The maximum size of a request in bytes: the largest entry with each byte escaped, plus the JSON around it.
+pub const LONGEST: usize = 2 * (MAX_KEY + MAX_VALUE) + 4096;
 
 /// A request of a client.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -26,6 +28,12 @@ pub enum Request {
     Keys(Nothing),
     Rotate(Rotate),
     Forget(Forget),
+    Get(Get),
+    Put(Put),
+    Delete(Delete),
+    Import(Import),
+    List(Prefix),
+    Watch(Prefix),
 }
 
 /// Marks a failed member as having left.
@@ -99,15 +107,20 @@ impl Payload {
 
     /// The bytes of the message.
     pub fn message(self) -> Result<Bytes, String> {
-        let message: Bytes = match (self.text, self.base64) {
-            (Some(text), None) => text.into(),
-            (None, Some(code)) => {
-                BASE64_STANDARD.decode(code).map_err(|error| error.to_string())?.into()
-            }
-            _ => return Err("give either `text` or `base64`".into()),
-        };
+        let message = decode(self.text, self.base64)?;
         check_length(message.len())?;
         Ok(message)
+    }
+}
+
+/// The bytes in the fields `text` or `base64`.
+pub(super) fn decode(text: Option<String>, base64: Option<String>) -> Result<Bytes, String> {
+    match (text, base64) {
+        (Some(text), None) => Ok(text.into()),
+        (None, Some(code)) => {
+            BASE64_STANDARD.decode(code).map(Into::into).map_err(|it| it.to_string())
+        }
+        _ => Err("give either `text` or `base64`".into()),
     }
 }
 

@@ -5,6 +5,7 @@ use std::time::SystemTime;
 
 use serde::{Deserialize, Serialize};
 
+use crate::cluster::map::MapStatus;
 use crate::cluster::{self, MemberState, NotReady};
 use crate::node::Counters;
 
@@ -37,6 +38,9 @@ pub struct Status {
     pub behind: bool,
     /// The members that the node knows, itself included.
     pub members: Vec<Member>,
+    /// The members that it knew before its restart, and still waits for.
+    pub absent: Vec<Member>,
+    pub map: MapStatus,
     /// The latest messages.
     pub messages: Vec<Message>,
     pub totals: Totals,

@@ -3,8 +3,12 @@
 /// Replaces the characters of untrusted text that could move the cursor, change a terminal's colours, or reorder the
 /// surrounding text.
 pub fn printable(text: &str) -> String {
-    let is_harmless = |c: char| c == '\t' || !c.is_control() && !is_reordering(c);
     text.chars().map(|c| if is_harmless(c) { c } else { char::REPLACEMENT_CHARACTER }).collect()
+}
+
+/// Whether a terminal just shows the character.
+pub fn is_harmless(c: char) -> bool {
+    c == '\t' || !c.is_control() && !is_reordering(c)
 }
 
 /// Whether the character begins or ends a bidirectional embedding, override or isolate (Unicode Standard Annex 9).

@@ -51,6 +51,7 @@ struct Logged {
 impl Log {
     /// Logs where the node listens.
     pub(super) fn start(cluster: &Cluster, settings: &Settings) -> Self {
+        say_loaded(cluster, settings);
         say_listening(cluster, &settings.join);
         Self {
             cluster: cluster.clone(),
@@ -198,14 +199,28 @@ impl Log {
     }
 }
 
+fn say_loaded(cluster: &Cluster, settings: &Settings) {
+    let Some(directory) = &settings.data_dir else { return };
+    let keys = counted(cluster.map().status().keys as usize, "key", "keys");
+    log_info(format_args!("the map is stored in {}, and has {keys}", directory.display()));
+    if settings.bind.port() == 0 {
+        log_warn(
+            "--bind has no fixed port, so the other members will not find this node after a restart",
+        );
+    }
+}
+
 fn say_listening(cluster: &Cluster, seeds: &[Seed]) {
     let (local, advertised) = (cluster.local_address(), cluster.address());
     // Peer addresses have no IPv6 scope id.
     let is_own = |address| SocketPeer::contact(address).address() == advertised;
     let own = seeds.iter().filter(|seed| matches!(seed, Seed::Address(it) if is_own(*it))).count();
-    let joining = match seeds.len() - own {
-        0 => "waiting for another node to --join this address".into(),
-        others => format!("joining through {}", counted(others, "address", "addresses")),
+    let joining = match (seeds.len() - own, cluster.absent_members().len()) {
+        (0, 0) => "waiting for another node to --join this address".into(),
+        (0, known) => {
+            format!("rejoining {}", counted(known, "remembered member", "remembered members"))
+        }
+        (others, _) => format!("joining through {}", counted(others, "address", "addresses")),
     };
     let ignored = if own > 0 { " (its own address in --join is ignored)" } else { "" };
     let alias = if is_own(local) { String::new() } else { format!(", advertised as {advertised}") };

@@ -87,7 +87,8 @@ impl Operation {
 /// The node also runs without a control socket.
 #[cfg(unix)]
 pub(super) fn serve_control_socket(cluster: &rumormill::Cluster) -> Option<agent::ControlSocket> {
-    let effect = "the subcommands `members`, `status`, `send` and `events` cannot reach this node";
+    let effect =
+        "the subcommands `members`, `status`, `send`, `events` and `kv` cannot reach this node";
     let served = agent::serve_control_socket(cluster).context(effect);
     served.map_err(|error| crate::command::output::log_warn(format_args!("{error:#}"))).ok()
 }

@@ -6,7 +6,7 @@ mod readers;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::num::{NonZeroU16, NonZeroU32};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail};
@@ -103,6 +103,15 @@ struct Flags {
     /// in the environment variable RUMORMILL_KEY, or no encryption]
     #[arg(long, value_name = "FILE")]
     key_file: Option<PathBuf>,
+    /// Store the replicated map and the members in this directory, so that a restart loses nothing and needs no seed;
+    /// it is created if necessary [default: the map is in memory only]
+    #[arg(long, value_name = "DIR")]
+    data_dir: Option<PathBuf>,
+    /// The size beyond which the map refuses writes, such as 64MiB or 2GB; an entry takes its key, its value and 160
+    /// bytes; should be the same on all nodes [default: 512MiB]
+    #[arg(long, value_name = "SIZE", value_parser = readers::size::flag)]
+    #[serde(default, deserialize_with = "readers::size::file")]
+    map_capacity: Option<u64>,
     /// The name of the node in the member list
     #[arg(long)]
     name: Option<String>,
@@ -227,10 +236,10 @@ struct Flags {
     /// Make the lines of this text file searchable by other nodes
     #[arg(long, value_name = "FILE")]
     share_list: Option<PathBuf>,
-    /// Serve the status page, Prometheus metrics and health probes on this address
+    /// Serve the status page, Prometheus metrics, health probes and the map on this address
     #[arg(long, value_name = "HOST:PORT")]
     http: Option<Seed>,
-    /// A file with the bearer token, which POST requests always need, and all requests but the health probes unless
+    /// A file with the bearer token, which messages and writes always need, and all requests but the health probes unless
     /// --http is a loopback address
     #[arg(long, value_name = "FILE")]
     http_token_file: Option<PathBuf>,
@@ -265,6 +274,7 @@ pub(super) struct Settings {
     pub(super) keys: Option<KeyRing>,
     /// Where a member stores its keys when they are changed.
     pub(super) key_file: Option<PathBuf>,
+    pub(super) data_dir: Option<PathBuf>,
     /// Whether the user has chosen the label.
     pub(super) has_label: bool,
     /// The flags that were given, but have no effect.
@@ -301,6 +311,9 @@ impl Settings {
         }
         if let Some(path) = &self.key_file {
             builder = builder.key_file(path);
+        }
+        if let Some(directory) = &self.data_dir {
+            builder = builder.data_dir(directory);
         }
         if let Some(seed) = self.seed {
             builder = builder.rng_seed(seed);
@@ -344,6 +357,8 @@ impl Settings {
         let http = flags.http.as_ref().or(file.http.as_ref()).map(parse::resolve).transpose();
         let log_level = flags.log_level.as_deref().or(file.log_level.as_deref());
         let log_level = log_level.map(|level| logs::read(level, "--log-level")).transpose();
+        let data_dir = flags.data_dir.clone().or(file.data_dir);
+        errors.note(data_dir.as_deref().map_or(Ok(()), check_data_dir));
         Ok(Self {
             bind,
             advertise,
@@ -351,6 +366,7 @@ impl Settings {
             config,
             keys: errors.note(keys::load(flags.key_file.as_deref().or(file.key_file.as_deref()))),
             key_file: flags.key_file.clone().or(file.key_file),
+            data_dir,
             has_label: flags.label.is_some() || file.label.is_some(),
             idle,
             seed: flags.seed.or(file.seed),
@@ -389,6 +405,7 @@ fn config(flags: &Flags, file: &Flags, errors: &mut Errors) -> Config {
     config.fanout_margin = flags.margin.or(file.margin).unwrap_or(config.fanout_margin);
     config.max_datagram = flags.max_datagram.or(file.max_datagram).unwrap_or(config.max_datagram);
     config.expected_size = flags.expected_size.or(file.expected_size);
+    config.map_capacity = flags.map_capacity.or(file.map_capacity).unwrap_or(config.map_capacity);
     config.value = flags.value.or(file.value).unwrap_or(config.value);
     config.name = errors.note(name(flags.name.as_deref().or(file.name.as_deref())));
     config.tags = errors.note(tags(if flags.tag.is_empty() { &file.tag } else { &flags.tag }));
@@ -400,6 +417,14 @@ fn config(flags: &Flags, file: &Flags, errors: &mut Errors) -> Config {
     config.label = flags.label.clone().or(file.label.clone()).unwrap_or(config.label);
     errors.note(Label::new(&config.label).map_err(Into::into));
     config
+}
+
+/// The directory is not opened, since a running node may have locked it.
+fn check_data_dir(path: &Path) -> Result<()> {
+    if path.as_os_str().is_empty() || path.exists() && !path.is_dir() {
+        bail!("`{}` in --data-dir is not a directory; choose another path", path.display());
+    }
+    Ok(())
 }
 
 fn name(name: Option<&str>) -> Result<String> {

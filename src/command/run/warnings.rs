@@ -36,6 +36,8 @@ pub(super) fn print(cluster: &Cluster, warning: &Warning) {
         Warning::Rejected(_) | Warning::LargeDatagramsLost { .. } => {
             format!("{warning} (--max-datagram)")
         }
+        Warning::MapFull => format!("{warning} (--map-capacity)"),
+        Warning::AbsentMember(_) => format!("{warning} (`rumormill members forget`)"),
         Warning::NoSizeEstimate => format!("{warning} (--upkeep-ms)"),
         Warning::SeenAt(address) => format!(
             "another node sees this one at {address}, not at the address that it advertises, and cannot add it to its \

@@ -38,6 +38,7 @@ readers! {
     max_datagram(text) -> usize { whole(Config::DATAGRAMS, text) }
     value(text) -> f64 { number(Config::VALUES, text) }
     seed(text) -> u64 { whole(0..=u64::MAX, text) }
+    size(text) -> u64 { parse::size(text) }
     loss(text) -> u32 { whole(0..=90, text) }
 }
 

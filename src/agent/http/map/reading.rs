@@ -1,0 +1,119 @@
+//! Reads of the map over HTTP.
+
+use std::iter;
+use std::time::Duration;
+
+use hyper::StatusCode;
+use hyper::header::HeaderValue;
+use serde_json::json;
+use tokio::time::timeout;
+
+use super::{Exchange, Failure};
+use crate::agent::http::response::{EVENTS, JSON, Response, content, stream, text};
+use crate::agent::protocol::line;
+use crate::agent::protocol::map::{Change, Entry, Item};
+use crate::agent::protocol::text::{beginning, printable};
+use crate::agent::service::map::batch;
+use crate::cluster::map::{self, Write};
+
+/// The time without a change after which a watcher gets a comment as a keep-alive.
+const QUIET: Duration = Duration::from_secs(4);
+
+/// More bytes of a value than its preview shows.
+const PREVIEWED: usize = 256;
+
+impl Exchange {
+    pub(super) async fn get(self, key: &str) -> Result<Response, Failure> {
+        self.query.finish()?;
+        Write::delete(key).validate()?;
+        let lookup = self.service.get(key).await;
+        let response = match lookup.item {
+            Some(item) => content("application/octet-stream", item.entry.value().to_vec()),
+            None => text(StatusCode::NOT_FOUND, "there is no such key"),
+        };
+        Ok(marked(response, lookup.synchronized))
+    }
+
+    /// One JSON document.
+    pub(super) async fn list(mut self) -> Result<Response, Failure> {
+        let limit = self.query.take("limit")?.unwrap_or(usize::MAX);
+        let is_preview = self.query.flag("preview")?;
+        let encode = move |(index, item)| {
+            let item = if is_preview { preview(&item) } else { line(&Item::from(item)) };
+            if index > 0 { format!(",{item}") } else { item }
+        };
+        self.stream_items(JSON, move |items, synchronized| {
+            let start = format!("{{\"synchronized\":{synchronized},\"items\":[\n");
+            iter::once(start)
+                .chain(items.take(limit).enumerate().map(encode))
+                .chain(["]}\n".into()])
+        })
+        .await
+    }
+
+    /// JSON lines, without the ephemeral entries.
+    pub(super) async fn export(self) -> Result<Response, Failure> {
+        let encode = |item: map::Item| match item.owner() {
+            Some(_) => String::new(),
+            None => line(&Entry::from(&item)),
+        };
+        self.stream_items("application/jsonl", move |items, _| items.map(encode)).await
+    }
+
+    /// Server-sent events.
+    pub(super) async fn watch(self) -> Result<Response, Failure> {
+        let Self { mut query, service, progress } = self;
+        let prefix: String = query.take("prefix")?.unwrap_or_default();
+        query.finish()?;
+        let mut changes = service.watch(&prefix).await;
+        let event = |change: &Change| format!("data: {}\n", line(change));
+        Ok(stream(EVENTS, move |mut client| async move {
+            while let Some(events) =
+                timeout(QUIET, changes.next(event)).await.unwrap_or_else(|_| Some(":\n\n".into()))
+            {
+                client.send_data(events.into()).await?;
+                progress.notify_one();
+            }
+            client.send_data(event(&Change::End).into()).await
+        }))
+    }
+
+    /// Streams the texts that `encode` makes of the items with the requested prefix.
+    async fn stream_items<T: Iterator<Item = String> + Send + 'static>(
+        self,
+        kind: &'static str,
+        encode: impl FnOnce(Box<dyn Iterator<Item = map::Item> + Send>, bool) -> T,
+    ) -> Result<Response, Failure> {
+        let Self { mut query, service, progress } = self;
+        let prefix: String = query.take("prefix")?.unwrap_or_default();
+        query.finish()?;
+        let synchronized = service.synchronize().await;
+        let mut texts = encode(Box::new(service.cluster.map().list(&prefix)), synchronized);
+        let response = stream(kind, move |mut client| async move {
+            while let Some(texts) = batch(&mut texts).await
+                && client.send_data(texts.into()).await.is_ok()
+            {
+                progress.notify_one();
+            }
+        });
+        Ok(marked(response, synchronized))
+    }
+}
+
+/// An item for display.
+fn preview(item: &map::Item) -> String {
+    let value = item.value();
+    line(&json!({
+        "key": printable(item.key()),
+        "preview": beginning(&value[..value.len().min(PREVIEWED)]),
+        "bytes": value.len(),
+        "ephemeral": item.owner().is_some(),
+    }))
+}
+
+/// Says whether the first synchronisation is complete.
+fn marked(mut response: Response, synchronized: bool) -> Response {
+    let value = HeaderValue::from_static(if synchronized { "true" } else { "false" });
+    response.headers_mut().insert("rumormill-synchronized", value);
+    response
+}

@@ -1,0 +1,108 @@
+//! The parameters of a URL. An unknown one is an error, so no condition of a request is silently ignored.
+
+use std::str::FromStr;
+use std::time::Duration;
+
+use percent_encoding::percent_decode_str;
+
+use crate::agent::protocol::confirmation::Confirmation;
+
+/// The parameters that have not been taken yet.
+pub(super) struct Query(Vec<(String, String)>);
+
+/// What is wrong with a URL.
+#[derive(PartialEq, Debug, thiserror::Error)]
+pub(super) enum BadUrl {
+    #[error("the URL is not percent-encoded UTF-8")]
+    Encoding,
+    #[error("the parameter {0:?} is unknown here, or repeated")]
+    Unknown(String),
+    #[error("{1:?} is not a value of the parameter `{0}`")]
+    Value(&'static str, String),
+}
+
+pub(super) fn decode(text: &str) -> Result<String, BadUrl> {
+    percent_decode_str(text).decode_utf8().map(Into::into).or(Err(BadUrl::Encoding))
+}
+
+impl Query {
+    /// As in a form, `+` is a space.
+    pub(super) fn parse(query: &str) -> Result<Self, BadUrl> {
+        let query = query.replace('+', " ");
+        let pairs = query.split('&').filter(|pair| !pair.is_empty()).map(|pair| {
+            let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+            Ok((decode(name)?, decode(value)?))
+        });
+        pairs.collect::<Result<_, _>>().map(Self)
+    }
+
+    pub(super) fn take<T: FromStr>(&mut self, name: &'static str) -> Result<Option<T>, BadUrl> {
+        let index = self.0.iter().position(|(key, _)| key == name);
+        let value = index.map(|index| self.0.remove(index).1);
+        value.map(|value| value.parse().or(Err(BadUrl::Value(name, value)))).transpose()
+    }
+
+    /// A parameter without a value is true.
+    pub(super) fn flag(&mut self, name: &'static str) -> Result<bool, BadUrl> {
+        match self.take::<String>(name)?.as_deref() {
+            None | Some("false") => Ok(false),
+            Some("" | "true") => Ok(true),
+            Some(other) => Err(BadUrl::Value(name, other.into())),
+        }
+    }
+
+    /// Takes all other parameters as the requirement of a write. `None` if there are none.
+    pub(super) fn into_requirement(mut self) -> Result<Option<Confirmation>, BadUrl> {
+        if self.0.is_empty() {
+            return Ok(None);
+        }
+        let within = self.take("within_ms")?.map(Duration::from_millis);
+        let mut wanted = Confirmation::of_all(within.unwrap_or(Confirmation::WITHIN));
+        wanted.share = self.take("share")?.unwrap_or(wanted.share);
+        wanted.at_least = self.take("at_least")?;
+        wanted.all = self.flag("all")?;
+        wanted.stored = self.flag("stored")?;
+        wanted.trust_list = self.flag("trust_list")?;
+        while let Some(tag) = self.take::<String>("tag")? {
+            match tag.split_once('=') {
+                Some((key, value)) if wanted.tags.insert(key.into(), value.into()).is_none() => {}
+                _ => return Err(BadUrl::Value("tag", tag)),
+            }
+        }
+        self.finish().map(|()| Some(wanted))
+    }
+
+    /// Checks that all parameters were taken.
+    pub(super) fn finish(self) -> Result<(), BadUrl> {
+        self.0.into_iter().next().map_or(Ok(()), |(name, _)| Err(BadUrl::Unknown(name)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn a_parameter_is_read_as_it_was_encoded(value: String) {
+            let encoded = utf8_percent_encode(&value, NON_ALPHANUMERIC).to_string();
+            prop_assert_eq!(&decode(&encoded)?, &value);
+            let mut query = Query::parse(&format!("all&prefix={}", encoded.replace("%20", "+")))?;
+            prop_assert_eq!((query.take("prefix")?, query.flag("all")?), (Some(value), true));
+            query.finish()?;
+        }
+
+        #[test]
+        fn a_requirement_is_refused_or_has_only_known_parameters(
+            query in "((share|tag|stored|at_least|x)(=(0|1|-1|a=b|true|%ff|%|))?&){0,4}",
+        ) {
+            if let Ok(wanted) = Query::parse(&query).and_then(Query::into_requirement) {
+                prop_assert!(!query.contains('x') && query.matches("share").count() <= 1);
+                prop_assert_eq!(wanted.is_some_and(|it| it.stored), query.contains("stored"));
+            }
+        }
+    }
+}

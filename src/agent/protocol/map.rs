@@ -1,0 +1,139 @@
+//! The requests and responses of the replicated map.
+
+mod entry;
+pub mod import;
+
+use std::ops::Not;
+
+use serde::{Deserialize, Serialize};
+
+use super::confirmation::{Confirmation, Proof};
+use crate::cluster::map;
+pub use entry::Entry;
+
+/// Reads a key.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Get {
+    pub key: String,
+}
+
+/// Selects the keys of a list or a watch.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Prefix {
+    pub prefix: String,
+}
+
+/// Sets the value of a key.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Put {
+    #[serde(flatten)]
+    pub entry: Entry,
+    /// Whether the value is bound to the life of the node.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub ephemeral: bool,
+    /// Without a requirement, the node answers when it has applied the write.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wanted: Option<Confirmation>,
+}
+
+/// Deletes a key.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Delete {
+    pub key: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wanted: Option<Confirmation>,
+}
+
+/// Sets the values of several keys.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Import {
+    pub entries: Vec<Entry>,
+    /// A confirmation also covers all earlier writes of the node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wanted: Option<Confirmation>,
+}
+
+/// The response to a read of one key.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Lookup {
+    /// `None` if the replica lacks the key.
+    pub item: Option<Item>,
+    /// Whether the first synchronisation of the replica is complete.
+    pub synchronized: bool,
+}
+
+/// The response to writes that the node has applied.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Written {
+    /// The number of keys.
+    pub writes: usize,
+    /// The number of neighbours. Without any, the writes spread when there is one.
+    pub neighbors: usize,
+    /// The outcome, if there was a requirement.
+    #[serde(flatten)]
+    pub proof: Option<Proof>,
+}
+
+/// An entry of the replica.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Item {
+    #[serde(flatten)]
+    pub entry: Entry,
+    /// When it was written, in milliseconds since 1970 on the writer's clock.
+    pub timestamp: u64,
+    /// The member that has written it, if it is ephemeral.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner: Option<String>,
+}
+
+/// A line of the response to `list` or `watch`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(tag = "event", rename_all = "snake_case")]
+pub enum Change {
+    Put(Item),
+    Delete {
+        key: String,
+    },
+    /// The last line of a list. In a watch, the changes follow.
+    EndOfSnapshot {
+        /// Whether the first synchronisation was complete when the snapshot began.
+        synchronized: bool,
+    },
+    /// The last line of a watch: the node has shut down.
+    End,
+}
+
+impl From<map::Item> for Item {
+    fn from(item: map::Item) -> Self {
+        Self {
+            entry: Entry::from(&item),
+            timestamp: item.timestamp().as_millis() as u64,
+            owner: item.owner().map(|owner| owner.to_string()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::agent::protocol::request::Request;
+
+    #[test]
+    fn an_unknown_condition_is_refused() {
+        for (line, reason) in [
+            (r#"{"put":{"key":"a","text":"b","stored":true}}"#, "unknown field `stored`"),
+            (r#"{"put":{"key":"a"}}"#, "either"),
+            (r#"{"put":{"key":"","text":"b"}}"#, "the key is empty"),
+            (r#"{"delete":{"key":"a","text":"b"}}"#, "unknown field `text`"),
+            (r#"{"import":{"entries":[{"key":"a","text":"b","owner":"c"}]}}"#, "unknown field"),
+            (r#"{"list":{"key":"a"}}"#, "unknown field `key`"),
+        ] {
+            let error = serde_json::from_str::<Request>(line).expect_err(line).to_string();
+            assert!(error.contains(reason), "{error}");
+        }
+    }
+}

@@ -1,0 +1,178 @@
+//! Reads and validates the entries of an import.
+//!
+//! A file has one entry per line: all as JSON objects, as an export writes them, or all as `key=value`. Blank lines and
+//! `#` comments are ignored.
+
+use std::collections::HashMap;
+
+use super::Entry;
+use crate::cluster::map::InvalidEntry;
+use crate::node::{NotText, decode_text};
+
+/// Why nothing is imported.
+#[derive(Debug, thiserror::Error)]
+pub enum ImportError {
+    #[error(transparent)]
+    Encoding(#[from] NotText),
+    #[error("line {0}: {1}")]
+    Line(usize, LineError),
+    #[error(
+        "the map would take {needed} of {capacity} bytes; delete keys, or raise --map-capacity on all nodes"
+    )]
+    Full { needed: u64, capacity: u64 },
+}
+
+/// What is wrong with a line.
+#[derive(Debug, thiserror::Error)]
+pub enum LineError {
+    #[error("{0}; expected an entry such as {EXAMPLE}")]
+    Json(String),
+    #[error("expected key=value, or a file of entries such as {EXAMPLE}")]
+    NoValue,
+    #[error(
+        "it is unclear whether the quotes count; remove them, or use entries such as {EXAMPLE}"
+    )]
+    Quoted,
+    #[error("line {0} has the same key; remove one of them")]
+    Duplicate(usize),
+    #[error(transparent)]
+    Invalid(#[from] InvalidEntry),
+}
+
+const EXAMPLE: &str = r#"{"key":"flags/dark-mode","text":"on"}"#;
+
+/// The entries of a [text file](decode_text).
+pub fn parse(file: &[u8]) -> Result<Vec<Entry>, ImportError> {
+    let text = decode_text(file)?;
+    // Concatenated files have byte-order marks between their lines.
+    let lines = text.lines().map(|line| line.trim_start_matches('\u{feff}').trim()).zip(1..);
+    let mut lines = lines.filter(|(line, _)| !line.is_empty() && !line.starts_with('#')).peekable();
+    let is_json = lines.peek().is_some_and(|(line, _)| line.starts_with('{'));
+    let mut numbers = HashMap::new();
+    let mut read = |line, number| {
+        let entry = if is_json { json(line) } else { assignment(line) }?;
+        let first = numbers.insert(entry.key().to_owned(), number);
+        first.map_or(Ok(entry), |first| Err(LineError::Duplicate(first)))
+    };
+    lines.map(|(line, at)| read(line, at).map_err(|error| ImportError::Line(at, error))).collect()
+}
+
+fn json(line: &str) -> Result<Entry, LineError> {
+    serde_json::from_str(line).map_err(|error| {
+        LineError::Json(error.to_string().replace(" at line 1 column ", " at column "))
+    })
+}
+
+/// The key ends at the first `=`. Spaces around the key and the value are ignored.
+fn assignment(line: &str) -> Result<Entry, LineError> {
+    let (key, value) = line.split_once('=').ok_or(LineError::NoValue)?;
+    let (key, value) = (key.trim_end(), value.trim_start());
+    let is_quoted = |text: &str| text.starts_with(['"', '\'']);
+    if is_quoted(key) || key.contains('"') || is_quoted(value) {
+        return Err(LineError::Quoted);
+    }
+    Ok(Entry::new(key, value.to_owned())?)
+}
+
+/// Checks that the entries fit into a map of which `used` bytes are taken, and orders them so that they do at each step.
+/// `held` is the size of the entry that the map has for a key.
+pub fn plan(
+    entries: &mut [Entry],
+    used: u64,
+    capacity: u64,
+    held: impl Fn(&str) -> u64,
+) -> Result<(), ImportError> {
+    let (added, freed): (u64, u64) =
+        (entries.iter().map(Entry::size).sum(), entries.iter().map(|it| held(it.key())).sum());
+    entries.sort_by_cached_key(|entry| entry.size() > held(entry.key()));
+    let needed = (used + added).saturating_sub(freed);
+    if needed > capacity.max(used) { Err(ImportError::Full { needed, capacity }) } else { Ok(()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::collection::btree_map;
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn entry(key: &str, value: impl AsRef<[u8]>) -> Entry {
+        Entry::new(key, value.as_ref().to_vec()).expect("a valid entry")
+    }
+
+    /// A file in one of the ways in which editors save it.
+    fn saved(lines: &[String], ending: &str, encoding: u8) -> Vec<u8> {
+        let text = lines.join(ending);
+        let marked = format!("\u{feff}{text}{ending}");
+        match encoding {
+            0 => text.into(),
+            1 => marked.into(),
+            2 => marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            _ => marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
+        }
+    }
+
+    const ENDING: &str = "\n|\r\n|\r|\n \n|\n# a=b\n";
+
+    proptest! {
+        #[test]
+        fn an_export_is_read_as_it_was_written(
+            map in btree_map("\\PC{1,9}", any::<Vec<u8>>().boxed().prop_union("(?s).*".prop_map_into().boxed()), 0..5),
+            ending in ENDING,
+            encoding in 0..4_u8,
+        ) {
+            let entries: Vec<_> = map.iter().map(|(key, value)| entry(key, value)).collect();
+            let lines = entries.iter().map(serde_json::to_string).collect::<Result<Vec<_>, _>>()?;
+            prop_assert_eq!(parse(&saved(&lines, &ending, encoding))?, entries);
+        }
+
+        #[test]
+        fn assignments_are_read_without_the_spaces_around_them(
+            map in btree_map("[a-zü/]{1,9}", "([a-z{#=][ -~]{0,9}[!-~])?", 0..5),
+            space in "[ \t]?",
+            ending in ENDING,
+            encoding in 0..4_u8,
+        ) {
+            let line = |(key, value)| ["", key, "=", value, ""].join(&space);
+            let lines: Vec<_> = map.iter().map(|(key, value)| line((&key[..], &value[..]))).collect();
+            let entries: Vec<_> = map.iter().map(|(key, value)| entry(key, value)).collect();
+            prop_assert_eq!(parse(&saved(&lines, &ending, encoding))?, entries);
+        }
+
+        #[test]
+        fn any_text_is_read_or_refused_at_one_of_its_lines(text in "[{}\"'=#:,a \t\n]{0,30}") {
+            match parse(text.as_bytes()) {
+                Err(ImportError::Line(line, _)) => prop_assert!((1..=text.lines().count()).contains(&line)),
+                other => prop_assert!(other?.len() <= text.matches('=').count()),
+            }
+        }
+    }
+
+    #[test]
+    fn a_bad_line_is_named() {
+        for (file, reason) in [
+            (&b"a=1\n\nb\n"[..], "line 3: expected key=value"),
+            (b"a=1\nb=2\r\n a =3", "line 3: line 1 has the same key"),
+            (b"a=\"1\"", "line 1: it is unclear whether the quotes count"),
+            (b"a=1\n{\"key\":\"b\",\"base64\":\"AA==\"}", "line 2: it is unclear"),
+            (b"{\"key\":\"a\",\"text\":\"\"}\nb=1", "line 2: expected value at column 1"),
+            (b"{\"key\":\"a\",\"value\":\"\"}", "line 1: unknown field `value`"),
+            (b"=1", "line 1: the key is empty"),
+            (b"a=1\nb=\xe4", "line 2"),
+        ] {
+            let error = parse(file).expect_err(reason).to_string();
+            assert!(error.starts_with(reason), "{error}");
+        }
+    }
+
+    #[test]
+    fn a_plan_frees_capacity_before_it_takes_more() {
+        let (small, large) = (entry("a", "").size(), entry("a", "12345").size());
+        let held = |key: &str| if key == "b" { large } else { 0 };
+        let mut entries = [entry("a", ""), entry("b", "")];
+        assert!(plan(&mut entries, large, 2 * small, held).is_ok());
+        assert_eq!(entries[0].key(), "b");
+        assert!(plan(&mut entries, large, 2 * small - 1, held).is_err());
+        assert!(plan(&mut [entry("a", "")], 0, small - 1, held).is_err());
+    }
+}

@@ -1,0 +1,167 @@
+//! Reads and writes of the replicated map for clients.
+
+use std::iter;
+use std::time::Duration;
+
+use tokio::task::yield_now;
+use tokio::time::timeout;
+
+use super::{SENDERS, Service};
+use crate::agent::protocol::confirmation::Confirmation;
+use crate::agent::protocol::map::import::{ImportError, plan};
+use crate::agent::protocol::map::{Change, Entry, Lookup, Written};
+use crate::cluster::map::{self, Watch, Write, WriteError};
+
+/// How long a read waits for the first synchronisation.
+const READ_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How long a write without a requirement waits out backpressure: longer than the default stall timeout.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// A stream is sent in batches of about this number of bytes, and of at most this number of keys.
+const BATCH_BYTES: usize = 1 << 16;
+const BATCH_KEYS: usize = 512;
+
+/// Why a write was not made.
+#[derive(Debug, thiserror::Error)]
+pub(in crate::agent) enum Unwritten {
+    #[error("{SENDERS} other clients wait, so the write was not made; try again later")]
+    Busy,
+    #[error("{0}")]
+    Invalid(String),
+    #[error("nothing was imported: {0}")]
+    Import(#[from] ImportError),
+    /// The error, and its explanation.
+    #[error("{1}")]
+    Refused(WriteError, String),
+}
+
+/// A watch for a client.
+pub(in crate::agent) struct Changes {
+    watch: Watch,
+    synchronized: bool,
+}
+
+impl Service {
+    /// Waits briefly for the first synchronisation, and returns whether it is complete. A node that is ready alone has
+    /// nobody to wait for.
+    pub(in crate::agent) async fn synchronize(&self) -> bool {
+        let (cluster, map) = (&self.cluster, self.cluster.map());
+        if map.status().synchronized {
+            return true;
+        }
+        let is_alone = cluster.readiness().is_ok() && cluster.links().is_empty();
+        !is_alone && timeout(READ_TIMEOUT, map.synchronized()).await == Ok(Ok(()))
+    }
+
+    pub(in crate::agent) async fn get(&self, key: &str) -> Lookup {
+        let synchronized = self.synchronize().await;
+        Lookup { item: self.cluster.map().item(key).map(Into::into), synchronized }
+    }
+
+    pub(in crate::agent) async fn watch(&self, prefix: &str) -> Changes {
+        let synchronized = self.synchronize().await;
+        Changes { watch: self.cluster.map().watch(prefix), synchronized }
+    }
+
+    pub(in crate::agent) async fn put(
+        &self,
+        entry: &Entry,
+        is_ephemeral: bool,
+        wanted: Option<&Confirmation>,
+    ) -> Result<Written, Unwritten> {
+        let write = if is_ephemeral { entry.write().ephemeral() } else { entry.write() };
+        self.write([write].into_iter(), wanted).await
+    }
+
+    pub(in crate::agent) async fn delete(
+        &self,
+        key: &str,
+        wanted: Option<&Confirmation>,
+    ) -> Result<Written, Unwritten> {
+        self.write([Write::delete(key)].into_iter(), wanted).await
+    }
+
+    /// Writes nothing unless all entries fit.
+    pub(in crate::agent) async fn import(
+        &self,
+        mut entries: Vec<Entry>,
+        wanted: Option<&Confirmation>,
+    ) -> Result<Written, Unwritten> {
+        let map = self.cluster.map();
+        let held = |key: &str| map.item(key).map_or(0, |item| Entry::from(&item).size());
+        let status = map.status();
+        plan(&mut entries, status.bytes, status.capacity, held)?;
+        self.write(entries.iter().map(Entry::write), wanted).await
+    }
+
+    /// Only the last write is confirmed, since that covers the others.
+    async fn write(
+        &self,
+        writes: impl ExactSizeIterator<Item = Write>,
+        wanted: Option<&Confirmation>,
+    ) -> Result<Written, Unwritten> {
+        let _slot = self.admit_sender().or(Err(Unwritten::Busy))?;
+        wanted.map_or(Ok(()), Confirmation::check_for_write).map_err(Unwritten::Invalid)?;
+        let (count, mut proof) = (writes.len(), None);
+        for (made, write) in writes.enumerate() {
+            let result = match wanted.filter(|_| made + 1 == count) {
+                Some(wanted) => wanted.write(&self.cluster, write).await.map(Some),
+                None => self.write_unconfirmed(write).await.map(|()| None),
+            };
+            proof = result.map_err(|error| refusal(error, wanted, made))?;
+        }
+        Ok(Written { writes: count, neighbors: self.cluster.links().len(), proof })
+    }
+
+    async fn write_unconfirmed(&self, write: Write) -> Result<(), WriteError> {
+        timeout(WRITE_TIMEOUT, self.cluster.map().write(write))
+            .await
+            .or(Err(WriteError::Blocked))?
+    }
+}
+
+/// Explains an error that follows `made` other writes of the same request.
+fn refusal(error: WriteError, wanted: Option<&Confirmation>, made: usize) -> Unwritten {
+    let reason = match (&error, wanted) {
+        (WriteError::Unconfirmable(why), Some(wanted)) => wanted.explain_for_write(*why),
+        _ => error.to_string(),
+    };
+    let earlier = if made > 0 { "; earlier keys were written" } else { "" };
+    Unwritten::Refused(error, reason + earlier)
+}
+
+impl Changes {
+    /// Waits for changes, and encodes a batch of them. `None` when the node has stopped. Cancel safe.
+    pub(in crate::agent) async fn next(&mut self, encode: fn(&Change) -> String) -> Option<String> {
+        yield_now().await;
+        let Self { watch, synchronized } = self;
+        let changes = iter::once(watch.next().await?).chain(iter::from_fn(|| watch.try_next()));
+        let changes = changes.filter_map(|change| match change {
+            map::Change::Put(item) => Some(Change::Put(item.into())),
+            map::Change::Delete(key) => Some(Change::Delete { key }),
+            map::Change::EndOfSnapshot => {
+                Some(Change::EndOfSnapshot { synchronized: *synchronized })
+            }
+            _ => None,
+        });
+        Some(concatenate(changes.map(|change| encode(&change))).unwrap_or_default())
+    }
+}
+
+/// The next batch of a stream, or `None` at its end. Other tasks run in between, however fast the client reads.
+pub(in crate::agent) async fn batch(texts: &mut impl Iterator<Item = String>) -> Option<String> {
+    yield_now().await;
+    concatenate(texts)
+}
+
+fn concatenate(texts: impl Iterator<Item = String>) -> Option<String> {
+    let mut texts = texts.take(BATCH_KEYS);
+    let mut batch = texts.next()?;
+    while batch.len() < BATCH_BYTES
+        && let Some(text) = texts.next()
+    {
+        batch += &text;
+    }
+    Some(batch)
+}

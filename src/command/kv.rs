@@ -1,0 +1,109 @@
+//! `rumormill kv`: reads and writes the replicated map through a running node.
+
+mod format;
+mod get;
+mod import;
+mod stream;
+mod write;
+
+use std::path::PathBuf;
+
+use anyhow::Result;
+use clap::{Args, Subcommand};
+
+use super::Outcome;
+use super::local::Target;
+use super::output::{Output, log_warn};
+use super::signals::exit_on_signal;
+use stream::Form;
+use write::{Confirming, Put};
+
+/// Read and write the replicated map through a local node
+///
+/// Reads are local. If the node's first synchronisation is incomplete, they wait for up to two seconds, and then warn.
+/// A write is confirmed only if a flag states a requirement, such as --share or --stored; it spreads in any case.
+///
+/// Exit codes: 0 success; 1 the key does not exist, or too many members have failed, left or cannot store the write; 2
+/// an error, or the node's member list may be incomplete; 4 timed out, and the write may still spread.
+#[derive(Args)]
+pub(crate) struct Arguments {
+    #[command(flatten)]
+    target: Target,
+    /// Print one JSON document to standard output; `watch` and `export` print JSON lines
+    #[arg(long, global = true)]
+    json: bool,
+    #[command(subcommand)]
+    action: Action,
+}
+
+#[derive(Subcommand)]
+enum Action {
+    /// Print the value of a key: its exact bytes, unless standard output is a terminal
+    Get {
+        /// The key
+        key: String,
+    },
+    /// Set the value of a key
+    Put(Put),
+    /// Delete a key, whether it exists or not
+    Delete {
+        /// The key
+        key: String,
+        #[command(flatten)]
+        confirming: Confirming,
+    },
+    /// Print the keys in order, each with a tab and the beginning of its value
+    List(Selection),
+    /// Print the keys, and then their changes; a slow reader skips to the latest value of each key
+    Watch(Selection),
+    /// Print the keys and their exact values as JSON lines for `import`, without the ephemeral ones
+    Export(Selection),
+    /// Set the keys of a file; nothing is written if a line is invalid, or the keys do not fit
+    ///
+    /// The file has the JSON lines of `export`, or lines of the form key=value. There, the key ends at the first =,
+    /// spaces around the key and the value are ignored, and quotes around them are an error. Blank lines and lines
+    /// that begin with # are ignored. Other keys of the map stay as they are.
+    Import {
+        /// The file [default: standard input]
+        file: Option<PathBuf>,
+        #[command(flatten)]
+        confirming: Confirming,
+    },
+}
+
+#[derive(Args)]
+struct Selection {
+    /// Only the keys that begin with this
+    prefix: Option<String>,
+}
+
+#[tokio::main(flavor = "current_thread")]
+pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
+    let Arguments { target, json, action } = arguments;
+    let output = Output { json: *json };
+    let print = |Selection { prefix }: &Selection, form| {
+        stream::print(target, prefix.clone().unwrap_or_default(), form)
+    };
+    if *json && !matches!(action, Action::List(_) | Action::Watch(_) | Action::Export(_)) {
+        exit_on_signal(output)?;
+    }
+    match action {
+        Action::Get { key } => get::run(target, key, output).await,
+        Action::Put(put) => write::put(target, put, output).await,
+        Action::Delete { key, confirming } => write::delete(target, key, confirming, output).await,
+        Action::List(keys) if *json => print(keys, Form::Document).await,
+        Action::List(keys) => print(keys, Form::List).await,
+        Action::Watch(keys) if *json => print(keys, Form::Events).await,
+        Action::Watch(keys) => print(keys, Form::Changes).await,
+        Action::Export(keys) => print(keys, Form::Export).await,
+        Action::Import { file, confirming } => {
+            import::run(target, file.as_deref(), confirming, output).await
+        }
+    }
+}
+
+fn warn_unless(synchronized: bool) {
+    if !synchronized {
+        log_warn("the node has not synchronised its map yet, so keys may be missing or stale");
+    }
+}

@@ -1,0 +1,32 @@
+//! `rumormill kv get`: the value of a key.
+
+use std::io::{self, IsTerminal};
+
+use anyhow::Result;
+use rumormill::agent::protocol::Answer;
+use rumormill::agent::protocol::map::Get;
+use rumormill::agent::protocol::request::Request;
+use rumormill::cluster::map::Write;
+use serde_json::Value;
+
+use super::{format, warn_unless};
+use crate::command::Outcome;
+use crate::command::local::{Target, unexpected};
+use crate::command::output::{Output, log_info, print_bytes, printable};
+
+pub(super) async fn run(target: &Target, key: &str, output: Output) -> Result<Outcome> {
+    Write::delete(key).validate()?;
+    let request = Request::Get(Get { key: key.into() });
+    let Answer::Value(lookup) = target.connect().await?.ask::<Value>(&request).await? else {
+        return Err(unexpected());
+    };
+    warn_unless(lookup.synchronized);
+    match &lookup.item {
+        None => log_info(format_args!("there is no key `{}`", printable(key))),
+        Some(_) if output.json => {}
+        Some(item) if io::stdout().is_terminal() => output.say(format::value(&item.entry)),
+        Some(item) => print_bytes(item.entry.value())?,
+    }
+    output.encoded_document(|| format::json(&lookup))?;
+    Ok(Outcome::of(lookup.item.is_some()))
+}
