@@ -7,6 +7,7 @@ use std::{env, fs, thread};
 
 use rumormill::cluster::{Cluster, Event, Events, MAX_MESSAGE};
 use rumormill::node::KeyRing;
+use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
 
@@ -188,4 +189,40 @@ fn four_kinds_of_nodes_exchange_the_longest_messages_and_rotate_their_key() -> R
     mixed.embedded.close_input();
     assert_eq!(mixed.embedded.finish().code, Some(0));
     Ok(mixed.runtime.block_on(mixed.cluster.leave())?)
+}
+
+/// Without `RUMORMILL_RELEASED`, there is no node without a map.
+#[test]
+fn the_map_is_replicated_among_released_nodes_which_never_count() -> Result {
+    let Some(released) = env::var_os("RUMORMILL_RELEASED") else { return Ok(()) };
+    let (released, homes) = (fs::canonicalize(released)?, homes::<5>("mixed-map"));
+    let seed = Agent::start(released.clone(), &homes[0], &["--log-level", "debug"]);
+    let flags = ["--join", &seed.address, "--log-level", "debug"];
+    let old = Agent::start(released, &homes[1], &flags);
+    let mut new = [2, 3].map(|home| Agent::start(THIS_COMMAND.into(), &homes[home], &flags[..2]));
+    new.iter_mut().for_each(|agent| drop(agent.node.says_aside("has 4 nodes")));
+
+    new[0].call(&["kv", "put", "early", "1"], "");
+    let late = Agent::start(THIS_COMMAND.into(), &homes[4], &flags[..2]);
+    for agent in [&new[1], &late] {
+        Agent::launch(&agent.program, &agent.home, &["kv", "watch"]).says("put\tearly\t1");
+    }
+    for agent in [&seed, &old] {
+        let status: Value = serde_json::from_str(&agent.call(&["status", "--json"], ""))?;
+        let refused = &status["counters"]["incoming"]["refused"];
+        assert!(refused["unknown_kind"] == 0 && refused["garbled"] == 0, "{refused}");
+    }
+    let log = old.node.end("TERM").err;
+    assert!(!log.contains("WARN") && !log.contains("unknown"), "{log}");
+    new[0].node.says_aside("left: ");
+
+    let put = |flag| {
+        Agent::launch(&new[0].program, &new[0].home, &["kv", "put", "a", "1", "--json", flag])
+    };
+    assert_eq!(put("--at-least=3").finish().json()["outcome"], "met");
+    let all = put("--within=2s").finish().json();
+    assert_eq!((&all["have"], &all["silent"]), (&json!(3), &json!([seed.address])), "{all}");
+    let refused = Agent::launch(&late.program, &seed.home, &["kv", "list"]).finish();
+    assert!(refused.error().contains("another release"), "{refused:?}");
+    Ok(())
 }

@@ -3,6 +3,7 @@
 mod application;
 mod confirmations;
 mod http;
+mod map;
 mod proofs;
 mod rotation;
 mod signals;
@@ -13,6 +14,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -32,10 +34,14 @@ impl Nodes {
         Self { sockets: folder(test).join("sockets") }
     }
 
-    fn start(&self, arguments: &[&str]) -> Running {
+    fn command(&self, arguments: &[&str]) -> Command {
         let mut command = command(arguments);
         command.env("RUMORMILL_SOCKETS", &self.sockets).env_remove("RUMORMILL_HTTP_TOKEN");
-        Running::of(command)
+        command
+    }
+
+    fn start(&self, arguments: &[&str]) -> Running {
+        Running::of(self.command(arguments))
     }
 
     /// Starts a node with short periods, and does not wait until it listens.

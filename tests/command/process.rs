@@ -158,6 +158,11 @@ impl Running {
         finished
     }
 
+    /// Sends SIGKILL, and does not wait.
+    pub(crate) fn kill(&mut self) {
+        self.child.kill().expect("a process of ours");
+    }
+
     /// Sends a signal, such as `TERM`.
     pub(crate) fn signal(&self, name: &str) {
         let kill = format!("kill -{name} {}", self.child.id());
@@ -244,6 +249,12 @@ impl Lines {
                 Err(error) => panic!("{error}, waiting for {words:?} in {:?}", self.so_far),
             }
         }
+    }
+
+    /// What follows the lines that were waited for, to the end.
+    pub(crate) fn rest(mut self) -> String {
+        self.so_far.clear();
+        self.all()
     }
 
     /// Everything that was written, to the end.

@@ -17,7 +17,7 @@ use crate::run::address;
 pub(super) const TOKEN: &str = "0123456789abcdef0123456789abcdef";
 
 /// A node with a token, and the address of its server.
-fn server(nodes: &Nodes, arguments: &[&str]) -> (Running, String, String) {
+pub(super) fn server(nodes: &Nodes, arguments: &[&str]) -> (Running, String, String) {
     let token = token_file(&format!("token-{:?}-{}", thread::current().id(), process::id()), 0o600);
     let token = token.to_str().expect("a path of ASCII");
     let http = ["--http", "127.0.0.1:0", "--http-token-file", token];

@@ -1,0 +1,98 @@
+//! The map over HTTP.
+
+use std::io::Write;
+use std::net::TcpStream;
+
+use serde_json::{Value, json};
+
+use super::super::http::{TOKEN, ask, get, server};
+use super::Nodes;
+use crate::process::Lines;
+
+/// The status code and the body of the response to a request with the token.
+fn call(site: &str, request: &str, body: &str) -> (u16, String) {
+    let headers = format!("Host: {site}\r\nAuthorization: Bearer {TOKEN}\r\n");
+    let (code, _, body) = ask(site, request, &headers, body);
+    (code, body)
+}
+
+/// HTTP/1.0 has no chunks.
+fn stream(site: &str, path: &str) -> Lines {
+    let mut stream = TcpStream::connect(site).expect("a server");
+    write!(stream, "GET {path} HTTP/1.0\r\nHost: {site}\r\n\r\n").expect("it listens");
+    let mut lines = Lines::of(stream);
+    while lines.wait_for("") != "\r\n" {}
+    lines
+}
+
+fn document(text: &str) -> Value {
+    serde_json::from_str(text).unwrap_or_else(|error| panic!("{error} in {text}"))
+}
+
+#[test]
+fn keys_are_written_read_listed_and_watched() {
+    let nodes = Nodes::of("kv-http");
+    let (node, at, site) = server(&nodes, &["--expected-size", "1"]);
+    nodes.wait_for(&at, "a synchronised map", |status| status["map"]["synchronized"] == true);
+    let mut watch = stream(&site, "/watch?prefix=a+%C3%BC");
+    watch.wait_for(r#"data: {"event":"end_of_snapshot","synchronized":true}"#);
+
+    let longest = "x".repeat(1 << 20);
+    assert_eq!(call(&site, "PUT /kv/long?ephemeral", &longest).0, 200);
+    assert!(get(&site, "/kv/long").2 == longest);
+    let (code, written) = call(&site, "PUT /kv/a%20%C3%BC/b+c?share=1", "<b>\0");
+    assert!(code == 200 && document(&written)["outcome"] == "met", "{written}");
+    watch.wait_for(r#"data: {"event":"put","key":"a ü/b+c","base64":"PGI+AA==""#);
+    let (_, head, value) = get(&site, "/kv/a%20%C3%BC%2Fb+c");
+    assert!(value == "<b>\0" && head.contains("rumormill-synchronized: true"), "{head}");
+    assert!(head.contains("application/octet-stream") && head.contains("nosniff"), "{head}");
+    assert_eq!(call(&site, "DELETE /kv/a%20%C3%BC/b+c", "").0, 200);
+    watch.wait_for(r#"data: {"event":"delete","key":"a ü/b+c"}"#);
+    assert_eq!(get(&site, "/kv/a%20%C3%BC/b+c").0, 404);
+
+    assert_eq!(document(&call(&site, "POST /import", "k1=1\r\nk2=2").1)["writes"], 2);
+    let listed = document(&stream(&site, "/kv?prefix=k").rest());
+    assert_eq!((&listed["items"][1]["text"], &listed["synchronized"]), (&json!("2"), &json!(true)));
+    let previews = document(&stream(&site, "/kv?preview&limit=1").rest());
+    assert_eq!(
+        previews["items"],
+        json!([{"key": "k1", "preview": "1", "bytes": 1, "ephemeral": false}])
+    );
+    assert_eq!(stream(&site, "/export").rest(), nodes.ask(&["kv", "export"], "").out);
+    assert!(get(&site, "/metrics").2.contains("\nrumormill_map_keys 3\n"));
+    node.end("TERM");
+}
+
+#[test]
+fn bad_requests_change_nothing() {
+    let nodes = Nodes::of("kv-bad-http");
+    let (_node, _, site) = server(&nodes, &["--expected-size", "1", "--map-capacity", "1kB"]);
+    let host = format!("Host: {site}\r\n");
+    for request in ["PUT /kv/a", "DELETE /kv/a", "POST /import"] {
+        assert_eq!(ask(&site, request, &host, "a=1").0, 401, "{request}");
+    }
+    for path in ["/kv", "/kv/a", "/watch", "/export"] {
+        let headers = format!("{host}Sec-Fetch-Site: cross-site\r\n");
+        assert_eq!(ask(&site, &format!("GET {path}"), &headers, "").0, 403, "{path}");
+    }
+    for (request, body, code) in [
+        ("POST /kv/a", "", 405),
+        ("DELETE /kv", "", 405),
+        ("PUT /kv/", "", 400),
+        ("PUT /kv/%ff", "", 400),
+        ("GET /kv/a%0a", "", 400),
+        ("PUT /kv/a?share=2", "", 400),
+        ("PUT /kv/a?cas=1", "", 400),
+        ("GET /kv?limit=-1", "", 400),
+        ("POST /import", "a=1\nb", 400),
+        ("PUT /kv/a", &"x".repeat((1 << 20) + 1), 413),
+        ("PUT /kv/a", &"x".repeat(1000), 507),
+        ("POST /import", &format!("a=1\nb={}", "x".repeat(700)), 507),
+        ("PUT /kv/a?at_least=2&within_ms=50", "", 503),
+    ] {
+        assert_eq!(call(&site, request, body).0, code, "{request}");
+    }
+    assert_eq!(stream(&site, "/export").rest(), "");
+    let (code, written) = call(&site, "PUT /kv/a?stored", "");
+    assert!(code == 504 && document(&written)["no_data_dir"] == true, "{written}");
+}
