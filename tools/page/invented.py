@@ -15,6 +15,12 @@ KEY = "a2V5"
 
 Status = dict[str, Any]
 
+KEYS = [
+    {"key": "flags/dark-mode", "preview": "on", "bytes": 2, "ephemeral": False},
+    {"key": "routes/shop", "preview": "<b>not bold</b> " * 3, "bytes": 3_790, "ephemeral": False},
+    {"key": "services/web/web-1", "preview": "10.0.0.1:8080", "bytes": 13, "ephemeral": True},
+]
+
 
 def now() -> int:
     return round(time.time() * 1000)
@@ -60,6 +66,9 @@ def status(members: list[Status], messages: list[Status], **more: Any) -> Status
         "totals": dict.fromkeys(
             ("sent", "unconfirmed", "delivered", "missed", "turned_away", "separations",
              "slow_clients", "refused_clients"), 0),
+        "absent": [],
+        "map": {"keys": len(KEYS), "bytes": 4_321, "capacity": 512 << 20, "changes": 3,
+                "synchronized": more.get("ready", True), "full": False, "durable": True},
         "refused": {},
         "counters": {
             "incoming": {"datagrams": 123_456, "refused": refused},
@@ -134,6 +143,10 @@ class Handler(BaseHTTPRequestHandler):
             self.wfile.write(f"data: {json.dumps(GROUPS[group]())}\n\n".encode())
             self.wfile.flush()
             self.server.ended.wait()
+            return
+        if path.startswith("kv?"):
+            self.end_headers()
+            self.wfile.write(json.dumps({"items": KEYS}).encode())
             return
         policy = f"default-src 'none'; script-src 'nonce-{KEY}'; style-src 'nonce-{KEY}'; "
         self.send_header("Content-Security-Policy", policy + "connect-src 'self'; img-src data:")

@@ -101,6 +101,22 @@ class PageTest(unittest.TestCase):
         self.first.kill()
         self.shows("#health", "The node does not answer")
 
+    def test_keys_appear_as_text_and_are_filtered(self) -> None:
+        self.page.goto(self.first.site)
+        self.shows("#keys", "No key yet")
+        self.shows("#replica", "Synchronised; in memory only")
+        markup = "<img src=x onerror=alert(1)>"
+        lines = [f"{markup}={markup}", *(f"key {number}={number}" for number in range(150))]
+        command = (PROGRAM, "kv", "import")
+        subprocess.run(command, input="\n".join(lines), text=True, check=True, capture_output=True)
+        self.shows("#usage", "151 keys")
+        self.shows("#keys", "and more")
+        self.shows("#keys", markup + markup)
+        expect(self.page.locator("#keys .key")).to_have_count(100)
+        self.page.fill("#prefix", "key 14")
+        expect(self.page.locator("#keys li")).to_have_count(11, timeout=PATIENCE)
+        self.assertEqual(self.errors, [])
+
     def test_a_node_that_hangs_is_not_shown_as_well(self) -> None:
         self.page.goto(self.first.site)
         self.shows("#about", "not encrypted")
