@@ -121,7 +121,12 @@ impl Confirmation {
         Ok(Self {
             planned_questions: plan.question.asked,
             planned_seconds: (plan.time + batching).as_secs_f64(),
-            proof: Proof::of((sender.id(), sent.number()), &outcome, time, ToString::to_string),
+            proof: Proof::of(
+                (sender.id(), Some(sent.number())),
+                &outcome,
+                time,
+                ToString::to_string,
+            ),
             received,
         })
     }
