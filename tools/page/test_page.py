@@ -105,7 +105,7 @@ class PageTest(unittest.TestCase):
         self.page.goto(self.first.site)
         self.shows("#keys", "No key yet")
         self.shows("#replica", "Synchronised; in memory only")
-        markup = "<img src=x onerror=alert(1)>"
+        markup = "<b>bold</b> <img>"
         lines = [f"{markup}={markup}", *(f"key {number}={number}" for number in range(150))]
         command = (PROGRAM, "kv", "import")
         subprocess.run(command, input="\n".join(lines), text=True, check=True, capture_output=True)
