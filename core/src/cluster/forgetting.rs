@@ -65,8 +65,11 @@ impl Endpoint {
         self.drain();
         self.connectivity.is_isolated = false;
         self.review();
-        let left =
-            |it: Member| self.member(it.id).unwrap_or(Member { state: MemberState::Left, ..it });
+        let left = |it: Member| Member {
+            state: MemberState::Left,
+            profile: it.profile,
+            ..self.describe(it.id)
+        };
         Ok(failed.into_iter().map(left).collect())
     }
 }

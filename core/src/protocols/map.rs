@@ -323,7 +323,7 @@ impl<P: Peer> Map<P> {
             fingerprint: self.replica.fingerprint(),
             floor: self.replica.floor(),
             seen: if self.is_full { u64::MAX } else { self.replica.seen().dots() },
-            is_synchronized: self.is_synchronized,
+            is_synchronized: self.is_synchronized && !self.is_full,
             is_reply,
         }
     }
@@ -333,7 +333,12 @@ impl<P: Peer> Map<P> {
     fn on_digest(&mut self, context: &mut Context<'_, P, Self>, from: P, theirs: Digest) {
         self.replica.raise_floor(theirs.floor);
         self.purge_tombstones(context);
+        let is_starting = !theirs.is_reply && !theirs.is_synchronized;
         if self.is_busy() {
+            // Otherwise the other node would conclude that no neighbour is synchronised.
+            if is_starting && self.is_synchronized && !self.is_full {
+                context.send(Message::Digest(self.digest(true)), &[from]);
+            }
             return;
         }
         let differs = theirs.fingerprint != self.replica.fingerprint();
@@ -348,7 +353,7 @@ impl<P: Peer> Map<P> {
         } else if theirs.is_synchronized {
             self.declined += 1;
         }
-        if !theirs.is_reply && (differs || !theirs.is_synchronized) {
+        if is_starting || differs && !theirs.is_reply {
             context.send(Message::Digest(self.digest(true)), &[from]);
         }
     }

@@ -45,7 +45,10 @@ async fn a_cluster_restarts_without_seeds_and_knows_its_size() -> Result {
 
     let c = durable(&network, root.path(), 2).join().await?;
     assert_eq!(contents(&c.map()), [("a".into(), "1".into())].into());
+    sleep(secs(30)).await;
+    assert!(!c.map().status().synchronized, "one of three is no majority");
     let b = durable(&network, root.path(), 1).join().await?;
+    b.map().synchronized().await?;
     let refused = b.map().put("b", "2").confirmed_by(All).await;
     assert!(
         matches!(
@@ -74,7 +77,7 @@ async fn a_member_that_never_returns_can_be_forgotten() -> Result {
     crash(nodes).await;
     let restart = |number| durable(&network, root.path(), number).seed(seed).join();
     let (b, c) = tokio::try_join!(restart(1), restart(2))?;
-    assert_eq!(b.forget("n0")?.len(), 1);
+    assert!(matches!(&b.forget("n0")?[..], [member] if member.name() == "n0"));
     for node in [b, c].iter() {
         assert!(matches!(node.send("hello").await?, Outcome::Met(reach) if reach.of == 2));
     }
