@@ -3,16 +3,24 @@
 //! The fingerprint of a set is the sum of those of its items, so an update costs one addition.
 
 use alloc::vec::Vec;
-use core::fmt;
 use core::hash::{Hash, Hasher};
+use core::{fmt, ops};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use siphasher::sip128::SipHasher13;
 
-use crate::protocols::map::leaf::Leaf;
+use crate::protocols::map::leaf::{Leaf, padded};
 
 /// The most items in a leaf. Our choice: with a million items, neither level is slow to shift.
 const LEAF: usize = 128;
+
+/// The first 32 bytes of a key. Keys often share more than would fit into one number.
+type Head = (u128, u128);
+
+fn head(key: &[u8]) -> Head {
+    let word = |bytes| u128::from_be_bytes(padded(bytes));
+    (word(key), word(key.get(16..).unwrap_or_default()))
+}
 
 pub(super) trait Item {
     fn key(&self) -> &[u8];
@@ -36,6 +44,8 @@ pub(super) struct Range {
 pub(super) struct Tree<T> {
     /// The first has the empty key as its bound. None is empty, unless it is the only one.
     leaves: Vec<Leaf<T>>,
+    /// The beginnings of the other bounds, so that a search reads few leaves.
+    heads: Vec<Head>,
     len: usize,
     fingerprint: u128,
 }
@@ -50,70 +60,74 @@ impl<T: Item> Tree<T> {
     }
 
     pub(super) fn get(&self, key: &[u8]) -> Option<&T> {
-        let (leaf, index) = self.seek(key);
-        self.leaves[leaf].items.get(index.ok()?)
+        let (leaf, rank) = self.seek(key);
+        Some(self.leaves[leaf].item(rank.ok()?))
     }
 
     /// The last item whose key is not greater.
     pub(super) fn at_or_before(&self, key: &[u8]) -> Option<&T> {
         match self.seek(key) {
-            (leaf, Ok(index)) => self.leaves[leaf].items.get(index),
-            (leaf, Err(0)) => self.leaves[..leaf].last()?.items.last(),
-            (leaf, Err(index)) => self.leaves[leaf].items.get(index - 1),
+            (leaf, Ok(rank)) => Some(self.leaves[leaf].item(rank)),
+            (leaf, Err(0)) => self.leaves[..leaf].last().map(|leaf| leaf.item(leaf.len() - 1)),
+            (leaf, Err(rank)) => Some(self.leaves[leaf].item(rank - 1)),
         }
     }
 
     /// Returns the item that had the same key.
     pub(super) fn insert(&mut self, item: T) -> Option<T> {
-        let (leaf, index) = self.seek(item.key());
+        let (leaf, rank) = self.seek(item.key());
         let before = self.leaves[leaf].fingerprint;
-        let old = self.leaves[leaf].insert(index, item);
-        self.fingerprint =
-            self.fingerprint.wrapping_add(self.leaves[leaf].fingerprint.wrapping_sub(before));
+        let old = self.leaves[leaf].insert(rank, item);
+        let change = self.leaves[leaf].fingerprint.wrapping_sub(before);
+        self.fingerprint = self.fingerprint.wrapping_add(change);
         self.len += usize::from(old.is_none());
-        if self.leaves[leaf].items.len() == LEAF {
+        if self.leaves[leaf].len() == LEAF {
             // Keys that arrive in order fill their leaves.
-            let is_last = index == Err(LEAF - 1) && leaf + 1 == self.leaves.len();
+            let is_last = rank == Err(LEAF - 1) && leaf + 1 == self.leaves.len();
             let right = self.leaves[leaf].split_off(if is_last { LEAF - 1 } else { LEAF / 2 });
+            self.heads.insert(leaf, head(&right.bound));
             self.leaves.insert(leaf + 1, right);
-            [leaf, leaf + 1].into_iter().for_each(|leaf| self.index(leaf));
+            for leaf in [leaf, leaf + 1] {
+                let prefix = self.prefix(leaf);
+                self.leaves[leaf].set_prefix(prefix);
+            }
         }
         old
     }
 
     pub(super) fn remove(&mut self, key: &[u8]) -> Option<T> {
-        let (leaf, Ok(index)) = self.seek(key) else { return None };
-        let old = self.leaves[leaf].remove(index);
+        let (leaf, Ok(rank)) = self.seek(key) else { return None };
+        let old = self.leaves[leaf].remove(rank);
         self.fingerprint = self.fingerprint.wrapping_sub(old.fingerprint());
         self.len -= 1;
         let left = leaf.saturating_sub(1);
         if let [a, b, ..] = &self.leaves[left..]
-            && (self.leaves[leaf].items.is_empty() || a.items.len() + b.items.len() <= LEAF / 2)
+            && (self.leaves[leaf].len() == 0 || a.len() + b.len() <= LEAF / 2)
         {
-            let right = self.leaves.remove(left + 1);
-            self.leaves[left].append(right);
-            self.index(left);
+            let (_, right) = (self.heads.remove(left), self.leaves.remove(left + 1));
+            let prefix = self.prefix(left);
+            self.leaves[left].append(right, prefix);
         }
         Some(old)
     }
 
     /// The items from this key on, in order.
     pub(super) fn from<'a>(&'a self, start: &[u8]) -> impl Iterator<Item = &'a T> + use<'a, T> {
-        self.slices(start, None).flat_map(|(_, items)| items)
+        self.slices(start, None).flat_map(|(leaf, ranks)| leaf.items(ranks))
     }
 
     pub(super) fn range<'a>(&'a self, range: &Range) -> impl Iterator<Item = &'a T> + use<'a, T> {
-        self.slices(&range.start, range.end.as_deref()).flat_map(|(_, items)| items)
+        self.slices(&range.start, range.end.as_deref()).flat_map(|(leaf, ranks)| leaf.items(ranks))
     }
 
     pub(super) fn count(&self, range: &Range) -> usize {
-        self.slices(&range.start, range.end.as_deref()).map(|(_, items)| items.len()).sum()
+        self.slices(&range.start, range.end.as_deref()).map(|(_, ranks)| ranks.len()).sum()
     }
 
     pub(super) fn fingerprint_of(&self, range: &Range) -> u128 {
-        sum(self.slices(&range.start, range.end.as_deref()).map(|(leaf, items)| {
-            let is_whole = items.len() == leaf.items.len();
-            if is_whole { leaf.fingerprint } else { sum(items.iter().map(T::fingerprint)) }
+        sum(self.slices(&range.start, range.end.as_deref()).map(|(leaf, ranks)| {
+            let is_whole = ranks.len() == leaf.len();
+            if is_whole { leaf.fingerprint } else { sum(leaf.items(ranks).map(T::fingerprint)) }
         }))
     }
 
@@ -121,46 +135,60 @@ impl<T: Item> Tree<T> {
     /// The bounds are as short as possible.
     pub(super) fn split(&self, range: &Range, parts: usize) -> Vec<Range> {
         let count = self.count(range);
-        let key = |rank| self.range(range).nth(rank).expect("it is counted").key();
         let (mut ranges, mut start) = (Vec::new(), range.start.clone());
-        for rank in (1..parts).map(|part| count * part / parts) {
-            let bound = separator(key(rank - 1), key(rank)).to_vec();
-            ranges.push(Range { start, end: Some(bound.clone()) });
-            start = bound;
+        for part in 1..parts {
+            let items = count * part / parts - count * (part - 1) / parts;
+            let [last, next] = [items - 1, items].map(|skipped| self.nth(&start, skipped).key());
+            let end = separator(last, next).to_vec();
+            ranges.push(Range { start, end: Some(end.clone()) });
+            start = end;
         }
         ranges.push(Range { start, end: range.end.clone() });
         ranges
     }
 
+    fn nth(&self, start: &[u8], mut skipped: usize) -> &T {
+        for (leaf, ranks) in self.slices(start, None) {
+            match skipped.checked_sub(ranks.len()) {
+                Some(rest) => skipped = rest,
+                None => return leaf.item(ranks.start + skipped),
+            }
+        }
+        unreachable!("the items were counted")
+    }
+
     /// The leaf for a key, and the result of a binary search in it.
     fn seek(&self, key: &[u8]) -> (usize, Result<usize, usize>) {
-        let leaf = self.leaves[1..].partition_point(|leaf| *leaf.bound <= *key);
+        let head = head(key);
+        let mut leaf = self.heads.partition_point(|other| *other <= head);
+        if self.heads[..leaf].last() == Some(&head) {
+            let first = self.heads.partition_point(|other| *other < head);
+            leaf = first + self.leaves[first + 1..=leaf].partition_point(|it| *it.bound <= *key);
+        }
         (leaf, self.leaves[leaf].search(key))
     }
 
-    /// The bounds of a leaf have changed.
-    fn index(&mut self, leaf: usize) {
+    /// The length of the prefix that all keys within the bounds of a leaf share.
+    fn prefix(&self, leaf: usize) -> usize {
         let end = self.leaves.get(leaf + 1).map_or(&[][..], |next| &next.bound);
-        let prefix = shared_prefix(&self.leaves[leaf].bound, end);
-        self.leaves[leaf].index(prefix);
+        shared_prefix(&self.leaves[leaf].bound, end)
     }
 
-    /// The leaves that a range touches, each with its items in that range.
+    /// The leaves that a range touches, each with the ranks of its items in that range.
     fn slices<'a>(
         &'a self,
         start: &[u8],
         end: Option<&[u8]>,
-    ) -> impl Iterator<Item = (&'a Leaf<T>, &'a [T])> + use<'a, T> {
+    ) -> impl Iterator<Item = (&'a Leaf<T>, ops::Range<usize>)> + use<'a, T> {
         let position = |key| {
-            let (leaf, Ok(index) | Err(index)) = self.seek(key);
-            (leaf, index)
+            let (leaf, Ok(rank) | Err(rank)) = self.seek(key);
+            (leaf, rank)
         };
         let start = position(start);
         let end = end.map_or((self.leaves.len(), 0), position).max(start);
         self.leaves.iter().enumerate().take(end.0 + 1).skip(start.0).map(move |(at, leaf)| {
             let first = if at == start.0 { start.1 } else { 0 };
-            let next = if at == end.0 { end.1 } else { leaf.items.len() };
-            (leaf, &leaf.items[first..next])
+            (leaf, first..if at == end.0 { end.1 } else { leaf.len() })
         })
     }
 }
@@ -180,13 +208,13 @@ pub(super) fn separator<'a>(before: &[u8], key: &'a [u8]) -> &'a [u8] {
 
 impl<T> Tree<T> {
     pub(super) fn iter(&self) -> impl Iterator<Item = &T> {
-        self.leaves.iter().flat_map(|leaf| &leaf.items)
+        self.leaves.iter().flat_map(|leaf| leaf.items(0..leaf.len()))
     }
 }
 
 impl<T> Default for Tree<T> {
     fn default() -> Self {
-        Self { leaves: Vec::from([Leaf::default()]), len: 0, fingerprint: 0 }
+        Self { leaves: Vec::from([Leaf::default()]), heads: Vec::new(), len: 0, fingerprint: 0 }
     }
 }
 
@@ -232,12 +260,14 @@ mod tests {
 
     use super::*;
 
-    type Pair = ([u8; 12], u8);
+    type Pair = ([u8; 40], u8);
 
-    /// Keys with long common prefixes, which the heads of a leaf do not tell apart.
-    fn key(number: u16) -> [u8; 12] {
-        let [high, low] = number.to_be_bytes();
-        [7, high, low / 64, 0, 0, 0, 0, 0, 0, 0, 0, low]
+    /// Many keys have equal heads, in the tree and in a leaf.
+    fn key(number: u16) -> [u8; 40] {
+        let mut key = [0; 40];
+        (key[1], key[30], key[39]) =
+            ((number / 700) as u8, (number % 700 / 250) as u8, (number % 700 % 250) as u8);
+        key
     }
 
     impl Item for Pair {
