@@ -114,6 +114,7 @@ fn map(text: &mut Text, map: &MapStatus) {
         ("map_changes", "Changes of visible keys, by any node.", map.changes),
         ("map_repairs", "Completed passes of anti-entropy.", map.repairs),
         ("map_incomplete_repairs", "Passes that timed out or did not fit.", map.incomplete_repairs),
+        ("map_repair_bytes", "Bytes sent for passes of anti-entropy.", map.repair_bytes),
     ] {
         text.counter(name, help, value);
     }

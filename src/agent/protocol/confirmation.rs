@@ -85,6 +85,14 @@ impl Confirmation {
         self.wanted().in_ticks(Duration::from_millis(1)).map(drop).map_err(|it| it.to_string())
     }
 
+    /// Whether the member list would do for a write now.
+    pub fn check_members(&self, cluster: &Cluster) -> Result<(), WriteError> {
+        match self.at_least {
+            Some(_) => Ok(()),
+            None => cluster.check_members(&self.requirement()).map_err(WriteError::Unconfirmable),
+        }
+    }
+
     /// Makes a write, and waits for the outcome.
     pub async fn write(&self, cluster: &Cluster, write: Write) -> Result<Proof, WriteError> {
         let (requirement, begun) = (self.requirement(), Instant::now());

@@ -82,7 +82,7 @@ impl Service {
         self.write([Write::delete(key)].into_iter(), wanted).await
     }
 
-    /// Writes nothing unless all entries fit.
+    /// Writes nothing unless all entries fit, and the last can be confirmed.
     pub(in crate::agent) async fn import(
         &self,
         mut entries: Vec<Entry>,
@@ -92,6 +92,9 @@ impl Service {
         let held = |key: &str| map.item(key).map_or(0, |item| Entry::from(&item).size());
         let status = map.status();
         plan(&mut entries, status.bytes, status.capacity, held)?;
+        if let Some(wanted) = wanted.filter(|_| entries.len() > 1) {
+            wanted.check_members(&self.cluster).map_err(|why| refusal(why, Some(wanted), 0))?;
+        }
         self.write(entries.iter().map(Entry::write), wanted).await
     }
 
