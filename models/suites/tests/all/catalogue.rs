@@ -69,7 +69,7 @@ fn default_suites() -> (Vec<Suite>, Vec<Suite>) {
     suites.partition(|suite| SLOW.contains(&&*suite.name))
 }
 
-/// Checks that the suites hold, and that each property names a bug that it catches.
+/// Checks that the suites hold, and that each property names a bug.
 fn check(suites: &[Suite]) -> Vec<Report> {
     let reports = run(suites);
     reports.iter().for_each(|report| println!("{}", explain(report)));
@@ -78,13 +78,7 @@ fn check(suites: &[Suite]) -> Vec<Report> {
     assert_eq!(reports.len(), suites.len());
     for report in &reports {
         for property in &report.properties {
-            let catch = property.catches.as_ref();
-            let catch = catch.unwrap_or_else(|| panic!("{}: {}", report.suite, property.claim));
-            if let Some(shown) = reports.iter().find(|other| other.suite == catch.suite) {
-                let bugs = shown.bugs.iter();
-                let names_it = bugs.filter(|it| it.bug == catch.bug && it.claim == property.claim);
-                assert_eq!(names_it.count(), 1, "{}: {catch:?}", report.suite);
-            }
+            assert!(property.catches.is_some(), "{}: {}", report.suite, property.claim);
         }
     }
     reports
@@ -103,8 +97,19 @@ fn the_quick_suites_hold_and_every_property_catches_a_bug_in_them() {
 
 #[test]
 #[ignore = "slow; `.ci/full slow` runs it"]
-fn the_slow_suites_hold() {
-    assert_eq!(check(&default_suites().0).len(), SLOW.len());
+fn all_suites_hold_and_every_property_catches_the_bug_that_it_names() {
+    let (slow, quick) = default_suites();
+    assert_eq!(slow.len(), SLOW.len());
+    let reports = check(&Vec::from_iter(slow.into_iter().chain(quick)));
+    for report in &reports {
+        for property in &report.properties {
+            let catch = property.catches.as_ref().expect("it is checked");
+            let shown = reports.iter().filter(|other| other.suite == catch.suite);
+            let bugs = shown.flat_map(|shown| &shown.bugs);
+            let names_it = bugs.filter(|it| it.bug == catch.bug && it.claim == property.claim);
+            assert_eq!(names_it.count(), 1, "{}: {catch:?}", report.suite);
+        }
+    }
 }
 
 /// Programs compare the names of properties, so a name that was released is still reported.
