@@ -10,7 +10,7 @@ use rumormill_models::exact::export::Size;
 use rumormill_models::explore::{Exploration, Limits, Progress, Property, Verdict};
 use rumormill_models::posed::ErasedModel;
 use rumormill_models::stateright::Search;
-use rumormill_models::world::{Application, Setting, World, WorldError};
+use rumormill_models::world::{Application, Setting, World, WorldBuilder, WorldError};
 
 use super::exact::{self, ExactReport, Format, Questions};
 use super::released_names::released;
@@ -37,24 +37,25 @@ pub(crate) trait Pose {
 
 impl<X: Protocol<ModelPeer>, A: Application<X>> Pose for Case<X, A> {
     fn build(self, only: Option<&str>) -> Result<ErasedModel, WorldError> {
-        self.with_partitions(0, only)
+        self.build_with(only, World::builder)
     }
 }
 
 impl<X: Protocol<ModelPeer>, A: Application<X>> Pose for Partitioned<X, A> {
     fn build(self, only: Option<&str>) -> Result<ErasedModel, WorldError> {
-        self.0.with_partitions(1, only)
+        self.0.build_with(only, |setting| World::builder(setting).partitions(1))
     }
 }
 
 impl<X: Protocol<ModelPeer>, A: Application<X>> Case<X, A> {
-    fn with_partitions(
+    /// As [`Pose::build`], with the faults that `builder` adds to the setting.
+    pub(crate) fn build_with(
         mut self,
-        at_most: u8,
         only: Option<&str>,
+        builder: impl FnOnce(Setting<X, A>) -> WorldBuilder<X, A>,
     ) -> Result<ErasedModel, WorldError> {
         self.properties.retain(|property| only.is_none_or(|claim| property.name == claim));
-        let world = World::builder(self.setting).partitions(at_most).build()?;
+        let world = builder(self.setting).build()?;
         Ok(ErasedModel::of(&world, self.properties))
     }
 }

@@ -21,6 +21,7 @@ mod cyclon;
 mod exact;
 mod handshake;
 mod key_rotation;
+mod map;
 mod member;
 mod membership;
 mod mongering;
@@ -108,6 +109,7 @@ pub fn catalogue() -> Vec<Suite> {
         standard_faults::suites(),
         membership::suites(),
         key_rotation::suites(),
+        map::suites(),
         rendezvous::suites(),
         handshake::suites(),
         reference::suites(),

@@ -8,6 +8,7 @@ mod broadcast_stack;
 mod cyclon;
 mod handshake;
 mod key_rotation;
+mod map;
 mod member;
 mod membership;
 mod neighbors;
@@ -54,6 +55,7 @@ const BY_PROTOCOL: &[&[Bug]] = &[
     standard::BUGS,
     membership::BUGS,
     key_rotation::BUGS,
+    map::BUGS,
     rendezvous::BUGS,
     handshake::BUGS,
 ];

@@ -49,9 +49,14 @@ fn run(suites: &[Suite]) -> Vec<Report> {
 }
 
 /// These take half of the time of `rumormill check`, and have no property of their own.
-const SLOW: [&str; 11] = [
+const SLOW: [&str; 16] = [
     "cyclon-prompt-symmetric-5",
     "cyclon-rounds-4",
+    "map-cloned-3",
+    "map-late-2",
+    "map-relayed-3",
+    "map-restored-2",
+    "map-rumor-3",
     "member-prompt-2",
     "membership-alarm-4",
     "neighbors-adversary-2",

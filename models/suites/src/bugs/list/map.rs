@@ -1,0 +1,141 @@
+//! The seeded bugs of the replicated map.
+
+use super::Bug;
+
+const MAP: &str = "protocols/map.rs";
+const PASS: &str = "protocols/map/pass.rs";
+const REPLICA: &str = "protocols/map/replica.rs";
+const SEEN: &str = "protocols/map/seen.rs";
+
+pub(super) const BUGS: &[Bug] = &[
+    Bug {
+        name: "stamps_by_the_clock_alone",
+        thought: "a later write has a later time",
+        file: MAP,
+        right: "write.time.max(held + 1).max(self.replica.floor() + 1)",
+        wrong: "write.time",
+    },
+    Bug {
+        name: "stamps_below_the_floor",
+        thought: "a write need only outrank the entry that is held",
+        file: MAP,
+        right: ".max(self.replica.floor() + 1)",
+        wrong: "",
+    },
+    Bug {
+        name: "keeps_its_entry_in_a_tie",
+        thought: "an entry is replaced only by one with a greater stamp",
+        file: MAP,
+        right: "rank(held) > rank(entry)",
+        wrong: "held.stamp() >= entry.stamp()",
+    },
+    Bug {
+        name: "sees_refused_entries",
+        thought: "a write that has arrived is seen, whether it fits or not",
+        file: MAP,
+        right: "self.replica.see(entry.dot().into());\n        }",
+        wrong: "}\n        self.replica.see(entry.dot().into());",
+    },
+    Bug {
+        name: "pulls_only_if_strictly_behind",
+        thought: "a node that has seen as many writes has seen the same",
+        file: MAP,
+        right: "(theirs.seen, theirs.floor, theirs.fingerprint) > ours",
+        wrong: "(theirs.seen, theirs.floor) > (ours.0, ours.1)",
+    },
+    Bug {
+        name: "never_pulls_from_a_full_replica",
+        thought: "the node that is ahead need not pull, since the other one will catch up",
+        file: MAP,
+        right: "if self.is_full { u64::MAX } else { self.replica.seen().dots() }",
+        wrong: "self.replica.seen().dots()",
+    },
+    Bug {
+        name: "keeps_tombstones_at_the_floor",
+        thought: "only what is below the floor can be purged",
+        file: REPLICA,
+        right: "*stamp <= self.floor",
+        wrong: "*stamp < self.floor",
+    },
+    Bug {
+        name: "forgets_purged_tombstones",
+        thought: "when a tombstone expires, every node has it",
+        file: REPLICA,
+        right: "self.tombstones.remove(&(old.stamp(), old.clone()));",
+        wrong: "self.tombstones.remove(&(old.stamp(), old.clone())); return;",
+    },
+    Bug {
+        name: "forgets_replaced_dots",
+        thought: "a node has held every version that its entry has replaced",
+        file: REPLICA,
+        right: "entry.replaces().into_iter().for_each(|dot| self.see(dot.into()));",
+        wrong: "",
+    },
+    Bug {
+        name: "keeps_a_high_water_mark",
+        thought: "the writes of one node arrive in order",
+        file: SEEN,
+        right: "first: dot.to_bytes()",
+        wrong: "first: Dot { counter: 0, ..dot }.to_bytes()",
+    },
+    Bug {
+        name: "stages_after_the_entries",
+        thought: "the two tables can be compared in any order",
+        file: PASS,
+        right: "if pass.table == Table::Entries {
+                return self.finish(context, pass);
+            }
+            (pass.table, pass.todo) = (Table::Entries, Vec::from([Range::default()]));
+        }",
+        wrong: "if pass.table == Table::Seen {
+                return self.finish(context, pass);
+            }
+            (pass.table, pass.todo) = (Table::Seen, Vec::from([Range::default()]));
+        } else if pass.todo == [Range::default()] {
+            pass.table = Table::Entries;
+        }",
+    },
+    Bug {
+        name: "resumes_a_pass_after_a_restart",
+        thought: "a node that has restarted has all that it had before",
+        file: PASS,
+        right: "context.notify(Notice::Compared { with: pass.peer, result: Comparison::Incomplete });",
+        wrong: "let (peer, todo) = (context.neighbors(1)[0], pass.asked.clone());
+            self.ask(context, Pass { peer, todo, ..pass });",
+    },
+    Bug {
+        name: "ignores_the_query_number",
+        thought: "with one query in flight, any answer is the answer to it",
+        file: PASS,
+        right: "&& answer.number == self.queries",
+        wrong: "",
+    },
+    Bug {
+        name: "drops_before_the_replacement_fits",
+        thought: "a dead entry can be dropped in any case",
+        file: PASS,
+        right: "is_complete = false;",
+        wrong: "is_complete = false; if is_replacement { self.discard(context, entry.key()); }",
+    },
+    Bug {
+        name: "drops_beyond_a_truncated_answer",
+        thought: "a dead entry can be dropped before its replacement arrives",
+        file: PASS,
+        right: "rest.clone().or(range.end.clone())",
+        wrong: "range.end.clone()",
+    },
+    Bug {
+        name: "never_asks_a_stale_peer_to_pull",
+        thought: "one pass repairs both directions",
+        file: PASS,
+        right: "if pass.is_peer_stale {",
+        wrong: "if false {",
+    },
+    Bug {
+        name: "merges_an_incomplete_pass",
+        thought: "a pass is complete when all ranges are compared",
+        file: PASS,
+        right: "let result = if pass.is_complete {",
+        wrong: "let result = if true {",
+    },
+];

@@ -1,0 +1,78 @@
+//! The promises of the map, checked against the ground truth of its [hosts](Host).
+
+use std::sync::Arc;
+
+use rumormill_core::Protocol;
+use rumormill_core::protocols::map::Replica;
+use rumormill_models::ModelPeer;
+use rumormill_models::explore::{Property, PropertyKind};
+use rumormill_models::world::{Local, Snapshot};
+
+use super::host::{Host, Version};
+
+pub(super) const KEPT: &str = "a replica loses a write that it has seen only to one that wins";
+pub(super) const ORDERED: &str = "a write wins over every write of its key that its node has seen";
+pub(super) const GONE: &str = "a version that a node knows to be deleted or replaced never returns";
+pub(super) const CONVERGED: &str = "the replicas of the running nodes are equal";
+pub(super) const PURGED: &str = "no running node holds a tombstone";
+pub(super) const SHARED: &str = "the writes of a full replica reach one that has capacity";
+
+pub(super) type At<'a, X> = Snapshot<'a, Host<X>, ()>;
+
+/// The properties with these claims.
+pub(super) fn properties<X: Protocol<ModelPeer>>(claims: &[&str]) -> Vec<Property<Host<X>, ()>> {
+    let mut properties = vec![
+        Property::new(KEPT, PropertyKind::Always, is_kept),
+        Property::new(ORDERED, PropertyKind::Always, is_ordered),
+        Property::new(GONE, PropertyKind::Always, |at| views(at).all(|it| !it.holds_dead)),
+        Property::new(CONVERGED, PropertyKind::AgainIfFair, |at| {
+            let running: Vec<_> = views(at).filter(|it| it.is_alive).collect();
+            running.array_windows().all(|[one, other]| one.replica == other.replica)
+        }),
+        Property::new(PURGED, PropertyKind::AgainIfFair, |at| {
+            views(at).all(|it| !it.is_alive || it.replica.tombstones() == 0)
+        }),
+        Property::new(SHARED, PropertyKind::AlmostSurely, |at| {
+            views(at).any(|it| writes(at).all(|write| it.replica.seen().contains(write.dot)))
+        }),
+    ];
+    properties.retain(|property| claims.contains(&property.name));
+    properties
+}
+
+/// What the properties need of a node's state. It is computed once for each.
+struct View {
+    replica: Replica,
+    is_alive: bool,
+    holds_dead: bool,
+}
+
+fn views<X: Protocol<ModelPeer>>(at: &At<'_, X>) -> impl Iterator<Item = Arc<View>> {
+    at.of_each(|local: &Local<Host<X>, ()>| {
+        let host = &local.node.protocol;
+        let replica = host.map().replica().clone();
+        let holds_dead = replica.entries(&[]).any(|entry| host.dead.contains(&entry.dot()));
+        View { replica, is_alive: local.alive, holds_dead }
+    })
+}
+
+fn writes<'a, X: Protocol<ModelPeer>>(at: &'a At<'_, X>) -> impl Iterator<Item = &'a Version> {
+    at.locals().flat_map(|local| &local.node.protocol.writes)
+}
+
+/// A delete may have been purged, so any delete that wins excuses a missing write.
+fn is_kept<X: Protocol<ModelPeer>>(at: &At<'_, X>) -> bool {
+    let is_deleted = |write: &Version| {
+        writes(at).any(|it| it.is_delete && it.key == write.key && it.rank() >= write.rank())
+    };
+    views(at).all(|view| {
+        writes(at).filter(|write| view.replica.seen().contains(write.dot)).all(|write| {
+            let held = view.replica.get(write.key.as_bytes());
+            held.is_some_and(|it| (it.stamp(), it.dot()) >= write.rank()) || is_deleted(write)
+        })
+    })
+}
+
+fn is_ordered<X: Protocol<ModelPeer>>(at: &At<'_, X>) -> bool {
+    writes(at).all(|later| writes(at).all(|it| later.rank() > it.rank() || !later.follows(it)))
+}
