@@ -7,6 +7,7 @@ use rumormill_core::bytes::Bytes;
 use rumormill_core::protocols::adoption::{self, Adoption};
 use rumormill_core::protocols::averaging::{self, Averaging};
 use rumormill_core::protocols::cyclon::{self, Cyclon};
+use rumormill_core::protocols::map::{self, Map, Replica, Spread, Write};
 use rumormill_core::protocols::membership::{self, Membership, Profile};
 use rumormill_core::protocols::neighbor_management::{self, NeighborManagement};
 use rumormill_core::protocols::periodic_gossip::{self, Mode, PeriodicGossip, Removal, Response};
@@ -184,6 +185,25 @@ fn the_membership_ignores_names() {
     for seed in 0..10 {
         let trace = run_recorded(with_views(&protocol), seed, 1000, ask);
         replayed::<Membership<Named>>(&trace, seed).expect("the same run");
+    }
+}
+
+/// Writers break ties, but they are not renamed with the peers.
+#[test]
+fn the_map_ignores_names() {
+    let ask = |step: u32| {
+        let value = (!step.is_multiple_of(3)).then(|| payload(step));
+        map::Request::Write(Write::new((step % 7).to_string(), value, 0))
+    };
+    for (seed, spread) in (0..).zip([Spread::Mail { fanout: 2 }, Spread::Rumor { fanout: 2 }]) {
+        let mut settings = map::Settings::every(Ticks(10));
+        (settings.spread, settings.branching) = (spread, 2);
+        let node = |me: u8| {
+            let map = Map::new(settings.clone(), me.into(), Replica::default());
+            Node::new(Neighborhood::of(Named(me), (0..GROUP).map(Named)), map)
+        };
+        let trace = run_recorded((0..GROUP).map(node).collect(), seed, 3000, ask);
+        replayed::<Map<Named>>(&trace, seed).expect("the same run");
     }
 }
 

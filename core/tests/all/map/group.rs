@@ -1,0 +1,288 @@
+//! Three replicas under random faults. Each step is checked against the ground truth.
+
+use std::collections::BTreeSet;
+use std::mem;
+
+use rumormill_core::protocols::map::{
+    Comparison, Dot, Entry, Map, Message, Notice, Replica, Request, Settings, Spread, Timer, Write,
+};
+use rumormill_core::rand::RngExt;
+use rumormill_core::{Effect, Event, Neighborhood, SocketPeer, Ticks};
+
+use crate::common::{Machine, Source, life, source};
+
+type Protocol = Map<SocketPeer>;
+
+const NODES: usize = 3;
+const KEYS: [&str; 6] = ["a", "aa", "ab", "b", "ba", "c"];
+const STEPS: u64 = 400;
+
+/// What some run must reach, in order.
+pub(super) const CASES: [&str; 5] = ["dropped", "full", "incomplete", "refused", "repaired"];
+
+/// What a node has stored.
+#[derive(Clone, Default)]
+struct Disk {
+    replica: Replica,
+    /// The versions that the replica has dropped, and those that its entries have replaced.
+    dead: BTreeSet<Dot>,
+}
+
+struct Host {
+    machine: Machine<SocketPeer, Protocol>,
+    armed: BTreeSet<Timer>,
+    dead: BTreeSet<Dot>,
+    /// What its clock is ahead.
+    skew: u64,
+}
+
+impl Host {
+    fn replica(&self) -> &Replica {
+        self.machine.node.protocol.replica()
+    }
+
+    fn disk(&self) -> Disk {
+        Disk { replica: self.replica().clone(), dead: self.dead.clone() }
+    }
+}
+
+#[derive(Clone)]
+struct Flight {
+    from: SocketPeer,
+    to: SocketPeer,
+    message: Message<SocketPeer>,
+}
+
+pub(super) struct Group {
+    seed: u64,
+    random: Source,
+    hosts: Vec<Host>,
+    peers: [SocketPeer; NODES],
+    flying: Vec<Flight>,
+    backups: Vec<Disk>,
+    /// The node that is cut off. Its messages wait.
+    away: Option<SocketPeer>,
+    written: Vec<Entry>,
+    /// The tombstones and the expired entries: each may take the versions that it outranks with it.
+    deleted: Vec<Entry>,
+    pub(super) sent: Vec<Message<SocketPeer>>,
+    pub(super) covered: BTreeSet<&'static str>,
+}
+
+fn rank(entry: &Entry) -> (u64, Dot) {
+    (entry.stamp(), entry.dot())
+}
+
+fn outranks(one: &Entry, other: &Entry) -> bool {
+    one.key() == other.key() && rank(one) >= rank(other)
+}
+
+impl Group {
+    pub(super) fn after_faults(seed: u64) -> Self {
+        let mut group = Self {
+            seed,
+            random: source(seed),
+            hosts: Vec::new(),
+            peers: std::array::from_fn(|place| life(place as u8, 1)),
+            flying: Vec::new(),
+            backups: vec![Disk::default()],
+            away: None,
+            written: Vec::new(),
+            deleted: Vec::new(),
+            sent: Vec::new(),
+            covered: BTreeSet::new(),
+        };
+        for place in 0..NODES {
+            let host = group.host(place, Disk::default(), u64::MAX);
+            group.hosts.push(host);
+            group.handle(place, Event::Start);
+        }
+        (0..STEPS).for_each(|step| group.step(step));
+        group
+    }
+
+    fn below(&mut self, limit: usize) -> usize {
+        self.random.0.random_range(0..limit)
+    }
+
+    fn choose<T: Clone>(&mut self, choices: &[T]) -> T {
+        choices[self.below(choices.len())].clone()
+    }
+
+    /// Each run of a node has its own settings.
+    fn host(&mut self, place: usize, Disk { replica, dead }: Disk, capacity: u64) -> Host {
+        let mut settings = Settings::every(Ticks(1));
+        let fanout = self.choose(&[1, 2]);
+        settings.spread = self.choose(&[Spread::Mail { fanout }, Spread::Rumor { fanout }]);
+        settings.timeout = self.choose(&[1, 3]);
+        settings.batch = self.choose(&[1, 200, 10_000]);
+        settings.branching = self.choose(&[2, 3, 8]);
+        settings.tombstones = self.choose(&[0, 200, 10_000]);
+        settings.intervals = self.choose(&[6, 1000, 1000]);
+        settings.capacity = capacity;
+        let map = Map::new(settings, self.random.0.random(), replica);
+        let machine = Machine::new(self.peers[place], self.peers, map);
+        Host { machine, armed: BTreeSet::new(), dead, skew: self.choose(&[0, 0, 30, 1_000_000]) }
+    }
+
+    fn step(&mut self, step: u64) {
+        let (place, key) = (self.below(NODES), self.choose(&KEYS));
+        match self.below(200) {
+            0..14 => {
+                let value = self.choose(&[None, Some(0), Some(200)]).map(|it| vec![0; it].into());
+                self.write(place, Write::new(key, value, step / 10 + self.hosts[place].skew));
+            }
+            14 => {
+                self.deleted.extend(self.hosts[place].replica().get(key.as_bytes()).cloned());
+                self.handle(place, Event::Request(Request::Expire(key.into())));
+            }
+            15..18 => self.backups.push(self.hosts[place].disk()),
+            18..21 => {
+                let (backup, other) = (self.below(self.backups.len()), self.below(NODES));
+                let [own, cloned] = [place, other].map(|place| self.hosts[place].disk());
+                let disks = [own, cloned, Disk::default(), self.backups[backup].clone()];
+                let (disk, capacity) = (self.choose(&disks), self.choose(&[400, u64::MAX]));
+                self.restart(place, disk, capacity);
+            }
+            21..23 => self.away = self.choose(&[None, Some(self.peers[place])]),
+            23 => self.handle(place, Event::Request(Request::Synchronized)),
+            24..50 => {
+                let timer = self.choose(&Vec::from_iter(self.hosts[place].armed.iter().copied()));
+                self.fire(place, timer);
+            }
+            _ if self.flying.is_empty() => {}
+            _ => self.disturb(),
+        }
+    }
+
+    /// Delivers, duplicates or loses a message.
+    fn disturb(&mut self) {
+        let any = self.below(self.flying.len());
+        let index = self.choose(&[any, self.flying.len() - 1]);
+        let flight = self.flying.remove(index);
+        if self.away.is_some_and(|away| [flight.from, flight.to].contains(&away)) {
+            return self.flying.insert(0, flight);
+        }
+        match self.below(10) {
+            0 => return,
+            1 => self.flying.insert(0, flight.clone()),
+            _ => {}
+        }
+        self.deliver(flight);
+    }
+
+    /// Without further faults and with enough capacity, the replicas agree and purge their tombstones.
+    pub(super) fn converge(&mut self) {
+        for _ in 0..100 {
+            for place in 0..NODES {
+                if self.hosts[place].machine.node.protocol.is_full() {
+                    self.restart(place, self.hosts[place].disk(), u64::MAX);
+                }
+                for timer in self.hosts[place].armed.clone() {
+                    self.fire(place, timer);
+                }
+            }
+            while !self.flying.is_empty() {
+                mem::take(&mut self.flying).into_iter().for_each(|flight| self.deliver(flight));
+            }
+            let first = self.hosts[0].replica();
+            let agrees = |host: &Host| {
+                host.replica().entries(&[]).eq(first.entries(&[]))
+                    && host.replica().seen() == first.seen()
+            };
+            if first.tombstones() == 0 && self.hosts.iter().all(agrees) {
+                return;
+            }
+        }
+        let replicas = Vec::from_iter(self.hosts.iter().map(Host::replica));
+        panic!("seed {}: no convergence: {replicas:#?}", self.seed);
+    }
+
+    fn restart(&mut self, place: usize, disk: Disk, capacity: u64) {
+        self.peers[place] = life(place as u8, self.peers[place].epoch().0 + 1);
+        for (host, me) in self.hosts.iter_mut().zip(self.peers) {
+            host.machine.node.neighborhood = Neighborhood::of(me, self.peers);
+        }
+        self.hosts[place] = self.host(place, disk, capacity);
+        self.handle(place, Event::Start);
+    }
+
+    fn fire(&mut self, place: usize, timer: Timer) {
+        self.hosts[place].armed.remove(&timer);
+        self.handle(place, Event::Timer(timer));
+    }
+
+    fn deliver(&mut self, Flight { from, to, message }: Flight) {
+        if let Some(place) = self.peers.iter().position(|peer| *peer == to) {
+            self.handle(place, Event::Message { from, message });
+        }
+    }
+
+    /// A write wins over every write of its key that its node has seen.
+    fn write(&mut self, place: usize, write: Write) {
+        let seen = self.hosts[place].replica().seen().clone();
+        let entry = match self.act(place, Event::Request(Request::Write(write))).first() {
+            Some(Notice::Changed { new: Some(entry), .. }) => entry.clone(),
+            Some(Notice::Refused(_)) => return,
+            _ => panic!("seed {}: a write has lost on its own node", self.seed),
+        };
+        let winner = self.written.iter().find(|it| seen.contains(it.dot()) && outranks(it, &entry));
+        assert_eq!(winner, None, "seed {}: {entry:?} has lost", self.seed);
+        self.deleted.extend(entry.is_tombstone().then(|| entry.clone()));
+        self.written.push(entry);
+        self.check(place);
+    }
+
+    fn handle(&mut self, place: usize, event: Event<SocketPeer, Protocol>) {
+        self.act(place, event);
+        self.check(place);
+    }
+
+    /// No dead version has returned, and no seen one is missing unless it has lost.
+    fn check(&self, place: usize) {
+        let (host, seed) = (&self.hosts[place], self.seed);
+        let replica = host.replica();
+        let returned = replica.entries(&[]).find(|entry| host.dead.contains(&entry.dot()));
+        assert_eq!(returned, None, "seed {seed}: a dead version has returned");
+        for entry in self.written.iter().filter(|entry| replica.seen().contains(entry.dot())) {
+            let mut winners = replica.get(entry.key()).into_iter().chain(&self.deleted);
+            assert!(winners.any(|it| outranks(it, entry)), "seed {seed}: {entry:?} is lost");
+        }
+    }
+
+    /// Carries out the effects of an event, and returns its notices.
+    fn act(&mut self, place: usize, event: Event<SocketPeer, Protocol>) -> Vec<Notice<SocketPeer>> {
+        let (host, from, mut notices) = (&mut self.hosts[place], self.peers[place], Vec::new());
+        for effect in host.machine.act(event, &mut self.random) {
+            match effect {
+                Effect::Send { to, message } => {
+                    let flight = |&to| Flight { from, to, message: message.clone() };
+                    self.flying.extend(to.iter().map(flight));
+                    self.sent.push(message);
+                }
+                Effect::Arm { timer, .. } => drop(host.armed.insert(timer)),
+                Effect::Disarm { timer } => drop(host.armed.remove(&timer)),
+                Effect::Notify(notice) => notices.push(notice),
+            }
+        }
+        for notice in &notices {
+            if let Notice::Changed { old, new } = notice {
+                host.dead.extend(old.as_ref().map(Entry::dot));
+                host.dead.extend(new.as_ref().and_then(Entry::replaces));
+            }
+        }
+        self.covered.extend(notices.iter().filter_map(case));
+        self.covered.extend(host.machine.node.protocol.is_full().then_some("full"));
+        notices
+    }
+}
+
+fn case(notice: &Notice<SocketPeer>) -> Option<&'static str> {
+    match notice {
+        Notice::Changed { new: None, .. } => Some("dropped"),
+        Notice::Compared { result: Comparison::Incomplete, .. } => Some("incomplete"),
+        Notice::Compared { result: Comparison::Repaired, .. } => Some("repaired"),
+        Notice::Refused(_) => Some("refused"),
+        _ => None,
+    }
+}
