@@ -2,12 +2,14 @@
 //!
 //! Parts 1 to 3 check, run and replay periodic push gossip alone, on the low-level API, since theory predicts its
 //! growth. Parts 4 to 6 run and replay the complete node, which does not use push gossip: it broadcasts along trees.
+//! Part 7 partitions its replicated map.
 
 mod chart;
 mod deliveries;
 mod group;
 mod load;
 mod outbreak;
+mod partition;
 mod spread;
 
 use anyhow::{Context, Result, bail};
@@ -26,12 +28,14 @@ use super::output::{Output, command_line, mark};
 use super::replays::Replays;
 use super::signals::exit_on_signal;
 use outbreak::Outbreak;
+use partition::Partition;
 
 /// Check, run and replay push gossip, then run and replay a cluster of complete nodes
 ///
 /// Parts 1 to 3 model-check periodic push gossip on 4 nodes, run it alone on loopback sockets, and replay the traces.
 /// Parts 4 to 6 start the node of `run`, with SWIM membership, tree broadcast and delivery confirmation, send two
 /// messages, and replay the traces. That node does not use push gossip; `check --list` has the suites of its protocols.
+/// Part 7 splits a simulated cluster, writes to the replicated map on both sides, and checks that it converges.
 /// The demo does not exercise search, partial views or key rotation. It takes about ten seconds.
 #[derive(Args)]
 pub(crate) struct Arguments {
@@ -85,6 +89,7 @@ struct Document {
     run: Outbreak,
     replay: Replays,
     group: ClusterDemo,
+    map: Partition,
 }
 
 /// The suite that checks this protocol with the same settings, on few enough nodes to explore.
@@ -98,7 +103,8 @@ A gossip protocol spreads a message like a rumor: each node that has it sends it
 to a few others, drawn at random, again and again. So all nodes get it without a
 server, even if datagrams are lost. Parts 1 to 3 check, run and replay the
 simplest such protocol, push gossip. Parts 4 to 6 run the complete node, with
-SWIM membership and confirmations. It broadcasts along trees instead.";
+SWIM membership and confirmations. It broadcasts along trees instead.
+Part 7 splits a cluster that shares a replicated map.";
 
 #[tokio::main]
 pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
@@ -119,13 +125,17 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     replay.say(output);
     let &Arguments { nodes, loss, seed, .. } = arguments;
     let group = ClusterDemo::run(output, nodes, loss, seed, &arguments.message).await?;
+    output.say("\n\n7. Split: does the replicated map converge after a partition?\n");
+    let map = Partition::run(seed)?;
+    map.say(output);
     let mut failures = failures(&check, &run, &replay);
     failures.extend_from_slice(&group.failures);
+    failures.extend(map.failure());
     let holds = output.conclude(&failures);
     if holds {
         suggest(output);
     }
-    output.document(&Document { holds, failures, check, run, replay, group })?;
+    output.document(&Document { holds, failures, check, run, replay, group, map })?;
     Ok(Outcome::of(holds))
 }
 

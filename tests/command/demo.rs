@@ -35,6 +35,8 @@ fn draws_the_curve(finished: &Finished) {
         "6. Replay: ",
         "✓ 8 of 8 nodes have all 8 members on their lists",
         "alive      1 2 3 4 5 6 7 8\n",
+        "7. Split: ",
+        "✓ healed, all nodes   color = blue, limit = 10\n",
         "Everything works",
     ] {
         assert!(finished.out.contains(words), "{words}: {}", finished.out);
@@ -67,6 +69,10 @@ fn has_a_complete_document(finished: &Finished) {
         assert_eq!(cluster.pointer(field), Some(&8.into()), "{field}: {cluster}");
     }
     assert!(cluster["loss"] == 0.1 && cluster["lost"].as_u64() > Some(0), "{cluster}");
+    let map = &document["map"];
+    assert_eq!(map["left"], serde_json::json!({ "color": "red" }));
+    assert_eq!(map["healed"], serde_json::json!({ "color": "blue", "limit": "10" }));
+    assert!(map["converged_after"].as_f64() > Some(0.0), "{map}");
 }
 
 #[test]
