@@ -27,7 +27,7 @@
 //! 18:     send the held dots to q, which returns its other entries, its floor, and the dead dots
 //! 19:     in one step: drop the dead entries; Merge those of q; send(WRITES, those that q lacks) to q
 //! 20:   seen ← seen ∪ staged, if all ranges are done and every entry has fitted
-//! 21:   ask q to pull in turn, if it holds an entry that is deleted here
+//! 21:   ask q to pull in turn, if it holds an entry that is deleted here, or lacks an unseen one
 //! ```
 //!
 //! - **Ranges that differ** are found by range-based set reconciliation (Meyer, 2023): a range is

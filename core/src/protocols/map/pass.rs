@@ -32,7 +32,7 @@ pub(super) struct Pass<P: Peer> {
     staged: Vec<Interval>,
     /// Whether every entry has fitted so far.
     is_complete: bool,
-    /// Whether the peer holds a deleted entry, which only a pass of its own drops.
+    /// Whether the peer needs a pass of its own, as it does to drop a deleted entry.
     is_peer_stale: bool,
 }
 
@@ -169,6 +169,8 @@ impl<P: Peer> Map<P> {
             };
             differing.extend(rest.map(|start| Range { start, end: range.end }));
         }
+        // An entry of an interrupted pass is not seen, so it does not put the peer behind.
+        pass.is_peer_stale |= lacking.iter().any(|it| !self.replica.seen().contains(it.dot()));
         // What exceeds a batch is left to a pass of the other node.
         let (entries, _) = take(lacking.iter(), Entry::size, &mut self.settings.batch.into());
         if !entries.is_empty() {
