@@ -124,7 +124,7 @@ async fn a_member_without_a_directory_never_counts_as_having_stored() -> Result 
     let b = node(&network).seed(a.address()).join().await?;
     let begun = Instant::now();
     let outcome = a.map().put("a", "1").stored().await?;
-    assert!(matches!(outcome, Outcome::Missed(reach) if reach.silent.contains(&b.id())));
+    assert!(matches!(outcome, Outcome::Missed(reach) if reach.silent == [b.id()]));
     assert!(begun.elapsed() < secs(1));
     assert!(
         matches!(b.map().put("b", "2").stored().at_least(1).await?, Outcome::Met(reach) if reach.silent == [b.id()])
@@ -145,6 +145,22 @@ async fn a_directory_is_refused_to_a_second_node_and_to_another_cluster() -> Res
     assert_eq!(again().join().await?.map().get("a"), Some("1".into()));
     let file = node(&network).data_dir(root.path().join("map.redb")).join().await;
     assert!(matches!(file, Err(JoinError::Store(StoreError::Io { .. }))));
+    Ok(())
+}
+
+/// The file has replaced, deleted and ephemeral entries, and one other member.
+#[tokio::test(start_paused = true)]
+async fn a_file_of_format_1_opens() -> Result {
+    let root = tempdir()?;
+    fs::write(root.path().join("map.redb"), include_bytes!("format-1.redb"))?;
+    let node = node(&MemoryNetwork::new(9)).data_dir(root.path()).start().await?;
+    assert_eq!(
+        contents(&node.map()),
+        [("a".into(), "new".into()), ("b".into(), "2".into())].into()
+    );
+    let status = node.map().status();
+    assert_eq!((status.hidden, status.tombstones), (1, 2));
+    assert!(matches!(&node.absent_members()[..], [member] if member.name() == "n1"));
     Ok(())
 }
 

@@ -59,9 +59,9 @@ impl Pending {
         self.recipients - self.silent.len() as u32
     }
 
-    /// Whether waiting longer would not change the outcome.
+    /// Whether the requirement is met, or only recipients without a store are left.
     fn is_decided(&self) -> bool {
-        self.have() >= self.needed || self.recipients - (self.unable.len() as u32) < self.needed
+        self.have() >= self.needed || self.silent.len() == self.unable.len()
     }
 }
 

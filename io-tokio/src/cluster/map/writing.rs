@@ -72,7 +72,7 @@ impl ConfirmedWrite {
 
     /// Counts a member, this one too, only when the write is on its disk. One without a
     /// [data directory](crate::cluster::ClusterBuilder::data_dir) never counts; if there are too many, the outcome is
-    /// `Missed` at once.
+    /// `Missed` as soon as the others have stored it.
     pub fn stored(mut self) -> Self {
         self.write.write = self.write.write.map(Write::stored);
         self

@@ -30,7 +30,7 @@ pub struct Source {
 pub struct New {
     pub memory: u64,
     pub suspected: usize,
-    /// From its start until it has all keys.
+    /// From its first keys until it has all.
     pub time: Duration,
 }
 
@@ -63,9 +63,11 @@ pub async fn source(keys: usize, data_dir: Option<&str>) -> Result<()> {
 /// Joins the source, prints its figures, and verifies the copy.
 #[tokio::main]
 pub async fn new(keys: usize, seed: &str, data_dir: Option<&str>) -> Result<()> {
-    let start = Instant::now();
     let node = builder(data_dir).seed(seed).start().await?;
     let suspected = count_suspicions(&node);
+    // The join takes up to a probe interval, which would hide the time for few keys.
+    until(async || node.map().status().keys > 0).await.context("the copy does not begin")?;
+    let start = Instant::now();
     until(async || has_stored(&node, keys)).await.context("the new node does not fill")?;
     let (time, memory, suspected) = (start.elapsed(), peak_memory()?, suspected.load(Relaxed));
     println!("{}", json!(New { memory, suspected, time }));
