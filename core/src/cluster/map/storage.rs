@@ -10,7 +10,6 @@ use core::time::Duration;
 use core::{fmt, mem};
 
 use super::format::{self, Members, Record, Snapshot};
-use super::reading::key;
 use crate::cluster::{Endpoint, Warning};
 use crate::protocols::map::{Interval, Message, Replica, Seen};
 use crate::{Event, SocketPeer};
@@ -54,8 +53,8 @@ pub(super) struct Storage {
     stored: State,
     /// The commit in progress: its keys, and its result.
     committing: Option<(Option<BTreeSet<String>>, State)>,
-    /// The intervals that failed commits have added or removed. Any of them may be on disk.
-    uncertain: BTreeSet<Interval>,
+    /// The intervals that were added or removed since the last successful commit.
+    intervals: BTreeSet<Interval>,
     pub(super) error: Option<String>,
     retry_at: Duration,
     /// An answer that waits for the disk, and for how long at most.
@@ -78,7 +77,7 @@ impl Storage {
             has_new_members: false,
             stored: State { seen: replica.seen().clone(), checksum, members: members.clone() },
             committing: None,
-            uncertain: BTreeSet::new(),
+            intervals: BTreeSet::new(),
             error: None,
             retry_at: Duration::ZERO,
             deferred: None,
@@ -112,44 +111,34 @@ impl Storage {
 
     fn begin(&mut self, label: &str, replica: &Replica, members: Members) -> Commit {
         let keys = self.changed.replace(BTreeSet::new());
-        let mut records = match &keys {
-            Some(keys) => Vec::from_iter(
-                keys.iter().map(|it| format::entry(it.as_bytes(), replica.get(it.as_bytes()))),
-            ),
-            None => {
-                replica.entries(&[]).map(|it| format::entry(key(it).as_bytes(), Some(it))).collect()
-            }
+        let replaces_all = keys.is_none();
+        let record = |key: &[u8]| format::entry(key, replica.get(key));
+        let mut records: Vec<_> = match &keys {
+            Some(keys) => keys.iter().map(|key| record(key.as_bytes())).collect(),
+            None => replica.entries(&[]).map(|entry| record(entry.key())).collect(),
         };
-        let is_incremental = keys.is_some() && self.error.is_none();
         records.push(format::header(label, replica));
-        records.extend(
-            (!is_incremental || members != self.stored.members).then(|| format::members(&members)),
-        );
-
-        let seen = replica.seen();
+        if replaces_all || self.error.is_some() || members != self.stored.members {
+            records.push(format::members(&members));
+        }
+        let seen = replica.seen().clone();
         let now = BTreeSet::from_iter(seen.intervals().copied());
-        let before =
-            BTreeSet::from_iter(self.stored.seen.intervals().copied().filter(|_| keys.is_some()));
-        self.uncertain.extend(now.symmetric_difference(&before));
-        records.extend(self.uncertain.iter().map(|it| format::interval(it, now.contains(it))));
+        let before = self.stored.seen.intervals().copied().filter(|_| !replaces_all).collect();
+        self.intervals.extend(now.symmetric_difference(&before));
+        records.extend(self.intervals.iter().map(|it| format::interval(it, now.contains(it))));
 
-        let commit = Commit { replaces_all: keys.is_none(), records };
         let checksum = Some(format::checksum(replica));
-        self.committing = Some((keys, State { seen: seen.clone(), checksum, members }));
-        commit
+        self.committing = Some((keys, State { seen, checksum, members }));
+        Commit { replaces_all, records }
     }
 
     /// A failed commit may be on disk or not, so the next one repeats its keys.
     fn fail(&mut self, keys: Option<BTreeSet<String>>) {
-        self.changed =
-            self.changed.take().zip(keys).filter(|_| self.uncertain.len() < BACKLOG).map(
-                |(mut changed, mut keys)| {
-                    changed.append(&mut keys);
-                    changed
-                },
-            );
-        if self.changed.is_none() {
-            self.uncertain.clear();
+        match (&mut self.changed, keys) {
+            (Some(changed), Some(mut keys)) if self.intervals.len() < BACKLOG => {
+                changed.append(&mut keys)
+            }
+            _ => (self.changed, self.intervals) = (None, BTreeSet::new()),
         }
     }
 }
@@ -186,7 +175,7 @@ impl Endpoint {
         let Some((keys, state)) = storage.committing.take() else { return };
         let Err(error) = result else {
             (storage.stored, storage.error) = (state, None);
-            storage.uncertain.clear();
+            storage.intervals.clear();
             self.map.askers.note_progress();
             return self.count_own_replica();
         };
