@@ -49,6 +49,8 @@ spec:
             - --http=$(ADDRESS):8080
             - --http-token-file=/etc/rumormill/http-token
             - --log-format=json
+            # The map has to fit into the memory limit.
+            - --map-capacity=96MiB
           env:
             - name: ADDRESS
               valueFrom:

@@ -20,11 +20,11 @@ use write::{Confirming, Put};
 
 /// Read and write the replicated map through a local node
 ///
-/// Reads are local. If the node's first synchronisation is incomplete, they wait for up to two seconds, and then warn.
+/// Reads are local. They wait up to two seconds for the node's first synchronisation, unless it is alone, and then warn.
 /// A write is confirmed only if a flag states a requirement, such as --share or --stored; it spreads in any case.
 ///
 /// Exit codes: 0 success; 1 the key does not exist, or too many members have failed, left or cannot store the write; 2
-/// an error, or the node's member list may be incomplete; 4 timed out, and the write may still spread.
+/// an error, or the node's member list or an export may be incomplete; 4 timed out, and the write may still spread.
 #[derive(Args)]
 pub(crate) struct Arguments {
     #[command(flatten)]
@@ -104,6 +104,8 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
 
 fn warn_unless(synchronized: bool) {
     if !synchronized {
-        log_warn("the node has not synchronised its map yet, so keys may be missing or stale");
+        log_warn(
+            "the node has not synchronised its map yet, or its replica is full, so keys may be missing or stale",
+        );
     }
 }

@@ -46,6 +46,7 @@ struct Shown {
 #[derive(Deserialize)]
 struct Map {
     keys: usize,
+    hidden: usize,
     bytes: u64,
     capacity: u64,
     synchronized: bool,
@@ -117,6 +118,10 @@ fn map(map: &Map) -> String {
         if map.synchronized { "synchronised" } else { "not synchronised yet" }.into(),
         if map.durable { "durable" } else { "in memory only" }.into(),
     ];
+    if map.hidden > 0 {
+        let entries = counted(map.hidden, "ephemeral entry", "ephemeral entries");
+        parts.push(format!("{entries} of absent members, for up to an hour"));
+    }
     parts.extend(map.full.then(|| "full, so keys are missing: raise --map-capacity".into()));
     parts.extend(map.store_error.as_ref().map(|it| format!("cannot be stored: {}", printable(it))));
     parts.join("; ")

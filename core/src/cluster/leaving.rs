@@ -5,6 +5,7 @@
 //! finish joining, if the node has sent messages or writes before it had joined
 //! wait until delayed acknowledgements have left, and all confirmations have an outcome
 //! ask the live members until each has all messages and writes of this node; or until the timeout
+//! wait while another node is copying the map from this one; or until the timeout
 //! announce the departure
 //! wait for the handshakes that the announcement needs
 //! ```

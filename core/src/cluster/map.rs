@@ -72,6 +72,8 @@ pub(super) struct Replication {
     confirmations: Confirmations,
     askers: Askers,
     storage: Option<Storage>,
+    /// Until when another node may continue its pass. A node that leaves waits for that.
+    serves_until: Duration,
     /// The counters of [`MapStatus`].
     changes: u64,
     repairs: u64,
@@ -95,6 +97,7 @@ impl Replication {
             confirmations: Confirmations::default(),
             askers: Askers::default(),
             storage,
+            serves_until: Duration::ZERO,
             changes: 0,
             repairs: 0,
             incomplete_repairs: 0,
@@ -133,10 +136,13 @@ impl Endpoint {
         let message = match message {
             Message::Digest(digest) => {
                 self.paths.open(self.now, from);
-                self.map.starting.on_digest(self.now, &digest);
+                self.map.starting.on_digest(self.now, &digest, self.config.stall_timeout);
                 Some(message)
             }
-            Message::Query(_) => Some(message).filter(|_| self.paths.has_room_for_reply()),
+            Message::Query(_) => {
+                self.map.serves_until = self.now + self.config.gossip_interval;
+                Some(message).filter(|_| self.paths.has_room_for_reply())
+            }
             Message::Answer(_) => self.defer_answer(from, message),
             Message::Writes { .. } => Some(message),
         };

@@ -137,7 +137,10 @@ impl Endpoint {
         let is_it = |member: &Member| member.id.shares_place_with(&seed);
         if let Some(member) = self.absent_members().into_iter().find(is_it) {
             self.warn(Warning::AbsentMember(member));
-        } else if !self.members().iter().any(is_it) && self.connectivity.mismatch(seed).is_none() {
+        } else if !self.members().iter().any(is_it)
+            && self.connectivity.mismatch(seed).is_none()
+            && (self.remembered.is_empty() || self.connectivity.is_seed(seed))
+        {
             self.warn(Warning::SilentSeed(seed.address()));
         }
     }

@@ -114,6 +114,10 @@ impl Connectivity {
         self.seeds.is_empty() && !self.expects_seeds
     }
 
+    pub(super) fn is_seed(&self, peer: SocketPeer) -> bool {
+        self.seeds.contains_key(&peer.to_contact())
+    }
+
     pub(super) fn mismatch(&self, seed: SocketPeer) -> Option<Mismatch> {
         *self.seeds.get(&seed.to_contact())?
     }
@@ -137,8 +141,7 @@ impl Endpoint {
     /// The machine joins through the seeds, and through the members that the node remembers.
     pub(super) fn update_contacts(&mut self) {
         let mut contacts = self.connectivity.configured.clone();
-        contacts
-            .extend(self.remembered.seeds().filter(|it| !self.connectivity.seeds.contains_key(it)));
+        contacts.extend(self.remembered.seeds().filter(|it| !self.connectivity.is_seed(*it)));
         self.request(Request::contacts(contacts));
     }
 
@@ -168,7 +171,7 @@ impl Endpoint {
             Err(rejection)
         } else if self.is_alone() && self.is_isolated(&self.members()) {
             Err(NotReady::Isolated)
-        } else if state.is_founder() && (self.remembered.is_empty() || !self.has_just_started()) {
+        } else if state.is_founder() && !self.remembered.is_searching(self.now) {
             Ok(())
         } else {
             Err(self.joining.obstacle())

@@ -4,10 +4,14 @@
 //! expected size: the first nodes of a restarted cluster are not all of it. This ends when the node
 //! joins a member that has kept running, since that one's list is current; or when a failed member
 //! would have dropped off the list.
+//!
+//! Members that had left are only seeds. In a cluster that stops node by node, they are all that the
+//! last one knows.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::cmp::Reverse;
 use core::time::Duration;
 
 use super::requirement::missing;
@@ -18,12 +22,16 @@ use crate::{Peer, SocketPeer};
 /// The most that are tried as seeds. Our choice: they take turns, one in each probe interval.
 const SEEDS: usize = 32;
 
+/// How long a node without seeds looks for them before it is ready alone. Our choice: several
+/// attempts, within the default timeout of a join.
+const SEARCH: Duration = Duration::from_secs(5);
+
 /// For how many probe intervals they count.
 const INTERVALS: u32 = 7200;
 
 #[derive(Default)]
 pub(super) struct Remembered {
-    /// Those that are not back, with their names.
+    /// Those that are not back, with their names. One that had left has no epoch.
     absent: Vec<(SocketPeer, String)>,
     since: Duration,
     /// Whether one has answered, and whether that one has kept running.
@@ -46,6 +54,10 @@ impl Remembered {
         self.absent.is_empty()
     }
 
+    pub(super) fn is_searching(&self, now: Duration) -> bool {
+        !self.is_empty() && now < self.since + SEARCH
+    }
+
     pub(super) fn has_met_one(&self) -> bool {
         self.has_met_one
     }
@@ -54,19 +66,23 @@ impl Remembered {
         self.absent.iter().take(SEEDS).map(|(id, _)| id.to_contact())
     }
 
-    /// Those that are not on this list.
+    /// Those that count, and are not on this list.
     pub(super) fn absent(&self, members: &[Member]) -> Vec<Member> {
+        let counted = self.unlisted(members).into_iter().filter(|(id, _)| !id.is_contact());
+        counted.map(|(id, name)| failed(id, &name)).collect()
+    }
+
+    fn unlisted(&self, members: &[Member]) -> Vec<(SocketPeer, String)> {
         if self.is_empty() {
             return Vec::new();
         }
         let addresses = BTreeSet::from_iter(members.iter().map(Member::address));
         let names =
             BTreeSet::from_iter(members.iter().map(Member::name).filter(|name| !name.is_empty()));
-        let absent = self
-            .absent
-            .iter()
-            .filter(|(id, name)| !addresses.contains(&id.address()) && !names.contains(&**name));
-        absent.map(|(id, name)| failed(*id, name)).collect()
+        let is_listed = |(id, name): &(SocketPeer, String)| {
+            addresses.contains(&id.address()) || names.contains(&**name)
+        };
+        self.absent.iter().filter(|it| !is_listed(it)).cloned().collect()
     }
 
     /// A member has left, or was forgotten.
@@ -93,7 +109,7 @@ impl Endpoint {
         if self.remembered.is_empty() {
             return;
         }
-        let absent = self.absent_members();
+        let absent = self.remembered.unlisted(&self.members());
         let is_live = |id| self.roster.get(id).is_some_and(Member::is_live);
         let Remembered { absent: all, since, has_met_one, has_met_survivor } = &mut self.remembered;
         let before = all.len();
@@ -102,17 +118,22 @@ impl Endpoint {
         let is_over = *has_met_survivor && self.joining.is_done()
             || self.config.overlay.is_some() && *has_met_one
             || self.now >= *since + self.config.probe_interval() * INTERVALS;
-        *all = absent.iter().filter(|_| !is_over).map(|it| (it.id, it.name().into())).collect();
+        *all = if is_over { Vec::new() } else { absent };
         if all.len() < before {
             self.update_contacts();
         }
     }
 
-    /// The other members that are live, have failed, or are still absent.
+    /// The other members that are live, have failed or are still absent, and the latest that have left.
     pub(super) fn members_to_remember(&self) -> Vec<(SocketPeer, String)> {
-        let members = self.members();
-        let absent = self.remembered.absent(&members);
+        let mut members = self.members();
         let others = members.iter().filter(|it| it.is_live() && it.id != self.id());
-        others.chain(missing(&members)).chain(&absent).map(|it| (it.id, it.name().into())).collect()
+        let mut all: Vec<_> =
+            others.chain(missing(&members)).map(|it| (it.id, it.name().into())).collect();
+        all.extend(self.remembered.unlisted(&members));
+        members.retain(|it| it.state == MemberState::Left && it.id != self.id());
+        members.sort_by_key(|it| Reverse(it.changed));
+        all.extend(members.iter().take(SEEDS).map(|it| (it.id.to_contact(), it.name().into())));
+        all
     }
 }

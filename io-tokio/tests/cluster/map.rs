@@ -127,6 +127,25 @@ async fn a_new_node_is_synchronised_when_it_has_all_keys_despite_loss() -> Resul
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_only_holder_stays_until_a_new_node_has_caught_up() -> Result {
+    let network = MemoryNetwork::new(16);
+    let [writer, holder] = cluster(&network).await?;
+    for number in 0..2000 {
+        writer.map().put(format!("key-{number}"), vec![7; 1000]).await?;
+    }
+    writer.leave().await?;
+    network.set_latency(secs(1) / 50, secs(0));
+    let new = node(&network).seed(holder.address()).join().await?;
+    assert!(new.map().status().catching_up);
+    until(|| new.map().status().keys > 0).await;
+    assert!(new.map().status().catching_up);
+    holder.leave().await?;
+    let status = new.map().status();
+    assert_eq!((status.keys, status.catching_up), (2000, false));
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_restarted_seed_is_not_synchronised_before_the_others_have_found_it() -> Result {
     let network = MemoryNetwork::new(7);
     let [seed, b] = cluster(&network).await?;

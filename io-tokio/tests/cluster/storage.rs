@@ -148,6 +148,52 @@ async fn a_directory_is_refused_to_a_second_node_and_to_another_cluster() -> Res
     Ok(())
 }
 
+#[tokio::test(start_paused = true)]
+async fn nodes_that_have_left_one_by_one_find_the_one_with_a_fixed_address() -> Result {
+    let (network, root) = (MemoryNetwork::new(10), tempdir()?);
+    for node in three(&network, root.path()).await? {
+        node.leave().await?;
+        sleep(secs(1)).await;
+    }
+    let a = durable(&network, root.path(), 0).start().await?;
+    let moved = |number| durable(&network, root.path(), number).bind("127.0.0.1:0").join();
+    let _others = tokio::try_join!(moved(1), moved(2))?;
+    assert!(matches!(a.map().put("a", "1").stored().await?, Outcome::Met(reach) if reach.of == 3));
+    Ok(())
+}
+
+#[cfg(unix)]
+#[tokio::test(start_paused = true)]
+async fn nothing_counts_as_stored_in_a_file_that_was_removed() -> Result {
+    let root = tempdir()?;
+    let a = node(&MemoryNetwork::new(11)).data_dir(root.path()).join().await?;
+    let _ = a.map().put("a", "1").stored().at_least(1).await?;
+    fs::remove_file(root.path().join("map.redb"))?;
+    assert!(matches!(a.map().put("b", "2").stored().at_least(1).await?, Outcome::Open(_)));
+    assert!(
+        matches!(a.map().put("c", "3").await, Err(WriteError::Store(why)) if why.contains("removed"))
+    );
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_file_shrinks_when_its_keys_are_deleted() -> Result {
+    let root = tempdir()?;
+    let a = node(&MemoryNetwork::new(12)).data_dir(root.path()).join().await?;
+    let length = || fs::metadata(root.path().join("map.redb")).map(|file| file.len());
+    for number in 0..24 {
+        a.map().put(format!("key-{number}"), vec![0; 1 << 20]).await?;
+    }
+    let _ = a.map().put("last", "x").stored().at_least(1).await?;
+    assert!(length()? > 48 << 20);
+    for number in 0..24 {
+        a.map().delete(format!("key-{number}")).await?;
+    }
+    a.leave().await?;
+    assert!(length()? < 40 << 20);
+    Ok(())
+}
+
 /// The file has replaced, deleted and ephemeral entries, and one other member.
 #[tokio::test(start_paused = true)]
 async fn a_file_of_format_1_opens() -> Result {

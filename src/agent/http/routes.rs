@@ -78,6 +78,9 @@ fn live(service: &Service) -> Response {
 
 fn ready(service: &Service) -> Response {
     match service.cluster.readiness() {
+        Ok(()) if service.cluster.map().status().catching_up => {
+            text(StatusCode::SERVICE_UNAVAILABLE, "the node is copying the map")
+        }
         Ok(()) => text(StatusCode::OK, "ready"),
         // A probe needs no token, so it does not get the details.
         Err(_) => text(StatusCode::SERVICE_UNAVAILABLE, "no other node of the cluster answers"),

@@ -43,12 +43,13 @@ pub(in crate::agent) struct Changes {
 }
 
 impl Service {
-    /// Waits briefly for the first synchronisation, and returns whether it is complete. A node that is ready alone has
-    /// nobody to wait for.
+    /// Waits briefly for the first synchronisation, and returns whether it is complete and the replica is not full. A node
+    /// that is ready alone has nobody to wait for.
     pub(in crate::agent) async fn synchronize(&self) -> bool {
         let (cluster, map) = (&self.cluster, self.cluster.map());
-        if map.status().synchronized {
-            return true;
+        let status = map.status();
+        if status.synchronized || status.full {
+            return !status.full;
         }
         let is_alone = cluster.readiness().is_ok() && cluster.links().is_empty();
         !is_alone && timeout(READ_TIMEOUT, map.synchronized()).await == Ok(Ok(()))

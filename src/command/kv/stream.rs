@@ -2,7 +2,7 @@
 
 use std::mem;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use rumormill::agent::protocol::map::{Change, Prefix};
 use rumormill::agent::protocol::request::Request;
 
@@ -41,13 +41,14 @@ pub(super) async fn next(node: &mut Connection) -> Result<Change> {
 }
 
 async fn print_changes(node: &mut Connection, form: Form) -> Result<()> {
-    let (mut texts, mut is_first) = (String::new(), true);
+    let (mut texts, mut is_first, mut is_partial) = (String::new(), true, false);
     loop {
         let change = next(node).await?;
         texts += &form.text(&change, mem::take(&mut is_first))?;
         let is_last = match change {
             Change::EndOfSnapshot { synchronized } => {
                 warn_unless(synchronized);
+                is_partial = !synchronized && form == Form::Export;
                 !form.is_watch()
             }
             Change::End => {
@@ -61,6 +62,10 @@ async fn print_changes(node: &mut Connection, form: Form) -> Result<()> {
             output::print(mem::take(&mut texts));
         }
         if is_last {
+            ensure!(
+                !is_partial,
+                "the export may be incomplete; try again later, or on another node"
+            );
             return Ok(());
         }
     }

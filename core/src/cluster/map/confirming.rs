@@ -100,8 +100,11 @@ impl Endpoint {
         }
     }
 
+    /// This node may be the only one that has what another is copying.
     pub(in crate::cluster) fn has_pending_writes(&self) -> bool {
-        self.map.confirmations.len() > 0 || self.has_written() && self.is_unjoined()
+        self.map.confirmations.len() > 0
+            || self.has_written() && self.is_unjoined()
+            || self.now < self.map.serves_until
     }
 
     pub(in crate::cluster) fn has_written(&self) -> bool {

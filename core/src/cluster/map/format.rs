@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `e`, then the map's key | the [entry](Entry) |
 //! | `s`, then an [interval](Interval::encode) of seen dots | nothing |
-//! | `m` | the members, as identities and names |
+//! | `m` | the members, as identities and names; one that has left has the epoch 0 |
 //! | `h` | the header: [`FORMAT`], the cluster's label, the floor, and a checksum |
 //!
 //! The last two are encoded with postcard. The checksum covers the entries, the intervals and the

@@ -72,6 +72,9 @@ pub struct MapStatus {
     /// Whether the first synchronisation is complete: the replica has had all that the cluster had
     /// when this node joined.
     pub synchronized: bool,
+    /// Whether the first synchronisation is under way, so that a rolling restart must wait. Unlike
+    /// `synchronized`, this ends if no neighbour has more, even without a majority.
+    pub catching_up: bool,
     /// Whether the replica lacks entries for want of capacity.
     pub full: bool,
     /// Whether the node has a store.
@@ -161,6 +164,7 @@ impl Endpoint {
             bytes: replica.size(),
             capacity: self.config.map_capacity,
             synchronized: machine.is_synchronized(),
+            catching_up: !machine.is_synchronized() && self.map.starting.is_behind(self.now),
             full: machine.is_full(),
             durable: storage.is_some(),
             unstored: storage.as_ref().map_or(0, |storage| storage.unstored(replica)) as u64,

@@ -32,6 +32,8 @@ pub(super) struct Starting {
     /// Since when nothing has shown that there is more to wait for.
     quiet_since: Duration,
     agreeing: BTreeSet<SocketPeer>,
+    /// Until when the node counts as catching up: a neighbour has, or may have, more than it.
+    behind_until: Duration,
 }
 
 impl Starting {
@@ -39,9 +41,13 @@ impl Starting {
         self.next_attempt
     }
 
-    pub(super) fn on_digest(&mut self, now: Duration, digest: &Digest) {
+    pub(super) fn is_behind(&self, now: Duration) -> bool {
+        now < self.behind_until
+    }
+
+    pub(super) fn on_digest(&mut self, now: Duration, digest: &Digest, timeout: Duration) {
         if digest.is_synchronized() {
-            self.quiet_since = now;
+            (self.quiet_since, self.behind_until) = (now, now.saturating_add(timeout));
         }
     }
 
@@ -63,18 +69,20 @@ impl Endpoint {
             return;
         }
         let sees_the_cluster = self.sees_the_cluster();
-        let Starting { next_attempt, quiet_since, agreeing } = &mut self.map.starting;
-        *next_attempt = Some(self.now + self.config.probe_interval() / ATTEMPTS);
+        let (is_alone, interval) = (self.is_alone(), self.config.probe_interval());
+        let Starting { next_attempt, quiet_since, agreeing, behind_until } = &mut self.map.starting;
+        let is_first = next_attempt.replace(self.now + interval / ATTEMPTS).is_none();
         let machine = &self.map.machine;
         let is_pulling = machine.source().is_some_and(|peer| !agreeing.contains(&peer));
+        if is_pulling || is_first && !is_alone {
+            *behind_until = (self.now + interval).max(*behind_until);
+        }
         if is_pulling || machine.is_full() || !sees_the_cluster {
             *quiet_since = self.now;
         }
         let mut others: Vec<_> =
             neighbors(self.driver.node()).filter(|it| !agreeing.contains(it)).collect();
-        let is_quiet = self.now
-            >= quiet_since
-                .saturating_add(self.config.stall_timeout.max(self.config.probe_interval()));
+        let is_quiet = self.now - *quiet_since >= self.config.stall_timeout.max(interval);
         if others.is_empty() && sees_the_cluster || is_quiet {
             return self.request_map(Request::Synchronized);
         }

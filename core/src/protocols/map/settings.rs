@@ -152,7 +152,7 @@ pub enum Refusal {
     Invalid(#[from] InvalidEntry),
     /// The map would exceed its capacity.
     #[error(
-        "the map is full: it takes {used} of {capacity} bytes; delete keys, or raise map_capacity on all nodes"
+        "the map is full: it takes {used} of {capacity} bytes, with hidden ephemeral entries, and this write does not fit; delete keys, or raise map_capacity on all nodes"
     )]
     #[non_exhaustive]
     Full {

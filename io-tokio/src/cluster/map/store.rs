@@ -4,7 +4,7 @@ use std::fs::{self, DirBuilder, File, TryLockError};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use redb::{Database, ReadableDatabase, ReadableTable, TableDefinition};
+use redb::{CompactionMode, Database, ReadableDatabase, ReadableTable, TableDefinition};
 use rumormill_core::cluster::map::{Commit, LoadError, Snapshot};
 use tokio::task::spawn_blocking;
 
@@ -15,6 +15,9 @@ const RECORDS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("records
 
 /// The bytes of redb's cache. The node reads the file only when it starts.
 const CACHE: usize = 16 << 20;
+
+/// The file is compacted when it exceeds four times the map by this many bytes. Our choice: the tombstones fit.
+const SLACK: u64 = 40 << 20;
 
 /// Why a data directory cannot be used. Nothing in it has been replaced.
 #[derive(Debug, thiserror::Error)]
@@ -59,6 +62,10 @@ pub(in crate::cluster) struct Store {
     file: PathBuf,
     /// `None` after an error, when redb must open the file again.
     database: Option<Database>,
+    /// Tells the file from another one with its name.
+    inode: u64,
+    /// The length of the file and the size of the map after the latest compaction.
+    compacted: (u64, u64),
     /// Held meanwhile, too. Released after the database.
     _lock: File,
 }
@@ -98,7 +105,11 @@ impl Store {
             LoadError::Format(format) => StoreError::LaterFormat { path: file.clone(), format },
             error => damaged(&error),
         })?;
-        Ok((Self { file, database: Some(database), _lock: lock }, snapshot))
+        let inode = inode(&fs::metadata(&file).map_err(failed)?);
+        Ok((
+            Self { file, database: Some(database), inode, compacted: (0, 0), _lock: lock },
+            snapshot,
+        ))
     }
 
     /// Stores the commits of a node until it has stopped, and then its last changes.
@@ -110,7 +121,9 @@ impl Store {
                 state.endpoint.poll_commit().map(Some).or(is_last.then_some(None))
             });
             let Some(commit) = next.await else { break };
-            let committed = spawn_blocking(move || (self.commit(&commit), self)).await;
+            let (map, had_failed) =
+                (shared.lock().endpoint.map_status().bytes, self.database.is_none());
+            let committed = spawn_blocking(move || (self.commit(&commit, map), self)).await;
             let Ok((result, store)) = committed else {
                 return shared.update(|state, now| {
                     state.endpoint.commit_finished(now, Err(&"the store has panicked"))
@@ -118,6 +131,8 @@ impl Store {
             };
             if let Some(error) = result.as_ref().err().filter(|_| is_last) {
                 tracing::warn!("cannot store the last changes of the map: {error}");
+            } else if had_failed && result.is_ok() {
+                tracing::info!("the map can be stored again");
             }
             shared.update(|state, now| {
                 state.endpoint.commit_finished(now, result.as_ref().map_err(|it| it as _).copied())
@@ -127,12 +142,46 @@ impl Store {
         drop(spawn_blocking(move || drop(self)).await);
     }
 
-    fn commit(&mut self, commit: &Commit) -> Result<(), redb::Error> {
-        let database = self.database.take().map_or_else(|| builder().open(&self.file), Ok)?;
+    /// `map` is the size of the map.
+    fn commit(&mut self, commit: &Commit, map: u64) -> Result<(), redb::Error> {
+        let database = self.database.take();
+        self.length()?;
+        let mut database = database.map_or_else(|| builder().open(&self.file), Ok)?;
         write(&database, commit.replaces_all(), commit.records())?;
+        let (length, (compacted, former_map)) = (self.length()?, self.compacted);
+        let is_worthwhile = length >= 2 * compacted || 2 * map < former_map;
+        if length > SLACK + 4 * map && is_worthwhile {
+            // It is not tried again at once if it fails.
+            self.compacted = (length, map);
+            database.compact(CompactionMode::Balanced)?;
+            self.compacted = (self.length()?, map);
+        }
         self.database = Some(database);
         Ok(())
     }
+
+    /// What is written to a file that has lost its name would be gone after a restart.
+    fn length(&self) -> io::Result<u64> {
+        match fs::metadata(&self.file) {
+            Ok(file) if inode(&file) == self.inode => Ok(file.len()),
+            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+            _ => Err(io::Error::other(format!(
+                "{} was removed or replaced; restart the node",
+                self.file.display()
+            ))),
+        }
+    }
+}
+
+#[cfg(unix)]
+fn inode(file: &fs::Metadata) -> u64 {
+    std::os::unix::fs::MetadataExt::ino(file)
+}
+
+/// Other systems do not let an open file be replaced.
+#[cfg(not(unix))]
+fn inode(_: &fs::Metadata) -> u64 {
+    0
 }
 
 fn builder() -> redb::Builder {

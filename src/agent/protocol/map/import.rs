@@ -33,6 +33,8 @@ pub enum LineError {
         "it is unclear whether the quotes count; remove them, or use entries such as {EXAMPLE}"
     )]
     Quoted,
+    #[error("the key has a space; if that is intended, use entries such as {EXAMPLE}")]
+    Space,
     #[error("line {0} has the same key; remove one of them")]
     Duplicate(usize),
     #[error(transparent)]
@@ -70,6 +72,8 @@ fn assignment(line: &str) -> Result<Entry, LineError> {
     let is_quoted = |text: &str| text.starts_with(['"', '\'']);
     if is_quoted(key) || key.contains('"') || is_quoted(value) {
         return Err(LineError::Quoted);
+    } else if key.contains(char::is_whitespace) {
+        return Err(LineError::Space);
     }
     Ok(Entry::new(key, value.to_owned())?)
 }
@@ -157,6 +161,7 @@ mod tests {
             (b"a=1\n{\"key\":\"b\",\"base64\":\"AA==\"}", "line 2: it is unclear"),
             (b"{\"key\":\"a\",\"text\":\"\"}\nb=1", "line 2: expected value at column 1"),
             (b"{\"key\":\"a\",\"value\":\"\"}", "line 1: unknown field `value`"),
+            (b"export A=1", "line 1: the key has a space"),
             (b"=1", "line 1: the key is empty"),
             (b"a=1\nb=\xe4", "line 2"),
         ] {
