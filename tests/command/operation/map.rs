@@ -164,6 +164,8 @@ fn a_read_says_if_the_map_is_not_synchronised() {
         let read = nodes.ask(&["kv", read, "a", "--json", "--node", at], "");
         assert!(read.json()["synchronized"] == false && read.err.contains("not synchronised"));
     }
+    let export = nodes.ask(&["kv", "export", "--node", &at], "");
+    assert!(export.code == Some(2) && export.err.contains("may be incomplete"), "{export:?}");
 }
 
 #[test]
