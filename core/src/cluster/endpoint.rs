@@ -415,6 +415,7 @@ impl Endpoint {
         self.connectivity.is_isolated = self.is_isolated(&members);
         self.review_recent(&members);
         self.roster.replace(members);
+        self.retry_seeds();
         self.review_remembered();
         self.review_owners();
         self.note_member_change();

@@ -311,7 +311,7 @@ impl Endpoint {
         self.introduce(Kind::Ping { number: ANNOUNCEMENT, prober: None }, to);
     }
 
-    fn ask_for_list(&mut self, from: SocketPeer) {
+    pub(super) fn ask_for_list(&mut self, from: SocketPeer) {
         self.introduce(Kind::Ask { at: 0 }, &[from]);
     }
 

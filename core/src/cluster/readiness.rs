@@ -70,6 +70,7 @@ pub(super) struct Connectivity {
     is_own_seed: bool,
     /// The start of the node, or the latest datagram for an earlier process at its address.
     started: Duration,
+    next_retry: Duration,
     pub(super) is_isolated: bool,
     /// When the latest message arrived.
     pub(super) heard: Duration,
@@ -92,6 +93,7 @@ impl Connectivity {
             expects_seeds: false,
             is_own_seed: false,
             started: now,
+            next_retry: now,
             is_isolated: false,
             heard: now,
             warned: VecDeque::new(),
@@ -227,6 +229,18 @@ impl Endpoint {
     pub(super) fn has_just_started(&self) -> bool {
         let intervals = u32::from(self.config.membership().pause) + 1;
         self.now < self.connectivity.started + self.config.probe_interval() * intervals
+    }
+
+    /// Lifeguard slows the machine of a node whose probes fail, and with it the retries of its seeds. A
+    /// restarted seed waits for them only as long as they usually take.
+    pub(super) fn retry_seeds(&mut self) {
+        let is_slowed = self.list().is_some_and(|list| list.slowdown() > 1);
+        if is_slowed && self.connectivity.next_retry <= self.now && !self.is_leaving() {
+            let intervals = u32::from(self.config.membership().pause).saturating_sub(1);
+            self.connectivity.next_retry = self.now + self.config.probe_interval() * intervals;
+            let lost = self.connectivity.seeds.keys().filter(|seed| !self.lists(seed));
+            Vec::from_iter(lost.copied()).into_iter().for_each(|seed| self.ask_for_list(seed));
+        }
     }
 
     /// A datagram for an earlier process shows that a member is still looking for it, and may need

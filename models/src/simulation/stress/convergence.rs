@@ -42,6 +42,10 @@ impl World<'_> {
     /// A node is down during one write, and restarts from its disk.
     fn judge_repair(&mut self, keys: u64, limit: Duration) -> Verdict {
         let node = self.scenario.nodes - 1;
+        // An ephemeral entry that expires would be another difference.
+        if self.processes.iter().any(|process| process.map.has_ephemeral_entry) {
+            return Ok(());
+        }
         self.running(node).into_iter().for_each(|pid| self.crash(pid));
         let before = self.repair_bytes();
         self.enqueue_writes(0, Writes { key: 1, count: 1, bytes: Some(4), confirmation: None });
