@@ -440,11 +440,9 @@ impl<P: Peer> Protocol<P> for Prover<P> {
         }
     }
 
-    /// Later messages have different recipients.
+    /// Later messages have different recipients. Any poll can become the last one again.
     fn on_neighbor(&mut self, _: &mut Context<'_, P, Self>, _: Change<P>) {
-        if let Some(last) = self.polls.last_mut() {
-            last.close();
-        }
+        self.polls.iter_mut().for_each(Poll::close);
     }
 
     fn is_flushed(&self, _: &Neighborhood<P>) -> bool {

@@ -157,3 +157,20 @@ async fn most_of_the_live_members_are_never_a_minority_of_all() -> Result {
     assert!(matches!(most[0].send("x").require(requirement).await?, Outcome::Met(_)));
     Ok(())
 }
+
+/// The first message is still tracked when the last is sent, and the second no longer.
+#[tokio::test(start_paused = true)]
+async fn a_message_does_not_ask_the_recipients_of_one_from_before_a_restart() -> Result {
+    let network = MemoryNetwork::new(9);
+    let a = node(&network).join().await?;
+    let b = node(&network).tag("role", "db").seed(a.address()).join().await?;
+    b.abort().await;
+    let _first = a.send("all").timeout(secs(60)).start().await?;
+    let second =
+        a.send("db").confirmed_by(Recipients::tag("role", "db")).timeout(secs(2)).start().await?;
+    let _b = node(&network).bind(b.address()).seed(a.address()).join().await?;
+    assert!(!second.at(1.0).await);
+    sleep(secs(1)).await;
+    assert!(matches!(a.send("again").await?, Outcome::Met(_)));
+    Ok(())
+}
