@@ -3,6 +3,7 @@
 test_page.py, after `cargo build`; RUMORMILL names another program.
 """
 
+import json
 import os
 import re
 import signal
@@ -106,7 +107,8 @@ class PageTest(unittest.TestCase):
         self.shows("#keys", "No key yet")
         self.shows("#replica", "Synchronised; in memory only")
         markup = "<b>bold</b> <img>"
-        lines = [f"{markup}={markup}", *(f"key {number}={number}" for number in range(150))]
+        keys = [markup, *(f"key {number}" for number in range(150))]
+        lines = [json.dumps({"key": key, "text": key}) for key in keys]
         command = (PROGRAM, "kv", "import")
         subprocess.run(command, input="\n".join(lines), text=True, check=True, capture_output=True)
         self.shows("#usage", "151 keys")
