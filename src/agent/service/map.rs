@@ -44,7 +44,7 @@ pub(in crate::agent) struct Changes {
 
 impl Service {
     /// Waits briefly for the first synchronisation, and returns whether it is complete and the replica is not full. A node
-    /// that is ready alone has nobody to wait for.
+    /// that is ready alone has no peer to wait for.
     pub(in crate::agent) async fn synchronize(&self) -> bool {
         let (cluster, map) = (&self.cluster, self.cluster.map());
         let status = map.status();

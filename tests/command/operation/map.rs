@@ -154,7 +154,7 @@ fn a_write_that_cannot_be_made_is_refused_with_the_reason() {
 #[test]
 fn a_read_says_if_the_map_is_not_synchronised() {
     let nodes = Nodes::of("kv-unsynchronised");
-    // It is not synchronised for six minutes, but has nobody to wait for.
+    // It is not synchronised for six minutes, but has no peer to wait for.
     let mut fresh = nodes.start(&["run", "--upkeep-ms", "60000"]);
     let at = crate::run::address(&mut fresh);
     let silent = std::net::UdpSocket::bind("127.0.0.1:0").expect("a free port");

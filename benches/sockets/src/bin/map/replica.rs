@@ -56,7 +56,7 @@ pub async fn cluster<R: Replica>(interval: Duration) -> Result<Vec<R>> {
     Ok(nodes)
 }
 
-/// Waits until all nodes have so many keys.
+/// Waits until all nodes have this number of keys.
 pub async fn converge(nodes: &[impl Replica], keys: usize) -> Result<()> {
     for node in nodes {
         until(async || node.keys().await == keys).await.context("a node does not get all keys")?;
@@ -64,7 +64,7 @@ pub async fn converge(nodes: &[impl Replica], keys: usize) -> Result<()> {
     Ok(())
 }
 
-/// Checks that all nodes have so many entries, with the values that were written.
+/// Checks that all nodes have this number of entries, with the values that were written.
 pub async fn verify(nodes: &[impl Replica], keys: usize) -> Result<()> {
     for node in nodes {
         let intact = node.count(entry::is_intact).await;

@@ -78,7 +78,7 @@ fn builder(data_dir: Option<&str>) -> ClusterBuilder {
     data_dir.into_iter().fold(Cluster::builder(), ClusterBuilder::data_dir)
 }
 
-/// Whether the node has so many keys, and all on disk if it has a data directory.
+/// Whether the node has this number of keys, and all on disk if it has a data directory.
 fn has_stored(node: &Cluster, keys: usize) -> bool {
     let status = node.map().status();
     status.keys == keys as u64 && status.unstored == 0
