@@ -250,8 +250,8 @@ impl Cluster {
         self.shared.lock().endpoint.take_trace()
     }
 
-    /// Flushes the messages and writes of this node for up to ten seconds, announces its departure, and stops it for all clones. Once
-    /// polled, the departure goes on even if the future is dropped.
+    /// Flushes the messages and writes of this node for up to ten seconds, announces its departure, and stops it for all
+    /// clones. Once polled, the departure goes on even if the future is dropped.
     ///
     /// # Errors
     /// The messages that a live member has not confirmed; see [`Endpoint::flushed`]. The node has stopped nevertheless.
@@ -275,7 +275,8 @@ impl Cluster {
         self.closed().await;
     }
 
-    /// Waits until the node has stopped, and has released its socket and its data directory. The future does not keep the node running.
+    /// Waits until the node has stopped, and has released its socket and its data directory. The future does not keep
+    /// the node running.
     pub fn closed(&self) -> impl Future<Output = ()> + Send + use<> {
         let mut is_closed = self.shared.is_closed.subscribe();
         // The sender is gone only if the task is.

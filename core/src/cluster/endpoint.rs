@@ -399,7 +399,7 @@ impl Endpoint {
                 self.emit(Event::Removed(member));
             }
             for member in live.filter(|member| member.id != me) {
-                if !self.roster.get(member.id).is_some_and(Member::is_live) {
+                if !self.roster.is_live(member.id) {
                     self.emit(Event::Joined(member.clone()));
                 }
             }

@@ -222,7 +222,7 @@ impl Endpoint {
 
     fn is_idle(&self) -> bool {
         self.confirming.is_empty()
-            && !self.has_pending_writes()
+            && !self.is_needed_for_map()
             && !self.has_sent_unjoined()
             && self.departure.lagging.is_empty()
             && self.node().protocol.is_flushed(&self.node().neighborhood)

@@ -1,8 +1,9 @@
 //! The path to one peer: ordered delivery with retransmission, congestion control and pacing.
 //!
-//! The messages of the broadcast trees and the [frames of the map](bulk) travel in numbered chunks, each in one datagram. Loss detection,
-//! the window and pacing follow RFC 9002, as RFC 8085 asks of bulk transfers over UDP. Small messages
-//! share a chunk, and a path that drops large datagrams gets them in fragments.
+//! The messages of the broadcast trees and [frames of any length](bulk) travel in numbered chunks,
+//! each in one datagram. Loss detection, the window and pacing follow RFC 9002, as RFC 8085 asks of
+//! bulk transfers over UDP. Small messages share a chunk, and a path that drops large datagrams gets
+//! them in fragments.
 //!
 //! A path has no handshake, and may give up. Each chunk carries the lowest number that its sender
 //! will still retransmit, and the receiver skips to that. The machine sees this as a loss, which it

@@ -110,7 +110,7 @@ impl Endpoint {
             return;
         }
         let absent = self.remembered.unlisted(&self.members());
-        let is_live = |id| self.roster.get(id).is_some_and(Member::is_live);
+        let is_live = |id| self.roster.is_live(id);
         let Remembered { absent: all, since, has_met_one, has_met_survivor } = &mut self.remembered;
         let before = all.len();
         *has_met_survivor |= all.iter().any(|(id, _)| is_live(*id));

@@ -21,6 +21,10 @@ impl Roster {
         self.0.get(&id.to_contact()).filter(|member| member.id == id)
     }
 
+    pub(super) fn is_live(&self, id: SocketPeer) -> bool {
+        self.get(id).is_some_and(Member::is_live)
+    }
+
     /// What is known of a node at `time`, even if it is no member.
     pub(super) fn describe(&self, node: &Machine, id: SocketPeer, time: Duration) -> Member {
         if let Provider::List(list) = &node.protocol.neighbors

@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use super::certainty::Audience;
 use super::config::TICK;
-use super::{Endpoint, Event, Member, Notice, Request, Requirement, Uncertainty};
+use super::{Endpoint, Event, Notice, Request, Requirement, Uncertainty};
 use crate::SocketPeer;
 use crate::protocols::reach::{self, Among, Progress, Refusal};
 use crate::reach::{Millionths, OutOfRange, Outcome};
@@ -202,7 +202,7 @@ impl Endpoint {
     /// An open outcome is missed if too many silent recipients have failed or left.
     fn judge(&self, outcome: Outcome<SocketPeer>, share: Millionths) -> Outcome<SocketPeer> {
         let Outcome::Open(reach) = outcome else { return outcome };
-        let is_gone = |id: &&SocketPeer| !self.roster.get(**id).is_some_and(Member::is_live);
+        let is_gone = |id: &&SocketPeer| !self.roster.is_live(**id);
         let possible = reach.of - reach.silent.iter().filter(is_gone).count() as u32;
         if possible < share.of(reach.of) { Outcome::Missed(reach) } else { Outcome::Open(reach) }
     }

@@ -94,12 +94,11 @@ impl Config {
     #[must_use]
     pub fn streams(&self) -> streams::Settings {
         let period = ticks(self.gossip_interval);
-        let intervals = self.stall_timeout.as_millis().div_ceil(period.0.into());
         let mut settings = streams::Settings {
             margin: libm::ceil(self.fanout_margin * 64.0) as i16,
             tick: ticks(BATCHING_DELAY),
             period,
-            patience: intervals.try_into().unwrap_or(u8::MAX),
+            patience: self.stall_timeout_in(period),
             max_message: self.max_message() as u32,
             max_payload: self.limits.message as u32,
             store: 0,
@@ -145,13 +144,16 @@ impl Config {
             let fanout = libm::log(overlay.initial_size.into()) + self.fanout_margin;
             settings.spread = map::Spread::Rumor { fanout: (libm::ceil(fanout) as u8).max(1) };
         }
-        settings.timeout =
-            self.stall_timeout.as_millis().div_ceil(period.0.into()).try_into().unwrap_or(u8::MAX);
+        settings.timeout = self.stall_timeout_in(period);
         settings.batch = self.limits.batch;
         settings.capacity = self.map_capacity;
         settings.tombstones = self.limits.tombstones;
         settings.retention = ticks(self.limits.retention);
         settings
+    }
+
+    fn stall_timeout_in(&self, period: Ticks) -> u8 {
+        self.stall_timeout.as_millis().div_ceil(period.0.into()).try_into().unwrap_or(u8::MAX)
     }
 
     /// The settings of search.

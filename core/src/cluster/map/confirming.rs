@@ -16,7 +16,7 @@ use crate::SocketPeer;
 use crate::cluster::certainty::Audience;
 use crate::cluster::frame::Receipt;
 use crate::cluster::roster::neighbors;
-use crate::cluster::{Endpoint, Event, Member, Outcome, Requirement, SendError, Warning};
+use crate::cluster::{Endpoint, Event, Outcome, Requirement, SendError, Warning};
 use crate::reach::{Millionths, Reach};
 
 #[derive(Default)]
@@ -100,8 +100,9 @@ impl Endpoint {
         }
     }
 
-    /// This node may be the only one that has what another is copying.
-    pub(in crate::cluster) fn has_pending_writes(&self) -> bool {
+    /// Whether this node may be the only one that has a write: one of its own, or one that another
+    /// node is copying.
+    pub(in crate::cluster) fn is_needed_for_map(&self) -> bool {
         self.map.confirmations.len() > 0
             || self.has_written() && self.is_unjoined()
             || self.now < self.map.serves_until
@@ -219,8 +220,8 @@ impl Endpoint {
 
     /// The silent recipients that may still acknowledge.
     fn expected(&self, pending: &Pending) -> u32 {
-        let is_live = |id: &&SocketPeer| self.roster.get(**id).is_some_and(Member::is_live);
-        pending.silent.difference(&pending.unable).filter(is_live).count() as u32
+        pending.silent.difference(&pending.unable).filter(|id| self.roster.is_live(**id)).count()
+            as u32
     }
 
     fn end_confirmation(&mut self, pending: Pending) {

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use super::Write;
 use super::reading::key;
 use crate::SocketPeer;
-use crate::cluster::{Endpoint, Member};
+use crate::cluster::Endpoint;
 use crate::protocols::map::{Entry, Replica, Request};
 
 #[derive(Default)]
@@ -117,6 +117,6 @@ impl Endpoint {
     }
 
     fn is_live(&self, id: SocketPeer) -> bool {
-        id == self.id() || self.roster.get(id).is_some_and(Member::is_live)
+        id == self.id() || self.roster.is_live(id)
     }
 }

@@ -156,8 +156,7 @@ impl Endpoint {
         let has_new_members =
             mem::take(&mut self.map.storage.as_mut().filter(is_idle)?.has_new_members);
         // The nodes that it has found before that may not be its cluster.
-        let has_joined = self.joining.is_done() || self.has_joined();
-        let members = (has_new_members && has_joined).then(|| self.members_to_remember());
+        let members = (has_new_members && !self.is_unjoined()).then(|| self.members_to_remember());
         let (storage, replica) = (self.map.storage.as_mut()?, self.map.machine.replica());
         let is_current = storage.error.is_none()
             && storage.stored.checksum == Some(format::checksum(replica))
