@@ -19,7 +19,7 @@ counters! {
     Partitioned: "datagrams dropped by a partition",
     OneWay: "datagrams dropped in one direction",
     Blocked: "datagrams dropped between one pair",
-    Nat: "datagrams dropped by NAT",
+    Nat: "datagrams translated by NAT",
     Paused: "pauses",
     Crashed: "crashes",
     Left: "departures",
