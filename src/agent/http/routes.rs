@@ -77,14 +77,14 @@ fn live(service: &Service) -> Response {
 }
 
 fn ready(service: &Service) -> Response {
-    match service.cluster.readiness() {
-        Ok(()) if service.cluster.map().status().catching_up => {
-            text(StatusCode::SERVICE_UNAVAILABLE, "the node is copying the map")
-        }
-        Ok(()) => text(StatusCode::OK, "ready"),
+    let obstacle = match (service.cluster.readiness(), service.cluster.map().status()) {
         // A probe needs no token, so it does not get the details.
-        Err(_) => text(StatusCode::SERVICE_UNAVAILABLE, "no other node of the cluster answers"),
-    }
+        (Err(_), _) => "no other node of the cluster answers",
+        (Ok(()), map) if !map.catching_up => return text(StatusCode::OK, "ready"),
+        (Ok(()), map) if map.full => "the map does not fit into the node",
+        (Ok(()), _) => "the node is copying the map",
+    };
+    text(StatusCode::SERVICE_UNAVAILABLE, obstacle)
 }
 
 /// The status page. Its content security policy allows only the script and the style with this response's nonce.

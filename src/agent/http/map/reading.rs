@@ -22,6 +22,8 @@ const QUIET: Duration = Duration::from_secs(4);
 /// More bytes of a value than its preview shows.
 const PREVIEWED: usize = 256;
 
+const INCOMPLETE: &str = "the map is not synchronised, or is full, so an export may be incomplete; try again later, or on another node";
+
 impl Exchange {
     pub(super) async fn get(self, key: &str) -> Result<Response, Failure> {
         self.query.finish()?;
@@ -44,20 +46,23 @@ impl Exchange {
         };
         self.stream_items(JSON, move |items, synchronized| {
             let start = format!("{{\"synchronized\":{synchronized},\"items\":[\n");
-            iter::once(start)
-                .chain(items.take(limit).enumerate().map(encode))
-                .chain(["]}\n".into()])
+            let items = items.take(limit).enumerate().map(encode);
+            Ok(iter::once(start).chain(items).chain(["]}\n".into()]))
         })
         .await
     }
 
-    /// JSON lines, without the ephemeral entries.
+    /// JSON lines, without the ephemeral entries. A backup that may lack keys is refused.
     pub(super) async fn export(self) -> Result<Response, Failure> {
         let encode = |item: map::Item| match item.owner() {
             Some(_) => String::new(),
             None => line(&Entry::from(&item)),
         };
-        self.stream_items("application/jsonl", move |items, _| items.map(encode)).await
+        self.stream_items("application/jsonl", move |items, synchronized| match synchronized {
+            true => Ok(items.map(encode)),
+            false => Err(Failure(StatusCode::SERVICE_UNAVAILABLE, INCOMPLETE.into())),
+        })
+        .await
     }
 
     /// Server-sent events.
@@ -82,13 +87,13 @@ impl Exchange {
     async fn stream_items<T: Iterator<Item = String> + Send + 'static>(
         self,
         kind: &'static str,
-        encode: impl FnOnce(Box<dyn Iterator<Item = map::Item> + Send>, bool) -> T,
+        encode: impl FnOnce(Box<dyn Iterator<Item = map::Item> + Send>, bool) -> Result<T, Failure>,
     ) -> Result<Response, Failure> {
         let Self { mut query, service, progress } = self;
         let prefix: String = query.take("prefix")?.unwrap_or_default();
         query.finish()?;
         let synchronized = service.synchronize().await;
-        let mut texts = encode(Box::new(service.cluster.map().list(&prefix)), synchronized);
+        let mut texts = encode(Box::new(service.cluster.map().list(&prefix)), synchronized)?;
         let response = stream(kind, move |mut client| async move {
             while let Some(texts) = batch(&mut texts).await
                 && client.send_data(texts.into()).await.is_ok()

@@ -96,3 +96,19 @@ fn bad_requests_change_nothing() {
     let (code, written) = call(&site, "PUT /kv/a?stored", "");
     assert!(code == 504 && document(&written)["no_data_dir"] == true, "{written}");
 }
+
+#[test]
+fn a_node_that_lacks_keys_is_not_ready_and_exports_nothing() {
+    let nodes = Nodes::of("kv-partial-http");
+    let source = nodes.replica(&[]);
+    source.ok(&format!("put long {}", "x".repeat(2000)));
+    // It counts as catching up for the stall timeout after each digest.
+    let arguments = ["--join", &source.at, "--map-capacity", "1kB", "--hot", "255"];
+    let (_node, at, site) = server(&nodes, &arguments);
+    nodes.wait_for(&at, "a full replica", |status| status["map"]["full"] == true);
+    let (code, _, reason) = get(&site, "/ready");
+    assert_eq!((code, &reason[..]), (503, "the map does not fit into the node\n"));
+    let (code, _, reason) = get(&site, "/export");
+    assert!(code == 503 && reason.contains("may be incomplete"), "{code} {reason}");
+    assert_eq!(nodes.ask(&["kv", "export", "--node", &at], "").code, Some(2));
+}
