@@ -265,8 +265,9 @@ fn take<'a, T: Item + Clone + 'a>(
         && let Some(item) = items.next()
     {
         *room = room.saturating_sub(size(item));
-        taken.push(item.clone());
+        taken.push(item);
     }
     let rest = if *room == 0 { items.next() } else { None };
-    (taken, rest.map(|item| item.key().to_vec()))
+    // In the loop, the atomic operation of each clone would wait for one cache miss at a time.
+    (taken.into_iter().cloned().collect(), rest.map(|item| item.key().to_vec()))
 }

@@ -160,7 +160,11 @@ impl<T: Item> Tree<T> {
     /// The leaf for a key, and the result of a binary search in it.
     fn seek(&self, key: &[u8]) -> (usize, Result<usize, usize>) {
         let head = head(key);
-        let mut leaf = self.heads.partition_point(|other| *other <= head);
+        let mut leaf = match self.heads.last() {
+            // A copy arrives in order.
+            Some(last) if *last < head => self.heads.len(),
+            _ => self.heads.partition_point(|other| *other <= head),
+        };
         if self.heads[..leaf].last() == Some(&head) {
             let first = self.heads.partition_point(|other| *other < head);
             leaf = first + self.leaves[first + 1..=leaf].partition_point(|it| *it.bound <= *key);
