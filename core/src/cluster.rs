@@ -1,8 +1,9 @@
 //! A complete cluster node without I/O.
 //!
 //! [`Endpoint`] is the node that `rumormill run` and the tokio `Cluster` run: membership, reliable
-//! broadcast, confirmations, search and a replicated [`map`], over the sessions and timers of a
-//! [`Driver`](crate::endpoint::Driver). A [`Config`] configures it, and it reports flat [`Event`]s.
+//! broadcast, confirmations, search, a replicated [`map`], [`topics`], [`queries`] and [`gauges`], over
+//! the sessions and timers of a [`Driver`](crate::endpoint::Driver). A [`Config`] configures it, and
+//! it reports flat [`Event`]s.
 //!
 //! `Driver` is generic over the protocol, and `Endpoint` is not. So the node can gain layers without
 //! a change to the types that applications name.
@@ -11,11 +12,14 @@ mod backpressure;
 mod builder;
 mod certainty;
 mod config;
+mod countdown;
 mod duplicates;
 mod endpoint;
 mod event;
 mod forgetting;
 mod frame;
+pub mod gauges;
+mod hosting;
 mod inbound;
 mod indirect;
 mod joining;
@@ -28,6 +32,7 @@ mod notices;
 mod path;
 mod paths;
 mod processing;
+pub mod queries;
 mod queue;
 mod readiness;
 mod recent;
@@ -37,7 +42,9 @@ mod roster;
 mod search;
 mod sending;
 mod separations;
+mod services;
 mod size;
+pub mod topics;
 
 pub use crate::reach::{Outcome, Uncertainty};
 pub use builder::{EndpointBuilder, StartError};
@@ -55,9 +62,10 @@ pub use metrics::Metrics;
 pub use queue::EventQueue;
 pub use readiness::NotReady;
 pub use recent::RecentMessage;
-pub use requirement::{All, Recipients, Requirement};
+pub use requirement::{All, Recipients, Requirement, tag};
 pub use search::{Hit, SearchId};
 pub use sending::SendError;
+pub use services::ServiceError;
 pub use size::{Aggregate, Size};
 
 use alloc::vec::Vec;

@@ -89,6 +89,7 @@ pub mod seen;
 mod set;
 mod stack;
 pub mod stacks;
+pub mod subject;
 pub mod trace;
 mod view;
 pub mod wire;

@@ -6,6 +6,7 @@
 //! | reliable broadcast | [`streams`] |
 //! | delivery confirmation | [`reach`] |
 //! | replicated map | [`map`] |
+//! | publish/subscribe, queries and monitoring | [`topics`], [`queries`], [`gauges`] |
 //! | search | [`search`] |
 //! | partial view | [`cyclon`], [`neighbor_management`], [`random_walk`], [`adoption`], [`rendezvous`] |
 //! | size estimation | [`averaging`], [`system_size`], [`sample_and_collide`], [`fixed_size`] |
@@ -20,11 +21,13 @@ pub mod adoption;
 pub mod averaging;
 pub mod cyclon;
 pub mod fixed_size;
+pub mod gauges;
 pub mod key_rotation;
 pub mod map;
 pub mod membership;
 pub mod neighbor_management;
 pub mod periodic_gossip;
+pub mod queries;
 pub mod random_walk;
 pub mod reach;
 pub mod rendezvous;
@@ -33,3 +36,4 @@ pub mod sample_and_collide;
 pub mod search;
 pub mod streams;
 pub mod system_size;
+pub mod topics;

@@ -278,6 +278,11 @@ impl Writer<'_> {
     /// A length-prefixed [payload](Self::payload) from a slice.
     pub fn bytes(&mut self, payload: &[u8]) {
         self.number(payload.len() as u64);
+        self.tail(payload);
+    }
+
+    /// A payload without a length. It must end the frame.
+    pub fn tail(&mut self, payload: &[u8]) {
         self.out.extend_from_slice(payload);
     }
 }
@@ -369,6 +374,20 @@ impl<'a> Reader<'a> {
         let length = self.length(limit)?;
         self.at += length;
         Ok(self.datagram.slice(self.at - length..self.at))
+    }
+
+    /// The rest of the frame as a payload of at most `limit` bytes, which shares its buffer.
+    ///
+    /// # Errors
+    /// If it is longer.
+    pub fn tail(&mut self, limit: usize) -> Result<Bytes, Malformed> {
+        if self.remaining() > limit {
+            return Err(Malformed::TooLong {
+                claimed: self.remaining() as u64,
+                limit: limit as u64,
+            });
+        }
+        Ok(self.datagram.slice(core::mem::replace(&mut self.at, self.datagram.len())..))
     }
 
     /// A length that is within the limit, and within the rest of the datagram.

@@ -70,11 +70,9 @@ impl Endpoint {
         requirement: &Requirement,
         list: &[Member],
     ) -> Result<Audience, SendError> {
-        let (members, mut share) =
-            (requirement.recipients.select(list), requirement.wanted().in_ticks(TICK)?.share);
-        if let Some(needed) = requirement.at_least {
-            share = share_for(needed.max(1), members.len() as u32)?;
-        } else if let Some(majority) = self.majority(requirement, list) {
+        let members = requirement.recipients.select(list);
+        let mut share = required_share(requirement, members.len())?;
+        if let Some(majority) = self.majority(requirement, list) {
             share = share.max(share_for(majority, members.len() as u32)?);
         }
         Ok(Audience { members, share, excluded: requirement.recipients.excluded(list) })
@@ -83,9 +81,9 @@ impl Endpoint {
     /// The fewest members that meet a share of more than half of the live ones. The smaller side of a
     /// partition detects the failures one by one, and could meanwhile have most of those that are left.
     fn majority(&self, requirement: &Requirement, members: &[Member]) -> Option<u32> {
-        let Requirement { recipients, share, trust_member_list, .. } = requirement;
-        let applies = recipients.only_live && !recipients.has_tags() && !trust_member_list;
-        (applies && *share > 0.5).then(|| {
+        let Requirement { recipients, share, trust_member_list, at_least, .. } = requirement;
+        let applies = recipients.only_live && !recipients.is_filtered() && !trust_member_list;
+        (applies && at_least.is_none() && *share > 0.5).then(|| {
             let Counts { known, expected, .. } = self.count(members);
             known.max(expected) / 2 + 1
         })
@@ -110,6 +108,15 @@ impl Endpoint {
     pub(super) fn may_be_restarting(&self) -> bool {
         !self.joining.is_done() && self.config.expected_size.is_none() && self.has_just_started()
     }
+}
+
+/// The share of this many recipients that meets a requirement.
+pub(super) fn required_share(
+    requirement: &Requirement,
+    recipients: usize,
+) -> Result<Millionths, SendError> {
+    let share = requirement.wanted().in_ticks(TICK)?.share;
+    requirement.at_least.map_or(Ok(share), |needed| share_for(needed.max(1), recipients as u32))
 }
 
 /// The share that is rounded up to `needed` of `known` recipients.

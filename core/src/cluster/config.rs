@@ -15,7 +15,7 @@ use crate::endpoint::MAX_DATAGRAM;
 use crate::protocols::membership::{BadProfile, Profile};
 use crate::wire::{DEFAULT_MAX_DATAGRAM, Label, LabelTooLong};
 
-pub(super) use layers::{BATCHING_DELAY, TICK};
+pub(super) use layers::{BATCHING_DELAY, TICK, ticks};
 pub use limits::Limits;
 
 /// The longest message, in bytes.

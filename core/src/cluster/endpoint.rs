@@ -24,6 +24,7 @@ use super::remembered::Remembered;
 use super::roster::{self, Roster};
 use super::sending::Confirming;
 use super::separations::Separations;
+use super::services::Services;
 use super::{
     Aggregate, Config, ConfigError, EndpointBuilder, Event, EventQueue, Links, Machine, Member,
     Metrics, Notice, Request, Size, Warning,
@@ -105,6 +106,7 @@ pub struct Endpoint {
     pub(super) recent: Recent,
     pub(super) key_jobs: KeyJobs,
     pub(super) map: Replication,
+    pub(super) services: Services,
     pub(super) metrics: Metrics,
 }
 
@@ -146,6 +148,7 @@ impl Endpoint {
             recent: Recent::default(),
             key_jobs: KeyJobs::default(),
             map,
+            services: Services::new(&config),
             metrics: Metrics::default(),
             config,
         };
@@ -189,6 +192,7 @@ impl Endpoint {
         self.drain();
         self.handle_processing_timeout();
         self.handle_map_timeout();
+        self.handle_service_timeouts();
         self.handle_path_timeouts();
         // What the machine has sent is bounded only in the queues.
         if self.should_transmit() {
@@ -217,6 +221,7 @@ impl Endpoint {
             self.joining.deadline().filter(|_| !self.has_stopped_joining()),
             self.processing.deadline,
             self.map.deadline(self.now),
+            self.services.deadline(),
             self.paths.deadline(),
             Some(self.next_review),
         ];
@@ -418,6 +423,7 @@ impl Endpoint {
         self.retry_seeds();
         self.review_remembered();
         self.review_owners();
+        self.review_services();
         self.note_member_change();
         self.paths.review(self.now, |id| self.driver.node().neighborhood.contains(id));
         self.departure.newcomers.retain(|id| self.roster.get(*id).is_some());

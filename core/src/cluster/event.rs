@@ -7,7 +7,9 @@ use core::time::Duration;
 
 use bytes::Bytes;
 
+use super::gauges::{CollectionId, Stats};
 use super::map::WriteId;
+use super::topics::PublicationId;
 use super::{Hit, KeyList, Member, Rotation, RotationError, SearchId, Size};
 use crate::SocketPeer;
 use crate::endpoint::Mismatch;
@@ -137,6 +139,28 @@ pub enum Event {
         /// The number of failed members that [`Recipients::live`](super::Recipients::live) left out.
         excluded: u32,
     },
+    /// The outcome of a [confirmed publication](super::Endpoint::publish_confirmed) of this node.
+    /// `Cluster` returns it to the publisher instead.
+    #[non_exhaustive]
+    PublicationOutcome {
+        /// The publication.
+        publication: PublicationId,
+        /// How many subscribers have it.
+        outcome: Outcome<SocketPeer>,
+        /// The time since it was sent.
+        elapsed: Duration,
+        /// The number of failed subscribers that [`Recipients::live`](super::Recipients::live) left out.
+        excluded: u32,
+    },
+    /// The result of [`Endpoint::collect_stats`](super::Endpoint::collect_stats). `Cluster` returns
+    /// it instead.
+    #[non_exhaustive]
+    Stats {
+        /// The collection.
+        id: CollectionId,
+        /// Its result.
+        stats: Box<Stats>,
+    },
 }
 
 /// A problem that the node cannot solve itself. Its text says what to check.
@@ -218,4 +242,9 @@ pub enum Warning {
         "{0} was a member before this node restarted, and does not answer; start it, or forget it"
     )]
     AbsentMember(Member),
+    /// The node has left before this live subscriber had acknowledged its publications.
+    #[error(
+        "the node has left before {0} had confirmed all messages of its topics; some may be lost"
+    )]
+    UnconfirmedPublications(Member),
 }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::map::{WritesAck, WritesAsk};
 use super::path::Packet;
 use crate::SocketPeer;
-use crate::protocols::{map, reach};
+use crate::protocols::{gauges, map, queries, reach, topics};
 use crate::stacks::standard::Message;
 use crate::wire::{Malformed, Reader, Wire, Writer};
 
@@ -16,6 +16,9 @@ use crate::wire::{Malformed, Reader, Wire, Writer};
 const EXTENSION: u8 = 3;
 const PATH: u8 = 4;
 const MAP: u8 = 5;
+const TOPICS: u8 = 6;
+const QUERIES: u8 = 7;
+const GAUGES: u8 = 8;
 
 #[derive(Clone, PartialEq, Debug)]
 pub(super) enum Frame {
@@ -23,6 +26,9 @@ pub(super) enum Frame {
     Extension(Extension),
     Path(Packet),
     Map(map::Message<SocketPeer>),
+    Topics(topics::Message),
+    Queries(queries::Message),
+    Gauges(gauges::Message<SocketPeer>),
 }
 
 /// New variants go to the end.
@@ -80,28 +86,30 @@ impl Wire for Frame {
                 frame.byte(EXTENSION);
                 frame.value(extension);
             }
-            Self::Path(packet) => {
-                frame.byte(PATH);
-                packet.encode(frame);
-            }
-            Self::Map(message) => {
-                frame.byte(MAP);
-                message.encode(frame);
-            }
+            Self::Path(packet) => tagged(PATH, packet, frame),
+            Self::Map(message) => tagged(MAP, message, frame),
+            Self::Topics(message) => tagged(TOPICS, message, frame),
+            Self::Queries(message) => tagged(QUERIES, message, frame),
+            Self::Gauges(message) => tagged(GAUGES, message, frame),
         }
     }
 
     fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
-        if frame.take_if(PATH) {
-            Packet::decode(frame).map(Self::Path)
-        } else if frame.take_if(MAP) {
-            map::Message::decode(frame).map(Self::Map)
-        } else if frame.take_if(EXTENSION) {
-            frame.value().map(Self::Extension)
-        } else {
-            Message::decode(frame).map(Self::Machine)
+        match (EXTENSION..=GAUGES).find(|tag| frame.take_if(*tag)) {
+            Some(PATH) => Packet::decode(frame).map(Self::Path),
+            Some(MAP) => map::Message::decode(frame).map(Self::Map),
+            Some(TOPICS) => topics::Message::decode(frame).map(Self::Topics),
+            Some(QUERIES) => queries::Message::decode(frame).map(Self::Queries),
+            Some(GAUGES) => gauges::Message::decode(frame).map(Self::Gauges),
+            Some(_) => frame.value().map(Self::Extension),
+            None => Message::decode(frame).map(Self::Machine),
         }
     }
+}
+
+fn tagged(tag: u8, message: &impl Wire, frame: &mut Writer<'_>) {
+    frame.byte(tag);
+    message.encode(frame);
 }
 
 #[cfg(test)]

@@ -44,6 +44,9 @@ impl Endpoint {
             Frame::Machine(message) => self.receive_message(from, message),
             Frame::Path(packet) => self.on_packet(from, packet),
             Frame::Map(message) => self.on_map_message(from, message),
+            Frame::Topics(message) => self.on_topics_message(from, message),
+            Frame::Queries(message) => self.on_queries_message(from, message),
+            Frame::Gauges(message) => self.on_gauges_message(from, message),
             Frame::Extension(Extension::Status(status)) => {
                 self.paths.open(self.now, from);
                 self.on_status(from, status);

@@ -4,7 +4,7 @@
 //! accept no further messages of the application
 //! finish joining, if the node has sent messages or writes before it had joined
 //! wait until delayed acknowledgements have left, and all confirmations have an outcome
-//! ask the live members until each has all messages and writes of this node; or until the timeout
+//! ask the live members until each has all messages, writes and publications of this node; or until the timeout
 //! wait while another node is copying the map from this one; or until the timeout
 //! announce the departure
 //! wait for the handshakes that the announcement needs
@@ -102,6 +102,7 @@ impl Endpoint {
     pub(super) fn await_members(&mut self) {
         if let Phase::Flushing { latest, .. } = self.departure.phase {
             self.flush_writes(latest.saturating_sub(self.now));
+            self.flush_publications();
         }
         let is_offered = self.own_stream().is_told(&self.config.streams())
             || self.first_uncopied() < self.metrics.sent;
@@ -116,6 +117,7 @@ impl Endpoint {
     pub fn abort(&mut self) {
         self.departure.phase = Phase::Closed;
         self.end_pending_writes();
+        self.end_services();
         while self.driver.poll_transmit(1).is_some() {
             self.driver.transmit_failed(SendFailure::OTHER);
         }
@@ -194,6 +196,8 @@ impl Endpoint {
             }
             if latest <= self.now || earliest <= self.now && (self.is_idle() || self.is_alone()) {
                 self.end_flush_of_writes();
+                self.end_flush_of_publications();
+                self.end_services();
                 self.flush_paths();
                 self.request(Request::leave());
                 self.departure.phase = Phase::Announcing { latest: self.now + LINGER };
@@ -223,6 +227,7 @@ impl Endpoint {
     fn is_idle(&self) -> bool {
         self.confirming.is_empty()
             && !self.is_needed_for_map()
+            && !self.has_pending_publications()
             && !self.has_sent_unjoined()
             && self.departure.lagging.is_empty()
             && self.node().protocol.is_flushed(&self.node().neighborhood)

@@ -31,11 +31,9 @@ mod storage;
 mod watch;
 mod writing;
 
-use alloc::vec::Vec;
 use core::time::Duration;
 
-use rand::rngs::Xoshiro256PlusPlus;
-use rand::{RngExt, SeedableRng};
+use rand::RngExt;
 
 pub(super) use acknowledging::{WritesAck, WritesAsk};
 pub use format::{FORMAT, LoadError, Snapshot};
@@ -50,22 +48,20 @@ use self::owners::Owners;
 use self::starting::Starting;
 use self::storage::Storage;
 use self::watch::Watches;
-use super::config::TICK;
 use super::frame::Frame;
+use super::hosting::{Host, Hosted, Parts};
 use super::path::Bulk;
 use super::{Config, Endpoint, Warning};
-use crate::protocols::map::{Comparison, Entry, Map, Message, Notice, Request, Timer};
+use crate::protocols::map::{Comparison, Entry, Map, Message, Notice, Request};
 pub use crate::protocols::map::{InvalidEntry, MAX_KEY, MAX_VALUE, Refusal};
-use crate::{Effect, Effects, Event, FromRng, SocketPeer};
+use crate::{Event, SocketPeer};
 
 type Machine = Map<SocketPeer>;
 
 /// The map's machine, and what the node keeps around it.
 pub(super) struct Replication {
     machine: Machine,
-    effects: Effects<SocketPeer, Machine>,
-    random: FromRng<Xoshiro256PlusPlus>,
-    timers: Vec<(Duration, Timer)>,
+    host: Host<Machine>,
     starting: Starting,
     owners: Owners,
     watches: Watches,
@@ -89,9 +85,7 @@ impl Replication {
         Self {
             owners: Owners::of(&replica),
             machine: Map::new(config.map(), writer, replica),
-            effects: Effects::new(),
-            random: FromRng(SeedableRng::seed_from_u64(writer as u64)),
-            timers: Vec::new(),
+            host: Host::new(writer as u64),
             starting: Starting::default(),
             watches: Watches::default(),
             confirmations: Confirmations::default(),
@@ -107,13 +101,34 @@ impl Replication {
     }
 
     pub(super) fn deadline(&self, now: Duration) -> Option<Duration> {
-        let others = [
+        let deadlines = [
+            self.host.deadline(),
             self.starting.deadline(),
             self.confirmations.deadline(),
             self.askers.deadline(now),
             self.storage.as_ref().and_then(|storage| storage.deadline(now)),
         ];
-        self.timers.iter().map(|(at, _)| *at).chain(others.into_iter().flatten()).min()
+        deadlines.into_iter().flatten().min()
+    }
+}
+
+impl Hosted for Machine {
+    fn parts(node: &mut Endpoint) -> Parts<'_, Self> {
+        (&mut node.driver, &mut node.map.machine, &mut node.map.host)
+    }
+
+    fn send(node: &mut Endpoint, to: &[SocketPeer], message: Message<SocketPeer>) {
+        node.send_map_message(to, message);
+    }
+
+    fn on_notice(node: &mut Endpoint, notice: Self::Notice) -> Option<Self::Notice> {
+        match notice {
+            Notice::Changed { old, new } => node.on_entry_changed(old, new),
+            Notice::Compared { with, result } => node.on_compared(with, result),
+            // Each write is checked before.
+            Notice::Refused(_) => {}
+        }
+        None
     }
 }
 
@@ -122,9 +137,9 @@ impl Endpoint {
     pub(super) fn start_map(&mut self) {
         if !self.config.client {
             self.step_map(Event::Start);
-            for (at, _) in &mut self.map.timers {
+            for at in self.map.host.timers.values_mut() {
                 let delay = (*at - self.now).as_micros() as u64;
-                *at -= Duration::from_micros(self.map.random.0.random_range(0..delay));
+                *at -= Duration::from_micros(self.map.host.random.0.random_range(0..delay));
             }
         }
     }
@@ -150,8 +165,7 @@ impl Endpoint {
     }
 
     pub(super) fn handle_map_timeout(&mut self) {
-        while let Some(due) = self.map.timers.iter().position(|(at, _)| *at <= self.now) {
-            let (_, timer) = self.map.timers.remove(due);
+        while let Some(timer) = self.map.host.pop_due(self.now) {
             self.step_map(Event::Timer(timer));
         }
         self.resume_pass();
@@ -164,27 +178,9 @@ impl Endpoint {
         self.step_map(Event::Request(request));
     }
 
-    /// Passes an event to the map's machine, and carries out its effects.
     fn step_map(&mut self, event: Event<SocketPeer, Machine>) {
-        let Replication { machine, effects, random, .. } = &mut self.map;
-        let was_full = machine.is_full();
-        self.driver.step_beside(machine, event, random, effects);
-        let mut effects = core::mem::take(effects);
-        for effect in effects.drain() {
-            match effect {
-                Effect::Send { to, message } => self.send_map_message(&to, message),
-                Effect::Arm { timer, after } => {
-                    self.map.timers.retain(|(_, armed)| *armed != timer);
-                    self.map.timers.push((self.now + TICK * after.0, timer));
-                }
-                Effect::Disarm { timer } => self.map.timers.retain(|(_, armed)| *armed != timer),
-                Effect::Notify(Notice::Changed { old, new }) => self.on_entry_changed(old, new),
-                Effect::Notify(Notice::Compared { with, result }) => self.on_compared(with, result),
-                // Each write is checked before.
-                Effect::Notify(Notice::Refused(_)) => {}
-            }
-        }
-        self.map.effects = effects;
+        let was_full = self.map.machine.is_full();
+        self.step(event);
         self.map.askers.note_progress();
         if self.map.machine.is_full() && !was_full {
             self.warn(Warning::MapFull);
@@ -202,7 +198,7 @@ impl Endpoint {
             Message::Writes { .. } => self.send_bulk(to, Bulk::new(&Frame::Map(message)).paced()),
             Message::Query(_) | Message::Answer(_) => {
                 let bulk = Bulk::new(&Frame::Map(message));
-                self.map.repair_bytes += bulk.bytes.len() as u64;
+                self.map.repair_bytes += bulk.len() as u64;
                 self.send_bulk(to, bulk);
             }
         }

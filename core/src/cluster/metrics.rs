@@ -40,6 +40,18 @@ pub struct Metrics {
     pub estimates: u64,
     /// Rounds that had none.
     pub failed_estimates: u64,
+    /// Subscriptions that it has at the moment.
+    pub subscriptions: u64,
+    /// Messages that it has published to a topic.
+    pub published: u64,
+    /// Messages that its subscriptions have yielded.
+    pub topic_messages: u64,
+    /// Messages that they have reported as missed.
+    pub topic_messages_missed: u64,
+    /// Queries that it has asked.
+    pub queries_sent: u64,
+    /// Queries that it has received for one of its handlers.
+    pub queries_received: u64,
     /// Protocol messages that a layer refused, by reason.
     pub refused: BTreeMap<String, u64>,
     /// Datagrams, and steps of the machine.
@@ -62,6 +74,7 @@ impl Endpoint {
             origins: streams.len() as u64,
             unconfirmed: self.metrics.sent - self.first_uncopied(),
             separations: self.separations.count,
+            subscriptions: self.services.topics.subscriptions() as u64,
             counters: self.driver.counters(),
             ..self.metrics.clone()
         }

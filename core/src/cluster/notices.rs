@@ -129,6 +129,7 @@ impl Endpoint {
         let member = self.roster.change(self.describe(id), change, self.system_time);
         self.emit(event(member));
         self.review_owner(id);
+        self.update_services(id);
         self.note_member_change();
     }
 

@@ -80,9 +80,10 @@ fn size(event: &Event) -> usize {
             Event::Message { payload, .. } | Event::SearchRequest { query: payload, .. } => {
                 payload.len()
             }
-            Event::Outcome { outcome, .. } | Event::WriteOutcome { outcome, .. } => {
-                size_of_val(&outcome.reach().silent[..])
-            }
+            Event::Outcome { outcome, .. }
+            | Event::WriteOutcome { outcome, .. }
+            | Event::PublicationOutcome { outcome, .. } => size_of_val(&outcome.reach().silent[..]),
+            Event::Stats { stats, .. } => OVERHEAD * (stats.groups.len() + stats.silent.len()),
             Event::SearchHit(_, hit) => hit.results.iter().map(|result| result.len()).sum(),
             _ => 0,
         }

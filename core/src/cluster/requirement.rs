@@ -1,7 +1,7 @@
 //! Which members must confirm a message.
 
 use alloc::collections::BTreeSet;
-use alloc::string::String;
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -10,11 +10,14 @@ use crate::SocketPeer;
 use crate::reach::DeliveryRequirement;
 
 /// The members whose acknowledgements count, as the sender lists them when the message leaves. The
-/// sender is one of them if it matches. The message itself goes to every member.
+/// sender is one of them if it matches. A broadcast itself goes to every member, and a query only to
+/// these.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[must_use]
 pub struct Recipients {
     tags: Vec<(String, String)>,
+    /// A name or an address.
+    member: Option<String>,
     pub(super) only_live: bool,
 }
 
@@ -43,6 +46,16 @@ impl Recipients {
         self
     }
 
+    /// The member with this name or address.
+    pub fn member(member: impl Into<String>) -> Self {
+        Self::all().with_member(member)
+    }
+
+    /// Only the one with this name or address.
+    pub fn with_member(self, member: impl Into<String>) -> Self {
+        Self { member: Some(member.into()), ..self }
+    }
+
     /// How many of these members have the tags, but are [left out](Self::live) because they have failed.
     #[must_use]
     pub fn excluded(&self, members: &[Member]) -> u32 {
@@ -51,17 +64,35 @@ impl Recipients {
     }
 
     fn matches(&self, member: &Member) -> bool {
+        let is_it = |text: &String| member.name() == text || text.parse() == Ok(member.address());
         self.tags.iter().all(|(key, value)| member.tag(key) == Some(value))
+            && self.member.as_ref().is_none_or(is_it)
     }
 
-    pub(super) fn has_tags(&self) -> bool {
-        !self.tags.is_empty()
+    pub(super) fn is_filtered(&self) -> bool {
+        !self.tags.is_empty() || self.member.is_some()
+    }
+
+    pub(super) fn among<'a>(&self, members: &'a [Member]) -> impl Iterator<Item = &'a Member> {
+        let live = members.iter().filter(|member| member.is_live());
+        let failed = missing(members).filter(|_| !self.only_live);
+        live.chain(failed).filter(|member| self.matches(member))
     }
 
     pub(super) fn select(&self, members: &[Member]) -> Vec<SocketPeer> {
-        let live = members.iter().filter(|member| member.is_live());
-        let failed = missing(members).filter(|_| !self.only_live);
-        live.chain(failed).filter(|member| self.matches(member)).map(Member::id).collect()
+        self.among(members).map(Member::id).collect()
+    }
+}
+
+/// Short for [`Recipients::tag`].
+pub fn tag(key: impl Into<String>, value: impl Into<String>) -> Recipients {
+    Recipients::tag(key, value)
+}
+
+/// The member at this one's address.
+impl From<&Member> for Recipients {
+    fn from(member: &Member) -> Self {
+        Self::member(member.address().to_string())
     }
 }
 

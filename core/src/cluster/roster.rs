@@ -21,6 +21,10 @@ impl Roster {
         self.0.get(&id.to_contact()).filter(|member| member.id == id)
     }
 
+    pub(super) fn ids(&self) -> impl Iterator<Item = SocketPeer> {
+        self.0.values().map(Member::id)
+    }
+
     pub(super) fn is_live(&self, id: SocketPeer) -> bool {
         self.get(id).is_some_and(Member::is_live)
     }

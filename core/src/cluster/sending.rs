@@ -53,7 +53,7 @@ pub enum SendError {
         needed: u32,
     },
     /// No member matches the recipients.
-    #[error("no member matches the recipients; check the tags")]
+    #[error("no member matches the recipients; check the tags, or the name")]
     NoRecipients,
     /// A node of an overlay has no member list.
     #[error("a node of an overlay cannot count the members; broadcast without confirmation")]
@@ -145,7 +145,7 @@ impl Endpoint {
             self.confirming.remove(&self.metrics.sent);
         })?;
         self.count_sent(&payload);
-        if !requirement.recipients.has_tags() && goal.doubt == Millionths::ZERO {
+        if !requirement.recipients.is_filtered() && goal.doubt == Millionths::ZERO {
             self.recent.confirm_latest(&progress.reach);
         }
         Ok(progress)

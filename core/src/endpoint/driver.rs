@@ -142,20 +142,23 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         self.arm_handshake_timer(now);
     }
 
-    /// Passes an event to another protocol that shares the view of the state machine, and does not
+    /// Runs a handler of another protocol that shares the view of the state machine, and does not
     /// change it.
     pub(crate) fn step_beside<Y: Protocol<SocketPeer>>(
         &mut self,
-        protocol: &mut Y,
-        event: Event<SocketPeer, Y>,
         random: &mut dyn Randomness,
         effects: &mut Effects<SocketPeer, Y>,
+        handler: impl FnOnce(&mut Context<'_, SocketPeer, Y>),
     ) {
         effects.clear();
         let (neighborhood, changes) = (&mut self.node.neighborhood, &mut Changes::new());
-        let context =
-            &mut Context { neighborhood, changes, requests: &Cell::new(0), random, out: effects };
-        event.dispatch(protocol, context);
+        handler(&mut Context {
+            neighborhood,
+            changes,
+            requests: &Cell::new(0),
+            random,
+            out: effects,
+        });
         debug_assert!(changes.is_empty(), "the state machine would not be notified");
     }
 

@@ -9,7 +9,7 @@ use crate::protocols::membership::guest::Guest;
 use crate::protocols::membership::{self, Membership};
 use crate::protocols::rendezvous::Rendezvous;
 use crate::protocols::search::{self, Search};
-use crate::protocols::{cyclon, map, reach, streams};
+use crate::protocols::{cyclon, gauges, map, queries, reach, streams, topics};
 use crate::reach::Millionths;
 use crate::stacks::census::{self, SizeEstimator};
 use crate::stacks::crowd::PartialView;
@@ -152,6 +152,37 @@ impl Config {
         settings
     }
 
+    /// The settings of topics.
+    #[must_use]
+    pub fn topics(&self) -> topics::Settings {
+        let mut settings = topics::Settings::every(ticks(self.gossip_interval));
+        settings.patience = self.stall_timeout_in(settings.period);
+        for size in [&mut settings.window, &mut settings.backlog, &mut settings.capacity] {
+            *size >>= self.limits.shrink_services;
+        }
+        settings
+    }
+
+    /// The settings of queries.
+    #[must_use]
+    pub fn queries(&self) -> queries::Settings {
+        let mut settings =
+            queries::Settings::every(ticks(BATCHING_DELAY), ticks(self.gossip_interval));
+        for count in [&mut settings.burst, &mut settings.queries] {
+            *count >>= self.limits.shrink_services;
+        }
+        for size in [&mut settings.budget, &mut settings.store] {
+            *size >>= self.limits.shrink_services;
+        }
+        settings
+    }
+
+    /// The settings of gauges. A silent member is replaced after a little more than a probe interval.
+    #[must_use]
+    pub fn gauges(&self) -> gauges::Settings {
+        gauges::Settings::every(ticks(self.probe_interval() / 4))
+    }
+
     fn stall_timeout_in(&self, period: Ticks) -> u8 {
         self.stall_timeout.as_millis().div_ceil(period.0.into()).try_into().unwrap_or(u8::MAX)
     }
@@ -208,7 +239,7 @@ impl Config {
     }
 }
 
-fn ticks(time: Duration) -> Ticks {
+pub(in crate::cluster) fn ticks(time: Duration) -> Ticks {
     Ticks(time.as_millis().try_into().unwrap_or(u32::MAX).max(1))
 }
 

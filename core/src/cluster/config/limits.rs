@@ -27,6 +27,8 @@ pub struct Limits {
     pub retention: Duration,
     /// The size after which a message of the map takes no further entries.
     pub batch: u32,
+    /// How often the limits of topics and queries are halved; at most 7 times.
+    pub shrink_services: u8,
 }
 
 /// Our choices: the store holds eight of the longest messages, an origin is remembered for half an
@@ -44,6 +46,7 @@ impl Default for Limits {
             tombstones: 8 << 20,
             retention: Duration::from_secs(3600),
             batch: 256 << 10,
+            shrink_services: 0,
         }
     }
 }

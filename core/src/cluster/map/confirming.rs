@@ -7,17 +7,18 @@
 //!   count q for each pending write below `have`; or below `stored`, if it must be stored
 //! ```
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::{WriteId, WritesAck, WritesAsk};
 use crate::SocketPeer;
 use crate::cluster::certainty::Audience;
+use crate::cluster::countdown::Countdown;
 use crate::cluster::frame::Receipt;
 use crate::cluster::roster::neighbors;
-use crate::cluster::{Endpoint, Event, Outcome, Requirement, SendError, Warning};
-use crate::reach::{Millionths, Reach};
+use crate::cluster::{Endpoint, Event, Requirement, SendError, Warning};
+use crate::reach::Millionths;
 
 #[derive(Default)]
 pub(super) struct Confirmations {
@@ -33,15 +34,8 @@ struct Pending {
     /// The number of this node's writes that a recipient must have.
     writes: u64,
     is_stored: bool,
-    recipients: u32,
-    needed: u32,
-    excluded: u32,
-    silent: BTreeSet<SocketPeer>,
-    /// The silent recipients that have no store.
-    unable: BTreeSet<SocketPeer>,
-    sent: Duration,
+    countdown: Countdown,
     next_ask: Duration,
-    until: Duration,
 }
 
 impl Confirmations {
@@ -51,17 +45,6 @@ impl Confirmations {
 
     pub(super) fn deadline(&self) -> Option<Duration> {
         self.deadline
-    }
-}
-
-impl Pending {
-    fn have(&self) -> u32 {
-        self.recipients - self.silent.len() as u32
-    }
-
-    /// Whether the requirement is met, or only recipients without a store are left.
-    fn is_decided(&self) -> bool {
-        self.have() >= self.needed || self.silent.len() == self.unable.len()
     }
 }
 
@@ -137,20 +120,13 @@ impl Endpoint {
         is_stored: bool,
         timeout: Duration,
     ) {
-        let recipients = audience.members.len() as u32;
         self.map.confirmations.deadline = Some(self.now);
         self.map.confirmations.pending.push(Pending {
             id,
             writes: self.map.machine.next_dot().counter,
             is_stored,
-            recipients,
-            needed: audience.share.of(recipients),
-            excluded: audience.excluded,
-            silent: audience.members.into_iter().collect(),
-            unable: BTreeSet::new(),
-            sent: self.now,
+            countdown: Countdown::new(audience, self.now, timeout),
             next_ask: self.now,
-            until: self.now.saturating_add(timeout),
         });
     }
 
@@ -165,11 +141,11 @@ impl Endpoint {
         let Confirmations { pending, deadline } = &mut self.map.confirmations;
         for pending in pending {
             match if pending.is_stored { ack.stored } else { Some(ack.have) } {
-                Some(writes) if writes >= pending.writes => _ = pending.silent.remove(&from),
-                None if pending.silent.contains(&from) => _ = pending.unable.insert(from),
-                _ => {}
+                Some(writes) if writes >= pending.writes => pending.countdown.acknowledge(from),
+                Some(_) => {}
+                None => pending.countdown.give_up(from),
             }
-            if pending.is_decided() {
+            if pending.countdown.is_decided() {
                 *deadline = Some(self.now);
             }
         }
@@ -182,14 +158,14 @@ impl Endpoint {
         }
         let mut pending = core::mem::take(&mut self.map.confirmations.pending);
         // A flush waits for no member that has gone.
-        let is_over = |it: &mut Pending| {
-            it.is_decided() || it.until <= now || it.id.is_none() && self.expected(it) == 0
+        let is_over = |Pending { id, countdown: it, .. }: &mut Pending| {
+            it.is_decided() || it.until <= now || id.is_none() && it.expected(&self.roster) == 0
         };
         for ended in Vec::from_iter(pending.extract_if(.., is_over)) {
             self.end_confirmation(ended);
         }
         self.ask_for_writes(&mut pending);
-        let deadline = pending.iter().map(|it| it.next_ask.min(it.until)).min();
+        let deadline = pending.iter().map(|it| it.next_ask.min(it.countdown.until)).min();
         self.map.confirmations = Confirmations { pending, deadline };
     }
 
@@ -202,10 +178,10 @@ impl Endpoint {
         let ask = WritesAsk { writer, have: latest(false), stored: latest(true), is_retry: false };
         let mut due = BTreeMap::new();
         for pending in pending.iter_mut().filter(|it| it.next_ask <= self.now) {
-            let is_retry = pending.next_ask > pending.sent;
+            let is_retry = pending.next_ask > pending.countdown.sent;
             pending.next_ask = self.now + self.config.gossip_interval;
-            for member in pending.silent.difference(&pending.unable) {
-                *due.entry(*member).or_insert(false) |= is_retry;
+            for member in pending.countdown.awaited() {
+                *due.entry(member).or_insert(false) |= is_retry;
             }
         }
         due.remove(&self.id());
@@ -218,28 +194,15 @@ impl Endpoint {
         self.ask_through_others(overdue.into_iter().map(|member| (member, retry)).collect());
     }
 
-    /// The silent recipients that may still acknowledge.
-    fn expected(&self, pending: &Pending) -> u32 {
-        pending.silent.difference(&pending.unable).filter(|id| self.roster.is_live(**id)).count()
-            as u32
-    }
-
-    fn end_confirmation(&mut self, pending: Pending) {
-        let (have, expected) = (pending.have(), self.expected(&pending));
-        let Pending { id, recipients: of, needed, excluded, silent, sent, .. } = pending;
+    fn end_confirmation(&mut self, Pending { id, countdown, .. }: Pending) {
         let Some(write) = id else {
-            if have == 0 || have < needed && expected > 0 {
+            let have = countdown.have();
+            if have == 0 || have < countdown.needed && countdown.expected(&self.roster) > 0 {
                 self.warn(Warning::UnconfirmedWrites { have });
             }
             return;
         };
-        let reach =
-            Reach { have, of, doubt: Millionths::ZERO, silent: silent.into_iter().collect() };
-        let outcome = match have {
-            _ if have >= needed => Outcome::Met(reach),
-            _ if have + expected < needed => Outcome::Missed(reach),
-            _ => Outcome::Open(reach),
-        };
-        self.emit(Event::WriteOutcome { write, outcome, elapsed: self.now - sent, excluded });
+        let (outcome, elapsed) = (countdown.outcome(&self.roster), self.now - countdown.sent);
+        self.emit(Event::WriteOutcome { write, outcome, elapsed, excluded: countdown.excluded });
     }
 }

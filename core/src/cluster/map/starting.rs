@@ -87,7 +87,7 @@ impl Endpoint {
             return self.request_map(Request::Synchronized);
         }
         for _ in 0..ASKED.min(others.len()) {
-            let peer = others.swap_remove(self.map.random.0.random_range(0..others.len()));
+            let peer = others.swap_remove(self.map.host.random.0.random_range(0..others.len()));
             self.request_map(Request::Compare(peer));
         }
     }

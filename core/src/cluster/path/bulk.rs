@@ -9,9 +9,10 @@ use alloc::vec::Vec;
 use core::mem;
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use crate::rumor::MAX_PAYLOAD;
-use crate::wire::{Malformed, Reader, Wire, Writer, encode_message};
+use crate::wire::{Malformed, Reader, Wire, encode_message};
 
 /// Begins a fragment within a chunk. No message of the broadcast begins with it.
 pub(in crate::cluster) const FRAGMENT: u8 = 0x40;
@@ -22,25 +23,71 @@ const MAX_FRAME: usize = 2 << 20;
 /// The most bytes of a fragment besides its content.
 const OVERHEAD: usize = 1 + 1 + 10 + 3;
 
-/// An encoded frame.
+/// An encoded frame. It may end with a payload that it shares with other frames.
 #[derive(Clone)]
 pub(in crate::cluster) struct Bulk {
-    pub(in crate::cluster) bytes: Bytes,
-    /// Whether its source can be slowed down, as a writer of the map can.
-    pub(in crate::cluster) is_paced: bool,
+    head: Bytes,
+    tail: Bytes,
+    source: Source,
+}
+
+/// What limits the frames of a kind.
+#[derive(Clone, Copy, PartialEq)]
+enum Source {
+    /// Only the length of the queue.
+    Any,
+    /// It is slowed down while the path is backlogged, as a writer of the map is.
+    Paced,
+    /// It has a window of its own.
+    Windowed,
 }
 
 impl Bulk {
     pub(in crate::cluster) fn new(frame: &impl Wire) -> Self {
         let mut bytes = Vec::new();
         encode_message(frame, &mut bytes);
-        Self { bytes: bytes.into(), is_paced: false }
+        Self::of(bytes.into(), Bytes::new())
+    }
+
+    pub(super) fn of(head: Bytes, tail: Bytes) -> Self {
+        Self { head, tail, source: Source::Any }
     }
 
     pub(in crate::cluster) fn paced(self) -> Self {
-        Self { is_paced: true, ..self }
+        Self { source: Source::Paced, ..self }
+    }
+
+    pub(in crate::cluster) fn windowed(self) -> Self {
+        Self { source: Source::Windowed, ..self }
+    }
+
+    pub(in crate::cluster) fn is_windowed(&self) -> bool {
+        self.source == Source::Windowed
+    }
+
+    pub(in crate::cluster) fn len(&self) -> usize {
+        self.head.len() + self.tail.len()
+    }
+
+    fn paced_len(&self) -> usize {
+        if self.source == Source::Paced { self.len() } else { 0 }
+    }
+
+    /// The bytes from `start` to before `end`.
+    fn slices(&self, start: usize, end: usize) -> [&[u8]; 2] {
+        let split = self.head.len();
+        [
+            &self.head[start.min(split)..end.min(split)],
+            &self.tail[start.saturating_sub(split)..end.saturating_sub(split)],
+        ]
     }
 }
+
+/// The tag, the flags, the position and the length of a fragment. Its bytes follow.
+#[derive(Serialize, Deserialize)]
+struct Header(u8, u8, u64, u64);
+
+crate::wire_by_serde!(Header);
 
 pub(in crate::cluster) struct Fragment {
     position: u64,
@@ -76,8 +123,7 @@ impl Outgoing {
     }
 
     pub(in crate::cluster) fn push(&mut self, frame: Bulk) {
-        self.bytes += frame.bytes.len();
-        self.paced += if frame.is_paced { frame.bytes.len() } else { 0 };
+        (self.bytes, self.paced) = (self.bytes + frame.len(), self.paced + frame.paced_len());
         self.frames.push_back(frame);
     }
 
@@ -87,18 +133,18 @@ impl Outgoing {
 
     /// Fills a chunk up to `limit`.
     pub(super) fn fill(&mut self, chunk: &mut Vec<u8>, limit: usize) {
-        while let Some(Bulk { bytes, is_paced }) = self.frames.front()
+        while let Some(frame) = self.frames.front()
             && chunk.len() + 2 * OVERHEAD <= limit
         {
-            let end = bytes.len().min(self.offset + limit - chunk.len() - OVERHEAD);
-            let (is_first, is_last) = (self.offset == 0, end == bytes.len());
-            let (position, content) = (self.position, bytes.slice(self.offset..end));
-            self.position = position.wrapping_add(content.len() as u64);
-            encode_message(&Fragment { position, is_first, is_last, bytes: content }, chunk);
-            self.offset = end;
+            let end = frame.len().min(self.offset + limit - chunk.len() - OVERHEAD);
+            let (is_first, is_last, length) =
+                (self.offset == 0, end == frame.len(), end - self.offset);
+            let flags = u8::from(is_first) | u8::from(is_last) << 1;
+            encode_message(&Header(FRAGMENT, flags, self.position, length as u64), chunk);
+            frame.slices(self.offset, end).into_iter().for_each(|it| chunk.extend_from_slice(it));
+            (self.position, self.offset) = (self.position.wrapping_add(length as u64), end);
             if is_last {
-                self.bytes -= end;
-                self.paced -= if *is_paced { end } else { 0 };
+                (self.bytes, self.paced) = (self.bytes - end, self.paced - frame.paced_len());
                 self.offset = 0;
                 self.frames.pop_front();
             }
@@ -141,16 +187,9 @@ impl Incoming {
     }
 }
 
-impl Wire for Fragment {
-    fn encode(&self, frame: &mut Writer<'_>) {
-        frame.byte(FRAGMENT);
-        frame.byte(u8::from(self.is_first) | u8::from(self.is_last) << 1);
-        frame.number(self.position);
-        frame.payload(&self.bytes);
-    }
-
+impl Fragment {
     /// Begins after the tag.
-    fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
+    pub(in crate::cluster) fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
         let flags = Some(frame.byte()?).filter(|flags| *flags < 4).ok_or(Malformed::Garbled)?;
         let (position, bytes) = (frame.number()?, frame.payload(MAX_PAYLOAD)?);
         Ok(Self { position, is_first: flags & 1 != 0, is_last: flags & 2 != 0, bytes })

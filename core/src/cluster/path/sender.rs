@@ -6,13 +6,13 @@ use core::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 
-use super::bulk::Outgoing;
+use super::bulk::{Bulk, Outgoing};
 use super::congestion::Congestion;
 use super::packet::{Ack, Data, OVERHEAD};
 use super::queue::Queue;
 use super::{ACK_DELAY, Chunk, Message, Packet, Rtt, WINDOW};
 use crate::SocketPeer;
-use crate::wire::encode_message;
+use crate::wire::{Wire, encode_message};
 
 /// Probes are at most this far apart, unless a round trip takes longer.
 const LONGEST_BACKOFF: Duration = Duration::from_secs(1);
@@ -98,6 +98,13 @@ pub(in crate::cluster) struct Scratch {
 }
 
 impl Scratch {
+    /// Encodes a short frame without an allocation of its own. `tail` follows it.
+    pub(in crate::cluster) fn encode(&mut self, frame: &impl Wire, tail: Bytes) -> Bulk {
+        self.encoded.clear();
+        encode_message(frame, &mut self.encoded);
+        Bulk::of(self.freeze(), tail)
+    }
+
     fn freeze(&mut self) -> Bytes {
         if !self.memory.try_reclaim(self.encoded.len()) {
             self.memory = BytesMut::with_capacity(self.encoded.len().max(16 << 10));

@@ -1,5 +1,7 @@
 //! Sends [frames of any length](crate::cluster::path::Bulk) over paths, and bounds what they take.
 
+use bytes::Bytes;
+
 use super::{Path, Paths};
 use crate::SocketPeer;
 use crate::cluster::Endpoint;
@@ -23,6 +25,18 @@ impl Paths {
     /// Whether the peer is known to support paths.
     pub(in crate::cluster) fn is_open(&self, peer: SocketPeer) -> bool {
         self.table.get(&peer).is_some_and(|path| path.sender.is_open)
+    }
+
+    /// Whether frames wait on the path to a peer that answers.
+    pub(in crate::cluster) fn is_draining(&self, peer: SocketPeer) -> bool {
+        self.table
+            .get(&peer)
+            .is_some_and(|it| it.sender.bulk.bytes() > 0 && !it.sender.is_stalled())
+    }
+
+    /// A frame whose last payload was taken out, followed by that payload.
+    pub(in crate::cluster) fn encode(&mut self, frame: &Frame, tail: Bytes) -> Bulk {
+        self.scratch.encode(frame, tail)
     }
 
     /// Whether paced frames are backlogged on a path whose peer answers.
@@ -57,7 +71,7 @@ impl Endpoint {
         for &peer in to {
             let backlog = self.paths.with(now, peer, |path| {
                 path.say_hello(now, peer, &mut self.driver);
-                if path.sender.bulk.bytes() < QUEUE {
+                if path.sender.bulk.bytes() < QUEUE || bulk.is_windowed() {
                     path.sender.bulk.push(bulk.clone());
                 }
                 path.sender.bulk.bytes()

@@ -1,0 +1,257 @@
+//! The gauges of an [`Endpoint`], and their statistics over the cluster.
+//!
+//! The node runs [`protocols::gauges`](crate::protocols::gauges). The asker's member list decides
+//! who has which tag.
+//!
+//! ```
+//! use std::time::Duration;
+//! use rumormill_core::cluster::{Endpoint, Event, Recipients};
+//! use rumormill_core::{Epoch, SocketPeer};
+//!
+//! let (id, now) = (SocketPeer::new("192.0.2.1:7101".parse()?, Epoch(1)), Duration::ZERO);
+//! let mut node = Endpoint::builder().start(id, &[1; 32], now)?;
+//! node.set_gauge("queue_depth", 17.0)?;
+//! node.collect_stats(now, "queue_depth", &Recipients::all(), None, Duration::from_secs(5))?;
+//! let Some(Event::Stats { stats, .. }) = node.poll_event() else { panic!("it waits for nobody") };
+//! assert_eq!((stats.total.count, stats.total.sum), (1, 17.0));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::config::ticks;
+use super::frame::Frame;
+use super::hosting::{Host, Hosted, Parts};
+use super::{Config, Endpoint, Event, Member, Recipients, ServiceError};
+use crate::SocketPeer;
+use crate::protocols::gauges::{self, Gauges, Group, Message, Notice, Report, Request, Value};
+pub use crate::protocols::gauges::{CollectionId, MAX_GAUGES};
+use crate::subject::Subject;
+
+type Machine = Gauges<SocketPeer>;
+
+/// The statistics of a gauge. They are exact for the members that they cover.
+#[derive(Clone, PartialEq, Debug)]
+#[non_exhaustive]
+pub struct Stats {
+    /// Those of all members that were asked.
+    pub total: Summary,
+    /// Those for each value of the tag that forms the groups; `None` for the members without it.
+    /// Empty if there is no such tag.
+    pub groups: BTreeMap<Option<String>, Summary>,
+    /// The members that are not covered.
+    pub silent: Vec<Member>,
+    /// When the members were asked, as the time since 1970. Each value was read after that.
+    pub started: Duration,
+    /// The time from then until the result: no value was older.
+    pub age: Duration,
+}
+
+/// The statistics of some members.
+#[derive(Clone, PartialEq, Debug, Default)]
+#[non_exhaustive]
+pub struct Summary {
+    /// How many they are.
+    pub members: u32,
+    /// How many of them have answered.
+    pub covered: u32,
+    /// How many of those have the gauge.
+    pub count: u32,
+    /// The sum of their values.
+    pub sum: f64,
+    /// The least value, and a member that has it.
+    pub min: Option<(f64, Member)>,
+    /// The greatest value, and a member that has it.
+    pub max: Option<(f64, Member)>,
+}
+
+impl Summary {
+    /// The mean of the values, if there is one.
+    #[must_use]
+    pub fn mean(&self) -> Option<f64> {
+        (self.count > 0).then(|| self.sum / f64::from(self.count))
+    }
+}
+
+pub(super) struct Monitoring {
+    machine: Machine,
+    host: Host<Machine>,
+    collecting: BTreeMap<CollectionId, Collecting>,
+    /// The collection that is being started. Its result may come within that step.
+    starting: Option<Collecting>,
+}
+
+/// What the asker needs to read a report.
+struct Collecting {
+    members: BTreeMap<SocketPeer, (Member, Group)>,
+    /// The value of the tag for each group. Empty if there is only the total.
+    labels: Vec<Option<String>>,
+    started: Duration,
+}
+
+impl Monitoring {
+    pub(super) fn new(config: &Config) -> Self {
+        let (machine, host) = (Gauges::new(config.gauges()), Host::new(0));
+        Self { machine, host, collecting: BTreeMap::new(), starting: None }
+    }
+
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.host.deadline()
+    }
+}
+
+impl Collecting {
+    fn new(members: Vec<Member>, by: Option<&str>, started: Duration) -> Self {
+        let label = |member: &Member| by.map(|key| member.tag(key).map(String::from));
+        let mut labels = Vec::from_iter(members.iter().filter_map(label));
+        labels.sort_unstable();
+        labels.dedup();
+        let group = |it: &Member| label(it).and_then(|it| labels.binary_search(&it).ok());
+        let members =
+            members.iter().map(|it| (it.id, (it.clone(), group(it).unwrap_or(0) as Group)));
+        Self { members: members.collect(), labels, started }
+    }
+
+    /// The summary of one group, or of all.
+    fn summarize(
+        &self,
+        report: &Report<SocketPeer>,
+        members: u32,
+        silent: u32,
+        only: Option<Group>,
+    ) -> Summary {
+        let groups = report.groups.range(only.map_or(0..=Group::MAX, |group| group..=group));
+        let merged = groups.map(|(_, summary)| *summary).reduce(gauges::Summary::merged);
+        let extreme =
+            |(value, id): (Value, _)| Some((value.to_f64(), self.members.get(&id)?.0.clone()));
+        Summary {
+            members,
+            covered: members - silent,
+            count: merged.map_or(0, |it| it.count),
+            sum: merged.map_or(0.0, |it| it.sum.to_f64()),
+            min: merged.and_then(|it| extreme(it.min)),
+            max: merged.and_then(|it| extreme(it.max)),
+        }
+    }
+
+    fn stats(self, mut report: Report<SocketPeer>, age: Duration, system_time: Duration) -> Stats {
+        report.silent.sort_unstable();
+        let (mut counts, mut silent) = (alloc::vec![(0, 0); self.labels.len().max(1)], Vec::new());
+        for (member, group) in self.members.values() {
+            let is_silent = report.silent.binary_search(&member.id).is_ok();
+            let counts = &mut counts[*group as usize];
+            *counts = (counts.0 + 1, counts.1 + u32::from(is_silent));
+            silent.extend(is_silent.then(|| member.clone()));
+        }
+        let groups = self.labels.iter().zip(counts).zip(0..).map(|((label, counts), group)| {
+            (label.clone(), self.summarize(&report, counts.0, counts.1, Some(group)))
+        });
+        let total = self.summarize(&report, self.members.len() as u32, silent.len() as u32, None);
+        Stats {
+            total,
+            groups: groups.collect(),
+            silent,
+            started: system_time.saturating_sub(age),
+            age,
+        }
+    }
+}
+
+impl Hosted for Machine {
+    fn parts(node: &mut Endpoint) -> Parts<'_, Self> {
+        let Monitoring { machine, host, .. } = &mut node.services.gauges;
+        (&mut node.driver, machine, host)
+    }
+
+    fn send(node: &mut Endpoint, to: &[SocketPeer], message: Message<SocketPeer>) {
+        let bulk = node.paths.encode(&Frame::Gauges(message), Default::default());
+        node.send_bulk(to, bulk);
+    }
+
+    fn on_notice(node: &mut Endpoint, notice: Self::Notice) -> Option<Self::Notice> {
+        let Monitoring { collecting, starting, .. } = &mut node.services.gauges;
+        match notice {
+            Notice::Started(id) => collecting.extend(starting.take().map(|it| (id, it))),
+            Notice::Collected(id, report) => {
+                let collecting = collecting.remove(&id)?;
+                let age = node.now - collecting.started;
+                let stats = Box::new(collecting.stats(report, age, node.system_time));
+                node.emit(Event::Stats { id, stats });
+                return None;
+            }
+            Notice::Refused => {}
+        }
+        Some(notice)
+    }
+}
+
+impl Endpoint {
+    /// Sets a gauge of this node. Its [name](crate::subject) has no wildcard, and its value is rounded
+    /// to nine decimal places. This sends nothing.
+    ///
+    /// # Errors
+    /// If the name or the value is invalid, or the node has too many gauges.
+    pub fn set_gauge(&mut self, name: &str, value: f64) -> Result<(), ServiceError> {
+        let name = Subject::new(name)?;
+        let value = Value::new(value).ok_or(ServiceError::InvalidValue(value))?;
+        let refusal = self.request_gauges(Request::Set(name, value));
+        refusal.map_or(Ok(()), |_| Err(ServiceError::TooMany { what: "gauges", limit: MAX_GAUGES }))
+    }
+
+    /// Removes a gauge of this node, if it has it.
+    pub fn remove_gauge(&mut self, name: &str) {
+        if let Ok(name) = Subject::new(name) {
+            self.request_gauges(Request::Remove(name));
+        }
+    }
+
+    /// The value of a gauge of this node.
+    #[must_use]
+    pub fn gauge(&self, name: &str) -> Option<f64> {
+        Some(self.services.gauges.machine.values().get(&Subject::new(name).ok()?)?.to_f64())
+    }
+
+    /// The gauges of this node, in the order of their names.
+    pub fn gauges(&self) -> impl Iterator<Item = (&str, f64)> {
+        self.services.gauges.machine.values().iter().map(|(name, it)| (name.as_str(), it.to_f64()))
+    }
+
+    /// Aggregates a gauge over the recipients, in groups by the tag with the key `by`. One
+    /// [`Event::Stats`] follows, at the latest after the timeout, unless the node stops first.
+    ///
+    /// # Errors
+    /// After a [transient](ServiceError::is_transient) error, try again when the node has handled a
+    /// datagram or a timeout.
+    pub fn collect_stats(
+        &mut self,
+        now: Duration,
+        name: &str,
+        of: &Recipients,
+        by: Option<&str>,
+        timeout: Duration,
+    ) -> Result<CollectionId, ServiceError> {
+        let name = Subject::new(name)?;
+        self.admit_service(now)?;
+        let collecting = Collecting::new(self.addressees(of)?, by, self.now);
+        let members = collecting.members.iter().map(|(id, (_, group))| (*id, *group)).collect();
+        self.services.gauges.starting = Some(collecting);
+        match self.request_gauges(Request::Collect { name, members, timeout: ticks(timeout) }) {
+            Some(Notice::Started(id)) => Ok(id),
+            _ => Err(ServiceError::Blocked),
+        }
+    }
+
+    fn request_gauges(&mut self, request: Request<SocketPeer>) -> Option<Notice<SocketPeer>> {
+        self.step::<Machine>(crate::Event::Request(request))
+    }
+
+    pub(super) fn on_gauges_message(&mut self, from: SocketPeer, message: Message<SocketPeer>) {
+        if self.serves(from) {
+            self.step::<Machine>(crate::Event::Message { from, message });
+        }
+    }
+}

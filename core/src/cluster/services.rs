@@ -1,0 +1,147 @@
+//! What [topics](super::topics), [queries](super::queries) and [gauges](super::gauges) have in
+//! common. All three need the member list, and cause no traffic until they are used.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::gauges::Monitoring;
+use super::queries::Querying;
+use super::topics::Messaging;
+use super::{Config, Endpoint, Member, Recipients, SendError};
+use crate::protocols::gauges::Gauges;
+use crate::protocols::queries::Queries;
+use crate::rumor::PayloadTooLong;
+use crate::subject::InvalidSubject;
+use crate::{Change, SocketPeer};
+
+/// Why a call about a topic, a query or a gauge was refused. Nothing was sent, and nothing has changed.
+#[derive(Clone, Copy, PartialEq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ServiceError {
+    /// The topic, the pattern or the name is invalid.
+    #[error(transparent)]
+    InvalidName(#[from] InvalidSubject),
+    /// The payload is longer than 1 MiB.
+    #[error(transparent)]
+    TooLong(#[from] PayloadTooLong),
+    /// A gauge cannot have this value.
+    #[error("a gauge cannot be {0:?}; give a finite number from -1e20 to 1e20")]
+    InvalidValue(f64),
+    /// The node has too many of something.
+    #[error("a node can have at most {limit} {what}; end or remove some")]
+    #[non_exhaustive]
+    TooMany {
+        /// What is limited.
+        what: &'static str,
+        /// The limit.
+        limit: usize,
+    },
+    /// Backpressure: subscribers have not taken earlier messages or have not answered yet, or too
+    /// many operations are in progress.
+    #[error(
+        "earlier messages or requests are still in flight, so nothing was sent; try again later"
+    )]
+    Blocked,
+    /// No member is known to subscribe to the topic, or none of those that count.
+    #[error("no member subscribes to the topic, so nothing was sent")]
+    NoSubscribers,
+    /// The members that count are not known, or too few, for the same reason as with a message.
+    #[error(transparent)]
+    Members(#[from] SendError),
+    /// A publication was required to be [processed](super::Requirement::processed).
+    #[error(
+        "a subscriber confirms that it has a message, not that it has processed it; use a query"
+    )]
+    Processed,
+    /// A node of an overlay has no member list.
+    #[error("topics, queries and statistics need the member list, which an overlay does not have")]
+    Overlay,
+    /// A client is on no member list, so the members would not answer it.
+    #[error("a client has no topics, queries or statistics; use a member")]
+    Client,
+    /// The node is leaving, or has stopped.
+    #[error("the node has left the cluster; start a new one")]
+    Closed,
+}
+
+impl ServiceError {
+    /// Whether the same call may succeed after the node has handled a datagram or a timeout.
+    #[must_use]
+    pub fn is_transient(&self) -> bool {
+        match self {
+            Self::Members(why) => why.is_transient(),
+            _ => *self == Self::Blocked,
+        }
+    }
+}
+
+pub(super) struct Services {
+    pub(super) topics: Messaging,
+    pub(super) queries: Querying,
+    pub(super) gauges: Monitoring,
+}
+
+impl Services {
+    pub(super) fn new(config: &Config) -> Self {
+        let topics = Messaging::new(config);
+        Self { topics, queries: Querying::new(config), gauges: Monitoring::new(config) }
+    }
+
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        let deadlines = [self.topics.deadline(), self.queries.deadline(), self.gauges.deadline()];
+        deadlines.into_iter().flatten().min()
+    }
+}
+
+impl Endpoint {
+    /// Whether a service can be used at all.
+    pub(super) fn admit_service(&mut self, now: Duration) -> Result<(), ServiceError> {
+        self.advance(now);
+        match () {
+            () if self.is_leaving() => Err(ServiceError::Closed),
+            () if self.config.overlay.is_some() => Err(ServiceError::Overlay),
+            () if self.config.client => Err(ServiceError::Client),
+            () => Ok(()),
+        }
+    }
+
+    /// The members that a query or a collection addresses.
+    pub(super) fn addressees(&self, to: &Recipients) -> Result<Vec<Member>, ServiceError> {
+        if self.is_unjoined() {
+            return Err(SendError::NotJoined.into());
+        }
+        let members: Vec<_> = to.among(&self.members()).cloned().collect();
+        if members.is_empty() { Err(SendError::NoRecipients.into()) } else { Ok(members) }
+    }
+
+    /// Only members are served, so that the state for others is bounded. They repeat their requests.
+    pub(super) fn serves(&self, peer: SocketPeer) -> bool {
+        self.list().is_some() && self.roster.get(peer).is_some()
+    }
+
+    pub(super) fn handle_service_timeouts(&mut self) {
+        self.handle_topic_timeouts();
+        self.expire_queries(self.now);
+        self.fire_timers::<Queries<SocketPeer>>();
+        self.fire_timers::<Gauges<SocketPeer>>();
+    }
+
+    /// The state of a member may have changed.
+    pub(super) fn update_services(&mut self, id: SocketPeer) {
+        self.update_link(id);
+        if !self.roster.is_live(id) {
+            self.announce_change::<Queries<SocketPeer>>(Change::Down(id));
+        }
+    }
+
+    pub(super) fn review_services(&mut self) {
+        self.review_links();
+        self.review_askers();
+    }
+
+    /// The node stops.
+    pub(super) fn end_services(&mut self) {
+        self.end_publications(Duration::MAX);
+        self.expire_queries(Duration::MAX);
+    }
+}

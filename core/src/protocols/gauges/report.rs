@@ -1,0 +1,96 @@
+//! The values of gauges, and what is merged of them.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::ops::RangeInclusive;
+
+use serde::{Deserialize, Serialize};
+
+const BILLION: i128 = 1_000_000_000;
+
+/// A number with nine decimal places.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub struct Value(i128);
+
+impl Value {
+    /// The values of a gauge. Our choice: any 64-bit counter fits.
+    pub const RANGE: RangeInclusive<f64> = -1e20..=1e20;
+
+    /// The nearest value. `None` unless the number is in the [range](Self::RANGE).
+    #[must_use]
+    pub fn new(number: f64) -> Option<Self> {
+        let whole = libm::trunc(number);
+        let fraction = libm::round((number - whole) * BILLION as f64);
+        Self::RANGE.contains(&number).then(|| Self(whole as i128 * BILLION + fraction as i128))
+    }
+
+    /// The nearest floating-point number. A whole number is converted without an intermediate rounding.
+    #[must_use]
+    pub fn to_f64(self) -> f64 {
+        match self.0 % BILLION {
+            0 => (self.0 / BILLION) as f64,
+            _ => self.0 as f64 / BILLION as f64,
+        }
+    }
+}
+
+/// The asker's number for members that are aggregated together.
+pub type Group = u32;
+
+/// The aggregate of one or more values.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Summary<P> {
+    /// Their number.
+    pub count: u32,
+    /// Their sum.
+    pub sum: Value,
+    /// The least, and a member that has it.
+    pub min: (Value, P),
+    /// The greatest, and a member that has it.
+    pub max: (Value, P),
+}
+
+impl<P: Copy> Summary<P> {
+    pub(super) fn of(member: P, value: Value) -> Self {
+        Self { count: 1, sum: value, min: (value, member), max: (value, member) }
+    }
+
+    /// The aggregate of the values of both. In a tie, the member of this one stays.
+    #[must_use]
+    pub fn merged(self, other: Self) -> Self {
+        Self {
+            count: self.count.saturating_add(other.count),
+            sum: Value(self.sum.0.saturating_add(other.sum.0)),
+            min: if other.min.0 < self.min.0 { other.min } else { self.min },
+            max: if other.max.0 > self.max.0 { other.max } else { self.max },
+        }
+    }
+}
+
+/// The result for some members. One that is neither counted nor silent lacks the gauge.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Report<P> {
+    /// The groups in which a member has the gauge.
+    pub groups: BTreeMap<Group, Summary<P>>,
+    /// The members that it does not cover.
+    pub silent: Vec<P>,
+}
+
+impl<P: Copy> Report<P> {
+    pub(super) fn add(&mut self, group: Group, summary: Summary<P>) {
+        self.groups.entry(group).and_modify(|it| *it = it.merged(summary)).or_insert(summary);
+    }
+
+    pub(super) fn merge(&mut self, other: Self) {
+        other.groups.into_iter().for_each(|(group, summary)| self.add(group, summary));
+        self.silent.extend(other.silent);
+    }
+}
+
+impl<P> Default for Report<P> {
+    fn default() -> Self {
+        Self { groups: BTreeMap::new(), silent: Vec::new() }
+    }
+}

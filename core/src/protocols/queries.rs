@@ -1,0 +1,146 @@
+//! Queries: a request to many members, and a reply from each. A handler runs at most once.
+//!
+//! ```text
+//!  1: function Ask(name, payload, members)
+//!  2:   send(QUERY, id, floor, name, payload) to a burst of the members in each tick
+//!  3: function Query(q, id, floor, name, payload)     ▷ The queries of q below `floor` have ended
+//!  4:   if id is neither remembered nor below the floor then remember it, and run its handler
+//!  5: function Answer(q, id, answer)                  ▷ The handler has finished
+//!  6:   keep it; send(ANSWER) to q if it is short, otherwise send(OFFER, length)
+//!  7: function Offer(q, id, length)
+//!  8:   send(FETCH) to q once the answers in transit, and the unread ones, are within the budget
+//!  9: every period
+//! 10:   send(POLL) to each member whose answer is awaited
+//! 11: function Poll(q, id)
+//! 12:   repeat line 6; if id is new, send(UNKNOWN) to q, which repeats line 2
+//! 13: when the query expires, or a member goes down
+//! 14:   report the members without an answer as silent
+//! ```
+//!
+//! The transport should retransmit and keep the order; a poll then only finds what it has given up.
+//! A node can be one of the members that it asks, if its messages to itself arrive.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+
+use crate::subject::Subject;
+use crate::{Change, Context, Peer, Protocol};
+
+mod asking;
+mod message;
+mod responding;
+mod settings;
+
+use crate::protocols::queries::asking::Open;
+pub use crate::protocols::queries::message::Message;
+use crate::protocols::queries::responding::Asker;
+pub use crate::protocols::queries::settings::{
+    Answer, MAX_ERROR, MAX_PAYLOAD, Notice, QueryId, Request, Settings, Timer,
+};
+
+/// Queries; see the [module documentation](self).
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub struct Queries<P: Peer> {
+    settings: Settings,
+    /// The timers that are armed.
+    armed: BTreeSet<Timer>,
+
+    /// The queries of this node, and the next one.
+    open: BTreeMap<QueryId, Open<P>>,
+    next: QueryId,
+    /// The bytes of the answers that it is fetching.
+    fetching: u64,
+
+    handlers: BTreeSet<Subject>,
+    askers: BTreeMap<P, Asker>,
+    /// The handlers that run, and the bytes of their payloads and of the answers that are kept.
+    running: u32,
+    stored: u64,
+}
+
+impl<P: Peer> Queries<P> {
+    /// Creates a node without handlers.
+    #[must_use]
+    pub fn new(settings: Settings) -> Self {
+        let (armed, open, handlers, askers) = Default::default();
+        let next = QueryId(0);
+        Self { settings, armed, open, next, fetching: 0, handlers, askers, running: 0, stored: 0 }
+    }
+
+    /// An idle node has no timer.
+    fn arm(&mut self, context: &mut Context<'_, P, Self>, timer: Timer) {
+        if self.armed.insert(timer) {
+            let Settings { tick, period, .. } = self.settings;
+            context.set_timer(if timer == Timer::Burst { tick } else { period }, timer);
+        }
+    }
+}
+
+impl<P: Peer> Protocol<P> for Queries<P> {
+    type Message = Message;
+    type Timer = Timer;
+    type Request = Request<P>;
+    type Notice = Notice<P>;
+
+    fn on_message(&mut self, context: &mut Context<'_, P, Self>, from: P, message: Message) {
+        match message {
+            Message::Query { id, floor, timeout, name, payload } => {
+                self.raise_floor(from, floor);
+                self.on_query(context, (from, id), timeout, name, payload);
+            }
+            Message::Poll { id, is_fetching } => self.on_poll(context, from, id, is_fetching),
+            Message::Fetch { id } => self.on_fetch(context, from, id),
+            Message::Done { id } => self.release(from, id),
+            Message::Unknown { id } => self.on_unknown(context, from, id),
+            Message::Offer { id, length, is_lost } => {
+                self.on_offer(context, (from, id), length, is_lost);
+            }
+            Message::Answer { id, answer } => self.on_answer(context, from, id, answer),
+        }
+    }
+
+    fn on_timer(&mut self, context: &mut Context<'_, P, Self>, timer: Timer) {
+        self.armed.remove(&timer);
+        match timer {
+            Timer::Burst => self.send_bursts(context),
+            Timer::Poll => self.poll(context),
+            Timer::Age => self.age(context),
+        }
+    }
+
+    fn has_room(&self, request: &Request<P>) -> bool {
+        match request {
+            Request::Ask { .. } => self.open.len() < self.settings.queries as usize,
+            Request::Handle(name) => {
+                self.handlers.len() < self.settings.queries as usize || self.handlers.contains(name)
+            }
+            _ => true,
+        }
+    }
+
+    fn on_request(&mut self, context: &mut Context<'_, P, Self>, request: Request<P>) {
+        if !self.has_room(&request) {
+            return context.notify(Notice::Refused);
+        }
+        match request {
+            Request::Ask { name, payload, members, failed, timeout } => {
+                self.ask(context, Open::new(name, payload, timeout, members, failed));
+            }
+            Request::Read(id) => self.read(context, id),
+            Request::Expire(id) => self.expire(context, id),
+            Request::Close(id) => self.close(context, id),
+            Request::Handle(name) => _ = self.handlers.insert(name),
+            Request::Unhandle(name) => _ = self.handlers.remove(&name),
+            Request::Answer { to, id, answer } => self.answer(context, to, id, answer),
+            Request::Forget(peer) => self.forget(peer),
+        }
+    }
+
+    fn on_neighbor(&mut self, context: &mut Context<'_, P, Self>, change: Change<P>) {
+        if let Change::Down(peer) = change {
+            self.give_up(context, peer);
+        }
+    }
+}

@@ -1,0 +1,219 @@
+//! The asker's side of [`queries`](super).
+
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::vec::Vec;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use crate::protocols::queries::{Answer, Message, Notice, Queries, QueryId, Timer};
+use crate::subject::Subject;
+use crate::{Context, Peer, Ticks};
+
+/// A query of this node, until it is closed or all of its answers are read.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub(super) struct Open<P: Peer> {
+    name: Subject,
+    payload: Bytes,
+    timeout: Ticks,
+    /// The members without an answer.
+    waiting: BTreeMap<P, Stage>,
+    /// In the order of their turns: those that are not asked yet, and those that have offered.
+    unasked: VecDeque<P>,
+    offers: VecDeque<P>,
+    /// The unread answers, and their bytes.
+    answers: VecDeque<(P, Answer)>,
+    unread: u64,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+enum Stage {
+    Unasked,
+    Asked,
+    /// These two have the length of the answer.
+    Offered(u32),
+    Fetching(u32),
+}
+
+impl<P: Peer> Open<P> {
+    pub(super) fn new(
+        name: Subject,
+        payload: Bytes,
+        timeout: Ticks,
+        members: Vec<P>,
+        failed: Vec<P>,
+    ) -> Self {
+        let waiting = members.iter().map(|member| (*member, Stage::Unasked)).collect();
+        let answers = failed.into_iter().map(|member| (member, Answer::Silent)).collect();
+        let (unasked, offers) = (members.into(), VecDeque::new());
+        Self { name, payload, timeout, waiting, unasked, offers, answers, unread: 0 }
+    }
+
+    fn message(&self, id: QueryId, floor: QueryId) -> Message {
+        let (name, payload) = (self.name.clone(), self.payload.clone());
+        Message::Query { id, floor, timeout: self.timeout, name, payload }
+    }
+}
+
+impl<P: Peer> Queries<P> {
+    /// Whether a query may still yield an answer.
+    #[must_use]
+    pub fn is_open(&self, id: QueryId) -> bool {
+        self.open.contains_key(&id)
+    }
+
+    /// Lines 1 and 2.
+    pub(super) fn ask(&mut self, context: &mut Context<'_, P, Self>, open: Open<P>) {
+        let id = self.next;
+        self.next.0 += 1;
+        context.notify(Notice::Opened(id));
+        if !open.answers.is_empty() {
+            context.notify(Notice::Readable(id));
+        }
+        if !open.answers.is_empty() || !open.waiting.is_empty() {
+            self.open.insert(id, open);
+            self.send_burst(context, id);
+            self.arm(context, Timer::Poll);
+        }
+    }
+
+    fn floor(&self) -> QueryId {
+        let first = self.open.iter().find(|(_, open)| !open.waiting.is_empty());
+        first.map_or(self.next, |(id, _)| *id)
+    }
+
+    pub(super) fn send_bursts(&mut self, context: &mut Context<'_, P, Self>) {
+        for id in Vec::from_iter(self.open.keys().copied()) {
+            self.send_burst(context, id);
+        }
+    }
+
+    fn send_burst(&mut self, context: &mut Context<'_, P, Self>, id: QueryId) {
+        let floor = self.floor();
+        let open = self.open.get_mut(&id).expect("it is open");
+        let burst = open.unasked.len().min(self.settings.burst as usize);
+        let mut members = Vec::from_iter(open.unasked.drain(..burst));
+        members.retain(|it| open.waiting.get_mut(it).map(|stage| *stage = Stage::Asked).is_some());
+        context.send(open.message(id, floor), &members);
+        if !open.unasked.is_empty() {
+            self.arm(context, Timer::Burst);
+        }
+    }
+
+    /// Lines 9 and 10.
+    pub(super) fn poll(&mut self, context: &mut Context<'_, P, Self>) {
+        for (&id, open) in &self.open {
+            for (member, stage) in &open.waiting {
+                if let Stage::Asked | Stage::Fetching(_) = stage {
+                    let is_fetching = *stage != Stage::Asked;
+                    context.send(Message::Poll { id, is_fetching }, &[*member]);
+                }
+            }
+        }
+        if self.floor() < self.next {
+            self.arm(context, Timer::Poll);
+        }
+    }
+
+    pub(super) fn on_unknown(&mut self, context: &mut Context<'_, P, Self>, from: P, id: QueryId) {
+        if let Some(open) = self.open.get(&id).filter(|open| open.waiting.contains_key(&from)) {
+            context.send(open.message(id, self.floor()), &[from]);
+        }
+    }
+
+    /// Lines 7 and 8.
+    pub(super) fn on_offer(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        (from, id): (P, QueryId),
+        length: u32,
+        is_lost: bool,
+    ) {
+        let Some(open) = self.open.get_mut(&id) else { return };
+        match open.waiting.get_mut(&from) {
+            Some(stage @ Stage::Asked) => {
+                *stage = Stage::Offered(length);
+                open.offers.push_back(from);
+                self.fetch(context);
+            }
+            Some(Stage::Fetching(_)) if is_lost => context.send(Message::Fetch { id }, &[from]),
+            _ => {}
+        }
+    }
+
+    /// A query that is not read does not hold up the others.
+    fn fetch(&mut self, context: &mut Context<'_, P, Self>) {
+        let budget = self.settings.budget;
+        for (&id, open) in &mut self.open {
+            while self.fetching < budget
+                && open.unread < budget
+                && let Some(member) = open.offers.pop_front()
+            {
+                if let Some(stage) = open.waiting.get_mut(&member)
+                    && let Stage::Offered(length) = *stage
+                {
+                    *stage = Stage::Fetching(length);
+                    self.fetching += u64::from(length);
+                    context.send(Message::Fetch { id }, &[member]);
+                }
+            }
+        }
+    }
+
+    /// The first answer of a member counts.
+    pub(super) fn on_answer(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        from: P,
+        id: QueryId,
+        answer: Answer,
+    ) {
+        let Some(open) = self.open.get_mut(&id) else { return };
+        let Some(stage) = open.waiting.remove(&from) else { return };
+        if open.answers.is_empty() {
+            context.notify(Notice::Readable(id));
+        }
+        open.unread += answer.length();
+        open.answers.push_back((from, answer));
+        if let Stage::Offered(_) | Stage::Fetching(_) = stage {
+            context.send(Message::Done { id }, &[from]);
+        }
+        if let Stage::Fetching(length) = stage {
+            self.fetching -= u64::from(length);
+            self.fetch(context);
+        }
+    }
+
+    pub(super) fn read(&mut self, context: &mut Context<'_, P, Self>, id: QueryId) {
+        let Some(open) = self.open.get_mut(&id) else { return };
+        let Some((from, answer)) = open.answers.pop_front() else { return };
+        open.unread -= answer.length();
+        context.notify(Notice::Read { id, from, answer });
+        if open.answers.is_empty() && open.waiting.is_empty() {
+            self.open.remove(&id);
+        } else if !open.offers.is_empty() {
+            self.fetch(context);
+        }
+    }
+
+    /// Lines 13 and 14.
+    pub(super) fn expire(&mut self, context: &mut Context<'_, P, Self>, id: QueryId) {
+        let Some(open) = self.open.get_mut(&id) else { return };
+        open.offers.clear();
+        for member in Vec::from_iter(open.waiting.keys().copied()) {
+            self.on_answer(context, member, id, Answer::Silent);
+        }
+    }
+
+    pub(super) fn close(&mut self, context: &mut Context<'_, P, Self>, id: QueryId) {
+        self.expire(context, id);
+        self.open.remove(&id);
+    }
+
+    pub(super) fn give_up(&mut self, context: &mut Context<'_, P, Self>, member: P) {
+        for id in Vec::from_iter(self.open.keys().copied()) {
+            self.on_answer(context, member, id, Answer::Silent);
+        }
+    }
+}

@@ -1,0 +1,95 @@
+//! The messages of [`queries`](super), and their encoding.
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use crate::Ticks;
+use crate::protocols::queries::{Answer, MAX_ERROR, MAX_PAYLOAD, QueryId};
+use crate::subject::Subject;
+use crate::wire::{Malformed, Reader, Wire, Writer};
+
+/// Each is about the query `id` of the asker.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+#[expect(missing_docs, reason = "the variants explain their fields")]
+#[non_exhaustive]
+pub enum Message {
+    /// The query. The asker waits for none below `floor`.
+    Query { id: QueryId, floor: QueryId, timeout: Ticks, name: Subject, payload: Bytes },
+    /// The asker still waits; if `is_fetching`, for an answer that it has fetched.
+    Poll { id: QueryId, is_fetching: bool },
+    /// The asker has capacity for the long answer.
+    Fetch { id: QueryId },
+    /// The asker no longer needs the long answer.
+    Done { id: QueryId },
+    /// The query has not arrived.
+    Unknown { id: QueryId },
+    /// There is a long answer. If `is_lost`, this replies to a poll that followed its fetch.
+    Offer { id: QueryId, length: u32, is_lost: bool },
+    /// The answer.
+    Answer { id: QueryId, answer: Answer },
+}
+
+const QUERY: u8 = 0;
+const POLL: u8 = 1;
+const FETCH: u8 = 2;
+const DONE: u8 = 3;
+const UNKNOWN: u8 = 4;
+const OFFER: u8 = 5;
+const VALUE: u8 = 6;
+const ERROR: u8 = 7;
+const NO_HANDLER: u8 = 8;
+const SILENT: u8 = 9;
+
+impl Wire for Message {
+    fn encode(&self, frame: &mut Writer<'_>) {
+        match self {
+            Self::Query { id, floor, timeout, name, payload } => {
+                frame.value(&(QUERY, id, floor, timeout));
+                name.encode(frame);
+                frame.tail(payload);
+            }
+            Self::Poll { id, is_fetching } => frame.value(&(POLL, id, is_fetching)),
+            Self::Fetch { id } => frame.value(&(FETCH, id)),
+            Self::Done { id } => frame.value(&(DONE, id)),
+            Self::Unknown { id } => frame.value(&(UNKNOWN, id)),
+            Self::Offer { id, length, is_lost } => frame.value(&(OFFER, id, length, is_lost)),
+            Self::Answer { id, answer } => {
+                let (kind, tail) = match answer {
+                    Answer::Value(value) => (VALUE, &value[..]),
+                    Answer::Error(text) => (ERROR, text.as_bytes()),
+                    Answer::NoHandler => (NO_HANDLER, &[][..]),
+                    Answer::Silent => (SILENT, &[][..]),
+                };
+                frame.value(&(kind, id));
+                frame.tail(tail);
+            }
+        }
+    }
+
+    fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let (kind, id) = frame.value()?;
+        let answer = |answer| Self::Answer { id, answer };
+        Ok(match kind {
+            QUERY => Self::Query {
+                id,
+                floor: frame.value()?,
+                timeout: frame.value()?,
+                name: Subject::decode(frame)?,
+                payload: frame.tail(MAX_PAYLOAD)?,
+            },
+            POLL => Self::Poll { id, is_fetching: frame.value()? },
+            FETCH => Self::Fetch { id },
+            DONE => Self::Done { id },
+            UNKNOWN => Self::Unknown { id },
+            OFFER => Self::Offer { id, length: frame.value()?, is_lost: frame.value()? },
+            VALUE => answer(Answer::Value(frame.tail(MAX_PAYLOAD)?)),
+            ERROR => {
+                let text = frame.tail(MAX_ERROR)?;
+                answer(Answer::Error(str::from_utf8(&text).or(Err(Malformed::Garbled))?.into()))
+            }
+            NO_HANDLER => answer(Answer::NoHandler),
+            SILENT => answer(Answer::Silent),
+            tag => return Err(Malformed::UnknownKind { tag }),
+        })
+    }
+}

@@ -1,0 +1,204 @@
+//! The responder's side of [`queries`](super).
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use crate::protocols::queries::{Answer, Message, Notice, Queries, QueryId, Timer};
+use crate::subject::Subject;
+use crate::{Context, Peer, Ticks};
+
+const BUSY: &str = "the member has too many queries in progress, so its handler has not run";
+const NO_MEMORY: &str = "the handler has run, but the member holds too many long replies";
+
+/// The queries of one member.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Asker {
+    /// No handler is started for a query below this one.
+    floor: QueryId,
+    queries: BTreeMap<QueryId, Handling>,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+struct Handling {
+    state: State,
+    /// The periods until the asker has certainly given up.
+    left: u32,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+enum State {
+    /// With the length of the payload.
+    Running(u64),
+    Answered(Answer),
+    Over,
+}
+
+impl<P: Peer> Queries<P> {
+    /// The nodes whose queries are remembered.
+    pub fn askers(&self) -> impl Iterator<Item = P> {
+        self.askers.keys().copied()
+    }
+
+    /// Whether a query of another node still waits for its handler.
+    #[must_use]
+    pub fn is_running(&self, from: P, id: QueryId) -> bool {
+        matches!(self.state(from, id), Some(State::Running(_)))
+    }
+
+    fn state(&self, from: P, id: QueryId) -> Option<&State> {
+        Some(&self.askers.get(&from)?.queries.get(&id)?.state)
+    }
+
+    fn is_new(&self, from: P, id: QueryId) -> bool {
+        self.askers.get(&from).is_none_or(|it| id >= it.floor && !it.queries.contains_key(&id))
+    }
+
+    /// Changes the state of a query that is remembered, and keeps the sums.
+    fn set(&mut self, from: P, id: QueryId, state: State) {
+        let asker = self.askers.get_mut(&from);
+        let Some(handling) = asker.and_then(|asker| asker.queries.get_mut(&id)) else { return };
+        let cost = |state: &State| match state {
+            State::Running(length) => (1, *length),
+            State::Answered(answer) => (0, answer.length()),
+            State::Over => (0, 0),
+        };
+        let (old, new) = (cost(&handling.state), cost(&state));
+        (self.running, self.stored) = (self.running + new.0 - old.0, self.stored + new.1 - old.1);
+        handling.state = state;
+    }
+
+    pub(super) fn release(&mut self, from: P, id: QueryId) {
+        self.set(from, id, State::Over);
+    }
+
+    fn remove(&mut self, from: P, id: QueryId) {
+        self.release(from, id);
+        let asker = self.askers.get_mut(&from).expect("it has this query");
+        asker.queries.remove(&id);
+        asker.floor = asker.floor.max(QueryId(id.0.saturating_add(1)));
+    }
+
+    pub(super) fn raise_floor(&mut self, from: P, floor: QueryId) {
+        let asker = self.askers.entry(from).or_default();
+        asker.floor = asker.floor.max(floor);
+        while let Some((&id, _)) = self.askers[&from].queries.range(..floor).next() {
+            self.remove(from, id);
+        }
+    }
+
+    pub(super) fn forget(&mut self, peer: P) {
+        while let Some((&id, _)) = self.askers.get(&peer).and_then(|it| it.queries.iter().next()) {
+            self.remove(peer, id);
+        }
+        self.askers.remove(&peer);
+    }
+
+    /// Lines 3 and 4.
+    pub(super) fn on_query(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        (from, id): (P, QueryId),
+        timeout: Ticks,
+        name: Subject,
+        payload: Bytes,
+    ) {
+        if !self.is_new(from, id) {
+            return self.reply(context, from, id, false);
+        }
+        self.make_room(from);
+        let left = timeout.0.div_ceil(self.settings.period.0.max(1));
+        let asker = self.askers.entry(from).or_default();
+        asker.queries.insert(id, Handling { state: State::Over, left });
+        let is_busy = self.running >= self.settings.queries || self.stored >= self.settings.store;
+        self.set(from, id, State::Running(payload.len() as u64));
+        self.arm(context, Timer::Age);
+        if !self.handlers.contains(&name) {
+            self.answer(context, from, id, Answer::NoHandler);
+        } else if is_busy {
+            self.answer(context, from, id, Answer::Error(BUSY.into()));
+        } else {
+            context.notify(Notice::Asked { from, id, name, payload, timeout });
+        }
+    }
+
+    /// A slow query holds the asker's floor. The oldest of the others is then no longer remembered,
+    /// unless its handler runs or its answer waits to be fetched.
+    fn make_room(&mut self, from: P) {
+        let queries = &self.askers[&from].queries;
+        let is_needed = |handling: &Handling| match &handling.state {
+            State::Running(_) => true,
+            State::Answered(answer) => answer.length() > self.settings.short,
+            State::Over => false,
+        };
+        if queries.len() >= self.settings.queries as usize
+            && let Some((&id, _)) = queries.iter().find(|(_, it)| !is_needed(it))
+        {
+            self.remove(from, id);
+        }
+    }
+
+    /// Lines 5 and 6.
+    pub(super) fn answer(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        to: P,
+        id: QueryId,
+        answer: Answer,
+    ) {
+        if self.is_running(to, id) {
+            let fits = answer.length() <= self.settings.short || self.stored < self.settings.store;
+            let answer = if fits { answer.bounded() } else { Answer::Error(NO_MEMORY.into()) };
+            self.set(to, id, State::Answered(answer));
+            self.reply(context, to, id, false);
+        }
+    }
+
+    fn reply(&self, context: &mut Context<'_, P, Self>, to: P, id: QueryId, is_lost: bool) {
+        match self.state(to, id) {
+            Some(State::Answered(answer)) if answer.length() > self.settings.short => {
+                context.send(Message::Offer { id, length: answer.length() as u32, is_lost }, &[to]);
+            }
+            _ => self.on_fetch(context, to, id),
+        }
+    }
+
+    pub(super) fn on_fetch(&self, context: &mut Context<'_, P, Self>, from: P, id: QueryId) {
+        if let Some(State::Answered(answer)) = self.state(from, id) {
+            context.send(Message::Answer { id, answer: answer.clone() }, &[from]);
+        }
+    }
+
+    /// Lines 11 and 12. The reply follows a fetched answer, so that is lost if it has not arrived before.
+    pub(super) fn on_poll(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        from: P,
+        id: QueryId,
+        is_fetching: bool,
+    ) {
+        match self.is_new(from, id) {
+            true => context.send(Message::Unknown { id }, &[from]),
+            false => self.reply(context, from, id, is_fetching),
+        }
+    }
+
+    /// Frees what no asker waits for any more. The query is still remembered.
+    pub(super) fn age(&mut self, context: &mut Context<'_, P, Self>) {
+        let (mut expired, mut is_waiting) = (Vec::new(), false);
+        for (from, asker) in &mut self.askers {
+            for (id, it) in asker.queries.iter_mut().filter(|(_, it)| it.state != State::Over) {
+                match it.left.checked_sub(1) {
+                    Some(left) => (it.left, is_waiting) = (left, true),
+                    None => expired.push((*from, *id)),
+                }
+            }
+        }
+        expired.into_iter().for_each(|(from, id)| self.release(from, id));
+        if is_waiting {
+            self.arm(context, Timer::Age);
+        }
+    }
+}

@@ -1,0 +1,174 @@
+//! The settings of [`queries`](super), and how the application talks to it.
+
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use crate::Ticks;
+use crate::subject::Subject;
+
+/// The longest payload of a query or of a reply, in bytes.
+pub const MAX_PAYLOAD: usize = 1 << 20;
+
+/// The longest text of an error, in bytes. A longer one is cut.
+pub const MAX_ERROR: usize = 1024;
+
+/// The settings of a node.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Settings {
+    /// The time between two bursts.
+    pub tick: Ticks,
+    /// The time between two polls.
+    pub period: Ticks,
+    /// The members that a query is sent to at once. Above 0.
+    pub burst: u32,
+    /// The most open queries, handlers, running handlers, and remembered queries of one asker.
+    pub queries: u32,
+    /// The longest answer that is sent without being fetched, in bytes.
+    pub short: u64,
+    /// The bytes of long answers in transit, or unread in one query, at which no more are fetched.
+    pub budget: u64,
+    /// The bytes of payloads and answers at which a responder takes no further ones.
+    pub store: u64,
+}
+
+impl Settings {
+    /// The defaults for these times. Our choices: a short answer fits into a datagram, and those
+    /// of a burst into a socket's buffer.
+    #[must_use]
+    pub fn every(tick: Ticks, period: Ticks) -> Self {
+        let (short, budget, store) = (MAX_ERROR as u64, 4 << 20, 64 << 20);
+        Self { tick, period, burst: 128, queries: 1024, short, budget, store }
+    }
+}
+
+/// Identifies a query among those of its asker.
+#[derive(
+    Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize, Deserialize,
+)]
+pub struct QueryId(pub(super) u64);
+
+/// What a query yields for one member.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Answer {
+    /// Its handler has returned this.
+    Value(Bytes),
+    /// Its handler has failed, or the member is overloaded. The text comes from the network.
+    Error(String),
+    /// It has no handler of that name.
+    NoHandler,
+    /// No answer has arrived in time, or the member has failed. Its handler may have run.
+    Silent,
+}
+
+impl Answer {
+    pub(super) fn length(&self) -> u64 {
+        match self {
+            Self::Value(value) => value.len() as u64,
+            Self::Error(text) => text.len() as u64,
+            Self::NoHandler | Self::Silent => 0,
+        }
+    }
+
+    pub(super) fn bounded(self) -> Self {
+        match self {
+            Self::Value(value) if value.len() > MAX_PAYLOAD => Self::Error(format!(
+                "the reply has {} bytes; at most {MAX_PAYLOAD} are allowed",
+                value.len()
+            )),
+            Self::Error(text) => Self::Error(text[..text.floor_char_boundary(MAX_ERROR)].into()),
+            _ => self,
+        }
+    }
+}
+
+/// The timers.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Timer {
+    /// The next members are asked.
+    Burst,
+    /// The silent members are polled.
+    Poll,
+    /// The queries of others grow older.
+    Age,
+}
+
+/// What the application or the driver asks for.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Request<P> {
+    /// Opens a query. [`Notice::Opened`] follows at once.
+    Ask {
+        /// The handler.
+        name: Subject,
+        /// Its input.
+        payload: Bytes,
+        /// The members to ask.
+        members: Vec<P>,
+        /// Further members, which count as silent without being asked.
+        failed: Vec<P>,
+        /// For how long the members keep it. The driver [expires](Self::Expire) it by then.
+        timeout: Ticks,
+    },
+    /// Takes the next answer of a query. If there is one, [`Notice::Read`] follows at once.
+    Read(QueryId),
+    /// Counts the members without an answer as silent.
+    Expire(QueryId),
+    /// Ends a query, and drops its answers.
+    Close(QueryId),
+    /// Queries of this name now lead to [`Notice::Asked`].
+    Handle(Subject),
+    /// They no longer do.
+    Unhandle(Subject),
+    /// A handler has finished.
+    Answer {
+        /// The asker.
+        to: P,
+        /// Its query.
+        id: QueryId,
+        /// The result.
+        answer: Answer,
+    },
+    /// Drops the queries of a former member. One that arrives again would run again.
+    Forget(P),
+}
+
+/// What the application learns.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Notice<P> {
+    /// There is no room for the request.
+    Refused,
+    /// A query was opened.
+    Opened(QueryId),
+    /// This query has an unread answer, and had none before.
+    Readable(QueryId),
+    /// The next answer of a query. There is one for each of its members.
+    Read {
+        /// The query.
+        id: QueryId,
+        /// The member.
+        from: P,
+        /// Its answer.
+        answer: Answer,
+    },
+    /// A handler must run, and [answer](Request::Answer).
+    Asked {
+        /// The asker.
+        from: P,
+        /// Its query.
+        id: QueryId,
+        /// The handler.
+        name: Subject,
+        /// Its input.
+        payload: Bytes,
+        /// After this time, the asker no longer waits.
+        timeout: Ticks,
+    },
+}

@@ -1,0 +1,293 @@
+//! Publish/subscribe by direct mail: a message goes only to the members that subscribe to its topic.
+//!
+//! Each member has a *table* of its subscriptions, whose *version* counts the changes; a subscription
+//! is named after the version that adds it. Every member keeps a copy of every table. Between two
+//! members there is a *link*, on which the publications are numbered.
+//!
+//! ```text
+//!  1: function Subscribe(pattern)
+//!  2:   version ← version + 1; send(CHANGE, version, pattern) to all members
+//!  3:   it is established when each member has acknowledged that version, or is stalled
+//!  4: function Publish(topic, payload)   ▷ The first waits for the table of each member that is not stalled
+//!  5:   for each member q with a matching subscription do
+//!  6:     if q is stalled then count the topic as skipped
+//!  7:     else log the topic; send(PUBLICATION, next number, version of q's table, topic, payload) to q
+//!  8: function Publication(q, number, version, topic, payload)
+//!  9:   if it is next then queue it in the matching subscriptions up to that version
+//! 10:   else if it is later then send(REPAIR) to q
+//! 11: function Repair(q)                 ▷ Also when q is no longer stalled
+//! 12:   send(LOST, the logged and the skipped topics) to q, which reports those that it lacks
+//! 13: every period, for each member q that has something to acknowledge
+//! 14:   send(ASK, version, next number) to q, which replies with ACK, and with REPAIR if it is behind
+//! 15:   q is stalled after `patience` periods without an ACK
+//! 16: function Ack(q, version, received)
+//! 17:   drop the log below `received`
+//! ```
+//!
+//! - **No payload is retransmitted.** The transport must do that, in order, and may give up. This
+//!   layer only finds out what it has lost. On any other network it is still safe, but reports more.
+//! - **Backpressure.** A publication waits while one of its subscribers has a full log, or a
+//!   subscription that has asked for a pause. No other topic waits for that subscription, and nothing
+//!   waits for one that is not read, or for a stalled member.
+//! - **The tables are not entries of the [map](super::map).** A publisher would have to copy the whole
+//!   map first, a full map would refuse subscriptions, and its digests would be traffic at rest.
+//!   Versions also let a gap be attributed to exactly the subscriptions that it concerns.
+//! - **The members** are the view at the start, and those that come up later. A node that is one of
+//!   its own members gets its own publications.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use core::mem;
+
+use serde::{Deserialize, Serialize};
+
+use crate::subject::Subject;
+use crate::{Change, Context, Peer, Protocol};
+
+mod inbox;
+mod index;
+mod link;
+mod message;
+mod outbox;
+mod publishing;
+mod settings;
+mod subscribing;
+mod tally;
+
+use crate::protocols::topics::inbox::Inbox;
+use crate::protocols::topics::index::Index;
+use crate::protocols::topics::link::Link;
+pub use crate::protocols::topics::message::{Gap, Message, Publication};
+pub use crate::protocols::topics::settings::{
+    Delivery, MAX_PATTERNS, MAX_PAYLOAD, MAX_SUBSCRIPTIONS, Notice, Period, Request, Settings,
+    SubscriptionId,
+};
+
+/// What a message costs in a log or a queue, besides its topic and its payload, in bytes.
+const OVERHEAD: u64 = 128;
+
+/// Publish/subscribe; see the [module documentation](self).
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub struct Topics<P: Peer> {
+    settings: Settings,
+    links: BTreeMap<P, Link>,
+    /// No forgotten link has used this number.
+    first_number: u64,
+    is_ticking: bool,
+
+    /// This node's table, its version, and the bytes of its patterns.
+    inboxes: BTreeMap<SubscriptionId, Inbox<P>>,
+    version: u64,
+    patterns: usize,
+    local: Index<SubscriptionId>,
+    /// The subscriptions that have paused a publisher.
+    congested: BTreeSet<SubscriptionId>,
+
+    /// The subscriptions in the copies of the tables.
+    remote: Index<(P, SubscriptionId)>,
+    role: Role,
+    published: u64,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+enum Role {
+    /// The node has never wanted to publish.
+    Listener,
+    /// It waits for the tables.
+    Learner,
+    Publisher,
+}
+
+impl<P: Peer> Topics<P> {
+    /// Creates a node without subscriptions.
+    #[must_use]
+    pub fn new(settings: Settings) -> Self {
+        Self {
+            settings,
+            links: BTreeMap::new(),
+            first_number: 0,
+            is_ticking: false,
+            inboxes: BTreeMap::new(),
+            version: 0,
+            patterns: 0,
+            local: Index::default(),
+            congested: BTreeSet::new(),
+            remote: Index::default(),
+            role: Role::Listener,
+            published: 0,
+        }
+    }
+
+    /// The members, and the former ones that are not [forgotten](Request::Forget).
+    pub fn members(&self) -> impl Iterator<Item = P> {
+        self.links.keys().copied()
+    }
+
+    /// Whether a member is up and has something to acknowledge.
+    fn awaits(&self, link: &Link) -> bool {
+        let lacks_table = self.role != Role::Listener && !link.is_current();
+        link.is_up && (link.confirmed < self.version || lacks_table || !link.outbox.is_empty())
+    }
+
+    /// An idle node has no timer.
+    fn tick(&mut self, context: &mut Context<'_, P, Self>) {
+        if !self.is_ticking {
+            self.is_ticking = true;
+            context.set_timer(self.settings.period, Period);
+        }
+    }
+
+    /// Line 14, for all members.
+    fn ask_all(&mut self, context: &mut Context<'_, P, Self>) {
+        let mut is_waiting = false;
+        for (peer, link) in self.links.iter().filter(|(_, link)| self.awaits(link)) {
+            context.send(link.ask(self.version), &[*peer]);
+            is_waiting = true;
+        }
+        if is_waiting {
+            self.tick(context);
+        }
+    }
+
+    /// Lines 13 to 15.
+    fn on_period(&mut self, context: &mut Context<'_, P, Self>) {
+        self.is_ticking = false;
+        let mut links = mem::take(&mut self.links);
+        for link in links.values_mut() {
+            link.count_period(self.awaits(link), self.settings.patience);
+        }
+        self.links = links;
+        self.ask_all(context);
+        self.renew_pauses(context);
+        self.finish_learning();
+        if self.links.values().any(|link| !link.paused.is_empty()) {
+            self.tick(context);
+        }
+    }
+
+    /// Line 14, at the other node.
+    fn on_ask(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        from: P,
+        (version, known, sent): (u64, u64, u64),
+    ) {
+        let link = self.links.get_mut(&from).expect("the sender is a member");
+        link.hear(version);
+        // It is less if the other node has forgotten this one.
+        link.confirmed = known.min(self.version);
+        let (table, gaps) = (!link.is_current(), sent > link.received);
+        if table || gaps {
+            context.send(Message::Repair { table, gaps }, &[from]);
+        }
+        context.send(link.ack(self.version), &[from]);
+    }
+
+    fn on_up(&mut self, context: &mut Context<'_, P, Self>, peer: P) {
+        let link = self.links.entry(peer).or_insert_with(|| Link::new(self.first_number));
+        if mem::replace(&mut link.is_up, true) {
+            return;
+        }
+        self.resume(context, peer);
+        if self.links[&peer].confirmed < self.version {
+            context.send(self.table(), &[peer]);
+        }
+        if self.awaits(&self.links[&peer]) {
+            context.send(self.links[&peer].ask(self.version), &[peer]);
+            self.tick(context);
+        }
+    }
+
+    fn forget(&mut self, peer: P) {
+        if let Some(link) = self.links.remove(&peer) {
+            self.first_number = self.first_number.max(link.outbox.next());
+            link.table.iter().for_each(|(id, pattern)| self.remote.remove(pattern, &(peer, *id)));
+        }
+    }
+}
+
+/// The size of a message in a log or a queue.
+fn size(topic: Option<&Subject>, payload: &[u8]) -> u64 {
+    OVERHEAD + (topic.map_or(0, |topic| topic.as_str().len()) + payload.len()) as u64
+}
+
+impl<P: Peer> Protocol<P> for Topics<P> {
+    type Message = Message;
+    type Timer = Period;
+    type Request = Request<P>;
+    type Notice = Notice<P>;
+
+    fn on_start(&mut self, context: &mut Context<'_, P, Self>) {
+        for peer in context.neighborhood().peers().to_vec() {
+            self.on_up(context, peer);
+        }
+    }
+
+    fn on_message(&mut self, context: &mut Context<'_, P, Self>, from: P, message: Message) {
+        if !self.links.contains_key(&from) {
+            return;
+        }
+        match message {
+            Message::Publication(it) => return self.on_publication(context, from, it),
+            Message::Lost { first, gaps } => self.on_lost(context, from, first, gaps),
+            Message::Change { version, id, pattern } => {
+                self.on_change(context, from, version, id, pattern);
+            }
+            Message::Table { version, entries } => self.on_table(context, from, version, entries),
+            Message::Ask { version, known, sent } => {
+                self.on_ask(context, from, (version, known, sent));
+            }
+            Message::Ack { version, known, intact, received } => {
+                self.on_ack(context, from, (version, known), intact..received);
+            }
+            Message::Repair { table, gaps } => self.on_repair(context, from, table, gaps),
+            Message::Pause { id, on } => self.on_pause(context, from, id, on),
+        }
+        self.finish_learning();
+        if self.awaits(&self.links[&from]) {
+            self.tick(context);
+        }
+    }
+
+    fn on_timer(&mut self, context: &mut Context<'_, P, Self>, Period: Period) {
+        self.on_period(context);
+    }
+
+    fn has_room(&self, request: &Request<P>) -> bool {
+        match request {
+            Request::Subscribe(pattern) => self.can_subscribe(pattern),
+            Request::Publish { topic, .. } => self.can_publish(topic),
+            _ => true,
+        }
+    }
+
+    fn on_request(&mut self, context: &mut Context<'_, P, Self>, request: Request<P>) {
+        if !self.has_room(&request) {
+            return context.notify(Notice::Refused);
+        }
+        match request {
+            Request::Subscribe(pattern) => self.subscribe(context, pattern),
+            Request::Unsubscribe(id) => self.unsubscribe(context, id),
+            Request::Read(id) => self.read(context, id),
+            Request::Learn => self.learn(context),
+            Request::Publish { topic, payload, ticket } => {
+                self.publish(context, &topic, &payload, ticket);
+            }
+            Request::Flush => self.ask_all(context),
+            Request::Progress(peer) => {
+                self.links.entry(peer).and_modify(|link| link.silence = 0);
+            }
+            Request::Forget(peer) => self.forget(peer),
+        }
+    }
+
+    fn on_neighbor(&mut self, context: &mut Context<'_, P, Self>, change: Change<P>) {
+        match change {
+            Change::Up(peer) => self.on_up(context, peer),
+            Change::Down(peer) => {
+                self.links.entry(peer).and_modify(|it| (it.is_up, it.is_stalled) = (false, true));
+                self.finish_learning();
+            }
+        }
+    }
+}

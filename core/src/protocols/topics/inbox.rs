@@ -1,0 +1,96 @@
+//! The queue of one subscription.
+
+use alloc::collections::{BTreeSet, VecDeque};
+use alloc::vec::Vec;
+use core::mem;
+
+use serde::{Deserialize, Serialize};
+
+use crate::Peer;
+use crate::protocols::topics::tally::Tally;
+use crate::protocols::topics::{Delivery, Settings, size};
+use crate::subject::Pattern;
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub(super) struct Inbox<P: Peer> {
+    pub(super) pattern: Pattern,
+    queue: VecDeque<Delivery<P>>,
+    bytes: u64,
+    /// What has come since the queue was full: by publisher, and by whether it had arrived.
+    overflow: Tally<(P, bool)>,
+    /// The publishers that were asked to pause, and for how many periods of that nothing was read.
+    pub(super) paused: BTreeSet<P>,
+    pub(super) unread: u8,
+}
+
+impl<P: Peer> Inbox<P> {
+    pub(super) fn new(pattern: Pattern) -> Self {
+        let (queue, overflow, paused) = Default::default();
+        Self { pattern, queue, bytes: 0, overflow, paused, unread: 0 }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.queue.is_empty()
+    }
+
+    /// Whether it is behind, and is being read.
+    pub(super) fn is_congested(&self, settings: &Settings) -> bool {
+        self.bytes >= settings.backlog && self.unread < settings.patience
+    }
+
+    pub(super) fn has_caught_up(&self, settings: &Settings) -> bool {
+        2 * self.bytes < settings.backlog
+    }
+
+    /// Returns the publishers that were paused.
+    pub(super) fn resume(&mut self) -> Vec<P> {
+        mem::take(&mut self.paused).into_iter().collect()
+    }
+
+    /// Returns whether it has fitted. Nothing overtakes the report of what has not.
+    pub(super) fn push(&mut self, delivery: &Delivery<P>, settings: &Settings) -> bool {
+        let fits = self.bytes < settings.capacity && self.overflow.is_empty();
+        match *delivery {
+            _ if fits => self.append(delivery.clone()),
+            Delivery::Message { from, ref topic, .. } => {
+                self.overflow.add((from, true), Some(topic), 1);
+            }
+            Delivery::Missed { from, ref topic, count, lagged } => {
+                self.overflow.add((from, lagged), topic.as_ref(), count);
+            }
+        }
+        fits
+    }
+
+    pub(super) fn pop(&mut self, settings: &Settings) -> Option<Delivery<P>> {
+        let delivery = self.queue.pop_front()?;
+        (self.bytes, self.unread) = (self.bytes - size_of(&delivery), 0);
+        if self.bytes < settings.backlog && !self.overflow.is_empty() {
+            for ((from, lagged), topic, count) in self.overflow.take() {
+                self.append(Delivery::Missed { from, topic, count, lagged });
+            }
+        }
+        Some(delivery)
+    }
+
+    /// Consecutive gaps in one topic are one gap.
+    fn append(&mut self, delivery: Delivery<P>) {
+        if let Some(Delivery::Missed { from, topic, count: sum, lagged }) = self.queue.back_mut()
+            && let Delivery::Missed { from: new, topic: same, count, lagged: too } = &delivery
+            && (&*from, &*topic, &*lagged) == (new, same, too)
+        {
+            *sum = sum.saturating_add(*count);
+        } else {
+            self.bytes += size_of(&delivery);
+            self.queue.push_back(delivery);
+        }
+    }
+}
+
+fn size_of<P>(delivery: &Delivery<P>) -> u64 {
+    match delivery {
+        Delivery::Message { topic, payload, .. } => size(Some(topic), payload),
+        Delivery::Missed { topic, .. } => size(topic.as_ref(), &[]),
+    }
+}

@@ -1,0 +1,195 @@
+//! The subscriber's side of [`topics`](super): its table, and its queues.
+
+use alloc::vec::Vec;
+use core::mem;
+
+use crate::protocols::topics::inbox::Inbox;
+use crate::protocols::topics::{
+    Delivery, Gap, MAX_PATTERNS, MAX_SUBSCRIPTIONS, Message, Notice, Publication, SubscriptionId,
+    Topics,
+};
+use crate::subject::Pattern;
+use crate::{Context, Peer};
+
+impl<P: Peer> Topics<P> {
+    /// The number of subscriptions.
+    #[must_use]
+    pub fn subscriptions(&self) -> usize {
+        self.inboxes.len()
+    }
+
+    /// Line 3. A member that comes up makes this false again, until it has acknowledged.
+    #[must_use]
+    pub fn is_established(&self, id: SubscriptionId) -> bool {
+        self.links.values().all(|link| link.confirmed >= id.0 || link.is_stalled)
+    }
+
+    /// Whether a member has acknowledged a subscription.
+    #[must_use]
+    pub fn is_known_to(&self, id: SubscriptionId, peer: P) -> bool {
+        self.links.get(&peer).is_some_and(|link| link.confirmed >= id.0)
+    }
+
+    /// Whether a subscription has paused a publisher.
+    #[must_use]
+    pub fn is_congested(&self, id: SubscriptionId) -> bool {
+        self.congested.contains(&id)
+    }
+
+    pub(super) fn can_subscribe(&self, pattern: &Pattern) -> bool {
+        self.inboxes.len() < MAX_SUBSCRIPTIONS
+            && self.patterns + pattern.as_str().len() <= MAX_PATTERNS
+    }
+
+    /// Lines 1 and 2.
+    pub(super) fn subscribe(&mut self, context: &mut Context<'_, P, Self>, pattern: Pattern) {
+        let id = SubscriptionId(self.version + 1);
+        self.patterns += pattern.as_str().len();
+        self.local.insert(&pattern, id);
+        self.inboxes.insert(id, Inbox::new(pattern.clone()));
+        self.announce(context, id, Some(pattern));
+        context.notify(Notice::Subscribed(id));
+    }
+
+    pub(super) fn unsubscribe(&mut self, context: &mut Context<'_, P, Self>, id: SubscriptionId) {
+        if let Some(Inbox { pattern, .. }) = self.inboxes.remove(&id) {
+            self.patterns -= pattern.as_str().len();
+            self.local.remove(&pattern, &id);
+            self.congested.remove(&id);
+            self.announce(context, id, None);
+        }
+    }
+
+    fn announce(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        id: SubscriptionId,
+        pattern: Option<Pattern>,
+    ) {
+        self.version += 1;
+        let members = Vec::from_iter(self.links.iter().filter(|it| it.1.is_up).map(|it| *it.0));
+        context.send(Message::Change { version: self.version, id, pattern }, &members);
+        self.tick(context);
+    }
+
+    pub(super) fn table(&self) -> Message {
+        let entries = self.inboxes.iter().map(|(id, inbox)| (*id, inbox.pattern.clone()));
+        Message::Table { version: self.version, entries: entries.collect() }
+    }
+
+    /// Lines 8 to 10.
+    pub(super) fn on_publication(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        from: P,
+        publication: Publication,
+    ) {
+        let Publication { number, is_first, asks, version, topic, payload } = publication;
+        if is_first {
+            self.skip_to(context, from, number);
+        }
+        let link = self.links.get_mut(&from).expect("the sender is a member");
+        if number != link.received {
+            if number > link.received && !mem::replace(&mut link.is_repairing, true) {
+                context.send(Message::Repair { table: false, gaps: true }, &[from]);
+            }
+            return;
+        }
+        let is_queued = self.deliver(context, version, &Delivery::Message { from, topic, payload });
+        let link = self.links.get_mut(&from).expect("the sender is a member");
+        link.receive(1, is_queued);
+        if asks {
+            context.send(link.ack(self.version), &[from]);
+        }
+    }
+
+    /// Line 12, at the other node.
+    pub(super) fn on_lost(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        from: P,
+        first: u64,
+        gaps: Vec<Gap>,
+    ) {
+        self.skip_to(context, from, first);
+        let mut number = first;
+        for Gap { version, topic, count } in gaps {
+            let link = self.links.get_mut(&from).expect("the sender is a member");
+            if number == link.received {
+                link.receive(count, false);
+                self.deliver(context, version, &Delivery::missed(from, topic, count));
+            }
+            number = number.saturating_add(count);
+        }
+        context.send(self.links[&from].ack(self.version), &[from]);
+    }
+
+    /// The publisher has logged nothing before `first`. If this node has not received that far,
+    /// the link is new to one of the two. A publisher that has forgotten this node may have sent
+    /// anything meanwhile.
+    fn skip_to(&mut self, context: &mut Context<'_, P, Self>, from: P, first: u64) {
+        let link = self.links.get_mut(&from).expect("the sender is a member");
+        let received = link.received;
+        if received < first {
+            link.receive(first - received, false);
+            if received > 0 {
+                self.deliver(context, u64::MAX, &Delivery::missed(from, None, 0));
+            }
+        }
+    }
+
+    /// Queues in the subscriptions that match, and that the publisher knew in this version of the
+    /// table. Returns whether there is one, and all had capacity.
+    fn deliver(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        version: u64,
+        delivery: &Delivery<P>,
+    ) -> bool {
+        let (mut is_wanted, mut has_fitted, from) = (false, true, delivery.from());
+        let mut queue = |&id: &SubscriptionId| {
+            let Some(inbox) = self.inboxes.get_mut(&id).filter(|_| id.0 <= version) else { return };
+            if inbox.is_empty() {
+                context.notify(Notice::Readable(id));
+            }
+            (is_wanted, has_fitted) = (true, inbox.push(delivery, &self.settings) && has_fitted);
+            if inbox.is_congested(&self.settings) && inbox.paused.insert(from) {
+                self.congested.insert(id);
+                context.send(Message::Pause { id, on: true }, &[from]);
+            }
+        };
+        match delivery.topic() {
+            Some(topic) => self.local.visit(topic, &mut queue),
+            None => self.local.entries().iter().for_each(|(_, id)| queue(id)),
+        }
+        if !self.congested.is_empty() {
+            self.tick(context);
+        }
+        is_wanted && has_fitted
+    }
+
+    pub(super) fn read(&mut self, context: &mut Context<'_, P, Self>, id: SubscriptionId) {
+        let Some(inbox) = self.inboxes.get_mut(&id) else { return };
+        if let Some(delivery) = inbox.pop(&self.settings) {
+            context.notify(Notice::Read(id, delivery));
+        }
+        if inbox.has_caught_up(&self.settings) && self.congested.remove(&id) {
+            context.send(Message::Pause { id, on: false }, &inbox.resume());
+        }
+    }
+
+    /// The publishers wait only for a subscription that is read.
+    pub(super) fn renew_pauses(&mut self, context: &mut Context<'_, P, Self>) {
+        self.congested.retain(|&id| {
+            let inbox = self.inboxes.get_mut(&id).expect("it has not ended");
+            inbox.unread += 1;
+            let on = inbox.unread < self.settings.patience;
+            let paused = if on { inbox.paused.iter().copied().collect() } else { inbox.resume() };
+            context.send(Message::Pause { id, on }, &paused);
+            on
+        });
+        if !self.congested.is_empty() {
+            self.tick(context);
+        }
+    }
+}

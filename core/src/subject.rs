@@ -1,0 +1,200 @@
+//! The names of topics, queries and gauges, and patterns over them. The syntax is that of NATS.
+//!
+//! A subject is a list of tokens with dots between them, such as `orders.eu.new`. In a pattern, the
+//! token `*` matches any one token, and a last token `>` matches one or more.
+//!
+//! ```
+//! use rumormill_core::subject::{Pattern, Subject};
+//!
+//! let subject = Subject::new("orders.eu.new")?;
+//! assert!(Pattern::new("orders.*.new")?.matches(&subject));
+//! assert!(Pattern::new("orders.>")?.matches(&subject));
+//! assert!(!Pattern::new("orders.*")?.matches(&subject));
+//! # Ok::<(), rumormill_core::subject::InvalidSubject>(())
+//! ```
+
+use alloc::string::String;
+use core::fmt;
+use core::str::FromStr;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use crate::wire::{Malformed, Reader, Wire, Writer};
+
+/// The longest subject or pattern, in bytes.
+pub const MAX_SUBJECT: usize = 255;
+
+/// A name without wildcards. Cheap to clone.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Subject(Bytes);
+
+/// A subject that may have wildcards. Cheap to clone.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Pattern(Bytes);
+
+/// Why a text is not a subject, or not a pattern.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum InvalidSubject {
+    /// It is empty.
+    #[error("the name is empty; give one such as `orders.eu`")]
+    Empty,
+    /// It has this many bytes.
+    #[error("the name has {0} bytes; at most {MAX_SUBJECT} are allowed")]
+    TooLong(usize),
+    /// It begins or ends with a dot, or has two in a row.
+    #[error("the name has an empty token; remove a dot")]
+    EmptyToken,
+    /// It has this white space or control character.
+    #[error("the name contains {0:?}; remove white space and control characters")]
+    Character(char),
+    /// It has a wildcard, and is not the pattern of a subscription.
+    #[error("the name has a wildcard; only a subscription can have `*` or `>`")]
+    Wildcard,
+    /// A wildcard shares its token with other characters.
+    #[error("a wildcard must be a whole token, as in `orders.*` or `orders.>`")]
+    PartialWildcard,
+    /// A token follows `>`.
+    #[error("`>` must be the last token; use `*` for a single one")]
+    TokenAfterTail,
+}
+
+impl Subject {
+    /// The same subject in a buffer of its own. One that was received shares that of its frame.
+    #[must_use]
+    pub fn detached(&self) -> Self {
+        Self(Bytes::copy_from_slice(&self.0))
+    }
+
+    fn check(text: &str) -> Result<(), InvalidSubject> {
+        check(text, |token, _| match token.contains(['*', '>']) {
+            true => Err(InvalidSubject::Wildcard),
+            false => Ok(()),
+        })
+    }
+}
+
+impl Pattern {
+    /// Whether a subscription with this pattern gets the messages of a subject.
+    #[must_use]
+    pub fn matches(&self, subject: &Subject) -> bool {
+        let mut tokens = subject.as_str().split('.');
+        for wanted in self.as_str().split('.') {
+            match tokens.next() {
+                Some(_) if wanted == ">" => return true,
+                Some(token) if wanted == "*" || wanted == token => {}
+                _ => return false,
+            }
+        }
+        tokens.next().is_none()
+    }
+
+    fn check(text: &str) -> Result<(), InvalidSubject> {
+        check(text, |token, is_last| match token {
+            ">" if !is_last => Err(InvalidSubject::TokenAfterTail),
+            _ if token.len() > 1 && token.contains(['*', '>']) => {
+                Err(InvalidSubject::PartialWildcard)
+            }
+            _ => Ok(()),
+        })
+    }
+}
+
+/// `check_token` also learns whether the token is the last one.
+fn check(
+    text: &str,
+    check_token: impl Fn(&str, bool) -> Result<(), InvalidSubject>,
+) -> Result<(), InvalidSubject> {
+    if text.is_empty() {
+        return Err(InvalidSubject::Empty);
+    } else if text.len() > MAX_SUBJECT {
+        return Err(InvalidSubject::TooLong(text.len()));
+    } else if let Some(found) = text.chars().find(|it| it.is_whitespace() || it.is_control()) {
+        return Err(InvalidSubject::Character(found));
+    }
+    let mut tokens = text.split('.').peekable();
+    while let Some(token) = tokens.next() {
+        if token.is_empty() {
+            return Err(InvalidSubject::EmptyToken);
+        }
+        check_token(token, tokens.peek().is_none())?;
+    }
+    Ok(())
+}
+
+macro_rules! checked_text {
+    ($($Text:ident),+) => {$(
+        impl $Text {
+            /// Checks and copies a text.
+            ///
+            /// # Errors
+            /// The first rule that it breaks.
+            pub fn new(text: &str) -> Result<Self, InvalidSubject> {
+                Self::check(text).map(|()| Self(Bytes::copy_from_slice(text.as_bytes())))
+            }
+
+            /// Its text.
+            #[must_use]
+            pub fn as_str(&self) -> &str {
+                str::from_utf8(&self.0).expect("it was checked")
+            }
+        }
+
+        impl FromStr for $Text {
+            type Err = InvalidSubject;
+
+            fn from_str(text: &str) -> Result<Self, InvalidSubject> {
+                Self::new(text)
+            }
+        }
+
+        impl TryFrom<String> for $Text {
+            type Error = InvalidSubject;
+
+            fn try_from(text: String) -> Result<Self, InvalidSubject> {
+                Self::new(&text)
+            }
+        }
+
+        impl From<$Text> for String {
+            fn from(text: $Text) -> Self {
+                text.as_str().into()
+            }
+        }
+
+        impl PartialEq<&str> for $Text {
+            fn eq(&self, other: &&str) -> bool {
+                self.0 == *other
+            }
+        }
+
+        impl fmt::Display for $Text {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.pad(self.as_str())
+            }
+        }
+
+        impl fmt::Debug for $Text {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                fmt::Debug::fmt(self.as_str(), f)
+            }
+        }
+
+        impl Wire for $Text {
+            fn encode(&self, frame: &mut Writer<'_>) {
+                frame.payload(&self.0);
+            }
+
+            fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
+                let bytes = frame.payload(MAX_SUBJECT)?;
+                let is_valid = str::from_utf8(&bytes).is_ok_and(|text| Self::check(text).is_ok());
+                if is_valid { Ok(Self(bytes)) } else { Err(Malformed::Garbled) }
+            }
+        }
+    )+};
+}
+
+checked_text!(Subject, Pattern);
