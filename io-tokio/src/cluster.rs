@@ -23,16 +23,20 @@
 mod addresses;
 mod builder;
 mod events;
+pub mod gauges;
 mod keys;
 pub mod map;
 mod memory;
 mod network;
+pub mod queries;
 mod resolver;
 mod search;
 mod seed;
 mod sending;
+mod services;
 mod shared;
 mod task;
+pub mod topics;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -226,6 +230,16 @@ impl Cluster {
         })
     }
 
+    /// Removes one tag of this node, and announces that. Returns its value.
+    pub fn remove_tag(&self, key: &str) -> Option<String> {
+        self.shared.update(|state, now| {
+            let Config { name, mut tags, value, .. } = state.endpoint.config().clone();
+            let text = tags.remove(key)?;
+            state.endpoint.set_metadata(now, name, tags, value).expect("the rest was valid");
+            Some(text)
+        })
+    }
+
     /// The seeds that are host names, with the usable addresses to which each last resolved.
     #[must_use]
     pub fn resolved_seeds(&self) -> BTreeMap<String, Vec<SocketAddr>> {
@@ -250,7 +264,7 @@ impl Cluster {
         self.shared.lock().endpoint.take_trace()
     }
 
-    /// Flushes the messages and writes of this node for up to ten seconds, announces its departure, and stops it for all
+    /// Flushes what this node has sent for up to ten seconds, announces its departure, and stops it for all
     /// clones. Once polled, the departure goes on even if the future is dropped.
     ///
     /// # Errors

@@ -59,22 +59,22 @@ impl Cluster {
     /// blocks no sender: it keeps the latest 16 MiB, and reports earlier messages as missed. Drop a stream that you no
     /// longer read.
     pub fn events(&self) -> Events {
-        self.subscribe(Role::Consumer)
+        self.open_stream(Role::Consumer)
     }
 
     /// All events from now on, without backpressure, for logs and dashboards. Beyond 16 MiB, the oldest unread events are
     /// replaced by [`Event::Missed`] and [`Event::Lagged`].
     pub fn observe(&self) -> Events {
-        self.subscribe(Role::Observer)
+        self.open_stream(Role::Observer)
     }
 
     /// As [`observe`](Self::observe), without `Message` and `Missed`. Before the first call of [`events`](Self::events), it
     /// begins at the start of the node.
     pub fn observe_members(&self) -> Events {
-        self.subscribe(Role::Monitor)
+        self.open_stream(Role::Monitor)
     }
 
-    fn subscribe(&self, role: Role) -> Events {
+    fn open_stream(&self, role: Role) -> Events {
         let key = lock(&self.shared.subscribers).add(role);
         self.shared.work.notify_one();
         Events { shared: Arc::clone(&self.shared), key }

@@ -15,11 +15,12 @@ use rumormill_core::cluster::{Endpoint, Hit, Outcome, SearchId};
 use tokio::runtime;
 use tokio::sync::{self, Notify, mpsc, oneshot, watch};
 use tokio::task::JoinSet;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use super::events::Subscribers;
 use super::keys::KeyOperations;
 use super::network::Network;
+use super::services::Services;
 use crate::catalogue::QueryCounters;
 use crate::sent::Reporter;
 
@@ -53,11 +54,18 @@ pub(super) struct State {
     pub(super) watchers: BTreeMap<WatchId, Waker>,
     /// The protocol limits the hits of a search.
     pub(super) searches: BTreeMap<SearchId, mpsc::UnboundedSender<Hit>>,
+    pub(super) services: Services,
     pub(super) key_operations: KeyOperations,
     pub(super) asked: QueryCounters,
     /// The task that resolves the seeds, if any has a host name. It ends when this is dropped.
     pub(super) resolver: JoinSet<()>,
     pub(super) resolved: BTreeMap<String, Vec<SocketAddr>>,
+}
+
+impl State {
+    pub(super) fn is_closed(&self) -> bool {
+        self.endpoint.poll_timeout().is_none()
+    }
 }
 
 impl Shared {
@@ -79,6 +87,7 @@ impl Shared {
                 writes: BTreeMap::new(),
                 watchers: BTreeMap::new(),
                 searches: BTreeMap::new(),
+                services: Services::default(),
                 key_operations: KeyOperations::new(),
                 asked: QueryCounters::default(),
                 resolver: JoinSet::new(),
@@ -119,6 +128,44 @@ impl Shared {
         }
     }
 
+    /// Repeats an attempt after each turn of the task while its error is transient, and lets the task carry out the effects.
+    pub(super) async fn retry<T, E: Clone + PartialEq>(
+        &self,
+        is_transient: fn(&E) -> bool,
+        mut attempt: impl FnMut(&mut State, Duration) -> Result<T, E>,
+    ) -> Result<T, E> {
+        let mut obstacle = None;
+        let retrying = self.wait(|state, now| {
+            let result = attempt(state, now);
+            let error = result.as_ref().err().filter(|error| is_transient(error));
+            // An attempt that meets a new obstacle may have asked for what it needs.
+            if error.is_none() || error != obstacle.as_ref() {
+                self.work.notify_one();
+            }
+            obstacle = error.cloned();
+            obstacle.is_none().then_some(result)
+        });
+        retrying.await
+    }
+
+    /// As [`retry`](Self::retry), for a limited time, of which an attempt learns the rest. Then it returns the latest error.
+    pub(super) async fn retry_within<T, E: Clone + PartialEq>(
+        &self,
+        limit: Duration,
+        is_transient: fn(&E) -> bool,
+        mut attempt: impl FnMut(&mut State, Duration, Duration) -> Result<T, E>,
+    ) -> Result<T, E> {
+        let (begun, shortest, mut obstacle) =
+            (Instant::now(), limit.min(Duration::from_millis(1)), None);
+        let retrying = self.retry(is_transient, |state, now| {
+            let left = limit.saturating_sub(begun.elapsed()).max(shortest);
+            attempt(state, now, left).inspect_err(|error| obstacle = Some(error.clone()))
+        });
+        let result = timeout(limit, retrying).await;
+        result
+            .unwrap_or_else(|_| Err(obstacle.expect("the first attempt comes before the timeout")))
+    }
+
     /// Ends everything that waits for the node.
     pub(super) fn close(&self) {
         let mut state = self.lock();
@@ -128,7 +175,9 @@ impl Shared {
         std::mem::take(&mut state.watchers).into_values().for_each(Waker::wake);
         state.searches.clear();
         state.resolver.abort_all();
+        let services = std::mem::take(&mut state.services);
         drop(state);
+        services.close();
         lock(&self.subscribers).close();
         self.is_closed.send_replace(true);
         self.progress.notify_waiters();

@@ -1,6 +1,7 @@
 //! The task of a node: it moves datagrams and events between the endpoint and the outside.
 
 use std::io::ErrorKind;
+use std::iter;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,9 +10,11 @@ use rumormill_core::cluster::{Endpoint, Event};
 use tokio::task::{coop, yield_now};
 use tokio::time::sleep_until;
 
+use super::Cluster;
 use super::keys::KeyStore;
 use super::map::Store;
 use super::network::Socket;
+use super::queries::{self, Handler, Query};
 use super::shared::{Shared, State, lock};
 use crate::catalogue::{Catalogue, QueryResponder};
 use crate::rotation::log_change;
@@ -29,6 +32,8 @@ pub(super) struct Task {
     key_store: KeyStore,
     /// The events that call the application's catalogue or its logger, which must not happen under the lock.
     deferred: Vec<Event>,
+    /// The same for the queries, with their handlers.
+    queries: Vec<(Handler, Query)>,
     closer: Closer,
 }
 
@@ -43,7 +48,14 @@ impl Task {
         key_store: KeyStore,
     ) -> Self {
         let responder = QueryResponder::of(catalogue);
-        Self { socket, responder, key_store, deferred: Vec::new(), closer: Closer(shared) }
+        Self {
+            socket,
+            responder,
+            key_store,
+            deferred: Vec::new(),
+            queries: Vec::new(),
+            closer: Closer(shared),
+        }
     }
 
     pub(super) async fn run(mut self, store: Option<Store>) {
@@ -87,6 +99,8 @@ impl Task {
         state.endpoint.set_system_time(now, shared.network.system_time());
         let has_more = self.receive(&mut state.endpoint, now);
         state.endpoint.handle_timeout(now);
+        let State { endpoint, services, .. } = &mut *state;
+        self.queries.extend(iter::from_fn(|| services.poll_query(endpoint, now)));
         self.transmit(&mut state.endpoint);
         self.dispatch(&mut state, shared);
         let deadline = state.endpoint.poll_timeout();
@@ -126,8 +140,16 @@ impl Task {
 
     /// Passes each event to the call that waits for it, or to the subscribers.
     fn dispatch(&mut self, state: &mut State, shared: &Shared) {
-        let State { endpoint, confirmations, searches, key_operations, writes, watchers, .. } =
-            state;
+        let State {
+            endpoint,
+            confirmations,
+            searches,
+            key_operations,
+            writes,
+            watchers,
+            services,
+            ..
+        } = state;
         let mut subscribers = lock(&shared.subscribers);
         while let Some(event) = endpoint.poll_event() {
             match event {
@@ -141,6 +163,12 @@ impl Task {
                 Event::WriteOutcome { write, outcome, .. } => {
                     // The application may have dropped the future.
                     drop(writes.remove(&write).map(|report| report.send(outcome)));
+                }
+                Event::PublicationOutcome { publication, outcome, .. } => {
+                    drop(services.publications.remove(&publication).map(|it| it.send(outcome)));
+                }
+                Event::Stats { id, stats, .. } => {
+                    drop(services.collections.remove(&id).map(|it| it.send(*stats)));
                 }
                 Event::SearchHit(id, hit) => {
                     // The application may have dropped the search.
@@ -160,12 +188,17 @@ impl Task {
             }
         }
         endpoint.set_backlog(subscribers.wake());
+        services.wake(endpoint);
         watchers
             .extract_if(.., |id, _| endpoint.has_changes(*id))
             .for_each(|(_, waker)| waker.wake());
     }
 
     fn handle_deferred(&mut self, shared: &Shared) {
+        for (handler, query) in self.queries.drain(..) {
+            let cluster = Cluster { shared: Arc::clone(&self.closer.0), _owner: None };
+            tokio::spawn(queries::handle(cluster, handler, query));
+        }
         for event in self.deferred.drain(..) {
             if let Event::Warning(warning) = event {
                 tracing::warn!(target: "rumormill_tokio::cluster::warning", "{warning}");

@@ -117,7 +117,7 @@ impl Store {
         let mut is_last = false;
         while !is_last {
             let next = shared.wait(|state, _| {
-                is_last = state.endpoint.poll_timeout().is_none();
+                is_last = state.is_closed();
                 state.endpoint.poll_commit().map(Some).or(is_last.then_some(None))
             });
             let Some(commit) = next.await else { break };

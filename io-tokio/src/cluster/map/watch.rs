@@ -42,7 +42,7 @@ impl<T> Watch<T> {
     fn pop(&self, waker: &Waker) -> Poll<Option<Change<T>>> {
         let mut state = self.shared.lock();
         let change = state.endpoint.poll_watch(self.id);
-        if change.is_none() && state.endpoint.poll_timeout().is_some() {
+        if change.is_none() && !state.is_closed() {
             state.watchers.insert(self.id, waker.clone());
             return Poll::Pending;
         }

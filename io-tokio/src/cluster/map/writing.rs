@@ -9,7 +9,6 @@ use rumormill_core::cluster::{Recipients, Requirement};
 use rumormill_core::reach::{Millionths, Outcome, Reach};
 use tokio::sync::oneshot;
 use tokio::task::coop;
-use tokio::time::{Instant, timeout};
 
 use crate::cluster::Cluster;
 
@@ -105,25 +104,16 @@ impl ConfirmedWrite {
 
     async fn outcome(self) -> Result<Outcome<SocketPeer>, WriteError> {
         let Self { write: PendingWrite { cluster, write }, mut requirement } = self;
-        let (write, begun, limit) = (write?, Instant::now(), requirement.timeout);
-        let mut obstacle = WriteError::Blocked;
-        let writing = cluster.shared.wait(|state, now| {
-            let shortest = limit.min(Duration::from_millis(1));
-            requirement.timeout = limit.saturating_sub(begun.elapsed()).max(shortest);
-            match state.endpoint.map_write_confirmed(now, &write, &requirement) {
-                Err(error) if error.is_transient() => {
-                    obstacle = error;
-                    None
-                }
-                result => Some(result.map(|id| {
-                    let (report, outcome) = oneshot::channel();
-                    state.writes.insert(id, report);
-                    outcome
-                })),
-            }
-        });
-        let outcome = timeout(limit, writing).await.unwrap_or(Err(obstacle))?;
-        cluster.shared.work.notify_one();
+        let (write, limit) = (write?, requirement.timeout);
+        let writing =
+            cluster.shared.retry_within(limit, WriteError::is_transient, |state, now, left| {
+                requirement.timeout = left;
+                let id = state.endpoint.map_write_confirmed(now, &write, &requirement)?;
+                let (report, outcome) = oneshot::channel();
+                state.writes.insert(id, report);
+                Ok(outcome)
+            });
+        let outcome = writing.await?;
         // The node's task has ended without a report.
         let unknown = Reach { have: 0, of: 1, doubt: Millionths::ZERO, silent: Vec::new() };
         Ok(outcome.await.unwrap_or(Outcome::Open(unknown)))
@@ -139,10 +129,9 @@ impl IntoFuture for PendingWrite {
             // A loop of writes must not starve the node's task on a single-threaded runtime.
             coop::consume_budget().await;
             let (shared, write) = (&self.cluster.shared, self.write?);
-            let is_final = |result: &_| *result != Err(WriteError::Blocked);
-            let result = shared
-                .wait(|state, now| Some(state.endpoint.map_write(now, &write)).filter(is_final));
-            result.await.inspect(|()| shared.work.notify_one())
+            shared
+                .retry(WriteError::is_transient, |state, now| state.endpoint.map_write(now, &write))
+                .await
         })
     }
 }

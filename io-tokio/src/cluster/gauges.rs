@@ -1,0 +1,201 @@
+//! Monitoring: named gauges on each member, and their count, sum, mean, minimum and maximum over the cluster.
+//!
+//! Setting a gauge sends nothing. The values are read when a member asks, and are merged on the way to it.
+//!
+//! ```
+//! use rumormill_tokio::cluster::{Cluster, MemoryNetwork};
+//!
+//! # #[tokio::main(flavor = "current_thread", start_paused = true)]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! # let network = MemoryNetwork::new(7);
+//! # let cluster = Cluster::builder().network(&network).join().await?;
+//! # let other = Cluster::builder().network(&network).tag("zone", "a").seed(cluster.address()).join().await?;
+//! cluster.gauge("queue_depth").set(17.0)?;
+//! other.gauge("queue_depth").set(3.0)?;
+//!
+//! let stats = cluster.stats("queue_depth").by("zone").await?;
+//! assert_eq!((stats.total.covered, stats.total.mean()), (2, Some(10.0)));
+//! assert_eq!(stats.groups[&Some("a".into())].sum, 3.0);
+//! # Ok(())
+//! # }
+//! ```
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use futures_core::Stream;
+pub use rumormill_core::cluster::gauges::*;
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep};
+
+use super::services::TIMEOUT;
+use super::{Cluster, Recipients, ServiceError};
+
+type Collecting = Pin<Box<dyn Future<Output = Result<Stats, ServiceError>> + Send>>;
+
+/// A gauge of this node; see [`Cluster::gauge`]. It exists from its first value on, and outlives this handle, which does not
+/// keep the node running.
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct Gauge {
+    cluster: Cluster,
+    name: String,
+}
+
+/// A request for statistics; see [`Cluster::stats`]. Await it for the result.
+#[derive(Clone, Debug)]
+#[must_use = "nothing is collected unless this is awaited"]
+pub struct PendingStats {
+    cluster: Cluster,
+    name: String,
+    of: Recipients,
+    by: Option<String>,
+    timeout: Duration,
+}
+
+/// Statistics at an interval, as a [`Stream`]; see [`PendingStats::watch`]. It ends when the node has stopped, and does not
+/// keep it running.
+#[must_use = "a watch does nothing unless it is read"]
+pub struct StatsWatch {
+    request: PendingStats,
+    interval: Duration,
+    /// When the latest collection began.
+    began: Option<Instant>,
+    collecting: Option<Collecting>,
+}
+
+impl Cluster {
+    /// The gauge of this node with this name, such as `queue_depth` or `disk.free`.
+    pub fn gauge(&self, name: impl Into<String>) -> Gauge {
+        Gauge { cluster: self.weak_clone(), name: name.into() }
+    }
+
+    /// The gauges of this node.
+    #[must_use]
+    pub fn gauges(&self) -> BTreeMap<String, f64> {
+        self.shared.lock().endpoint.gauges().map(|(name, value)| (name.into(), value)).collect()
+    }
+
+    /// Aggregates a gauge. By default it asks [all](Recipients::all) members, and waits for ten seconds.
+    pub fn stats(&self, name: impl Into<String>) -> PendingStats {
+        let (cluster, name) = (self.clone(), name.into());
+        PendingStats { cluster, name, of: Recipients::all(), by: None, timeout: TIMEOUT }
+    }
+}
+
+impl Gauge {
+    /// Sets its value, which is rounded to nine decimal places.
+    ///
+    /// # Errors
+    /// If the name is invalid, the value is not a finite number from -1e20 to 1e20, or the node has too many gauges.
+    pub fn set(&self, value: f64) -> Result<(), ServiceError> {
+        self.cluster.shared.lock().endpoint.set_gauge(&self.name, value)
+    }
+
+    /// Adds to its value in one step. A gauge without a value counts as 0.
+    ///
+    /// # Errors
+    /// As for [`set`](Self::set).
+    pub fn add(&self, amount: f64) -> Result<(), ServiceError> {
+        let endpoint = &mut self.cluster.shared.lock().endpoint;
+        endpoint.set_gauge(&self.name, endpoint.gauge(&self.name).unwrap_or_default() + amount)
+    }
+
+    /// Its value.
+    #[must_use]
+    pub fn get(&self) -> Option<f64> {
+        self.cluster.shared.lock().endpoint.gauge(&self.name)
+    }
+
+    /// Removes its value, so that statistics no longer count this node.
+    pub fn remove(&self) {
+        self.cluster.shared.lock().endpoint.remove_gauge(&self.name);
+    }
+}
+
+impl PendingStats {
+    /// Asks only these members.
+    pub fn of(self, recipients: impl Into<Recipients>) -> Self {
+        Self { of: recipients.into(), ..self }
+    }
+
+    /// Groups the members by their values of the tag with this key.
+    pub fn by(self, key: impl Into<String>) -> Self {
+        Self { by: Some(key.into()), ..self }
+    }
+
+    /// Limits the time for a result. Members that are not covered by then are reported as silent. Default: ten seconds.
+    pub fn timeout(self, timeout: Duration) -> Self {
+        Self { timeout, ..self }
+    }
+
+    /// Collects at once, and then at this interval. A collection begins only while the stream is polled, so a slow reader gets
+    /// no stale results. An error does not end the stream.
+    pub fn watch(self, interval: Duration) -> StatsWatch {
+        let request = Self { cluster: self.cluster.weak_clone(), ..self };
+        StatsWatch { request, interval, began: None, collecting: None }
+    }
+}
+
+impl IntoFuture for PendingStats {
+    type Output = Result<Stats, ServiceError>;
+    type IntoFuture = Collecting;
+
+    fn into_future(self) -> Collecting {
+        Box::pin(async move {
+            let Self { cluster, name, of, by, timeout } = self;
+            let starting = cluster.shared.retry_within(
+                timeout,
+                ServiceError::is_transient,
+                |state, now, left| {
+                    let id = state.endpoint.collect_stats(now, &name, &of, by.as_deref(), left)?;
+                    let (report, stats) = oneshot::channel();
+                    state.services.collections.insert(id, report);
+                    Ok(stats)
+                },
+            );
+            starting.await?.await.or(Err(ServiceError::Closed))
+        })
+    }
+}
+
+impl StatsWatch {
+    /// Waits for the next result. Cancel safe.
+    pub async fn next(&mut self) -> Option<Result<Stats, ServiceError>> {
+        poll_fn(|context| Pin::new(&mut *self).poll_next(context)).await
+    }
+}
+
+impl Stream for StatsWatch {
+    type Item = Result<Stats, ServiceError>;
+
+    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        let Self { request, interval, began, collecting } = self.get_mut();
+        let next = collecting.get_or_insert_with(|| {
+            let pause =
+                began.map_or(Duration::ZERO, |began| interval.saturating_sub(began.elapsed()));
+            *began = Instant::now().checked_add(pause);
+            let request = request.clone();
+            Box::pin(async move {
+                tokio::select! {
+                    () = sleep(pause) => {}
+                    () = request.cluster.closed() => {}
+                }
+                request.await
+            })
+        });
+        let result = ready!(next.as_mut().poll(context));
+        *collecting = None;
+        Poll::Ready(Some(result).filter(|it| !matches!(it, Err(ServiceError::Closed))))
+    }
+}
+
+impl fmt::Debug for StatsWatch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("StatsWatch").field("request", &self.request).finish_non_exhaustive()
+    }
+}

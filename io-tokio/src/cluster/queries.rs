@@ -1,0 +1,204 @@
+//! Queries: a request to all members, to those with a tag or to one, and a reply from each.
+//!
+//! Lost datagrams are repaired, and a handler runs at most once for each query.
+//!
+//! ```
+//! use rumormill_tokio::cluster::queries::Answer;
+//! use rumormill_tokio::cluster::{Cluster, MemoryNetwork, tag};
+//!
+//! # #[tokio::main(flavor = "current_thread", start_paused = true)]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! # let network = MemoryNetwork::new(7);
+//! # let cluster = Cluster::builder().network(&network).join().await?;
+//! # let web = Cluster::builder().network(&network).tag("role", "web").seed(cluster.address()).join().await?;
+//! web.respond("version", |_| async { Ok("1.4.2") })?;
+//!
+//! let mut replies = cluster.query("version", "").to(tag("role", "web")).await?;
+//! let reply = replies.next().await.expect("one for each member");
+//! assert_eq!((reply.from.id(), reply.answer), (web.id(), Answer::Value("1.4.2".into())));
+//! assert_eq!(replies.next().await, None);
+//! # Ok(())
+//! # }
+//! ```
+
+use std::error::Error;
+use std::fmt;
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_core::Stream;
+pub use rumormill_core::cluster::queries::*;
+use tokio::task::{JoinSet, coop};
+use tokio::time::timeout;
+
+use super::services::TIMEOUT;
+use super::shared::Shared;
+use super::{Cluster, Recipients, ServiceError};
+
+/// The error of a handler. The asker gets its text.
+pub type HandlerError = Box<dyn Error + Send + Sync>;
+
+type Handling = Pin<Box<dyn Future<Output = Result<Bytes, HandlerError>> + Send>>;
+pub(super) type Handler = Arc<dyn Fn(Query) -> Handling + Send + Sync>;
+
+/// A query; see [`Cluster::query`]. Await it for the stream of replies. An error means that no member was asked.
+#[derive(Debug)]
+#[must_use = "nothing is asked unless this is awaited"]
+pub struct PendingQuery {
+    cluster: Cluster,
+    name: String,
+    payload: Bytes,
+    to: Recipients,
+    timeout: Duration,
+}
+
+/// One reply for each member that a query has addressed, as a [`Stream`], in the order of their arrival. The members that
+/// are [silent](Answer::Silent) at the timeout come last. It does not keep the node running.
+///
+/// Long replies are fetched only as fast as they are read, and the timeout includes that.
+#[must_use = "a query that is dropped discards its replies"]
+pub struct Replies {
+    shared: Arc<Shared>,
+    id: QueryId,
+}
+
+impl Cluster {
+    /// Asks members to run their handler of this name on a payload of up to 1 MiB. By default it asks
+    /// [all](Recipients::all), including this node, and waits for ten seconds.
+    pub fn query(&self, name: impl Into<String>, payload: impl Into<Bytes>) -> PendingQuery {
+        let (cluster, name, payload) = (self.clone(), name.into(), payload.into());
+        PendingQuery { cluster, name, payload, to: Recipients::all(), timeout: TIMEOUT }
+    }
+
+    /// Answers the queries of this name, in place of an earlier handler. A reply has at most 1 MiB.
+    ///
+    /// Each query runs in a task of its own, which is cancelled when the asker has given up or the node stops. If it
+    /// panics, the asker gets an error. A handler that needs the node should hold a [`weak_clone`](Self::weak_clone).
+    ///
+    /// # Errors
+    /// If the name is invalid, or the node has too many handlers, has no member list or has left.
+    pub fn respond<F, T>(
+        &self,
+        name: &str,
+        handler: impl Fn(Query) -> F + Send + Sync + 'static,
+    ) -> Result<(), ServiceError>
+    where
+        F: Future<Output = Result<T, HandlerError>> + Send + 'static,
+        T: Into<Bytes>,
+    {
+        let handler: Handler = Arc::new(move |query| {
+            let handling = handler(query);
+            Box::pin(async { handling.await.map(T::into) })
+        });
+        let mut state = self.shared.lock();
+        let added = state.endpoint.add_handler(name);
+        let _former =
+            added.map(|()| state.services.handlers.insert(name.into(), Arc::clone(&handler)));
+        // A handler may own handles of the node, which take the lock when they are dropped.
+        drop(state);
+        added
+    }
+
+    /// Removes the handler of this name. Later queries get [`Answer::NoHandler`].
+    pub fn stop_responding(&self, name: &str) {
+        let _former = self.shared.update(|state, _| {
+            state.endpoint.remove_handler(name);
+            state.services.handlers.remove(name)
+        });
+    }
+}
+
+/// Runs a handler, and answers with its result.
+pub(super) async fn handle(cluster: Cluster, handler: Handler, query: Query) {
+    // The set aborts the task when it is dropped, and reports a panic.
+    let (id, limit, mut task) = (query.id, query.timeout, JoinSet::new());
+    task.spawn(async move { handler(query).await.map_err(|error| error.to_string()) });
+    tokio::select! {
+        biased;
+        Ok(Some(result)) = timeout(limit, task.join_next()) => {
+            let result = result.unwrap_or_else(|_| Err("the handler has panicked".into()));
+            cluster.shared.update(|state, now| state.endpoint.answer(now, id, result));
+        }
+        _ = timeout(limit, cluster.closed()) => {}
+    }
+}
+
+impl PendingQuery {
+    /// Asks only these members.
+    pub fn to(self, recipients: impl Into<Recipients>) -> Self {
+        Self { to: recipients.into(), ..self }
+    }
+
+    /// Limits the whole time: for the join, for the handlers, and for the replies. Default: ten seconds.
+    pub fn timeout(self, timeout: Duration) -> Self {
+        Self { timeout, ..self }
+    }
+}
+
+impl IntoFuture for PendingQuery {
+    type Output = Result<Replies, ServiceError>;
+    type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(async move {
+            let Self { cluster: Cluster { shared, .. }, name, payload, to, timeout } = &self;
+            let asking =
+                shared.retry_within(*timeout, ServiceError::is_transient, |state, now, left| {
+                    state.endpoint.query(now, name, payload.clone(), to, left)
+                });
+            asking.await.map(|id| Replies { shared: Arc::clone(shared), id })
+        })
+    }
+}
+
+impl Replies {
+    /// Waits for the next reply. Cancel safe.
+    pub async fn next(&mut self) -> Option<Reply> {
+        poll_fn(|context| Pin::new(&mut *self).poll_next(context)).await
+    }
+
+    /// Waits for all replies.
+    pub async fn all(mut self) -> Vec<Reply> {
+        let mut replies = Vec::new();
+        while let Some(reply) = self.next().await {
+            replies.push(reply);
+        }
+        replies
+    }
+}
+
+impl Stream for Replies {
+    type Item = Reply;
+
+    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Reply>> {
+        let budget = ready!(coop::poll_proceed(context));
+        let mut state = self.shared.lock();
+        let reply = state.endpoint.poll_reply(self.shared.start.elapsed(), self.id);
+        if reply.is_none() && state.endpoint.is_query_open(self.id) {
+            state.services.queries.insert(self.id, context.waker().clone());
+            return Poll::Pending;
+        }
+        self.shared.work.notify_one();
+        budget.made_progress();
+        Poll::Ready(reply)
+    }
+}
+
+impl Drop for Replies {
+    fn drop(&mut self) {
+        self.shared.update(|state, now| {
+            state.endpoint.close_query(now, self.id);
+            state.services.queries.remove(&self.id);
+        });
+    }
+}
+
+impl fmt::Debug for Replies {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Replies").field("node", &self.shared.id).finish_non_exhaustive()
+    }
+}

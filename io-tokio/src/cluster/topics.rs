@@ -1,0 +1,133 @@
+//! Publish/subscribe: a message goes only to the members that subscribe to its topic.
+//!
+//! Topics and [patterns](rumormill_core::subject) are those of NATS. The messages of one publisher on one topic arrive once and
+//! in order, or the gap is reported with its topic.
+//!
+//! ```
+//! use rumormill_tokio::cluster::topics::Delivery;
+//! use rumormill_tokio::cluster::{All, Cluster, MemoryNetwork, Outcome};
+//!
+//! # #[tokio::main(flavor = "current_thread", start_paused = true)]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! # let network = MemoryNetwork::new(7);
+//! # let cluster = Cluster::builder().network(&network).join().await?;
+//! # let other = Cluster::builder().network(&network).seed(cluster.address()).join().await?;
+//! let mut orders = other.subscribe("orders.*").await?;
+//! let outcome = cluster.publish("orders.eu", "two pizzas").confirmed_by(All).await?;
+//! assert!(matches!(outcome, Outcome::Met(reach) if reach.have == 1));
+//!
+//! let Some(Delivery::Message { topic, payload, .. }) = orders.next().await else { panic!("it has arrived") };
+//! assert!(topic == "orders.eu" && payload == "two pizzas");
+//! # Ok(())
+//! # }
+//! ```
+
+mod publishing;
+
+use std::fmt;
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker, ready};
+
+use futures_core::Stream;
+pub use rumormill_core::cluster::topics::*;
+use tokio::task::coop;
+
+pub use self::publishing::{ConfirmedPublish, Publish};
+use super::shared::Shared;
+use super::{Cluster, Member, ServiceError};
+
+/// The messages and gaps of the topics that match a pattern, as a [`Stream`]; see [`Cluster::subscribe`].
+///
+/// Dropping it unsubscribes. It ends when the node has stopped and all is read, and does not keep the node running.
+#[must_use = "a subscription that is dropped ends"]
+pub struct Subscription {
+    shared: Arc<Shared>,
+    id: SubscriptionId,
+}
+
+impl Cluster {
+    /// Subscribes to the topics that match a pattern, such as `orders.*` or `orders.>`, including this node's messages.
+    ///
+    /// This returns when the node has joined, and each live member has acknowledged the subscription or has been silent
+    /// for the [stall timeout](super::Config::stall_timeout). **Every message that is published from then on is yielded,
+    /// or reported as missed**, except by a member that [does not know](Subscription::unaware) the subscription yet.
+    ///
+    /// While 1 MiB is unread, the publishers of these topics wait. If nothing is read for the stall timeout, they go on,
+    /// and what exceeds 32 MiB is reported as missed.
+    ///
+    /// # Errors
+    /// If the pattern is invalid, or the node has too many subscriptions, has no member list or has left.
+    pub async fn subscribe(&self, pattern: &str) -> Result<Subscription, ServiceError> {
+        let id = self.shared.update(|state, now| state.endpoint.subscribe(now, pattern))?;
+        let subscription = Subscription { shared: Arc::clone(&self.shared), id };
+        let established = self.shared.wait(|state, _| match state.endpoint.is_established(id) {
+            true => Some(Ok(())),
+            false => state.is_closed().then_some(Err(ServiceError::Closed)),
+        });
+        established.await.map(|()| subscription)
+    }
+}
+
+impl Subscription {
+    /// Waits for the next message or gap. Cancel safe.
+    pub async fn next(&mut self) -> Option<Delivery> {
+        poll_fn(|context| Pin::new(&mut *self).poll_next(context)).await
+    }
+
+    /// The next message or gap, if one is waiting.
+    pub fn try_next(&mut self) -> Option<Delivery> {
+        match self.pop(Waker::noop()) {
+            Poll::Ready(delivery) => delivery,
+            Poll::Pending => None,
+        }
+    }
+
+    /// The members that have not acknowledged the subscription, because they have failed, are cut off, have just joined or
+    /// run an earlier release. What they publish meanwhile neither arrives nor is reported.
+    #[must_use]
+    pub fn unaware(&self) -> Vec<Member> {
+        self.shared.lock().endpoint.unaware_of(self.id)
+    }
+
+    fn pop(&self, waker: &Waker) -> Poll<Option<Delivery>> {
+        let mut state = self.shared.lock();
+        let was_behind = state.endpoint.is_behind(self.id);
+        let delivery = state.endpoint.poll_subscription(self.shared.start.elapsed(), self.id);
+        if was_behind && !state.endpoint.is_behind(self.id) {
+            self.shared.work.notify_one();
+        }
+        if delivery.is_none() && !state.is_closed() {
+            state.services.subscriptions.insert(self.id, waker.clone());
+            return Poll::Pending;
+        }
+        Poll::Ready(delivery)
+    }
+}
+
+impl Stream for Subscription {
+    type Item = Delivery;
+
+    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Delivery>> {
+        let budget = ready!(coop::poll_proceed(context));
+        let delivery = ready!(self.pop(context.waker()));
+        budget.made_progress();
+        Poll::Ready(delivery)
+    }
+}
+
+impl Drop for Subscription {
+    fn drop(&mut self) {
+        self.shared.update(|state, now| {
+            state.endpoint.unsubscribe(now, self.id);
+            state.services.subscriptions.remove(&self.id);
+        });
+    }
+}
+
+impl fmt::Debug for Subscription {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Subscription").field("node", &self.shared.id).finish_non_exhaustive()
+    }
+}

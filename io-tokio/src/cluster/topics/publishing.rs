@@ -1,0 +1,128 @@
+//! Publications that wait for capacity, and for their confirmation.
+
+use std::pin::Pin;
+use std::time::Duration;
+
+use bytes::Bytes;
+use rumormill_core::SocketPeer;
+use rumormill_core::cluster::{Outcome, Recipients, Requirement, ServiceError};
+use tokio::sync::oneshot;
+use tokio::task::coop;
+
+use crate::cluster::Cluster;
+
+/// A message for a topic; see [`Cluster::publish`]. Await it for the number of members that subscribe.
+///
+/// An error means that nothing was sent. So does a future that is dropped before it completes.
+#[derive(Debug)]
+#[must_use = "nothing is published unless this is awaited"]
+pub struct Publish {
+    cluster: Cluster,
+    topic: String,
+    payload: Bytes,
+}
+
+/// A message for a topic with a delivery requirement. Await it for the outcome, which is as that of a
+/// [broadcast](Cluster::send).
+///
+/// The recipients are the subscribers, and the members that have never told this node whether they subscribe. One counts
+/// when the message is in the queues of its subscriptions. An error means that nothing was sent; without a subscriber it is
+/// [`ServiceError::NoSubscribers`].
+#[derive(Debug)]
+#[must_use = "nothing is published unless this is awaited"]
+pub struct ConfirmedPublish {
+    publish: Publish,
+    requirement: Requirement,
+}
+
+impl Cluster {
+    /// Sends a message of up to 1 MiB to the members that subscribe to a topic, such as `orders.eu`. Without any, it is
+    /// dropped.
+    ///
+    /// This waits while a subscriber of this topic is slower than the publisher. The first message of a node also waits
+    /// until it has joined, and has learned the subscriptions of the live members.
+    pub fn publish(&self, topic: impl Into<String>, payload: impl Into<Bytes>) -> Publish {
+        Publish { cluster: self.clone(), topic: topic.into(), payload: payload.into() }
+    }
+}
+
+impl Publish {
+    /// Waits until those of these members that subscribe have the message, for ten seconds by default.
+    pub fn confirmed_by(self, recipients: impl Into<Recipients>) -> ConfirmedPublish {
+        self.require(recipients.into().into())
+    }
+
+    /// Waits until this requirement is met. All recipients are counted, so its `error_probability` has no effect;
+    /// `processed` is refused.
+    pub fn require(self, requirement: Requirement) -> ConfirmedPublish {
+        ConfirmedPublish { publish: self, requirement }
+    }
+}
+
+impl ConfirmedPublish {
+    /// Requires this share of the subscribers, above 0 and up to 1. Default: 1.
+    pub fn share(mut self, share: f64) -> Self {
+        self.requirement.share = share;
+        self
+    }
+
+    /// Requires this number of the subscribers instead of a share.
+    pub fn at_least(mut self, members: u32) -> Self {
+        self.requirement.at_least = Some(members);
+        self
+    }
+
+    /// Counts the subscribers on the member list even if it [may be incomplete](crate::cluster::Uncertainty).
+    pub fn trust_member_list(mut self) -> Self {
+        self.requirement.trust_member_list = true;
+        self
+    }
+
+    /// Limits the whole time: for the join, for capacity, and for the acknowledgements. Default: ten seconds.
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.requirement.timeout = timeout;
+        self
+    }
+
+    async fn outcome(self) -> Result<Outcome<SocketPeer>, ServiceError> {
+        let Self { publish: Publish { cluster, topic, payload }, mut requirement } = self;
+        let limit = requirement.timeout;
+        let publishing =
+            cluster.shared.retry_within(limit, ServiceError::is_transient, |state, now, left| {
+                requirement.timeout = left;
+                let id =
+                    state.endpoint.publish_confirmed(now, &topic, payload.clone(), &requirement)?;
+                let (report, outcome) = oneshot::channel();
+                state.services.publications.insert(id, report);
+                Ok(outcome)
+            });
+        publishing.await?.await.or(Err(ServiceError::Closed))
+    }
+}
+
+impl IntoFuture for Publish {
+    type Output = Result<u32, ServiceError>;
+    type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(async move {
+            // A loop of publications must not starve the node's task on a single-threaded runtime.
+            coop::consume_budget().await;
+            let Self { cluster, topic, payload } = self;
+            let publishing = cluster.shared.retry(ServiceError::is_transient, |state, now| {
+                state.endpoint.publish(now, &topic, payload.clone())
+            });
+            publishing.await
+        })
+    }
+}
+
+/// If the future is dropped, the message may have been sent.
+impl IntoFuture for ConfirmedPublish {
+    type Output = Result<Outcome<SocketPeer>, ServiceError>;
+    type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(self.outcome())
+    }
+}
