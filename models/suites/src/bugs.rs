@@ -14,6 +14,7 @@
 #![allow(
     dead_code,
     missing_docs,
+    unfulfilled_lint_expectations,
     unreachable_patterns,
     unreachable_pub,
     unused_imports,

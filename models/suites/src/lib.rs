@@ -19,6 +19,7 @@ mod bugs;
 mod case;
 mod cyclon;
 mod exact;
+mod gauges;
 mod handshake;
 mod key_rotation;
 mod map;
@@ -28,6 +29,7 @@ mod mongering;
 mod neighbors;
 mod periodic_gossip;
 mod properties;
+mod queries;
 mod random_walk;
 mod reach;
 mod reference;
@@ -36,12 +38,14 @@ mod rendezvous;
 mod renyi_erdos;
 mod report;
 mod sampling;
+mod scripted;
 mod search;
 mod spreaders;
 mod stability;
 mod standard;
 mod standard_faults;
 mod streams;
+mod topics;
 pub mod validation;
 mod views;
 
@@ -110,6 +114,9 @@ pub fn catalogue() -> Vec<Suite> {
         membership::suites(),
         key_rotation::suites(),
         map::suites(),
+        topics::suites(),
+        queries::suites(),
+        gauges::suites(),
         rendezvous::suites(),
         handshake::suites(),
         reference::suites(),

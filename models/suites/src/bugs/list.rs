@@ -6,6 +6,7 @@ mod adoption;
 mod averaging;
 mod broadcast_stack;
 mod cyclon;
+mod gauges;
 mod handshake;
 mod key_rotation;
 mod map;
@@ -13,6 +14,7 @@ mod member;
 mod membership;
 mod neighbors;
 mod periodic_gossip;
+mod queries;
 mod random_walk;
 mod reach;
 mod rendezvous;
@@ -21,6 +23,7 @@ mod sampling;
 mod search;
 mod standard;
 mod streams;
+mod topics;
 
 /// A seeded bug: one text replacement (a mutation) in a source file of the core.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -56,6 +59,9 @@ const BY_PROTOCOL: &[&[Bug]] = &[
     membership::BUGS,
     key_rotation::BUGS,
     map::BUGS,
+    topics::BUGS,
+    queries::BUGS,
+    gauges::BUGS,
     rendezvous::BUGS,
     handshake::BUGS,
 ];

@@ -1,0 +1,52 @@
+//! The seeded bugs of queries.
+
+use super::Bug;
+
+const QUERIES: &str = "protocols/queries.rs";
+const ASKING: &str = "protocols/queries/asking.rs";
+const RESPONDING: &str = "protocols/queries/responding.rs";
+
+pub(super) const BUGS: &[Bug] = &[
+    Bug {
+        name: "forgets_below_the_floor",
+        thought: "a query that has ended is not sent again",
+        file: RESPONDING,
+        right: "id >= it.floor && ",
+        wrong: "",
+    },
+    Bug {
+        name: "forgets_what_has_expired",
+        thought: "no copy of a query arrives after its timeout",
+        file: RESPONDING,
+        right: "|(from, id)| self.release(from, id)",
+        wrong: "|(from, id)| { self.release(from, id); self.askers.remove(&from); }",
+    },
+    Bug {
+        name: "yields_every_answer",
+        thought: "a member answers once",
+        file: ASKING,
+        right: "let Some(stage) = open.waiting.remove(&from) else { return };",
+        wrong: "let stage = open.waiting.remove(&from).unwrap_or(Stage::Asked);",
+    },
+    Bug {
+        name: "sends_a_query_once",
+        thought: "the transport never gives up",
+        file: QUERIES,
+        right: "self.on_unknown(context, from, id)",
+        wrong: "{}",
+    },
+    Bug {
+        name: "fetches_an_answer_once",
+        thought: "a second offer is a duplicate",
+        file: ASKING,
+        right: "Some(Stage::Fetching(_)) if is_lost",
+        wrong: "Some(Stage::Fetching(_)) if false",
+    },
+    Bug {
+        name: "fetches_all_at_once",
+        thought: "it is enough to limit the unread answers",
+        file: ASKING,
+        right: "self.fetching < budget",
+        wrong: "true",
+    },
+];

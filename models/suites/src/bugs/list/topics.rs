@@ -1,0 +1,102 @@
+//! The seeded bugs of topics.
+
+use super::Bug;
+
+const TOPICS: &str = "protocols/topics.rs";
+const INDEX: &str = "protocols/topics/index.rs";
+const PUBLISHING: &str = "protocols/topics/publishing.rs";
+const SUBSCRIBING: &str = "protocols/topics/subscribing.rs";
+
+pub(super) const BUGS: &[Bug] = &[
+    Bug {
+        name: "takes_any_later_publication",
+        thought: "the transport loses nothing, so only duplicates need to be dropped",
+        file: SUBSCRIBING,
+        right: "number != link.received",
+        wrong: "number < link.received",
+    },
+    Bug {
+        name: "reports_the_whole_log",
+        thought: "what the publisher has logged has not arrived",
+        file: SUBSCRIBING,
+        right: "if number == link.received {",
+        wrong: "if number <= link.received {",
+    },
+    Bug {
+        name: "waits_for_the_next_publication",
+        thought: "a gap is noticed when the next publication arrives",
+        file: TOPICS,
+        right: "sent > link.received",
+        wrong: "false",
+    },
+    Bug {
+        name: "confirms_reported_gaps",
+        thought: "what is acknowledged has arrived",
+        file: PUBLISHING,
+        right: "intact.contains(&number)",
+        wrong: "number < intact.end",
+    },
+    Bug {
+        name: "skips_without_counting",
+        thought: "a stalled member finds the gap in the numbers",
+        file: PUBLISHING,
+        right: "link.outbox.skip(topic, link.known);",
+        wrong: "",
+    },
+    Bug {
+        name: "feeds_later_subscriptions",
+        thought: "any subscription that matches wants the message",
+        file: SUBSCRIBING,
+        right: "id.0 <= version",
+        wrong: "true",
+    },
+    Bug {
+        name: "matches_any_prefix",
+        thought: "a subscription includes the topics below its own",
+        file: INDEX,
+        right: "self.children.get(\">\").into_iter()",
+        wrong: "self.children.get(\">\").into_iter().chain([self])",
+    },
+    Bug {
+        name: "publishes_before_it_has_learned",
+        thought: "the members send their tables to a new node before it can publish",
+        file: PUBLISHING,
+        right: "self.role == Role::Learner && !self.awaits_tables()",
+        wrong: "self.role == Role::Learner",
+    },
+    Bug {
+        name: "is_established_when_sent",
+        thought: "the transport delivers a change before any later publication",
+        file: SUBSCRIBING,
+        right: "self.version += 1;",
+        wrong: "self.version += 1; self.links.values_mut().for_each(|link| link.confirmed += 1);",
+    },
+    Bug {
+        name: "pauses_the_whole_link",
+        thought: "backpressure belongs to a connection",
+        file: PUBLISHING,
+        right: "link.paused.contains_key(id)",
+        wrong: "!link.paused.is_empty()",
+    },
+    Bug {
+        name: "renews_a_pause_for_ever",
+        thought: "every subscription is read in the end",
+        file: SUBSCRIBING,
+        right: "inbox.unread += 1;",
+        wrong: "",
+    },
+    Bug {
+        name: "confirms_what_overflows",
+        thought: "a message for a matching subscription is in its queue",
+        file: SUBSCRIBING,
+        right: "is_wanted && has_fitted",
+        wrong: "is_wanted",
+    },
+    Bug {
+        name: "waits_for_a_silent_subscriber",
+        thought: "a member that has crashed is removed from the view",
+        file: PUBLISHING,
+        right: "link.is_stalled || !is_held",
+        wrong: "!link.is_up || !is_held",
+    },
+];

@@ -1,0 +1,158 @@
+//! Suites for topics. Node 0 publishes, and node 1 subscribes.
+
+mod properties;
+mod user;
+
+use rumormill_core::protocols::topics::Settings;
+use rumormill_core::{Protocol, Ticks};
+use rumormill_models::ModelPeer;
+use rumormill_models::world::{Fault, Scheduler, Setting, group};
+
+use super::Suite;
+use super::case::Case;
+use crate::bugs;
+use crate::scripted::Scripted;
+use properties::{
+    ACCOUNTED, ESTABLISHED, GOES_ON, IN_ORDER, ISOLATED, PRIVATE, TRUTHFUL, properties,
+};
+use user::Step::{Publish, Read, Resubscribe, Subscribe};
+use user::{Machine, Step, User};
+
+/// The copy of the protocol with seeded bugs.
+type Seeded = bugs::topics::Topics<ModelPeer>;
+
+type World<X> = Case<Scripted<X, User>, ()>;
+
+const PUBLISHER: ModelPeer = ModelPeer(0);
+const SUBSCRIBER: ModelPeer = ModelPeer(1);
+
+pub(super) fn suites() -> Vec<Suite> {
+    let lossy_about = "topics: messages on two topics for one subscription, at any time; one \
+                       message between the nodes is lost, and one is duplicated";
+    let stalled_about = "topics: two messages for one subscription; messages between the nodes are \
+                         lost and delayed without limit, so the subscriber can be stalled";
+    let changing_about = "topics: a subscription ends and begins again at any time, among three \
+                          messages";
+    let late_about = "topics: the publisher starts at any time, and so does a subscription to another \
+                      topic; one message is lost";
+    let unread_about = "topics: a subscription that holds one message is read late or never, beside \
+                        one to another topic; one message between the nodes is lost";
+    let crash_about = "topics: the window holds one message, and a node crashes";
+    vec![
+        Suite::new("topics-2", lossy_about, lossy::<Machine>).with_bugs(
+            lossy::<Seeded>,
+            &[
+                ("takes_any_later_publication", IN_ORDER),
+                ("reports_the_whole_log", IN_ORDER),
+                ("waits_for_the_next_publication", ACCOUNTED),
+                ("confirms_reported_gaps", TRUTHFUL),
+            ],
+        ),
+        Suite::new("topics-stalled-2", stalled_about, stalled::<Machine>)
+            .with_bugs(stalled::<Seeded>, &[("skips_without_counting", IN_ORDER)]),
+        Suite::new("topics-changing-2", changing_about, changing::<Machine>)
+            .with_bugs(changing::<Seeded>, &[("feeds_later_subscriptions", IN_ORDER)]),
+        Suite::new("topics-late-2", late_about, late::<Machine>).with_bugs(
+            late::<Seeded>,
+            &[
+                ("publishes_before_it_has_learned", ESTABLISHED),
+                ("is_established_when_sent", ESTABLISHED),
+                ("matches_any_prefix", PRIVATE),
+            ],
+        ),
+        Suite::new("topics-unread-2", unread_about, unread::<Machine>).with_bugs(
+            unread::<Seeded>,
+            &[
+                ("pauses_the_whole_link", ISOLATED),
+                ("renews_a_pause_for_ever", GOES_ON),
+                ("confirms_what_overflows", TRUTHFUL),
+            ],
+        ),
+        Suite::new("topics-crash-2", crash_about, crash::<Machine>)
+            .with_bugs(crash::<Seeded>, &[("waits_for_a_silent_subscriber", GOES_ON)]),
+    ]
+}
+
+fn settings() -> Settings {
+    let mut settings = Settings::every(Ticks(1));
+    settings.patience = 2;
+    settings
+}
+
+/// The subscriber takes the first steps at its start. The others are taken at any time.
+fn case<X: Protocol<ModelPeer>>(
+    settings: Settings,
+    (first, later): (Vec<Step>, Vec<Step>),
+    claims: &[&str],
+) -> World<X> {
+    let user = User { confirms: claims.contains(&TRUTHFUL), ..User::default() };
+    let nodes = group(2, &Scripted::new(&Machine::new(settings), user));
+    let mut setting = Setting::new(nodes, (), Scheduler::Prompt { in_flight: 1 });
+    let assign = |step| (if let Publish(_) = step { PUBLISHER } else { SUBSCRIBER }, step);
+    setting.first_requests =
+        first.into_iter().map(assign).chain([(PUBLISHER, Step::Learn)]).collect();
+    setting.requests = later.into_iter().map(assign).collect();
+    Case { setting, properties: properties(claims) }
+}
+
+fn subscribe(pattern: &str) -> Step {
+    Subscribe { pattern: pattern.parse().expect("it is valid"), reads: true }
+}
+
+fn publish<const N: usize>(topics: [&str; N]) -> Vec<Step> {
+    topics.map(|topic| Publish(topic.parse().expect("it is valid"))).into()
+}
+
+fn lossy<X: Protocol<ModelPeer>>() -> World<X> {
+    let steps = (vec![subscribe("*")], publish(["a", "b"]));
+    let mut case = case(settings(), steps, &[IN_ORDER, ACCOUNTED, TRUTHFUL]);
+    case.setting.faults.loss = Fault::AtMost(1);
+    case.setting.faults.duplication = Fault::AtMost(1);
+    case
+}
+
+fn stalled<X: Protocol<ModelPeer>>() -> World<X> {
+    let mut settings = settings();
+    settings.patience = 0;
+    let mut case =
+        case(settings, (vec![subscribe("a")], publish(["a", "a"])), &[IN_ORDER, TRUTHFUL]);
+    case.setting.scheduler = Scheduler::Asynchronous { in_flight: 2 };
+    case.setting.faults.loss = Fault::Unlimited;
+    case
+}
+
+fn changing<X: Protocol<ModelPeer>>() -> World<X> {
+    let later = [publish(["a", "a", "a"]), vec![Resubscribe]].concat();
+    case(settings(), (vec![subscribe("a")], later), &[IN_ORDER])
+}
+
+fn late<X: Protocol<ModelPeer>>() -> World<X> {
+    let mut case = case(
+        settings(),
+        (Vec::new(), [publish(["a.b"]), vec![subscribe("a")]].concat()),
+        &[ESTABLISHED, PRIVATE],
+    );
+    case.setting.first_requests.clear();
+    case.setting.requests.push((PUBLISHER, Step::Learn));
+    case.setting.latecomers = vec![PUBLISHER];
+    case.setting.faults.loss = Fault::AtMost(1);
+    case
+}
+
+fn unread<X: Protocol<ModelPeer>>() -> World<X> {
+    let mut settings = settings();
+    (settings.backlog, settings.capacity) = (1, 1);
+    let slow = Subscribe { pattern: "a".parse().expect("it is valid"), reads: false };
+    let steps = (vec![slow, subscribe("b")], [publish(["a", "a"]), vec![Read]].concat());
+    let mut case = case(settings, steps, &[IN_ORDER, TRUTHFUL, ISOLATED, GOES_ON]);
+    case.setting.faults.loss = Fault::AtMost(1);
+    case
+}
+
+fn crash<X: Protocol<ModelPeer>>() -> World<X> {
+    let mut settings = settings();
+    settings.window = 1;
+    let mut case = case(settings, (vec![subscribe("a")], publish(["a", "a"])), &[GOES_ON]);
+    case.setting.faults.crash = Fault::AtMost(1);
+    case
+}
