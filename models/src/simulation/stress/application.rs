@@ -139,6 +139,13 @@ impl World<'_> {
                 Event::Warning(Warning::UnconfirmedWrites { .. }) => {
                     self.processes[pid].map.has_warned = true
                 }
+                Event::PublicationOutcome { publication, outcome, .. } => {
+                    self.judge_publication_outcome(pid, *publication, outcome)?
+                }
+                Event::Warning(Warning::UnconfirmedPublications(_)) => {
+                    _ = self.topics.warned.insert(pid)
+                }
+                Event::Stats { id, stats, .. } => self.judge_stats(pid, *id, stats)?,
                 Event::Warning(Warning::MapFull) => self.coverage.count(Counter::ReplicaFull),
                 Event::StoreKeys { .. } => {
                     let process = &mut self.processes[pid];

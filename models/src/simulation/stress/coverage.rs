@@ -71,6 +71,21 @@ counters! {
     DiskRestored: "starts with a backup",
     DiskCloned: "starts with a cloned disk",
     DiskDamaged: "starts with a damaged disk",
+    Unsubscribed: "subscriptions ended",
+    Publications: "messages of topics delivered",
+    PublishersPaused: "reads of a subscription that had paused its publishers",
+    PublicationsMissed: "messages of topics reported as lost",
+    PublicationsDropped: "messages of topics dropped by an unread subscription",
+    PublicationBlocked: "publications held back",
+    PublicationMet: "publications confirmed",
+    NoSubscribers: "confirmed publications refused: no subscriber",
+    Replies: "replies to queries",
+    ErrorReplies: "errors of handlers",
+    BusyReplies: "queries refused by a busy member",
+    NoHandlers: "members without a handler",
+    SilentMembers: "members that were silent in a query",
+    Statistics: "statistics of all members",
+    PartialStatistics: "statistics of some members",
 }
 
 /// How often each fault and each rare branch occurred.

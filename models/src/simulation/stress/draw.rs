@@ -2,6 +2,7 @@
 //! 2012), since a run with all of them rarely gets far in any one direction.
 
 mod map;
+mod services;
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -77,6 +78,9 @@ impl Scenario {
         }
         if draw.sometimes(2) {
             draw.use_map(span + 15_000);
+        }
+        if draw.sometimes(2) {
+            draw.use_services(span + 15_000);
         }
         draw.scenario.steps.sort_by_key(|step| step.at);
         draw.scenario

@@ -28,6 +28,7 @@ impl World<'_> {
         }
         self.members().collect::<Vec<_>>().into_iter().for_each(|pid| self.unchain(pid));
         self.processes.iter_mut().for_each(|process| process.time_per_message = Duration::ZERO);
+        self.resume_subscriptions();
         let config = &self.scenario.config;
         // Tiny tables need the time in which their origins are forgotten.
         let is_tiny = usize::from(config.limits.origins) < self.processes.len() * 5 / 4 + 1;
@@ -64,7 +65,10 @@ impl World<'_> {
         loop {
             self.run_until(self.now + self.scenario.config.probe_interval())?;
             self.hand_out_keys();
-            let Some(obstacle) = self.obstacle() else { return Ok(()) };
+            let obstacle = self.obstacle().or_else(|| self.obstacle_of_topics());
+            let Some(obstacle) = obstacle.or_else(|| self.obstacle_of_queries()) else {
+                return Ok(());
+            };
             ensure!(self.now < end, Recovery, "after {limit:?} without faults, {obstacle}");
         }
     }

@@ -73,6 +73,37 @@ pub(super) enum Action {
     BackUp,
     /// Takes effect when the node starts again.
     ReplaceDisk(Replacement),
+    Subscribe {
+        pattern: &'static str,
+        reader: Reader,
+    },
+    /// Ends the oldest subscription.
+    Unsubscribe,
+    Publish {
+        topic: Topic,
+        burst: Burst,
+    },
+    /// Asks all members for replies of this length, which their handlers have after the delay.
+    Query {
+        bytes: usize,
+        delay: Duration,
+    },
+    /// Asks for the statistics of a gauge.
+    Collect,
+}
+
+pub(super) type Topic = &'static str;
+
+pub(super) const TOPICS: [Topic; 3] = ["orders.eu", "orders.us", "alerts.eu"];
+pub(super) const PATTERNS: [&str; 5] = ["orders.eu", "alerts.eu", "orders.*", "*.eu", ">"];
+
+/// How a subscription is read until the faults end.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub(super) enum Reader {
+    Prompt,
+    /// It takes this time for each message.
+    Slow(Duration),
+    Stopped,
 }
 
 /// Puts or deletes of consecutive keys.
@@ -223,6 +254,20 @@ impl fmt::Display for Step {
             Action::RotateKey => write!(f, "{node} rotates the key"),
             Action::Forget { other } => write!(f, "{node} forgets n{other}, if that has failed"),
             Action::Write(writes) => write!(f, "{node} {writes}"),
+            Action::Subscribe { pattern, reader } => {
+                write!(f, "{node} subscribes to {pattern}")?;
+                match reader {
+                    Reader::Prompt => Ok(()),
+                    Reader::Slow(time) => write!(f, ", and takes {time:?} for each message"),
+                    Reader::Stopped => write!(f, ", and does not read"),
+                }
+            }
+            Action::Unsubscribe => write!(f, "{node} ends its oldest subscription"),
+            Action::Publish { topic, burst } => write!(f, "{node} publishes to {topic}: {burst}"),
+            Action::Query { bytes, delay } => {
+                write!(f, "{node} queries all members, which reply with {bytes} B after {delay:?}")
+            }
+            Action::Collect => write!(f, "{node} collects statistics"),
             Action::Register => write!(f, "{node} puts an ephemeral entry"),
             Action::SetClock(seconds) => write!(f, "the clock of {node} is off by {seconds} s"),
             Action::FailDisk(time) => write!(f, "the disk of {node} is full for {time:?}"),

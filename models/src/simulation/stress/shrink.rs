@@ -25,20 +25,23 @@ const SETTINGS: &[fn(&mut Scenario)] = &[
 
 const STEPS: &[fn(&mut Action)] = &[
     |action| {
-        if let Action::Send(burst) | Action::Client { burst, .. } = action {
+        if let Action::Send(burst) | Action::Client { burst, .. } | Action::Publish { burst, .. } =
+            action
+        {
             burst.count = burst.count.div_ceil(2);
         }
     },
     |action| {
         if let Action::Send(burst)
         | Action::SendWhenReady { burst, .. }
+        | Action::Publish { burst, .. }
         | Action::Client { burst, .. } = action
         {
             burst.bytes = 1;
         }
     },
     |action| {
-        if let Action::Send(burst) = action {
+        if let Action::Send(burst) | Action::Publish { burst, .. } = action {
             burst.confirmation = None;
         }
     },

@@ -11,6 +11,7 @@ use rumormill_core::{Epoch, SocketPeer};
 use super::coverage::Counter;
 use super::ledger::Ledger;
 use super::process::{Clock, Nat, Pid, Process, State};
+use super::queries::{ZONE, zone};
 use super::scenario::{Action, Burst, Step, Writes};
 use super::violation::Verdict;
 use super::world::World;
@@ -55,6 +56,15 @@ impl World<'_> {
             }
             (_, None) => {}
             (Action::Write(writes), Some(_)) => self.enqueue_writes(node, *writes),
+            (Action::Subscribe { pattern, reader }, Some(pid)) => {
+                self.subscribe(pid, pattern, *reader)
+            }
+            (Action::Unsubscribe, Some(pid)) => self.unsubscribe(pid),
+            (Action::Publish { topic, burst }, Some(pid)) => {
+                self.enqueue_publications(pid, topic, *burst)
+            }
+            (Action::Query { bytes, delay }, Some(pid)) => self.query(pid, *bytes, *delay),
+            (Action::Collect, Some(pid)) => self.collect(pid)?,
             (Action::Register, Some(pid)) => self.register(pid),
             (Action::SetClock(seconds), Some(pid)) => {
                 let time =
@@ -150,6 +160,7 @@ impl World<'_> {
         for member in forgotten.unwrap_or_default() {
             let member = self.pid(member.id())?;
             self.audiences.release(member);
+            self.topics.forgotten.insert(member);
             self.audiences.unsettle(self.now, member);
             self.coverage.count(Counter::Forgotten);
         }
@@ -175,6 +186,9 @@ impl World<'_> {
         }
         let mut config = self.scenario.config.clone();
         config.name = format!("n{node}");
+        if self.scenario.steps.iter().any(|step| step.action == Action::Collect) {
+            config.tags.insert(ZONE.into(), zone(node));
+        }
         if self.has_small_node && node + 1 == self.scenario.nodes {
             config.map_capacity = SMALL_CAPACITY;
         }
@@ -193,6 +207,7 @@ impl World<'_> {
             builder = builder.storage(snapshot);
         }
         let pid = self.spawn(name, node, builder, own);
+        self.offer_services(pid);
         self.judge_restored(node, &self.processes[pid].endpoint)?;
         self.processes[pid].map.shown =
             self.nodes[node].disk.contents().cloned().unwrap_or_default();

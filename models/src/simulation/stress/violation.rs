@@ -35,6 +35,12 @@ pub enum Invariant {
     Durability,
     /// Equal replicas exchange only digests, and one difference costs a logarithm of the keys.
     Cost,
+    /// An established subscription gets each message of a topic once and in order, or its report. No other member gets it.
+    Topics,
+    /// A handler runs at most once for a query, which yields one true reply for each member.
+    Queries,
+    /// Statistics are exact for the members that they cover, and cover those that are reachable.
+    Statistics,
 }
 
 /// An invariant that does not hold.
@@ -81,6 +87,9 @@ impl fmt::Display for Invariant {
             Self::Deletion => "a deleted version stays deleted, and takes no space",
             Self::Durability => "a node restores what it has stored",
             Self::Cost => "anti-entropy costs in proportion to the difference",
+            Self::Topics => "a subscription gets each message once and in order, or its report",
+            Self::Queries => "a query runs each handler at most once, and yields its true result",
+            Self::Statistics => "statistics are exact for the members that they cover",
             Self::NoPanic => "the node does not panic",
         })
     }

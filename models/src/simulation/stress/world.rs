@@ -18,7 +18,9 @@ use super::history::History;
 use super::ledger::Ledger;
 use super::network::Network;
 use super::process::{Pid, Process, State};
+use super::queries::Queries;
 use super::scenario::Action;
+use super::topics::Topics;
 use super::violation::{Failure, Verdict, ensure};
 use super::writing::Confirmations;
 use super::{Invariant, Scenario};
@@ -58,6 +60,8 @@ pub(super) struct World<'a> {
     pub(super) ledgers: Vec<Ledger>,
     pub(super) history: History,
     pub(super) confirming: Confirmations,
+    pub(super) topics: Topics,
+    pub(super) queries: Queries,
     pub(super) has_small_node: bool,
     pub(super) audiences: Audiences,
     pub(super) settling: Duration,
@@ -113,6 +117,8 @@ impl<'a> World<'a> {
             ledgers: Vec::new(),
             history: History::default(),
             confirming: Confirmations::new(),
+            topics: Topics::default(),
+            queries: Queries::default(),
             has_small_node: scenario.has_small_node,
             audiences: Audiences::new(settling),
             settling,
@@ -184,6 +190,14 @@ impl<'a> World<'a> {
             .ok_or_else(|| (Invariant::Delivery, format!("an event names {id}, which never ran")))
     }
 
+    /// Whether all members have listed and heard each other at all times since then.
+    pub(super) fn was_reachable(&self, since: Duration) -> bool {
+        let is_settled = self.last_churn.is_zero() || self.last_churn + self.settling < since;
+        self.audiences.is_calm(since)
+            && is_settled
+            && self.members().all(|it| self.processes[it].was_ready)
+    }
+
     pub(super) fn wake(&mut self, pid: Pid, at: Duration) {
         let process = &mut self.processes[pid];
         let at = at.max(self.now).max(process.paused_until);
@@ -218,6 +232,7 @@ impl<'a> World<'a> {
         let Datagram { from, to, mut bytes } =
             self.datagrams.take(number).expect("it is in flight");
         let Some(&pid) = self.addresses.get(&to) else { return Ok(()) };
+        self.judge_carrier(pid, &bytes)?;
         let process = &mut self.processes[pid];
         match &process.nat {
             Some(nat) if nat.public != to || !nat.open.contains(&from) => return Ok(()),
@@ -249,6 +264,8 @@ impl<'a> World<'a> {
         self.notice_readiness(pid);
         self.send(pid)?;
         self.use_map(pid)?;
+        self.use_topics(pid)?;
+        self.use_queries(pid)?;
         self.handle_events(pid)?;
         self.read(pid)?;
         self.transmit(pid);

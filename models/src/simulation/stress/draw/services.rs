@@ -1,0 +1,105 @@
+//! Adds topics, queries and statistics to a scenario.
+
+use std::time::Duration;
+
+use rumormill_core::cluster::MAX_MESSAGE;
+
+use super::Draw;
+use crate::simulation::stress::scenario::{Action, Burst, PATTERNS, Reader, TOPICS};
+
+/// Each adds some steps at a time.
+const KINDS: &[fn(&mut Draw, Duration)] = &[
+    Draw::subscriber,
+    Draw::race,
+    Draw::flood_of_topic,
+    Draw::queries,
+    Draw::restart,
+    Draw::partition,
+    |draw, at| draw.step(at, |_| Action::Collect),
+];
+
+impl Draw {
+    /// `span` is the time of the steps, in milliseconds.
+    pub(super) fn use_services(&mut self, span: usize) {
+        self.scenario.config.limits.shrink_services = self.one_of(&[0, 4, 7]);
+        for _ in 0..self.number(1..=4) {
+            let at = self.uniform_time(span / 4);
+            self.subscriber(at);
+        }
+        let kinds: Vec<_> = (0..self.number(1..=4)).map(|_| self.one_of(KINDS)).collect();
+        for _ in 0..self.number(1..=6) {
+            let (kind, at) = (self.one_of(&kinds), self.uniform_time(span));
+            kind(self, at);
+        }
+        // They are most likely to go wrong around the other steps.
+        for _ in 0..self.number(2..=20) {
+            let step = self.number(0..=self.scenario.steps.len() - 1);
+            let near = self.scenario.steps[step].at + self.time(1..=10_000);
+            let at = near.saturating_sub(self.time(1..=10_000));
+            self.step(at, |it| match it.number(1..=6) {
+                1 => Action::Collect,
+                2 => it.query(),
+                _ => it.publication(),
+            });
+        }
+    }
+
+    fn subscription(&mut self) -> Action {
+        let slow = Reader::Slow(self.time(1..=50));
+        let reader = self.one_of(&[Reader::Prompt, Reader::Prompt, slow, Reader::Stopped]);
+        Action::Subscribe { pattern: self.one_of(&PATTERNS), reader }
+    }
+
+    fn publication(&mut self) -> Action {
+        let confirmation = self.question().confirmation.filter(|_| self.sometimes(2));
+        let confirmation = confirmation.map(|mut it| {
+            it.processed = false;
+            it
+        });
+        let (count, bytes) = (self.magnitude(1..=20) as u32, self.magnitude(1..=2000));
+        Action::Publish { topic: self.one_of(&TOPICS), burst: Burst { count, bytes, confirmation } }
+    }
+
+    fn query(&mut self) -> Action {
+        let most = if self.sometimes(10) { MAX_MESSAGE } else { 4000 };
+        let burst = Burst { count: 1, bytes: self.magnitude(1..=most), confirmation: None };
+        let delay = if self.sometimes(3) { self.time(1..=20_000) } else { Duration::ZERO };
+        Action::Query { bytes: self.bounded(burst, 4).bytes, delay }
+    }
+
+    /// It may end again.
+    fn subscriber(&mut self, at: Duration) {
+        let (node, subscription, end) = (self.node(), self.subscription(), at + self.length());
+        self.push(at, node, subscription);
+        if self.sometimes(3) {
+            self.push(end, node, Action::Unsubscribe);
+        }
+    }
+
+    /// Subscriptions begin and end among the publications.
+    fn race(&mut self, mut at: Duration) {
+        let (subscriber, publisher) = (self.node(), self.node());
+        for _ in 0..self.number(2..=12) {
+            let (change, publication) = (self.subscription(), self.publication());
+            let change = self.one_of(&[change, Action::Unsubscribe]);
+            self.push(at, subscriber, change);
+            at += self.time(1..=50) - Duration::from_millis(1);
+            self.push(at, publisher, publication);
+        }
+    }
+
+    fn flood_of_topic(&mut self, at: Duration) {
+        let (topic, senders) = (self.one_of(&TOPICS), self.number(1..=3));
+        let bytes = self.one_of(&[1, 1000, 30_000, MAX_MESSAGE]);
+        let burst = self.bounded(Burst { count: 1000, bytes, confirmation: None }, senders);
+        (0..senders).for_each(|_| self.step(at, |_| Action::Publish { topic, burst }));
+    }
+
+    fn queries(&mut self, at: Duration) {
+        let (node, most) = (self.node(), self.one_of(&[2, 20]));
+        for _ in 0..self.number(2..=most) {
+            let (at, query) = (at + self.time(1..=1000), self.query());
+            self.push(at, node, query);
+        }
+    }
+}
