@@ -11,6 +11,7 @@ use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
 use rumormill_core::SocketPeer;
 use rumormill_core::bytes::Bytes;
+use rumormill_core::cluster::gauges::Stats;
 use rumormill_core::cluster::map::{Write, WriteError};
 use rumormill_core::cluster::{Config, Endpoint, Event, Warning};
 
@@ -58,12 +59,16 @@ pub struct Record {
     pub lost: u64,
     /// The bytes of the sent datagrams, with the headers of IPv4 and UDP.
     pub bytes: u64,
+    /// The datagrams that have reached node 0.
+    pub received: u64,
     /// The datagrams that came to the bottleneck, and those that it has dropped.
     pub offered: u64,
     #[expect(missing_docs, reason = "see above")]
     pub dropped: u64,
     /// The warnings of all nodes.
     pub warnings: Vec<Warning>,
+    /// Their statistics.
+    pub stats: Vec<Stats>,
 }
 
 impl Record {
@@ -187,6 +192,13 @@ impl Testbed {
         &self.nodes[node].endpoint
     }
 
+    /// Calls a node, with the time.
+    pub fn call<T>(&mut self, node: usize, call: impl FnOnce(&mut Endpoint, Duration) -> T) -> T {
+        let result = call(&mut self.nodes[node].endpoint, self.now);
+        self.turn(node);
+        result
+    }
+
     /// Broadcasts a message as soon as the node accepts it. A stopped node accepts none.
     pub fn send(&mut self, node: usize, payload: Bytes) {
         self.nodes[node].outbox.push_back(payload);
@@ -279,6 +291,7 @@ impl Testbed {
             match due {
                 Due::Wake if *wakes_at == at => *wakes_at = Duration::MAX,
                 Due::Datagram(from, mut bytes) if *is_running => {
+                    self.record.received += u64::from(node == 0);
                     endpoint.handle_datagram(at, from, &mut bytes)
                 }
                 _ => continue,
@@ -341,6 +354,7 @@ impl Testbed {
                     self.record.missed += last - first + 1;
                 }
                 Event::Warning(warning) => self.record.warnings.push(warning),
+                Event::Stats { stats, .. } => self.record.stats.push(*stats),
                 _ => {}
             }
         }

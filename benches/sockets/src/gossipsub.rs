@@ -14,27 +14,28 @@ use libp2p::{Multiaddr, Swarm, SwarmBuilder, noise, tcp, yamux};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
-use crate::group::Group;
+use crate::group::{Cell, Group};
 use crate::meter::{Meter, Received};
 
 /// Its mesh is formed in a heartbeat, which comes after 5 s by default, and then every second.
 const FIRST_HEARTBEAT: Duration = Duration::from_millis(300);
 
 pub struct Gossipsub {
-    nodes: Vec<mpsc::Sender<Bytes>>,
+    nodes: Vec<mpsc::Sender<(usize, Bytes)>>,
 }
 
 impl Group for Gossipsub {
     const NAME: &str = "gossipsub";
 
-    async fn start(count: usize, meter: &Arc<Meter>) -> Result<Self> {
+    async fn start(cell: Cell, meter: &Arc<Meter>) -> Result<Self> {
         let (mut nodes, mut addresses, mut all_connected) = (Vec::new(), Vec::new(), Vec::new());
-        for _ in 0..count {
-            let (mut swarm, address) = listen().await?;
+        let subscriptions = (cell.nodes - 1) * cell.topics_of(0).count();
+        for number in 0..cell.nodes {
+            let (mut swarm, address) = listen(cell.topics_of(number)).await?;
             addresses.iter().cloned().try_for_each(|earlier: Multiaddr| swarm.dial(earlier))?;
             addresses.push(address);
             let ((node, messages), (report, connected)) = (mpsc::channel(64), oneshot::channel());
-            tokio::spawn(run(swarm, (count - 1, report), messages, Received::new(meter)));
+            tokio::spawn(run(swarm, (subscriptions, report), messages, Received::new(meter)));
             nodes.push(node);
             all_connected.push(connected);
         }
@@ -46,16 +47,16 @@ impl Group for Gossipsub {
         Ok(Self { nodes })
     }
 
-    async fn send(&self, node: usize, message: Bytes) -> Result<()> {
-        Ok(self.nodes[node].send(message).await?)
+    async fn send(&self, node: usize, topic: usize, message: Bytes) -> Result<()> {
+        Ok(self.nodes[node].send((topic, message)).await?)
     }
 }
 
-fn topic() -> IdentTopic {
-    IdentTopic::new("bench")
+fn topic(number: usize) -> IdentTopic {
+    IdentTopic::new(format!("bench.{number}"))
 }
 
-async fn listen() -> Result<(Swarm<Behaviour>, Multiaddr)> {
+async fn listen(topics: impl Iterator<Item = usize>) -> Result<(Swarm<Behaviour>, Multiaddr)> {
     let config = gossipsub::ConfigBuilder::default()
         .validation_mode(ValidationMode::Permissive)
         .heartbeat_initial_delay(FIRST_HEARTBEAT)
@@ -68,7 +69,9 @@ async fn listen() -> Result<(Swarm<Behaviour>, Multiaddr)> {
             Ok(Behaviour::new(MessageAuthenticity::Author(key.public().into()), config)?)
         })?
         .build();
-    swarm.behaviour_mut().subscribe(&topic())?;
+    for number in topics {
+        swarm.behaviour_mut().subscribe(&topic(number))?;
+    }
     swarm.listen_on("/ip4/127.0.0.1/tcp/0".parse()?)?;
     loop {
         if let SwarmEvent::NewListenAddr { address, .. } = swarm.select_next_some().await {
@@ -77,16 +80,16 @@ async fn listen() -> Result<(Swarm<Behaviour>, Multiaddr)> {
     }
 }
 
-/// Reports when `others` have subscribed. A message for which no queue has room is published again.
+/// Reports when it knows this number of subscriptions of `others`. A message for which no queue has room is published again.
 async fn run(
     mut swarm: Swarm<Behaviour>,
     (mut others, report): (usize, oneshot::Sender<()>),
-    mut messages: mpsc::Receiver<Bytes>,
+    mut messages: mpsc::Receiver<(usize, Bytes)>,
     mut received: Received,
 ) {
-    let (mut report, mut refused, topic) = (Some(report), None::<Bytes>, topic().hash());
+    let (mut report, mut refused) = (Some(report), None::<(usize, Bytes)>);
     loop {
-        let message = tokio::select! {
+        let (number, message) = tokio::select! {
             Some(message) = messages.recv(), if refused.is_none() => message,
             () = sleep(Duration::from_millis(1)), if refused.is_some() => refused.take().expect("it is there"),
             event = swarm.select_next_some() => {
@@ -99,7 +102,8 @@ async fn run(
                 continue;
             }
         };
-        let published = swarm.behaviour_mut().publish(topic.clone(), message.clone());
-        refused = matches!(published, Err(PublishError::AllQueuesFull(_))).then_some(message);
+        let published = swarm.behaviour_mut().publish(topic(number), message.clone());
+        refused =
+            matches!(published, Err(PublishError::AllQueuesFull(_))).then_some((number, message));
     }
 }

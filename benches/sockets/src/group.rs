@@ -24,10 +24,15 @@ pub trait Group: Sized + Send + Sync + 'static {
     const NAME: &str;
 
     /// Starts the nodes, and waits until they are connected. They give the messages that they receive to the meter.
-    async fn start(nodes: usize, meter: &Arc<Meter>) -> Result<Self>;
+    async fn start(cell: Cell, meter: &Arc<Meter>) -> Result<Self>;
 
-    /// Broadcasts a message from a node, as soon as that node accepts it.
-    fn send(&self, node: usize, message: Bytes) -> impl Future<Output = Result<()>> + Send;
+    /// Sends a message from a node to one of its topics, as soon as that node accepts it.
+    fn send(
+        &self,
+        node: usize,
+        topic: usize,
+        message: Bytes,
+    ) -> impl Future<Output = Result<()>> + Send;
 
     /// Stops what the end of the runtime does not stop cleanly.
     async fn stop(&self) -> Result<()> {
@@ -41,25 +46,57 @@ pub struct Cell {
     pub nodes: usize,
     pub senders: usize,
     pub bytes: usize,
+    /// One topic is a broadcast.
+    pub topics: usize,
+    /// Of each topic, with its sender. It divides the number of nodes.
+    pub subscribers: usize,
 }
 
 impl Cell {
     pub fn all() -> impl Iterator<Item = Self> {
         let clusters = [(5, 1), (5, 5), (20, 1), (20, 20)].into_iter();
         clusters.flat_map(|(nodes, senders)| {
-            [64, 1000, 100_000].map(|bytes| Self { nodes, senders, bytes })
+            [64, 1000, 100_000].map(|bytes| Self {
+                nodes,
+                senders,
+                bytes,
+                topics: 1,
+                subscribers: nodes,
+            })
         })
+    }
+
+    pub fn with_topics() -> impl Iterator<Item = Self> {
+        [10, 20].into_iter().flat_map(|subscribers| {
+            [64, 1000, 100_000].map(|bytes| Self {
+                nodes: 20,
+                senders: 20,
+                bytes,
+                topics: 10,
+                subscribers,
+            })
+        })
+    }
+
+    /// The topics to which a node subscribes, and publishes in turns.
+    pub fn topics_of(self, node: usize) -> impl Iterator<Item = usize> + Clone {
+        let stride = self.nodes / self.subscribers;
+        (node % stride..self.topics).step_by(stride)
     }
 
     /// The messages of a run at full speed: 100,000 deliveries, or 200 MB of them.
     pub fn messages(self) -> usize {
-        (200_000_000 / self.bytes).min(100_000) / (self.nodes - 1)
+        (200_000_000 / self.bytes).min(100_000) / (self.subscribers - 1)
     }
 }
 
 impl fmt::Display for Cell {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} of {} send {} B", self.senders, self.nodes, self.bytes)
+        write!(f, "{} of {} send {} B", self.senders, self.nodes, self.bytes)?;
+        match self.topics {
+            1 => Ok(()),
+            topics => write!(f, " to {topics} topics of {} subscribers", self.subscribers),
+        }
     }
 }
 
@@ -83,12 +120,12 @@ impl fmt::Display for Run {
 /// Lets a new cluster broadcast `count` messages: at full speed, or at most `rate` in a second.
 pub async fn broadcast<G: Group>(cell: Cell, count: usize, rate: Option<f64>) -> Result<Run> {
     let meter = Arc::new(Meter::new(WARM_UP, count));
-    let group = Arc::new(G::start(cell.nodes, &meter).await?);
+    let group = Arc::new(G::start(cell, &meter).await?);
     send(&group, &meter, Cell { bytes: 64, ..cell }, 0..WARM_UP, Some(WARM_UP_RATE)).await?;
     sleep(Duration::from_millis(100)).await;
 
     let start = Instant::now();
-    let expected = count * (cell.nodes - 1);
+    let expected = count * (cell.subscribers - 1);
     // A cluster may deadlock under overload. Its senders then never finish, and it does not stop.
     let arrived = tokio::select! {
         Err(error) = send(&group, &meter, cell, WARM_UP..WARM_UP + count, rate) => return Err(error),
@@ -97,7 +134,7 @@ pub async fn broadcast<G: Group>(cell: Cell, count: usize, rate: Option<f64>) ->
     ensure!(arrived > 0, "{}: no message has arrived", G::NAME);
     let time = meter.last_arrival().duration_since(start.into_std()).as_secs_f64();
     timeout(TIMEOUT, group.stop()).await.unwrap_or(Ok(()))?;
-    let rate = arrived as f64 / (cell.nodes - 1) as f64 / time;
+    let rate = arrived as f64 / (cell.subscribers - 1) as f64 / time;
     Ok(Run { rate, p99: meter.p99(), lost: expected - arrived })
 }
 
@@ -113,12 +150,13 @@ async fn send<G: Group>(
     for node in 0..cell.senders {
         let (group, meter, numbers) = (Arc::clone(group), Arc::clone(meter), numbers.clone());
         senders.spawn(async move {
-            for (turn, number) in numbers.enumerate().skip(node).step_by(cell.senders) {
+            let turns = numbers.enumerate().skip(node).step_by(cell.senders);
+            for ((turn, number), topic) in turns.zip(cell.topics_of(node).cycle()) {
                 let due = rate.map(|rate| start + Duration::from_secs_f64(turn as f64 / rate));
                 if let Some(due) = due.filter(|due| *due > Instant::now()) {
                     sleep_until(due).await;
                 }
-                group.send(node, meter.message(number, cell.bytes)).await?;
+                group.send(node, topic, meter.message(number, cell.bytes)).await?;
             }
             Ok(())
         });

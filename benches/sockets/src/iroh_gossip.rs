@@ -18,7 +18,7 @@ use iroh_gossip::proto::TopicId;
 use n0_future::{StreamExt, try_join_all};
 use tokio::time::{sleep, timeout};
 
-use crate::group::Group;
+use crate::group::{Cell, Group};
 use crate::meter::{Meter, Received};
 
 /// How many events may wait for the application.
@@ -36,7 +36,7 @@ pub struct IrohGossip {
 impl Group for IrohGossip {
     const NAME: &str = "iroh-gossip";
 
-    async fn start(count: usize, meter: &Arc<Meter>) -> Result<Self> {
+    async fn start(Cell { nodes: count, .. }: Cell, meter: &Arc<Meter>) -> Result<Self> {
         let addresses = MemoryLookup::new();
         let mut nodes = Vec::new();
         for _ in 0..count {
@@ -67,7 +67,7 @@ impl Group for IrohGossip {
         Ok(group)
     }
 
-    async fn send(&self, node: usize, message: Bytes) -> Result<()> {
+    async fn send(&self, node: usize, _topic: usize, message: Bytes) -> Result<()> {
         Ok(self.senders[node].broadcast(message).await?)
     }
 

@@ -1,5 +1,5 @@
 //! Throughput and latency of broadcast on encrypted loopback sockets: rumormill beside iroh-gossip and
-//! libp2p-gossipsub.
+//! libp2p-gossipsub. And the throughput of topics beside gossipsub.
 //!
 //! The contestants do not do the same work: see `README.md`.
 
@@ -34,10 +34,20 @@ fn main() -> Result<()> {
         .map_or(Ok(3), |text| text.parse::<std::num::NonZeroUsize>().map(usize::from));
     let rounds = rounds.context("usage: sockets [ROUNDS] [CELL], with at least one round")?;
     let filter = arguments.next().unwrap_or_default();
-    report::print_header();
-    for cell in Cell::all().filter(|cell| cell.to_string().contains(&filter)) {
+    let is_chosen = |cell: &Cell| cell.to_string().contains(&filter);
+    for (index, cell) in Cell::all().filter(is_chosen).enumerate() {
+        if index == 0 {
+            report::print_header();
+        }
         let rounds: Result<Vec<_>> = (0..rounds).map(|_| round(cell)).collect();
         report::print_row(cell, &rounds?);
+    }
+    for (index, cell) in Cell::with_topics().filter(is_chosen).enumerate() {
+        if index == 0 {
+            report::print_topics_header();
+        }
+        let round = |_| Ok([lossless::<Rumormill>(cell)?, lossless::<Gossipsub>(cell)?]);
+        report::print_topics_row(cell, &(0..rounds).map(round).collect::<Result<Vec<_>>>()?);
     }
     Ok(())
 }
