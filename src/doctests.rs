@@ -11,6 +11,7 @@ pages! {
     Readme: "README.md",
     Embedding: "docs/embedding.md",
     Map: "docs/map.md",
+    Services: "docs/services.md",
     Writing: "docs/writing.md",
     Checking: "docs/checking.md",
     Simulating: "docs/simulating.md",

@@ -27,6 +27,7 @@ mod rendezvous;
 mod renyi_erdos;
 mod search;
 mod seen;
+mod services;
 mod stacking;
 mod standard;
 mod steady_state;

@@ -1,0 +1,189 @@
+//! Queries, and statistics of gauges.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+use bytes::Bytes;
+use rumormill_tokio::cluster::queries::{Answer, PendingQuery};
+use rumormill_tokio::cluster::{
+    MAX_MESSAGE, MemoryNetwork, OverlayConfig, Recipients, SendError, ServiceError, tag,
+};
+use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep};
+
+use crate::support::*;
+
+/// In the order of the members' names.
+async fn answers(query: PendingQuery) -> Result<Vec<Answer>> {
+    let mut replies = query.await?.all().await;
+    replies.sort_by(|one, other| one.from.name().cmp(other.from.name()));
+    Ok(replies.into_iter().map(|reply| reply.answer).collect())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_query_tells_a_reply_from_an_error_a_missing_handler_and_silence() -> Result {
+    let [a, b, c, d, e, f] = cluster(&MemoryNetwork::new(1)).await?;
+    a.respond("echo", |query| async { Ok(query.payload) })?;
+    b.respond("echo", |_| async { Err::<Bytes, _>("é".repeat(600).into()) })?;
+    c.respond("other", |_| async { Ok("") })?;
+    d.abort().await;
+    e.respond("echo", |query| async move { Ok([""][query.payload.len()]) })?;
+    f.respond("echo", |_| async { Ok(vec![0; MAX_MESSAGE + 1]) })?;
+    let expected = [
+        Answer::Value("hi".into()),
+        Answer::Error("é".repeat(512)),
+        Answer::NoHandler,
+        Answer::Silent,
+        Answer::Error("the handler has panicked".into()),
+        Answer::Error("the reply has 1048577 bytes; at most 1048576 are allowed".into()),
+    ];
+    assert_eq!(answers(a.query("echo", "hi").timeout(secs(1))).await?, expected);
+
+    until(|| a.member(d.id()).is_some_and(|member| !member.is_live())).await;
+    let begun = Instant::now();
+    assert_eq!(answers(a.query("echo", "hi")).await?, expected);
+    assert!(begun.elapsed() < secs(1), "a failed member is not waited for");
+    a.stop_responding("echo");
+    assert_eq!(
+        answers(b.query("echo", "").to(Recipients::member("n0"))).await?,
+        [Answer::NoHandler]
+    );
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_query_goes_only_to_its_recipients() -> Result {
+    let [a, b, c] = cluster(&MemoryNetwork::new(2)).await?;
+    c.set_tag("role", "web")?;
+    for node in [&b, &c] {
+        node.respond("name", |query| async move { Ok(query.from.name().to_owned()) })?;
+    }
+    until(|| a.member(c.id()).is_some_and(|member| member.tag("role").is_some())).await;
+    let by_address = Recipients::from(&a.member(c.id()).expect("it is listed"));
+    for to in [tag("role", "web"), Recipients::member("n2"), by_address] {
+        assert_eq!(answers(a.query("name", "").to(to)).await?, [Answer::Value("n0".into())]);
+    }
+    assert_eq!((b.metrics().queries_received, c.metrics().queries_received), (0, 3));
+    let nobody = a.query("name", "").to(tag("role", "db")).await;
+    assert_eq!(nobody.err(), Some(ServiceError::Members(SendError::NoRecipients)));
+    assert_eq!((c.remove_tag("role"), c.remove_tag("role")), (Some("web".into()), None));
+    Ok(())
+}
+
+/// The paths give up during the partition, so the query itself has to repair that.
+#[tokio::test(start_paused = true)]
+async fn long_replies_survive_loss_and_a_partition_and_each_handler_runs_once() -> Result {
+    let (network, runs) = (MemoryNetwork::new(3), Arc::new(AtomicUsize::new(0)));
+    let builder = node(&network).config(config(|it| it.probe_interval = Some(secs(10))));
+    let asker = builder.clone().name("a").join().await?;
+    let mut members = Vec::new();
+    for name in ["b", "c", "d"] {
+        let (member, runs) =
+            (builder.clone().name(name).seed(asker.address()).join().await?, Arc::clone(&runs));
+        member.respond("long", move |_| {
+            runs.fetch_add(1, Relaxed);
+            async { Ok(vec![7; MAX_MESSAGE]) }
+        })?;
+        members.push(member);
+    }
+    network.set_loss(0.05);
+    network.partition([asker.address()], [members[0].address()]);
+    let faults = async {
+        sleep(secs(1) / 100).await;
+        network.partition([asker.address()], [members[1].address()]);
+        sleep(secs(9)).await;
+        network.heal();
+    };
+    let (answers, ()) = tokio::join!(answers(asker.query("long", "").timeout(secs(30))), faults);
+    assert!(answers?[1..].iter().all(|it| *it == Answer::Value(vec![7; MAX_MESSAGE].into())));
+    assert_eq!(runs.load(Relaxed), 3);
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_query_outlasts_many_others_and_an_abandoned_handler_is_cancelled() -> Result {
+    let [a, b] = cluster(&MemoryNetwork::new(4)).await?;
+    let (running, mut cancelled) = mpsc::channel::<()>(1);
+    b.respond("sleep", move |query| {
+        let running = running.clone();
+        async move {
+            sleep(secs(query.payload.len() as u64 * 100)).await;
+            drop(running);
+            Ok("")
+        }
+    })?;
+    let ask = |payload| a.query("sleep", payload).to(Recipients::member("n1")).timeout(secs(150));
+    let mut slow = ask("x").await?;
+    for _ in 0..1100 {
+        assert_eq!(answers(ask("")).await?, [Answer::Value("".into())]);
+    }
+    assert_eq!(slow.next().await.map(|reply| reply.answer), Some(Answer::Value("".into())));
+
+    let begun = Instant::now();
+    assert_eq!(answers(ask("xxx")).await?, [Answer::Silent]);
+    b.stop_responding("sleep");
+    assert!(cancelled.recv().await.is_none() && begun.elapsed() < secs(151));
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn statistics_are_grouped_filtered_and_exact_for_the_members_that_they_cover() -> Result {
+    let nodes = cluster::<12>(&MemoryNetwork::new(5)).await?;
+    for (number, node) in nodes.iter().enumerate().skip(1) {
+        node.set_tag("zone", ["a", "b"][number % 2])?;
+        node.gauge("depth").set(number as f64 / 10.0)?;
+    }
+    nodes[2].gauge("depth").remove();
+    nodes[11].gauge("depth").add(-2.0)?;
+    until(|| nodes[0].members().iter().filter(|it| it.tag("zone").is_some()).count() == 11).await;
+    // It is the first of a branch.
+    nodes[1].abort().await;
+
+    let stats = nodes[0].stats("depth").by("zone").await?;
+    let groups = stats
+        .groups
+        .iter()
+        .map(|(zone, it)| (zone.as_deref(), [it.members, it.covered, it.count], it.sum));
+    assert_eq!(
+        Vec::from_iter(groups),
+        [(None, [1, 1, 0], 0.0), (Some("a"), [5, 5, 4], 2.8), (Some("b"), [6, 5, 5], 1.5)]
+    );
+    let [min, max] =
+        [stats.total.min, stats.total.max].map(|it| it.map(|(value, member)| (value, member.id())));
+    assert_eq!(
+        (stats.total.sum, min, max),
+        (4.3, Some((-0.9, nodes[11].id())), Some((1.0, nodes[10].id())))
+    );
+    assert_eq!(Vec::from_iter(stats.silent.iter().map(|member| member.name())), ["n1"]);
+    assert!(secs(1) < stats.age && stats.age < secs(2), "{:?}", stats.age);
+
+    let mut watch = nodes[0].stats("depth").of(tag("zone", "a")).watch(secs(5));
+    let first = watch.next().await.expect("it runs")?;
+    nodes[2].gauge("depth").set(0.2)?;
+    let second = watch.next().await.expect("it runs")?;
+    assert_eq!(
+        (first.total.mean(), second.total.mean(), second.groups.len()),
+        (Some(0.7), Some(0.6), 0)
+    );
+    assert_eq!((second.started - first.started).as_secs_f64().round(), 5.0);
+    nodes[0].leave().await?;
+    assert_eq!(watch.next().await, None);
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_overlay_has_gauges_but_no_statistics_and_no_gauge_is_infinite() -> Result {
+    let overlay = config(|it| it.overlay = Some(OverlayConfig::default()));
+    let node = node(&MemoryNetwork::new(6)).config(overlay).start().await?;
+    node.gauge("bytes").set(u64::MAX as f64)?;
+    for value in [f64::NAN, f64::INFINITY, -1e21] {
+        assert!(
+            node.gauge("bytes").set(value).is_err_and(|error| error.to_string().contains("finite"))
+        );
+    }
+    assert!(matches!(node.gauge("queue depth").set(1.0), Err(ServiceError::InvalidName(_))));
+    assert_eq!(node.gauges(), [("bytes".into(), u64::MAX as f64)].into());
+    assert_eq!(node.stats("bytes").await, Err(ServiceError::Overlay));
+    assert_eq!(node.query("a", "").await.err(), Some(ServiceError::Overlay));
+    Ok(())
+}
