@@ -1,6 +1,6 @@
 //! The control socket and the HTTP server of a node.
 //!
-//! With the control socket, `rumormill members`, `status`, `send`, `events`, `kv` and `keys` work on an application. The HTTP
+//! With the control socket, the subcommands for a local node, such as `rumormill status`, work on an application. The HTTP
 //! server has health probes, Prometheus metrics, a status page and the map.
 //!
 //! ```no_run
@@ -20,6 +20,8 @@
 
 #[cfg(unix)]
 mod control;
+#[doc(hidden)]
+pub mod handlers;
 mod http;
 mod prediction;
 #[doc(hidden)]

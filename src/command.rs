@@ -1,5 +1,7 @@
 //! The subcommands, one file each.
 
+#[cfg(unix)]
+mod ask;
 #[cfg(feature = "command")]
 mod bounds;
 #[cfg(feature = "command")]
@@ -19,6 +21,8 @@ mod exact;
 mod explore;
 #[cfg(feature = "command")]
 mod figure;
+#[cfg(unix)]
+mod gauge;
 mod keys;
 #[cfg(unix)]
 mod kv;
@@ -32,6 +36,10 @@ mod members;
 mod numbers;
 mod output;
 mod parse;
+#[cfg(unix)]
+mod payload;
+#[cfg(unix)]
+mod publish;
 mod query;
 mod replay;
 #[cfg(feature = "command")]
@@ -43,14 +51,22 @@ mod requirement;
 mod run;
 mod search;
 #[cfg(unix)]
+mod selection;
+#[cfg(unix)]
 mod send;
 mod signals;
 #[cfg(feature = "command")]
 mod simulate;
 #[cfg(unix)]
+mod stats;
+#[cfg(unix)]
 mod status;
 #[cfg(feature = "command")]
 mod stress;
+#[cfg(unix)]
+mod subscribe;
+#[cfg(unix)]
+mod tag;
 mod text;
 
 use anyhow::Result;
@@ -67,7 +83,7 @@ pub(crate) enum Outcome {
     Fails,
     /// Nothing failed, but a limit was reached before everything was checked.
     Incomplete,
-    /// The timeout expired, and a message or a write may still spread.
+    /// The timeout expired, and a message or a write may still spread, or a member is silent.
     #[cfg(unix)]
     Open,
     /// The command was interrupted. What it has printed is complete.
@@ -94,6 +110,18 @@ pub(crate) enum Command {
     Send(send::Arguments),
     #[cfg(unix)]
     Kv(kv::Arguments),
+    #[cfg(unix)]
+    Publish(publish::Arguments),
+    #[cfg(unix)]
+    Subscribe(subscribe::Arguments),
+    #[cfg(unix)]
+    Query(ask::Arguments),
+    #[cfg(unix)]
+    Stats(stats::Arguments),
+    #[cfg(unix)]
+    Tag(tag::Arguments),
+    #[cfg(unix)]
+    Gauge(gauge::Arguments),
     Search(search::Arguments),
     Keygen(keys::Arguments),
     #[cfg(unix)]
@@ -169,6 +197,18 @@ impl Command {
             Self::Events(arguments) => events::run(&arguments),
             #[cfg(unix)]
             Self::Kv(arguments) => kv::run(&arguments),
+            #[cfg(unix)]
+            Self::Publish(arguments) => publish::run(&arguments),
+            #[cfg(unix)]
+            Self::Subscribe(arguments) => subscribe::run(&arguments),
+            #[cfg(unix)]
+            Self::Query(arguments) => ask::run(&arguments),
+            #[cfg(unix)]
+            Self::Stats(arguments) => stats::run(&arguments),
+            #[cfg(unix)]
+            Self::Tag(arguments) => tag::run(&arguments),
+            #[cfg(unix)]
+            Self::Gauge(arguments) => gauge::run(&arguments),
             Self::Search(arguments) => search::run(&arguments),
             Self::Keygen(arguments) => keys::generate(&arguments),
             #[cfg(unix)]

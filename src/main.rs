@@ -21,8 +21,8 @@ use clap::{CommandFactory, Parser};
 ///
 /// Exit codes: 0 success; 1 a negative result, such as a violated property, an unmet delivery requirement, a missing key
 /// or a replay that differs; 2 an error, such as wrong usage; 3 a limit was reached before everything was checked; 4 timed
-/// out, and a message or a write may still spread. On Ctrl-C, subcommands that serve until they are stopped, such as
-/// `run`, exit with 0; the others are interrupted like any program.
+/// out, and a message or a write may still spread, or a member is silent. On Ctrl-C, subcommands that serve until they
+/// are stopped, such as `run`, exit with 0; the others are interrupted like any program.
 #[derive(Parser)]
 #[command(version)]
 struct Arguments {

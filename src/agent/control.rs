@@ -1,7 +1,9 @@
 //! The control socket: serves the local clients of a node.
 
 mod map;
+mod queries;
 pub(super) mod socket;
+mod topics;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -24,6 +26,7 @@ use super::protocol::map::{Delete, Import, Prefix, Put};
 use super::protocol::request::{LONGEST, Request, Rotate};
 use super::protocol::status::{Member, Status};
 use super::service::{Result, Service, count_refused, count_slow};
+use crate::cluster::topics::Subscription;
 use crate::cluster::{Cluster, Event, Events, Rotation, RotationError};
 use crate::node::KeyRing;
 use socket::{Socket, SocketError};
@@ -169,6 +172,10 @@ impl Client {
                 Ok(Reply::Events) => return self.pass_on_events(service).await,
                 Ok(Reply::List(prefix)) => self.list(service, &prefix).await?,
                 Ok(Reply::Watch(prefix)) => return self.watch(service, &prefix).await,
+                Ok(Reply::Messages(subscription)) => {
+                    return self.pass_on_messages(subscription).await;
+                }
+                Ok(Reply::Replies(asked)) => self.pass_on_replies(asked).await?,
                 Err(error) => return self.refuse(&error.to_string()).await,
             }
         }
@@ -197,15 +204,7 @@ impl Client {
     async fn pass_on_events(&mut self, service: &Service) -> Result<()> {
         let mut events = service.cluster.observe();
         self.write(&Record::Listening).await?;
-        loop {
-            let mut byte = [0];
-            let event = tokio::select! {
-                event = events.next() => event,
-                read = self.input.read(&mut byte) => match read? {
-                    0 => return Ok(()),
-                    _ => return self.refuse("no request can follow `events`").await,
-                },
-            };
+        while let Some(event) = self.while_open("events", events.next()).await? {
             let Some(event) = event else { return self.write(&Record::End(json!({}))).await };
             match batch(&service.cluster, event, &mut events) {
                 Ok(lines) => self.write_line(lines.as_bytes()).await?,
@@ -217,6 +216,24 @@ impl Client {
                     return self.write(&Answer::<Status>::Error(reason)).await;
                 }
             }
+        }
+        Ok(())
+    }
+
+    /// Waits for the next part of the endless response to `request`. `None` if the client closes its writing half first, or
+    /// writes more.
+    async fn while_open<T>(
+        &mut self,
+        request: &str,
+        next: impl Future<Output = T>,
+    ) -> Result<Option<T>> {
+        let mut byte = [0];
+        tokio::select! {
+            next = next => Ok(Some(next)),
+            read = self.input.read(&mut byte) => match read? {
+                0 => Ok(None),
+                _ => self.refuse(&format!("no request can follow `{request}`")).await.map(|()| None),
+            },
         }
     }
 
@@ -242,6 +259,8 @@ enum Reply {
     Events,
     List(String),
     Watch(String),
+    Messages(Subscription),
+    Replies(queries::Asked),
 }
 
 async fn answer(service: &Service, request: Request) -> Result<Reply> {
@@ -273,6 +292,16 @@ async fn answer(service: &Service, request: Request) -> Result<Reply> {
         }
         Request::Import(Import { entries, wanted }) => {
             Answer::Written(service.import(entries, wanted.as_ref()).await?)
+        }
+        Request::Publish(request) => Answer::Published(service.publish(request).await?),
+        Request::Stats(request) => Answer::Stats(service.stats(request).await?.into()),
+        Request::Tags(edit) => Answer::Tags(service.edit_tags(edit)?),
+        Request::Gauges(edit) => Answer::Gauges(service.edit_gauges(edit)?),
+        Request::Subscribe(request) => {
+            return Ok(Reply::Messages(service.cluster.subscribe(&request.pattern).await?));
+        }
+        Request::Query(query) => {
+            return Ok(Reply::Replies(queries::ask(&service.cluster, query).await?));
         }
         Request::Events(_) => return Ok(Reply::Events),
         Request::List(Prefix { prefix }) => return Ok(Reply::List(prefix)),

@@ -17,27 +17,42 @@
 //!                             {"written":{"writes":1,"neighbors":2}}
 //! {"list":{"prefix":"a"}}     {"event":"put",…} for each key, and {"event":"end_of_snapshot",…}
 //! {"watch":{"prefix":"a"}}    the same, and a line for each change
+//! {"publish":{"topic":"a","messages":[{"text":"hi"}]}}   {"published":{"messages":1,"subscribers":2,…}}
+//! {"subscribe":{"pattern":"a.*"}}   {"event":"subscribed",…}, and a line for each message and gap
+//! {"query":{"name":"a"}}      {"event":"reply",…} for each member, and {"event":"end_of_replies",…}
+//! {"stats":{"name":"a"}}      {"stats":{"total":{…},…}}
+//! {"tags":{"set":{"a":"b"}}}  {"tags":{"a":"b"}}
+//! {"gauges":{"delete":["a"]}}   {"gauges":{}}
 //! anything else               {"error":"…"}
 //! ```
 //!
 //! An unknown field is an error, so no condition of a request is silently ignored.
 
 pub mod confirmation;
+pub mod data;
 pub mod events;
+pub mod gauges;
 pub mod keys;
 pub mod map;
+pub mod queries;
 pub mod request;
+pub mod selection;
 pub mod status;
 pub mod text;
+pub mod topics;
+
+use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
 use confirmation::Proof;
+use gauges::Stats;
 use keys::{Keys, Rotation};
 use map::{Lookup, Written};
 use status::Member;
+use topics::Published;
 
-/// The response to a [request] other than `events`, `list` and `watch`.
+/// The response to a [request] other than `events`, `list`, `watch`, `subscribe` and `query`.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Answer<S> {
@@ -50,6 +65,10 @@ pub enum Answer<S> {
     Forgotten(Vec<Member>),
     Value(Lookup),
     Written(Written),
+    Published(Published),
+    Stats(Box<Stats>),
+    Tags(BTreeMap<String, String>),
+    Gauges(BTreeMap<String, f64>),
     Error(String),
 }
 

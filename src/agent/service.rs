@@ -1,6 +1,10 @@
 //! The operations that both servers share: reporting the status, and sending messages and writes for clients.
 
 pub(super) mod map;
+#[cfg(unix)]
+mod monitoring;
+#[cfg(unix)]
+mod topics;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -11,7 +15,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::prediction::Prediction;
 use super::protocol::Sent;
-use super::protocol::status::{Member, Message, Obstacle, Status, Totals, now};
+use super::protocol::status::{Member, Message, Obstacle, Services, Status, Totals, now};
 use super::protocol::text::beginning;
 use crate::cluster::{self, Cluster, NotReady, RecentMessage};
 
@@ -23,6 +27,7 @@ pub static DROPPED_LOG_LINES: AtomicU64 = AtomicU64::new(0);
 /// All servers of the process count together, so that the metrics include the clients of the control socket.
 static SLOW_CLIENTS: AtomicU64 = AtomicU64::new(0);
 static REFUSED_CLIENTS: AtomicU64 = AtomicU64::new(0);
+static HANDLER_FAILURES: AtomicU64 = AtomicU64::new(0);
 
 /// The result of a request. The client gets an error as text.
 pub(super) type Result<T, E = Box<dyn std::error::Error + Send + Sync>> = std::result::Result<T, E>;
@@ -40,6 +45,10 @@ pub(super) fn count_slow() {
 
 pub(super) fn count_refused() {
     REFUSED_CLIENTS.fetch_add(1, Relaxed);
+}
+
+pub(super) fn count_handler_failure() {
+    HANDLER_FAILURES.fetch_add(1, Relaxed);
 }
 
 impl Service {
@@ -94,6 +103,16 @@ impl Service {
             members,
             absent: cluster.absent_members().iter().map(|it| Member::new(it, None)).collect(),
             map: cluster.map().status(),
+            gauges: cluster.gauges(),
+            services: Services {
+                subscriptions: metrics.subscriptions,
+                published: metrics.published,
+                topic_messages: metrics.topic_messages,
+                topic_messages_missed: metrics.topic_messages_missed,
+                queries_sent: metrics.queries_sent,
+                queries_received: metrics.queries_received,
+                handler_failures: HANDLER_FAILURES.load(Relaxed),
+            },
             messages: messages.iter().map(|message| self.message(message, &prediction)).collect(),
             totals: Totals {
                 sent: metrics.sent,

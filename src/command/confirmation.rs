@@ -33,21 +33,30 @@ pub(super) fn describe(proof: &Proof) -> impl fmt::Display {
             Kind::Open => write!(f, ", and it may still spread")?,
         }
         if proof.outcome != Kind::Met {
-            let named: Vec<_> = proof.silent.iter().take(NAMED).map(String::as_str).collect();
-            write!(f, "; silent: {}", named.join(", "))?;
-            let more = proof.silent.len() - named.len();
-            if more > 0 {
-                write!(f, " and {}", counted(more, "other", "others"))?;
-            }
+            write!(f, "; silent: {}", some_of(&proof.silent))?;
         }
-        match proof.failed as usize {
-            0 => Ok(()),
-            failed => {
-                let failed = counted(failed, "failed member is", "failed members are");
-                write!(f, "; {failed} not counted")
-            }
-        }
+        f.write_str(&uncounted(proof.failed))
     })
+}
+
+/// The first names, and the number of the others.
+pub(super) fn some_of(names: &[String]) -> String {
+    match names.split_at(names.len().min(NAMED)) {
+        (all, []) => all.join(", "),
+        (first, rest) => {
+            format!("{} and {}", first.join(", "), counted(rest.len(), "other", "others"))
+        }
+    }
+}
+
+/// A clause on the failed members that were left out, if there are any.
+pub(super) fn uncounted(failed: u32) -> String {
+    match failed as usize {
+        0 => String::new(),
+        failed => {
+            format!("; {} not counted", counted(failed, "failed member is", "failed members are"))
+        }
+    }
 }
 
 #[cfg(test)]

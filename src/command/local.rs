@@ -4,14 +4,15 @@ use std::mem;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::pin::pin;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, bail};
 use clap::Args;
 use rumormill::SocketPeer;
 use rumormill::agent::local_nodes;
 use rumormill::agent::protocol::Answer;
-use rumormill::agent::protocol::request::{Nothing, Payload, Request};
+use rumormill::agent::protocol::confirmation::Confirmation;
+use rumormill::agent::protocol::request::{Nothing, Request};
 use rumormill::cluster::Seed;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -28,6 +29,9 @@ const FIRST_RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long to wait for a response beyond the time that the request itself takes.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// How long an idle connection is reused. The node closes it after ten seconds.
+const REUSE: Duration = Duration::from_secs(2);
+
 /// Selects the local node.
 #[derive(Args)]
 pub(super) struct Target {
@@ -42,6 +46,8 @@ pub(super) struct Connection {
     pub(super) node: SocketAddr,
     path: PathBuf,
     stream: BufReader<UnixStream>,
+    /// When the latest request was written.
+    used: Instant,
 }
 
 impl Target {
@@ -80,12 +86,24 @@ impl Connection {
     async fn open(node: SocketAddr, path: &Path) -> Result<Self> {
         let stream = UnixStream::connect(path).await;
         let stream = stream.with_context(|| format!("cannot reach the node at {node}"))?;
-        let mut connection = Self { node, path: path.into(), stream: BufReader::new(stream) };
+        let (stream, used) = (BufReader::new(stream), Instant::now());
+        let mut connection = Self { node, path: path.into(), stream, used };
         // A suspended node accepts connections, too.
         let request = Request::Members(Nothing {});
         let first = timeout(FIRST_RESPONSE_TIMEOUT, connection.exchange::<Value>(&request)).await;
         first.map_err(|_| silent(node))??;
         Ok(connection)
+    }
+
+    /// Connects to the same node again.
+    pub(super) async fn reopen(&mut self) -> Result<()> {
+        *self = Self::open(self.node, &self.path).await?;
+        Ok(())
+    }
+
+    /// Connects again if the node may have closed the connection as idle.
+    pub(super) async fn refresh(&mut self) -> Result<()> {
+        if self.used.elapsed() > REUSE { self.reopen().await } else { Ok(()) }
     }
 
     /// Sends a request to which the node responds at once.
@@ -107,13 +125,16 @@ impl Connection {
     }
 
     /// Sends a message. Without a requirement, it waits out backpressure as long as the node answers other requests.
-    pub(super) async fn send(&mut self, payload: Payload) -> Result<Answer<Value>> {
+    pub(super) async fn send(
+        &mut self,
+        request: &Request,
+        wanted: Option<&Confirmation>,
+    ) -> Result<Answer<Value>> {
         let (node, path) = (self.node, self.path.clone());
-        let within = payload.wanted.as_ref().map(|requirement| requirement.wanted().within);
+        let within = wanted.map(|requirement| requirement.wanted().within);
         // The node waits up to `within` for capacity, and as long again for acknowledgements.
         let time = within.unwrap_or_default().saturating_mul(2).saturating_add(RESPONSE_TIMEOUT);
-        let request = Request::Send(payload);
-        let mut answer = pin!(self.exchange(&request));
+        let mut answer = pin!(self.exchange(request));
         let mut is_said = false;
         loop {
             if let Ok(answer) = timeout(time, &mut answer).await {
@@ -159,6 +180,15 @@ impl Connection {
         })
     }
 
+    /// As [`next_record`](Self::next_record), for a line that takes the node up to `time`.
+    pub(super) async fn next_record_within<T: DeserializeOwned>(
+        &mut self,
+        time: Duration,
+    ) -> Result<Option<T>> {
+        let record = timeout(time.saturating_add(RESPONSE_TIMEOUT), self.next_record()).await;
+        record.map_err(|_| silent(self.node))?
+    }
+
     /// Whether another whole line can be read without waiting.
     pub(super) fn has_line(&self) -> bool {
         self.stream.buffer().contains(&b'\n')
@@ -166,6 +196,7 @@ impl Connection {
 
     pub(super) async fn write(&mut self, request: &Request) -> Result<()> {
         let line = serde_json::to_string(request)? + "\n";
+        self.used = Instant::now();
         Ok(self.stream.write_all(line.as_bytes()).await?)
     }
 

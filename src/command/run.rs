@@ -22,6 +22,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
+use rumormill::agent::handlers::Handlers;
 use rumormill::node::warn_of_missing_key;
 use tokio::runtime::{Builder, Runtime};
 
@@ -96,6 +97,8 @@ async fn serve(
     let http = settings.operation.bind_http().await?;
     let mut reloading = Reloading::listen(arguments, settings)?;
     let cluster = node.spawn(settings.builder().catalogue(share.catalogue).start()).await??;
+    let handlers =
+        Handlers::start(&cluster, &settings.handlers).context("cannot start the handlers")?;
     #[cfg(unix)]
     let control = operation::serve_control_socket(&cluster);
     let http = http.map(|listener| listener.serve(&cluster));
@@ -116,6 +119,7 @@ async fn serve(
         failure = stdout_failure() => Err(failure),
     };
 
+    handlers.stop().await;
     log.flush();
     let (flushed, ()) = tokio::join!(cluster.leave_within(FLUSH_TIMEOUT), async {
         tokio::select! {

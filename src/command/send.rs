@@ -18,7 +18,7 @@ use super::signals::exit_on_signal;
 use anyhow::{Error, Result, bail};
 use clap::Args;
 use rumormill::agent::protocol::confirmation::{Confirmation, Kind, Proof};
-use rumormill::agent::protocol::request::{Payload, check_length};
+use rumormill::agent::protocol::request::{Payload, Request, check_length};
 use rumormill::agent::protocol::{Answer, Sent};
 use rumormill::cluster::{ClusterBuilder, MAX_MESSAGE, Seed};
 use serde::Serialize;
@@ -157,8 +157,8 @@ impl Route {
             }
             (Self::Client(_), None) => bail!("a client always confirms delivery"),
             (Self::Local(node), required) => {
-                match (node.send(Payload::of(message).wanting(required.cloned())).await?, required)
-                {
+                let request = Request::Send(Payload::of(message).wanting(required.cloned()));
+                match (node.send(&request, required).await?, required) {
                     (Answer::Sent(sent), None) => Ok(Message::Accepted(sent)),
                     (Answer::Proven(proof), Some(_)) => Ok(Message::Proven(proof)),
                     _ => Err(unexpected()),

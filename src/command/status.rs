@@ -1,14 +1,17 @@
 //! `rumormill status`: the health of a running node.
 
+use std::collections::BTreeMap;
+
 use anyhow::Result;
 use clap::Args;
 use rumormill::agent::protocol::Answer;
 use rumormill::agent::protocol::request::{Nothing, Request};
-use rumormill::agent::protocol::status::{Member, Obstacle, State, Totals, now};
+use rumormill::agent::protocol::status::{Member, Obstacle, Services, State, Totals, now};
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::Outcome;
+use super::confirmation::some_of;
 use super::local::{Target, unexpected};
 use super::members::{address, duration};
 use super::numbers::{bytes, count, counted};
@@ -41,6 +44,10 @@ struct Shown {
     totals: Totals,
     /// Earlier releases have none.
     map: Option<Map>,
+    #[serde(default)]
+    gauges: BTreeMap<String, f64>,
+    #[serde(default)]
+    services: Services,
 }
 
 #[derive(Deserialize)]
@@ -91,6 +98,7 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
         if let Some(status) = &shown.map {
             output.say(format_args!("map: {}", map(status)));
         }
+        services(&shown.services, &shown.gauges).into_iter().for_each(|line| output.say(line));
     }
     output.document(&status)?;
     Ok(Outcome::of(shown.ready))
@@ -125,6 +133,35 @@ fn map(map: &Map) -> String {
     parts.extend(map.full.then(|| "full, so keys are missing: raise --map-capacity".into()));
     parts.extend(map.store_error.as_ref().map(|it| format!("cannot be stored: {}", printable(it))));
     parts.join("; ")
+}
+
+/// A line for each service that is in use.
+fn services(counts: &Services, gauges: &BTreeMap<String, f64>) -> Vec<String> {
+    let nonzero = |counts: &[(u64, &str)]| {
+        let counts = counts.iter().filter(|(number, _)| *number > 0);
+        counts.map(|(number, what)| format!("{} {what}", count(*number))).collect()
+    };
+    let subscriptions = if counts.subscriptions == 1 { "subscription" } else { "subscriptions" };
+    let topics = [
+        (counts.subscriptions, subscriptions),
+        (counts.published, "published"),
+        (counts.topic_messages, "received"),
+        (counts.topic_messages_missed, "missed"),
+    ];
+    let lines: [(_, Vec<_>); _] = [
+        ("topics", nonzero(&topics)),
+        (
+            "queries",
+            nonzero(&[(counts.queries_sent, "sent"), (counts.queries_received, "received")]),
+        ),
+        ("handlers", nonzero(&[(counts.handler_failures, "failed; see the log of the node")])),
+        (
+            "gauges",
+            gauges.iter().map(|(name, value)| format!("{}={value}", printable(name))).collect(),
+        ),
+    ];
+    let lines = lines.iter().filter(|(_, parts)| !parts.is_empty());
+    lines.map(|(service, parts)| format!("{service}: {}", some_of(parts))).collect()
 }
 
 /// Losses are named only if there are any.

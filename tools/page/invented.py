@@ -69,6 +69,10 @@ def status(members: list[Status], messages: list[Status], **more: Any) -> Status
         "absent": [],
         "map": {"keys": len(KEYS), "bytes": 4_321, "capacity": 512 << 20, "changes": 3,
                 "synchronized": more.get("ready", True), "full": False, "durable": True},
+        "gauges": {"queue_depth": 17, "disk.free": 1_234_567_890, "load": 0.25},
+        "services": {"subscriptions": 2, "published": 1_204, "topic_messages": 98_765,
+                     "topic_messages_missed": 0, "queries_sent": 3, "queries_received": 41,
+                     "handler_failures": 0},
         "refused": {},
         "counters": {
             "incoming": {"datagrams": 123_456, "refused": refused},

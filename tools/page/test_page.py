@@ -119,6 +119,19 @@ class PageTest(unittest.TestCase):
         expect(self.page.locator("#keys li")).to_have_count(11, timeout=PATIENCE)
         self.assertEqual(self.errors, [])
 
+    def test_gauges_appear_as_text_and_vanish(self) -> None:
+        self.page.goto(self.first.site)
+        self.shows("#gauges", "No gauge yet")
+        # A name has no `>`, which is a wildcard.
+        name = "<img/src=x&amp;"
+        subprocess.run((PROGRAM, "gauge", "set", name, "-1234.5"), check=True)
+        self.shows("#gauges", name + "-1,234.5")
+        subprocess.run((PROGRAM, "gauge", "delete", name), check=True)
+        self.shows("#gauges", "No gauge yet")
+        subprocess.run((PROGRAM, "publish", "a", "b"), check=True, capture_output=True)
+        self.shows("#services", "1messages published")
+        self.assertEqual(self.errors, [])
+
     def test_a_node_that_hangs_is_not_shown_as_well(self) -> None:
         self.page.goto(self.first.site)
         self.shows("#about", "not encrypted")

@@ -2,7 +2,7 @@
 //!
 //! These streams hold no backlog, so they wait for a slow reader without a timeout.
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::AsyncWriteExt;
 
 use super::Client;
 use crate::agent::protocol::line;
@@ -24,17 +24,10 @@ impl Client {
     /// Streams changes until the client disconnects or the node shuts down.
     pub(super) async fn watch(&mut self, service: &Service, prefix: &str) -> Result<()> {
         let mut changes = service.watch(prefix).await;
-        loop {
-            let mut byte = [0];
-            let lines = tokio::select! {
-                lines = changes.next(line) => lines,
-                read = self.input.read(&mut byte) => match read? {
-                    0 => return Ok(()),
-                    _ => return self.refuse("no request can follow `watch`").await,
-                },
-            };
+        while let Some(lines) = self.while_open("watch", changes.next(line)).await? {
             let Some(lines) = lines else { return self.write(&Change::End).await };
             self.output.write_all(lines.as_bytes()).await?;
         }
+        Ok(())
     }
 }

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use serde_json::{Value, json};
 
-use crate::agent::protocol::status::{State, Status};
+use crate::agent::protocol::status::{Services, State, Status};
 use crate::cluster::map::MapStatus;
 use crate::node::Counters;
 
@@ -86,7 +86,26 @@ pub(super) fn of(status: &Status) -> String {
     let refused = status.refused.iter().map(|(reason, &count)| (reason.clone(), count)).collect();
     text.by_reason("refused_messages", "Messages that the protocols refused.", refused);
     map(&mut text, &status.map);
+    services(&mut text, &status.services);
+    text.head("rumormill_gauge", "gauge", "The gauges of this node, by name.");
+    for (name, value) in &status.gauges {
+        text.sample("rumormill_gauge", &[("name", name)], value);
+    }
     text.0
+}
+
+fn services(text: &mut Text, counts: &Services) {
+    text.gauge("rumormill_subscriptions", "Subscriptions of this node.", counts.subscriptions);
+    for (name, help, value) in [
+        ("published_messages", "Messages that this node published.", counts.published),
+        ("topic_messages", "Messages that its subscriptions yielded.", counts.topic_messages),
+        ("missed_topic_messages", "Messages that they missed.", counts.topic_messages_missed),
+        ("sent_queries", "Queries that this node asked.", counts.queries_sent),
+        ("received_queries", "Queries for its handlers.", counts.queries_received),
+        ("handler_failures", "Failed runs of handlers, and gaps.", counts.handler_failures),
+    ] {
+        text.counter(name, help, value);
+    }
 }
 
 fn map(text: &mut Text, map: &MapStatus) {

@@ -11,9 +11,9 @@ use tokio::time::Instant;
 
 use crate::SocketPeer;
 use crate::cluster::map::{Write, WriteError};
-use crate::cluster::{Cluster, Recipients, Requirement, SendError, Uncertainty};
+use crate::cluster::{Cluster, Recipients, Requirement, SendError, ServiceError, Uncertainty};
 use crate::node::Sent;
-use crate::reach::{DeliveryRequirement, Outcome, Reach};
+use crate::reach::{DeliveryRequirement, Millionths, Outcome, Reach};
 
 /// The delivery requirement of a message or a write. Fields that release f6fc386 lacks are written only if they are set.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
@@ -75,6 +75,34 @@ impl Confirmation {
             send.start().await.map_err(|error| self.explain(error, "the message was not sent"))?;
         let (proof, outcome) = Proof::wait(cluster, &sent, &requirement.recipients).await;
         Ok((Proof { processed: self.processed, ..proof }, outcome))
+    }
+
+    /// Publishes a message, and waits for the outcome. Without a subscriber, it is missed with 0 of 0 members.
+    pub async fn publish(
+        &self,
+        cluster: &Cluster,
+        topic: &str,
+        message: Bytes,
+    ) -> Result<Proof, String> {
+        if self.stored || self.doubt != 0.0 {
+            return Err("`stored` and `doubt` are not for topics; leave them out".into());
+        }
+        let (requirement, begun) = (self.requirement(), Instant::now());
+        let failed = requirement.recipients.excluded(&cluster.members());
+        let outcome = match cluster.publish(topic, message).require(requirement).await {
+            Ok(outcome) => outcome,
+            Err(ServiceError::NoSubscribers) => Outcome::Missed(Reach {
+                have: 0,
+                of: 0,
+                doubt: Millionths::ZERO,
+                silent: Vec::new(),
+            }),
+            Err(ServiceError::Members(why)) => {
+                return Err(self.explain(why, "the message was not sent"));
+            }
+            Err(error) => return Err(error.to_string()),
+        };
+        Ok(Proof::at(cluster, None, &outcome, begun.elapsed(), failed))
     }
 
     /// Rejects a requirement that no write can have.
@@ -172,7 +200,7 @@ pub const TRUST: &str = "count the members that it knows with --trust-list";
 pub struct Proof {
     /// The node that sent it: its address, `#` and its epoch.
     pub origin: String,
-    /// The sequence number of the message. A write has none.
+    /// The sequence number of the message. A write and a message of a topic have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sequence: Option<u64>,
     pub outcome: Kind,

@@ -1,5 +1,6 @@
 //! The requests of local clients.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::net::SocketAddr;
 
@@ -9,7 +10,10 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::confirmation::Confirmation;
+use super::gauges::Collect;
 use super::map::{Delete, Get, Import, Prefix, Put};
+use super::queries::Query;
+use super::topics::{Publish, Subscribe};
 use crate::cluster::MAX_MESSAGE;
 use crate::cluster::map::{MAX_KEY, MAX_VALUE};
 use crate::node::KeyId;
@@ -34,6 +38,20 @@ pub enum Request {
     Import(Import),
     List(Prefix),
     Watch(Prefix),
+    Publish(Publish),
+    Subscribe(Subscribe),
+    Query(Query),
+    Stats(Collect),
+    Tags(Edit<String>),
+    Gauges(Edit<f64>),
+}
+
+/// Deletes and then sets tags or gauges of the node. The response lists all that it has.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Edit<T: Default> {
+    pub set: BTreeMap<String, T>,
+    pub delete: Vec<String>,
 }
 
 /// Marks a failed member as having left.
@@ -194,6 +212,9 @@ mod tests {
             (r#"{"send":{"text":"a","base64":"YQ=="}}"#, "either"),
             (r#"{"send":{"base64":"*"}}"#, "Invalid symbol"),
             (r#"{"status":{"since":1}}"#, "unknown field `since`"),
+            (r#"{"query":{"name":"a","share":1}}"#, "unknown field `share`"),
+            (r#"{"stats":{"name":"a","text":"b"}}"#, "unknown field `text`"),
+            (r#"{"tags":{"add":{}}}"#, "unknown field `add`"),
             (r#"{"stop":{}}"#, "unknown variant `stop`"),
         ] {
             let error = read(line).expect_err(line).to_string();

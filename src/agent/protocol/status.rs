@@ -41,6 +41,9 @@ pub struct Status {
     /// The members that it knew before its restart, and still waits for.
     pub absent: Vec<Member>,
     pub map: MapStatus,
+    /// The gauges of this node.
+    pub gauges: BTreeMap<String, f64>,
+    pub services: Services,
     /// The latest messages.
     pub messages: Vec<Message>,
     pub totals: Totals,
@@ -201,6 +204,25 @@ pub struct Message {
     pub prediction: Option<f64>,
     /// When `reach` was last seen to grow.
     pub grown: u64,
+}
+
+/// Counters of topics, queries and handlers since the start.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct Services {
+    /// The subscriptions that the node has at the moment.
+    pub subscriptions: u64,
+    /// Messages that it has published to a topic.
+    pub published: u64,
+    /// Messages that its subscriptions have yielded.
+    pub topic_messages: u64,
+    /// Messages that they have reported as missed.
+    pub topic_messages_missed: u64,
+    /// Queries that it has asked.
+    pub queries_sent: u64,
+    /// Queries that it has received for one of its handlers.
+    pub queries_received: u64,
+    /// Runs of the agent's handlers that have failed, and gaps in their events.
+    pub handler_failures: u64,
 }
 
 /// Counters of messages and clients since the start.

@@ -1,7 +1,5 @@
 //! `rumormill kv get`: the value of a key.
 
-use std::io::{self, IsTerminal};
-
 use anyhow::Result;
 use rumormill::agent::protocol::Answer;
 use rumormill::agent::protocol::map::Get;
@@ -9,10 +7,10 @@ use rumormill::agent::protocol::request::Request;
 use rumormill::cluster::map::Write;
 use serde_json::Value;
 
-use super::{format, warn_unless};
-use crate::command::Outcome;
+use super::warn_unless;
 use crate::command::local::{Target, unexpected};
-use crate::command::output::{Output, log_info, print_bytes, printable};
+use crate::command::output::{Output, log_info, printable};
+use crate::command::{Outcome, payload};
 
 pub(super) async fn run(target: &Target, key: &str, output: Output) -> Result<Outcome> {
     Write::delete(key).validate()?;
@@ -24,9 +22,8 @@ pub(super) async fn run(target: &Target, key: &str, output: Output) -> Result<Ou
     match &lookup.item {
         None => log_info(format_args!("there is no key `{}`", printable(key))),
         Some(_) if output.json => {}
-        Some(item) if io::stdout().is_terminal() => output.say(format::value(&item.entry)),
-        Some(item) => print_bytes(item.entry.value())?,
+        Some(item) => payload::print_exact(item.entry.value())?,
     }
-    output.encoded_document(|| format::json(&lookup))?;
+    output.encoded_document(|| payload::json(&lookup))?;
     Ok(Outcome::of(lookup.item.is_some()))
 }

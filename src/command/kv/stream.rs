@@ -6,11 +6,12 @@ use anyhow::{Context, Result, ensure};
 use rumormill::agent::protocol::map::{Change, Prefix};
 use rumormill::agent::protocol::request::Request;
 
-use super::format::{json, row};
+use super::format::row;
 use super::warn_unless;
 use crate::command::Outcome;
 use crate::command::local::{Connection, Target};
 use crate::command::output::{self, log_info, printable, while_read, writable};
+use crate::command::payload::json;
 
 /// What is printed.
 #[derive(Clone, Copy, PartialEq)]

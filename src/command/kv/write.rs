@@ -1,7 +1,6 @@
 //! `rumormill kv put` and `delete`, and what all writes share.
 
 use std::ffi::OsString;
-use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -18,7 +17,7 @@ use crate::command::confirmation::describe;
 use crate::command::local::{Connection, Target, unexpected};
 use crate::command::output::{Output, log_info};
 use crate::command::requirement::{Requirement, outcome};
-use crate::command::{Outcome, text};
+use crate::command::{Outcome, payload};
 
 /// How long the writes of a request may wait out backpressure.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -70,10 +69,7 @@ impl Confirming {
 pub(super) async fn put(target: &Target, put: &Put, output: Output) -> Result<Outcome> {
     let Put { key, value, file, ephemeral, confirming } = put;
     let wanted = confirming.wanted()?;
-    let value = match value {
-        Some(value) if value != "-" => value.clone().into_vec(),
-        _ => text::read_input(file.as_deref(), MAX_VALUE as u64)?,
-    };
+    let value = payload::read(value.as_deref(), file.as_deref(), MAX_VALUE)?;
     let put = map::Put { entry: Entry::new(key, value)?, ephemeral: *ephemeral, wanted };
     let written = confirming.send(&mut target.connect().await?, &Request::Put(put)).await?;
     report(&written, "written", output)

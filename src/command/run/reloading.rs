@@ -1,6 +1,7 @@
 //! SIGHUP reloads the settings that can change. No signal terminates the node before its trace is written, except for
 //! SIGKILL and those of a crash.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::future::poll_fn;
 use std::ops::RangeInclusive;
@@ -40,11 +41,15 @@ const ENDING: [&str; 5] = ["SIGABRT", "SIGPWR", "SIGQUIT", "SIGSTKFLT", "SIGXCPU
 /// The timeout for reading the files of a reload.
 const LONGEST_READ: Duration = Duration::from_secs(5);
 
+type Tags = BTreeMap<String, String>;
+
 /// The signal handlers of a node.
 pub(super) struct Reloading<'a> {
     arguments: &'a Arguments,
     /// The settings that are in use.
     given: Map<String, Value>,
+    /// The tags in those settings. The node's may have been changed since.
+    tags: Tags,
     /// The keys that were last read.
     keys: Option<Vec<KeyId>>,
     /// The terminal of the process, unless the process is to survive it.
@@ -66,6 +71,7 @@ impl<'a> Reloading<'a> {
         Ok(Self {
             arguments,
             given: arguments.given()?,
+            tags: settings.config.tags.clone(),
             keys: settings.keys.as_ref().map(KeyRing::ids),
             terminal,
             hang_up: listen(SignalKind::hangup())?,
@@ -116,7 +122,9 @@ impl<'a> Reloading<'a> {
         });
         if changed.iter().any(|name| IDENTITY.contains(&name.as_str())) {
             let config = settings.config.clone();
-            cluster.set_metadata(config.name, config.tags, config.value)?;
+            let tags = with_changes(cluster.config().tags, &self.tags, &config.tags);
+            cluster.set_metadata(config.name, tags, config.value)?;
+            self.tags = config.tags;
         }
         for name in &changed {
             match name.as_str() {
@@ -149,6 +157,14 @@ impl<'a> Reloading<'a> {
         }
         Ok(())
     }
+}
+
+/// Applies the changes of the configured tags to those of the node, and keeps what `rumormill tag` has done to the others.
+fn with_changes(mut tags: Tags, before: &Tags, now: &Tags) -> Tags {
+    let has_changed = |key: &String| before.get(key) != now.get(key);
+    tags.retain(|key, _| !has_changed(key));
+    tags.extend(now.clone().into_iter().filter(|(key, _)| has_changed(key)));
+    tags
 }
 
 /// Reads files in a thread of its own, so that one that blocks does not stop the node. `read` must change nothing:

@@ -1,18 +1,20 @@
 //! The settings of a node, from a file and from flags. A flag overrides the file.
 
 mod file;
+mod handlers;
 mod readers;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::num::{NonZeroU16, NonZeroU32};
-use std::path::{Path, PathBuf};
+use std::path::{self, Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Result, anyhow, bail};
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use rumormill::Bias;
+use rumormill::agent::handlers::Handler;
 use rumormill::cluster::{
     Cluster, ClusterBuilder, Config, ConfigError, OverlayConfig, Preset, Seed,
 };
@@ -31,7 +33,8 @@ use crate::command::{keys, logs};
 #[derive(Clone, Args)]
 pub(crate) struct Arguments {
     /// Read settings from a TOML file; its keys are the flags below, with _ instead of -, and `join` is
-    /// a list; a flag overrides the file
+    /// a list; a flag overrides the file; its tables `[[handler]]` name programs that handle queries, topics, keys and
+    /// membership events
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     #[command(flatten)]
@@ -72,6 +75,12 @@ impl Arguments {
             given.extend(fields.into_iter().filter(|(_, value)| is_given(value)));
         }
         Ok(given)
+    }
+
+    /// The directory of the file, as an absolute path.
+    fn directory(&self) -> Result<PathBuf> {
+        let file = self.config.as_ref().map(path::absolute).transpose()?.unwrap_or_default();
+        Ok(file.parent().map(Into::into).unwrap_or_default())
     }
 
     fn file(&self) -> Result<Flags> {
@@ -253,6 +262,9 @@ struct Flags {
     /// The log level (error, warn, info, debug or trace), or a filter by target [default: warn; with --log-format: info]
     #[arg(long, value_name = "LEVEL")]
     log_level: Option<String>,
+    #[arg(skip)]
+    #[serde(default, deserialize_with = "list")]
+    handler: Vec<handlers::Table>,
 }
 
 fn presets() -> impl TypedValueParser<Value = Preset> {
@@ -285,6 +297,7 @@ pub(super) struct Settings {
     pub(super) share: Option<PathBuf>,
     pub(super) share_list: Option<PathBuf>,
     pub(super) operation: Operation,
+    pub(super) handlers: Vec<Handler>,
 }
 
 impl Settings {
@@ -297,7 +310,8 @@ impl Settings {
 
     /// The settings, with defaults in place of invalid ones. It is an error if the file cannot be read.
     pub(super) fn noting(arguments: &Arguments, errors: &mut Errors) -> Result<Self> {
-        Self::merged(&arguments.flags, arguments.file()?, errors)
+        let file = arguments.file()?;
+        Self::merged(&arguments.flags, file, &arguments.directory()?, errors)
     }
 
     /// The node with these settings.
@@ -326,8 +340,8 @@ impl Settings {
         self.config.overlay.is_some()
     }
 
-    /// Combines flags and a file. A flag overrides the file.
-    fn merged(flags: &Flags, file: Flags, errors: &mut Errors) -> Result<Self> {
+    /// Combines flags and a file in this directory. A flag overrides the file.
+    fn merged(flags: &Flags, file: Flags, directory: &Path, errors: &mut Errors) -> Result<Self> {
         let config = config(flags, &file, errors);
         let join = if flags.join.is_empty() { file.join } else { flags.join.clone() };
         let bind = flags.bind.or(file.bind).unwrap_or(([127, 0, 0, 1], 0).into());
@@ -359,12 +373,17 @@ impl Settings {
         let log_level = log_level.map(|level| logs::read(level, "--log-level")).transpose();
         let data_dir = flags.data_dir.clone().or(file.data_dir);
         errors.note(data_dir.as_deref().map_or(Ok(()), check_data_dir));
+        let handlers = handlers::read(&file.handler, directory, config.overlay.is_some(), errors);
+        let keys = keys::load(flags.key_file.as_deref().or(file.key_file.as_deref()));
+        if matches!(keys, Ok(None)) && !file.handler.is_empty() {
+            errors.note(handlers::check_unencrypted(advertise.into_iter().chain([bind])));
+        }
         Ok(Self {
             bind,
             advertise,
             join,
             config,
-            keys: errors.note(keys::load(flags.key_file.as_deref().or(file.key_file.as_deref()))),
+            keys: errors.note(keys),
             key_file: flags.key_file.clone().or(file.key_file),
             data_dir,
             has_label: flags.label.is_some() || file.label.is_some(),
@@ -381,6 +400,7 @@ impl Settings {
                 log_format: flags.log_format.or(file.log_format),
                 log_level: errors.note(log_level),
             },
+            handlers,
         })
     }
 }

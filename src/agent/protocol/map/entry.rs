@@ -5,6 +5,7 @@ use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use crate::agent::protocol::data;
 use crate::agent::protocol::request::decode;
 use crate::cluster::map::{InvalidEntry, Item, Write};
 
@@ -40,11 +41,9 @@ impl Entry {
         &self.value
     }
 
-    /// The value, if it is UTF-8 without control characters other than tabs and line breaks. So its JSON is at most
-    /// twice as long.
+    /// The value, if it is [text](data::text).
     pub fn text(&self) -> Option<&str> {
-        let is_binary = |byte: &u8| byte.is_ascii_control() && !b"\t\n\r".contains(byte);
-        str::from_utf8(&self.value).ok().filter(|_| !self.value.iter().any(is_binary))
+        data::text(&self.value)
     }
 
     /// What it takes of the map's capacity.

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::net::SocketAddr;
 use std::num::{NonZeroU16, NonZeroU32};
+use std::time::Duration;
 
 use rumormill::cluster::{Config, MAX_MEMBERS, OverlayConfig};
 use serde::Deserializer;
@@ -39,6 +40,7 @@ readers! {
     value(text) -> f64 { number(Config::VALUES, text) }
     seed(text) -> u64 { whole(0..=u64::MAX, text) }
     size(text) -> u64 { parse::size(text) }
+    duration(text) -> Duration { parse::duration(text) }
     loss(text) -> u32 { whole(0..=90, text) }
 }
 

@@ -1,0 +1,117 @@
+//! Handlers: programs that the agent runs for queries, messages of topics, changed keys and membership events.
+//!
+//! The arguments of a program are fixed. What comes from the network is on its standard input, or in variables with fixed
+//! names.
+
+mod job;
+mod program;
+mod source;
+
+use std::fmt;
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+
+use crate::cluster::{Cluster, ServiceError};
+use crate::subject::{Pattern, Subject};
+pub use program::{Program, ProgramError};
+use source::Source;
+
+/// A program, and when it runs.
+#[derive(Clone, Debug)]
+pub struct Handler {
+    pub trigger: Trigger,
+    pub program: Program,
+    /// How many runs may overlap. With one, they are in the order of the events.
+    pub concurrency: NonZeroUsize,
+}
+
+/// What a handler handles.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Trigger {
+    /// The queries of this name.
+    Query(Subject),
+    /// The messages of these topics.
+    Topic(Pattern),
+    /// The keys of the map that begin with this.
+    Prefix(String),
+    /// These changes of other members.
+    Members(Vec<MemberChange>),
+}
+
+/// A membership event, named as in `rumormill events`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum MemberChange {
+    Joined,
+    Described,
+    Suspected,
+    Recovered,
+    Failed,
+    Left,
+}
+
+/// The handlers of a node. Dropping this kills their programs.
+#[derive(Debug)]
+pub struct Handlers {
+    tasks: JoinSet<()>,
+    /// The tasks stop when this is dropped.
+    running: watch::Sender<()>,
+}
+
+impl Handlers {
+    /// Serves the handlers in tasks of the current runtime, so that starting a program does not delay the node.
+    pub fn start(cluster: &Cluster, handlers: &[Handler]) -> Result<Self, ServiceError> {
+        let (mut tasks, running) = (JoinSet::new(), watch::Sender::new(()));
+        for handler in handlers {
+            let source = Source::open(cluster, &handler.trigger)?;
+            tasks.spawn(serve(Arc::new(handler.clone()), source, running.subscribe()));
+        }
+        Ok(Self { tasks, running })
+    }
+
+    /// Kills the programs that are running, and logs what remains unhandled.
+    pub async fn stop(self) {
+        drop(self.running);
+        self.tasks.join_all().await;
+    }
+}
+
+/// Takes the next event only when a run can begin, which is the backpressure.
+async fn serve(handler: Arc<Handler>, mut source: Source, mut running: watch::Receiver<()>) {
+    let mut runs = JoinSet::new();
+    loop {
+        tokio::select! {
+            biased;
+            Some(_finished) = runs.join_next() => {}
+            _stopped = running.changed() => break,
+            job = source.next(), if runs.len() < handler.concurrency.get() => {
+                let Some(job) = job else { break };
+                runs.spawn(job.run(Arc::clone(&handler), source.node()));
+            }
+        }
+    }
+    let (killed, waiting) = (runs.len(), source.close());
+    runs.shutdown().await;
+    if killed + waiting > 0 {
+        tracing::warn!(
+            "{} stops with the node; runs killed: {killed}, not begun: {waiting}",
+            handler.trigger
+        );
+    }
+}
+
+/// Names the handler.
+impl fmt::Display for Trigger {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Query(name) => write!(f, "the handler of the query `{name}`"),
+            Self::Topic(pattern) => write!(f, "the handler of the topic `{pattern}`"),
+            Self::Prefix(prefix) => write!(f, "the handler of the prefix `{prefix}`"),
+            Self::Members(_) => f.write_str("the handler of membership events"),
+        }
+    }
+}

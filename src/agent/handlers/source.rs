@@ -1,0 +1,153 @@
+//! Turns the events that a handler is for into jobs.
+
+use std::iter;
+use std::net::SocketAddr;
+use std::pin::Pin;
+
+use tokio::sync::{mpsc, oneshot};
+
+use super::job::Job;
+use super::{MemberChange, Trigger};
+use crate::agent::protocol::events::Encoder;
+use crate::agent::protocol::topics::{Loss, describe_gap};
+use crate::agent::service::count_handler_failure;
+use crate::cluster::map::{Change, Watch};
+use crate::cluster::queries::{HandlerError, Query};
+use crate::cluster::topics::{Delivery, Subscription};
+use crate::cluster::{Cluster, Event, Events, ServiceError};
+
+/// What an asker is told if its query is dropped.
+const STOPPING: &str = "the member is shutting down";
+
+pub(super) struct Source {
+    cluster: Cluster,
+    trigger: Trigger,
+    stream: Stream,
+}
+
+enum Stream {
+    Queries(mpsc::Receiver<Job>),
+    Subscribing(Pin<Box<dyn Future<Output = Result<Subscription, ServiceError>> + Send>>),
+    Messages(Subscription),
+    Keys(Watch),
+    Members(Events),
+}
+
+impl Source {
+    pub(super) fn open(cluster: &Cluster, trigger: &Trigger) -> Result<Self, ServiceError> {
+        let stream = match trigger {
+            Trigger::Query(name) => {
+                let (jobs, queries) = mpsc::channel(1);
+                cluster.respond(name.as_str(), move |query| answer(query, jobs.clone()))?;
+                Stream::Queries(queries)
+            }
+            Trigger::Topic(pattern) => {
+                let (cluster, pattern) = (cluster.weak_clone(), pattern.clone());
+                Stream::Subscribing(Box::pin(
+                    async move { cluster.subscribe(pattern.as_str()).await },
+                ))
+            }
+            Trigger::Prefix(prefix) => Stream::Keys(cluster.map().watch(prefix)),
+            Trigger::Members(_) => Stream::Members(cluster.observe_members()),
+        };
+        Ok(Self { cluster: cluster.weak_clone(), trigger: trigger.clone(), stream })
+    }
+
+    pub(super) fn node(&self) -> SocketAddr {
+        self.cluster.address()
+    }
+
+    /// Waits for the next job. `None` when there will be no more. Cancel safe.
+    pub(super) async fn next(&mut self) -> Option<Job> {
+        let Self { cluster, trigger, stream } = self;
+        loop {
+            let job = match stream {
+                Stream::Queries(jobs) => return jobs.recv().await,
+                Stream::Subscribing(subscribing) => {
+                    let failed = |error: &_| tracing::error!("{trigger} cannot subscribe: {error}");
+                    *stream = Stream::Messages(subscribing.await.inspect_err(failed).ok()?);
+                    tracing::info!("{trigger} has subscribed");
+                    continue;
+                }
+                Stream::Messages(messages) => of_delivery(messages.next().await?, trigger),
+                Stream::Keys(changes) => of_change(changes.next().await?),
+                Stream::Members(events) => of_event(&events.next().await?, cluster, trigger),
+            };
+            if job.is_some() {
+                return job;
+            }
+        }
+    }
+
+    /// Returns the number of waiting jobs that are lost. A query gets an error instead, and a key is handled again at the next
+    /// start.
+    pub(super) fn close(self) -> usize {
+        let Self { cluster, trigger, stream } = self;
+        match stream {
+            Stream::Messages(mut messages) => {
+                let waiting = iter::from_fn(|| messages.try_next());
+                waiting.filter_map(|delivery| of_delivery(delivery, &trigger)).count()
+            }
+            Stream::Members(mut events) => {
+                let waiting = iter::from_fn(|| events.try_next());
+                waiting.filter_map(|event| of_event(&event, &cluster, &trigger)).count()
+            }
+            Stream::Queries(_) | Stream::Subscribing(_) | Stream::Keys(_) => 0,
+        }
+    }
+}
+
+/// Waits for a turn, and then for the result.
+async fn answer(query: Query, jobs: mpsc::Sender<Job>) -> Result<bytes::Bytes, HandlerError> {
+    let (asker, result) = oneshot::channel();
+    let job = Job::new("query", query.payload).subject("RUMORMILL_QUERY", query.name.as_str());
+    jobs.send(job.member(&query.from).answering(asker)).await.or(Err(STOPPING))?;
+    Ok(result.await.or(Err(STOPPING))??)
+}
+
+fn of_delivery(delivery: Delivery, trigger: &Trigger) -> Option<Job> {
+    match delivery {
+        Delivery::Message { from, topic, payload, .. } => Some(
+            Job::new("message", payload).subject("RUMORMILL_TOPIC", topic.as_str()).member(&from),
+        ),
+        Delivery::Missed { from, topic, count, lagged, .. } => {
+            let cause = if lagged { Loss::Unread } else { Loss::Lost };
+            let topic = topic.as_ref().map(|topic| topic.as_str());
+            report_gap(trigger, &describe_gap(topic, &(&from).into(), count, cause))
+        }
+        _ => None,
+    }
+}
+
+/// The variable is not `RUMORMILL_KEY`, which holds the secret of a cluster.
+fn of_change(change: Change) -> Option<Job> {
+    const KEY: &str = "RUMORMILL_MAP_KEY";
+    match change {
+        Change::Put(item) => Some(Job::new("put", item.value()).subject(KEY, item.key())),
+        Change::Delete(key) => Some(Job::new("delete", "").subject(KEY, &key)),
+        _ => None,
+    }
+}
+
+fn of_event(event: &Event, cluster: &Cluster, trigger: &Trigger) -> Option<Job> {
+    let (change, name, member) = match event {
+        Event::Joined(member) => (MemberChange::Joined, "joined", member),
+        Event::Updated(member) => (MemberChange::Described, "described", member),
+        Event::Suspected(member) => (MemberChange::Suspected, "suspected", member),
+        Event::Recovered(member) => (MemberChange::Recovered, "recovered", member),
+        Event::Failed(member) => (MemberChange::Failed, "failed", member),
+        Event::Left(member) => (MemberChange::Left, "left", member),
+        Event::Lagged(lost) => return report_gap(trigger, &format!("missed up to {lost} events")),
+        _ => return None,
+    };
+    if !matches!(trigger, Trigger::Members(wanted) if wanted.contains(&change)) {
+        return None;
+    }
+    Some(Job::new(name, Encoder::new(cluster).record(event)?.line()).member(member))
+}
+
+fn report_gap(trigger: &Trigger, gap: &str) -> Option<Job> {
+    count_handler_failure();
+    tracing::warn!("{trigger} has {gap}");
+    None
+}

@@ -1,0 +1,87 @@
+//! The request and the response for the statistics of a gauge.
+
+use serde::{Deserialize, Serialize};
+
+use super::selection::{Named, Selection};
+use crate::cluster::{Member, gauges};
+
+/// Aggregates the gauge of this name.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Collect {
+    pub name: String,
+    /// The key of the tag that forms the groups.
+    #[serde(default)]
+    pub by: Option<String>,
+    #[serde(flatten)]
+    pub of: Selection,
+}
+
+/// A [`gauges::Stats`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Stats {
+    pub total: Summary,
+    pub groups: Vec<Group>,
+    /// The members that are not covered.
+    pub silent: Vec<Named>,
+    /// The number of members that were not asked, because they have failed.
+    pub failed: u32,
+    /// When the members were asked, in milliseconds since 1970.
+    pub started: u64,
+    /// The time from then until the result: no value was older.
+    pub seconds: f64,
+}
+
+/// The members with one value of a tag.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Group {
+    /// `None` for those without the tag.
+    pub tag: Option<String>,
+    #[serde(flatten)]
+    pub summary: Summary,
+}
+
+/// A [`gauges::Summary`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Summary {
+    pub members: u32,
+    /// How many of them have answered.
+    pub covered: u32,
+    /// How many of those have the gauge.
+    pub count: u32,
+    pub sum: f64,
+    pub mean: Option<f64>,
+    pub min: Option<Extreme>,
+    pub max: Option<Extreme>,
+}
+
+/// A least or greatest value, and a member that has it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Extreme {
+    pub value: f64,
+    #[serde(flatten)]
+    pub member: Named,
+}
+
+impl Stats {
+    pub fn new(stats: gauges::Stats, failed: u32) -> Self {
+        let group = |(tag, summary)| Group { tag, summary: Summary::new(summary) };
+        Self {
+            total: Summary::new(stats.total),
+            groups: stats.groups.into_iter().map(group).collect(),
+            silent: stats.silent.iter().map(Into::into).collect(),
+            failed,
+            started: stats.started.as_millis() as u64,
+            seconds: stats.age.as_secs_f64(),
+        }
+    }
+}
+
+impl Summary {
+    fn new(summary: gauges::Summary) -> Self {
+        let extreme = |(value, member): (f64, Member)| Extreme { value, member: (&member).into() };
+        let mean = summary.mean();
+        let gauges::Summary { members, covered, count, sum, min, max, .. } = summary;
+        Self { members, covered, count, sum, mean, min: min.map(extreme), max: max.map(extreme) }
+    }
+}

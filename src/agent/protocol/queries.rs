@@ -1,0 +1,100 @@
+//! The request and the responses of a query.
+
+use serde::{Deserialize, Serialize};
+
+use super::data::Data;
+use super::selection::{Named, Selection};
+use crate::cluster::queries;
+
+/// Asks members to run their handler of this name.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Query {
+    pub name: String,
+    #[serde(flatten)]
+    pub payload: Data,
+    #[serde(flatten)]
+    pub to: Selection,
+}
+
+/// A line of the response to a [`Query`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(tag = "event", rename_all = "snake_case")]
+pub enum Progress {
+    /// One for each member that was asked.
+    Reply(Reply),
+    /// The last line.
+    EndOfReplies {
+        /// The number of members that were not asked, because they have failed.
+        failed: u32,
+    },
+}
+
+/// What one member has made of a query.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Reply {
+    #[serde(flatten)]
+    pub from: Named,
+    #[serde(flatten)]
+    pub answer: Answer,
+}
+
+/// A [`queries::Answer`].
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(tag = "answer", rename_all = "snake_case")]
+pub enum Answer {
+    Value(Data),
+    Error { reason: String },
+    NoHandler,
+    Silent,
+}
+
+impl From<queries::Reply> for Reply {
+    fn from(reply: queries::Reply) -> Self {
+        let answer = match reply.answer {
+            queries::Answer::Value(value) => Answer::Value(Data(value)),
+            queries::Answer::Error(reason) => Answer::Error { reason },
+            queries::Answer::NoHandler => Answer::NoHandler,
+            _ => Answer::Silent,
+        };
+        Self { from: (&reply.from).into(), answer }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::agent::protocol::line;
+    use crate::agent::protocol::request::{LONGEST, Request};
+    use crate::cluster::MAX_MESSAGE;
+
+    fn request(payload: Vec<u8>) -> String {
+        let (payload, to) = (Data(payload.into()), Selection::default());
+        line(&Request::Query(Query { name: "a".into(), payload, to }))
+    }
+
+    proptest! {
+        #[test]
+        fn payloads_and_replies_are_read_as_they_were_written(
+            bytes in prop_oneof![any::<Vec<u8>>(), any::<String>().prop_map(Vec::from)],
+        ) {
+            let read = serde_json::from_str(&request(bytes.clone()))?;
+            prop_assert!(matches!(read, Request::Query(query) if query.payload.0 == bytes));
+
+            let from = Named { peer: "127.0.0.1:1#2".into(), name: String::new() };
+            let answer = Answer::Value(Data(bytes.into()));
+            let written = line(&Progress::Reply(Reply { from, answer: answer.clone() }));
+            let read = serde_json::from_str(&written)?;
+            prop_assert!(matches!(read, Progress::Reply(reply) if reply.answer == answer));
+        }
+    }
+
+    #[test]
+    fn every_payload_fits_into_the_longest_request() {
+        for byte in [0, b'"', 0xff] {
+            assert!(request(vec![byte; MAX_MESSAGE]).len() <= LONGEST);
+        }
+    }
+}

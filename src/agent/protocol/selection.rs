@@ -1,0 +1,76 @@
+//! The members that a query or a request for statistics addresses.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::confirmation::Confirmation;
+use super::text::printable;
+use crate::cluster::{self, Recipients, SendError, ServiceError};
+
+/// Which members are asked, and for how long. By default, the live ones.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Selection {
+    /// Only those with all of these tags.
+    pub tags: BTreeMap<String, String>,
+    /// Only the one with this name or address, even if it has failed.
+    pub member: Option<String>,
+    /// Whether failed members count, too. They are silent.
+    pub all: bool,
+    pub within_ms: Option<u64>,
+}
+
+/// A member in a response.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct Named {
+    /// Its address, `#` and its epoch.
+    pub peer: String,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub name: String,
+}
+
+impl Selection {
+    /// The time limit.
+    pub fn within(&self) -> Duration {
+        self.within_ms.map_or(Confirmation::WITHIN, Duration::from_millis)
+    }
+
+    pub fn recipients(&self) -> Recipients {
+        let members = match &self.member {
+            Some(member) => Recipients::member(member),
+            None if self.all => Recipients::all(),
+            None => Recipients::live(),
+        };
+        self.tags.iter().fold(members, |all, (key, value)| all.with_tag(key, value))
+    }
+
+    /// Why no member was asked.
+    pub fn explain(&self, error: ServiceError) -> String {
+        if error != ServiceError::Members(SendError::NoRecipients) {
+            return error.to_string();
+        }
+        let member = self.member.iter().map(|member| format!("the name or address {member}"));
+        let tags = self.tags.iter().map(|(key, value)| format!("the tag {key}={value}"));
+        let live = if self.all || self.member.is_some() { "" } else { "live " };
+        format!("no {live}member has {}", member.chain(tags).collect::<Vec<_>>().join(" and "))
+    }
+}
+
+impl From<&cluster::Member> for Named {
+    fn from(member: &cluster::Member) -> Self {
+        Self { peer: member.id().to_string(), name: member.name().into() }
+    }
+}
+
+/// Its printable name, or else its address.
+impl fmt::Display for Named {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.name[..] {
+            "" => f.write_str(self.peer.split('#').next().unwrap_or_default()),
+            name => f.write_str(&printable(name)),
+        }
+    }
+}

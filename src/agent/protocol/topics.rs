@@ -1,0 +1,114 @@
+//! The requests and responses of publish/subscribe.
+
+use serde::{Deserialize, Serialize};
+
+use super::confirmation::Proof;
+use super::data::Data;
+use super::request::Payload;
+use super::selection::Named;
+use crate::cluster::topics;
+
+/// Publishes messages, in this order.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Publish {
+    pub topic: String,
+    /// One with a requirement has its outcome before the next is sent.
+    pub messages: Vec<Payload>,
+}
+
+/// The response to [`Publish`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Published {
+    /// The number of messages.
+    pub messages: usize,
+    /// The number of members that subscribed when the last one was published.
+    pub subscribers: u32,
+    /// The number of messages that were dropped, because no member subscribed.
+    pub dropped: usize,
+    /// The outcomes of those with a requirement. Without a subscriber it is missed, with 0 of 0 members.
+    pub confirmations: Vec<Proof>,
+}
+
+/// Subscribes until the client disconnects.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Subscribe {
+    pub pattern: String,
+}
+
+/// A line of the response to [`Subscribe`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(tag = "event", rename_all = "snake_case")]
+pub enum Delivery {
+    /// The first line: the subscription is established.
+    Subscribed {
+        /// The members that have not acknowledged it.
+        unaware: Vec<Named>,
+    },
+    Message {
+        topic: String,
+        #[serde(flatten)]
+        from: Named,
+        #[serde(flatten)]
+        payload: Data,
+    },
+    Missed {
+        /// `None` if it is unknown.
+        topic: Option<String>,
+        #[serde(flatten)]
+        from: Named,
+        /// 0 if it is unknown.
+        count: u64,
+        cause: Loss,
+    },
+    /// The last line: the node has shut down.
+    End,
+}
+
+/// Why messages are missing.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Loss {
+    /// They have not arrived.
+    Lost,
+    /// The subscription was not read.
+    Unread,
+}
+
+impl Published {
+    /// Adds the messages that followed.
+    pub fn extend(&mut self, later: Self) {
+        self.messages += later.messages;
+        self.subscribers = later.subscribers;
+        self.dropped += later.dropped;
+        self.confirmations.extend(later.confirmations);
+    }
+}
+
+impl Delivery {
+    pub fn of(delivery: topics::Delivery) -> Option<Self> {
+        Some(match delivery {
+            topics::Delivery::Message { from, topic, payload, .. } => {
+                Self::Message { topic: topic.into(), from: (&from).into(), payload: Data(payload) }
+            }
+            topics::Delivery::Missed { from, topic, count, lagged, .. } => {
+                let cause = if lagged { Loss::Unread } else { Loss::Lost };
+                Self::Missed { topic: topic.map(Into::into), from: (&from).into(), count, cause }
+            }
+            _ => return None,
+        })
+    }
+}
+
+/// A gap as a sentence.
+pub fn describe_gap(topic: Option<&str>, from: &Named, count: u64, cause: Loss) -> String {
+    let messages = match count {
+        0 => "an unknown number of messages".into(),
+        1 => "1 message".into(),
+        count => format!("{count} messages"),
+    };
+    let topic = topic.map_or_else(|| "an unknown topic".into(), super::text::printable);
+    let cause = if cause == Loss::Unread { ", because the subscription was not read" } else { "" };
+    format!("missed {messages} of {from} on {topic}{cause}")
+}

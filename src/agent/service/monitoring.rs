@@ -1,0 +1,47 @@
+//! The tags and gauges of the node, and statistics of the cluster, for clients.
+
+use std::collections::BTreeMap;
+
+use super::{Result, Service};
+use crate::agent::protocol::gauges::{Collect, Stats};
+use crate::agent::protocol::request::Edit;
+use crate::cluster::Config;
+use crate::subject::Subject;
+
+impl Service {
+    /// Makes all changes or none, and returns the tags.
+    pub(in crate::agent) fn edit_tags(
+        &self,
+        edit: Edit<String>,
+    ) -> Result<BTreeMap<String, String>> {
+        let Config { name, tags: before, value, overlay, .. } = self.cluster.config();
+        if overlay.is_some() {
+            return Err("tags are part of the member list, which an overlay does not have".into());
+        }
+        let mut tags = before.clone();
+        tags.retain(|key, _| !edit.delete.contains(key));
+        tags.extend(edit.set);
+        if tags != before {
+            self.cluster.set_metadata(name, tags.clone(), value)?;
+        }
+        Ok(tags)
+    }
+
+    /// Makes the changes up to the first that is refused, and returns the gauges.
+    pub(in crate::agent) fn edit_gauges(&self, edit: Edit<f64>) -> Result<BTreeMap<String, f64>> {
+        for name in edit.delete {
+            self.cluster.gauge(Subject::new(&name)?).remove();
+        }
+        for (name, value) in edit.set {
+            self.cluster.gauge(name).set(value)?;
+        }
+        Ok(self.cluster.gauges())
+    }
+
+    pub(in crate::agent) async fn stats(&self, Collect { name, by, of }: Collect) -> Result<Stats> {
+        let failed = of.recipients().excluded(&self.cluster.members());
+        let request = self.cluster.stats(name).of(of.recipients()).timeout(of.within());
+        let stats = by.into_iter().fold(request, |request, key| request.by(key)).await;
+        Ok(Stats::new(stats.map_err(|error| of.explain(error))?, failed))
+    }
+}

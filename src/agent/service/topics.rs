@@ -1,0 +1,65 @@
+//! Publishes messages for clients.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::time::timeout;
+
+use super::{Result, Service};
+use crate::agent::protocol::confirmation::Confirmation;
+use crate::agent::protocol::topics::{Publish, Published};
+use crate::cluster::{NotReady, SendError};
+use crate::subject::Subject;
+
+/// How long a message without a requirement waits for the node to join. It waits out backpressure without a limit.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(8);
+
+impl Service {
+    /// Publishes nothing unless the topic and all payloads are valid.
+    pub(in crate::agent) async fn publish(&self, request: Publish) -> Result<Published> {
+        let (_slot, topic) = (self.admit_sender()?, Subject::new(&request.topic)?);
+        let messages = request.messages.into_iter().map(|mut payload| {
+            let wanted = payload.wanted.take();
+            payload.message().map(|message| (message, wanted))
+        });
+        let mut published = Published::default();
+        for (message, wanted) in messages.collect::<Result<Vec<_>, _>>()? {
+            let earlier = if published.messages > 0 { "; earlier messages were sent" } else { "" };
+            let next = self.publish_one(topic.as_str(), message, wanted).await;
+            published.extend(next.map_err(|error| format!("{error}{earlier}"))?);
+        }
+        Ok(published)
+    }
+
+    async fn publish_one(
+        &self,
+        topic: &str,
+        message: Bytes,
+        wanted: Option<Confirmation>,
+    ) -> Result<Published> {
+        let (subscribers, confirmations) = match wanted {
+            Some(wanted) => {
+                let proof = wanted.publish(&self.cluster, topic, message).await?;
+                (proof.of, vec![proof])
+            }
+            None => {
+                self.join().await?;
+                (self.cluster.publish(topic, message).await?, Vec::new())
+            }
+        };
+        Ok(Published {
+            messages: 1,
+            subscribers,
+            dropped: (subscribers == 0).into(),
+            confirmations,
+        })
+    }
+
+    async fn join(&self) -> Result<()> {
+        use NotReady::{Joining, Mismatch, SeedNotJoined};
+        if let Err(Joining | Mismatch(..) | SeedNotJoined) = self.cluster.readiness() {
+            timeout(JOIN_TIMEOUT, self.cluster.ready()).await.or(Err(SendError::NotJoined))??;
+        }
+        Ok(())
+    }
+}
