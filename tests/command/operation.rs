@@ -6,6 +6,7 @@ mod http;
 mod map;
 mod proofs;
 mod rotation;
+mod services;
 mod signals;
 mod stalls;
 
