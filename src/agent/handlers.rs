@@ -5,6 +5,7 @@
 
 mod job;
 mod program;
+mod run;
 mod source;
 
 use std::fmt;

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use tokio::sync::oneshot;
 
 use super::Handler;
-use super::program::Failure;
+use super::run::Failure;
 use crate::agent::protocol::selection::Named;
 use crate::agent::protocol::text::printable;
 use crate::agent::service::count_handler_failure;

@@ -1,46 +1,18 @@
-//! Runs the program of a handler: without a shell, and within limits.
+//! The program of a handler, and where it is found.
 
 use std::collections::BTreeMap;
+use std::env;
 use std::path::{self, Path, PathBuf};
-use std::pin::pin;
-use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
-use std::{env, future, io};
-
-use bytes::Bytes;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, copy, sink};
-use tokio::process::{Child, Command};
-use tokio::time::{sleep, timeout};
 
 use crate::cluster::MAX_MESSAGE;
-
-/// The variables that a program inherits. Others may hold secrets, such as `RUMORMILL_KEY`. With the last three,
-/// `rumormill` finds the node.
-const INHERITED: [&str; 10] = [
-    "PATH",
-    "HOME",
-    "USER",
-    "LANG",
-    "LC_ALL",
-    "TZ",
-    "SystemRoot",
-    "TMPDIR",
-    "XDG_RUNTIME_DIR",
-    "RUMORMILL_SOCKETS",
-];
-
-/// How many bytes of the standard error are kept. With the exit status, they fit into an error reply.
-const COMPLAINT: u64 = 900;
-
-/// How long the pipes are read after the exit. They are still open only in a process that has left the process group.
-const LINGER: Duration = Duration::from_secs(1);
 
 /// A program with its arguments and limits.
 #[derive(Clone, Debug)]
 pub struct Program {
-    path: PathBuf,
-    arguments: Vec<String>,
-    directory: PathBuf,
+    pub(super) path: PathBuf,
+    pub(super) arguments: Vec<String>,
+    pub(super) directory: PathBuf,
     /// Further variables.
     pub environment: BTreeMap<String, String>,
     /// The time after which it is killed.
@@ -64,24 +36,6 @@ pub enum ProgramError {
     Missing(PathBuf),
     #[error("{} is not executable; allow that with `chmod +x`", .0.display())]
     NotExecutable(PathBuf),
-}
-
-/// Why a run has no result.
-#[derive(Debug, thiserror::Error)]
-pub(super) enum Failure {
-    #[error("cannot run the program: {0}")]
-    Io(#[from] io::Error),
-    /// With the beginning of its standard error.
-    #[error("{0}{separator}{1}", separator = if .1.is_empty() { "" } else { ": " })]
-    Exit(ExitStatus, String),
-    #[error("the program was killed after {0:?}; raise the `timeout` of the handler")]
-    Timeout(Duration),
-    #[error(
-        "the program has printed more than {0} bytes, which is the `max_output` of the handler"
-    )]
-    Output(u64),
-    #[error("the asker no longer waits")]
-    Cancelled,
 }
 
 impl Program {
@@ -114,82 +68,6 @@ impl Program {
             max_output: None,
         })
     }
-
-    /// Returns its standard output. When this ends or is dropped, the program's process group is killed.
-    pub(super) async fn run(
-        &self,
-        variables: &[(&str, String)],
-        input: &[u8],
-    ) -> Result<Bytes, Failure> {
-        let mut child = self.command(variables).spawn()?;
-        let group = Group::of(&child);
-        let (stdin, stdout, stderr) =
-            (child.stdin.take(), child.stdout.take(), child.stderr.take());
-        let (mut output, mut complaint) = (Vec::new(), Vec::new());
-        let status = {
-            let mut reading = pin!(async {
-                let reply = read_reply(stdout.zip(self.max_output), &mut output);
-                tokio::try_join!(reply, read_complaint(stderr, &mut complaint))
-            });
-            let mut writing = pin!(async {
-                if let Some(mut stdin) = stdin {
-                    let _need_not_read = stdin.write_all(input).await;
-                }
-                future::pending().await
-            });
-            let (mut expired, mut is_read) = (pin!(sleep(self.timeout)), false);
-            let status = loop {
-                tokio::select! {
-                    biased;
-                    status = child.wait() => break status?,
-                    read = &mut reading, if !is_read => is_read = read.map(|_| true)?,
-                    () = &mut writing => {}
-                    () = &mut expired => return Err(Failure::Timeout(self.timeout)),
-                }
-            };
-            drop(group);
-            if !is_read && let Ok(read) = timeout(LINGER, reading).await {
-                read?;
-            }
-            status
-        };
-        match status.success() {
-            true => Ok(output.into()),
-            false => Err(Failure::Exit(status, String::from_utf8_lossy(&complaint).trim().into())),
-        }
-    }
-
-    fn command(&self, variables: &[(&str, String)]) -> Command {
-        let inherited = INHERITED.iter().filter_map(|name| Some((name, env::var_os(name)?)));
-        let mut command = Command::new(&self.path);
-        command.args(&self.arguments).current_dir(&self.directory).kill_on_drop(true);
-        command.env_clear().envs(inherited).envs(&self.environment).envs(variables.iter().cloned());
-        let stdout = if self.max_output.is_some() { Stdio::piped() } else { Stdio::null() };
-        command.stdin(Stdio::piped()).stdout(stdout).stderr(Stdio::piped());
-        #[cfg(unix)]
-        command.process_group(0);
-        command
-    }
-}
-
-async fn read_reply(
-    pipe: Option<(impl AsyncRead + Unpin, u64)>,
-    reply: &mut Vec<u8>,
-) -> Result<(), Failure> {
-    let Some((pipe, limit)) = pipe else { return Ok(()) };
-    let length = pipe.take(limit + 1).read_to_end(reply).await? as u64;
-    if length > limit { Err(Failure::Output(limit)) } else { Ok(()) }
-}
-
-/// Keeps the beginning, and discards the rest.
-async fn read_complaint(
-    pipe: Option<impl AsyncRead + Unpin>,
-    beginning: &mut Vec<u8>,
-) -> Result<(), Failure> {
-    let Some(mut pipe) = pipe else { return Ok(()) };
-    (&mut pipe).take(COMPLAINT).read_to_end(beginning).await?;
-    copy(&mut pipe, &mut sink()).await?;
-    Ok(())
 }
 
 fn search(name: &str) -> Option<PathBuf> {
@@ -209,23 +87,4 @@ fn is_executable(path: &Path) -> bool {
 #[cfg(not(unix))]
 fn is_executable(_: &Path) -> bool {
     true
-}
-
-/// Kills the process group of a program when it is dropped. Other systems than Unix kill only the program.
-struct Group(#[cfg_attr(not(unix), expect(dead_code))] Option<u32>);
-
-impl Group {
-    fn of(leader: &Child) -> Self {
-        Self(leader.id())
-    }
-}
-
-impl Drop for Group {
-    fn drop(&mut self) {
-        #[cfg(unix)]
-        if let Some(id) = self.0 {
-            use nix::sys::signal::{Signal, killpg};
-            let _empty = killpg(nix::unistd::Pid::from_raw(id.cast_signed()), Signal::SIGKILL);
-        }
-    }
 }

@@ -4,6 +4,7 @@ use std::iter;
 use std::net::SocketAddr;
 use std::pin::Pin;
 
+use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot};
 
 use super::job::Job;
@@ -98,7 +99,7 @@ impl Source {
 }
 
 /// Waits for a turn, and then for the result.
-async fn answer(query: Query, jobs: mpsc::Sender<Job>) -> Result<bytes::Bytes, HandlerError> {
+async fn answer(query: Query, jobs: mpsc::Sender<Job>) -> Result<Bytes, HandlerError> {
     let (asker, result) = oneshot::channel();
     let job = Job::new("query", query.payload).subject("RUMORMILL_QUERY", query.name.as_str());
     jobs.send(job.member(&query.from).answering(asker)).await.or(Err(STOPPING))?;

@@ -72,6 +72,16 @@ fn lines_arrive_once_and_in_order() {
 }
 
 #[test]
+fn a_member_that_does_not_know_the_subscription_is_named() {
+    let nodes = Nodes::of("unaware-members");
+    let a = nodes.agent("a", "", &["--hot", "2"]);
+    let b = nodes.agent("b", "", &["--join", &a.at]);
+    nodes.wait_for(&a.at, "the other node", |status| status.to_string().contains(r#""name":"b""#));
+    drop(b);
+    assert!(a.start("subscribe n").says_aside("do not know the subscription").ends_with(": b\n"));
+}
+
+#[test]
 fn invalid_topics_and_messages_are_refused_with_their_cause() {
     let nodes = Nodes::of("invalid-topics");
     let [a] = nodes.agents([""]);
