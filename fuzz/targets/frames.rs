@@ -4,7 +4,7 @@
 use libfuzzer_sys::fuzz_target;
 use rumormill_core::SocketPeer;
 use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::map;
+use rumormill_core::protocols::{gauges, map, queries, topics};
 use rumormill_core::stacks::{broadcast, census, member, overlay, standard};
 use rumormill_core::wire::{Header, Label, VERSION, Wire, decode_frame, encode_frame};
 
@@ -26,4 +26,7 @@ fuzz_target!(|rest: &[u8]| {
     check::<overlay::Message<SocketPeer>>(&datagram);
     check::<census::Message<SocketPeer>>(&datagram);
     check::<map::Message<SocketPeer>>(&datagram);
+    check::<topics::Message>(&datagram);
+    check::<queries::Message>(&datagram);
+    check::<gauges::Message<SocketPeer>>(&datagram);
 });

@@ -86,6 +86,23 @@ BUGS = {
     "a-repair-compares-all-keys": Bug(
         "protocols/map/pass.rs", "tree.fingerprint_of(range) == theirs", "false"
     ),
+    "a-gap-goes-unreported": Bug(
+        "protocols/topics/publishing.rs", "link.outbox.skip(topic, link.known)", "()"
+    ),
+    "a-publisher-does-not-learn": Bug(
+        "protocols/topics/publishing.rs", "!self.awaits_tables()", "true"
+    ),
+    "a-gap-is-confirmed": Bug("protocols/topics/publishing.rs", "intact.contains(&number)", "true"),
+    "a-slow-subscription-pauses-nobody": Bug(
+        "protocols/topics/inbox.rs", "self.bytes >= settings.backlog", "false"
+    ),
+    "a-pause-holds-all-topics": Bug(
+        "protocols/topics/publishing.rs", "link.paused.contains_key(id)", "!link.paused.is_empty()"
+    ),
+    "a-handler-runs-twice": Bug(
+        "protocols/queries/responding.rs", "!it.queries.contains_key(&id)", "true"
+    ),
+    "a-branch-is-lost": Bug("protocols/gauges.rs", "branch.members.split_off(1)", "Vec::new()"),
 }
 
 SWITCH = """
