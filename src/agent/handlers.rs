@@ -15,6 +15,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
+use tokio::time::sleep;
 
 use crate::cluster::{Cluster, ServiceError};
 use crate::subject::{Pattern, Subject};
@@ -83,7 +84,7 @@ impl Handlers {
 
 /// Takes the next event only when a run can begin, which is the backpressure.
 async fn serve(handler: Arc<Handler>, mut source: Source, mut running: watch::Receiver<()>) {
-    let mut runs = JoinSet::new();
+    let (mut runs, pause) = (JoinSet::new(), source.gossip_interval());
     loop {
         tokio::select! {
             biased;
@@ -93,6 +94,7 @@ async fn serve(handler: Arc<Handler>, mut source: Source, mut running: watch::Re
                 let Some(job) = job else { break };
                 runs.spawn(job.run(Arc::clone(&handler), source.node()));
             }
+            () = sleep(pause), if !runs.is_empty() => source.report_progress(),
         }
     }
     let (killed, waiting) = (runs.len(), source.close());

@@ -174,6 +174,12 @@ impl Endpoint {
         Some(delivery.map(|from| self.describe(from)))
     }
 
+    /// Reports that the application is still working on what a subscription has yielded. Like reading,
+    /// this makes its publishers wait for another stall timeout.
+    pub fn report_subscription_progress(&mut self, id: SubscriptionId) {
+        self.request_topics(Request::Working(id));
+    }
+
     /// Whether a subscription makes its publishers wait. It does from 1 MiB of unread messages on,
     /// until half of that is left, or nothing was read for the stall timeout.
     #[must_use]

@@ -76,7 +76,7 @@ impl Cluster {
 
     /// Answers the queries of this name, in place of an earlier handler. A reply has at most 1 MiB.
     ///
-    /// Each query runs in a task of its own, which is cancelled when the asker has given up or the node stops. If it
+    /// Each query runs in a task of its own, which is cancelled at the asker's timeout, or when the node stops. If it
     /// panics, the asker gets an error. A handler that needs the node should hold a [`weak_clone`](Self::weak_clone).
     ///
     /// # Errors

@@ -168,7 +168,9 @@ impl Task {
                     drop(services.publications.remove(&publication).map(|it| it.send(outcome)));
                 }
                 Event::Stats { id, stats, .. } => {
-                    drop(services.collections.remove(&id).map(|it| it.send(*stats)));
+                    if let Some(report) = services.collections.remove(&id) {
+                        let _dropped = report.send(*stats);
+                    }
                 }
                 Event::SearchHit(id, hit) => {
                     // The application may have dropped the search.

@@ -84,6 +84,12 @@ impl Subscription {
         }
     }
 
+    /// Reports that the application is still working on what it has read. Like reading, this makes the publishers wait for
+    /// another [stall timeout](super::Config::stall_timeout).
+    pub fn report_progress(&self) {
+        self.shared.lock().endpoint.report_subscription_progress(self.id);
+    }
+
     /// The members that have not acknowledged the subscription, because they have failed, are cut off, have just joined or
     /// run an earlier release. What they publish meanwhile neither arrives nor is reported.
     #[must_use]

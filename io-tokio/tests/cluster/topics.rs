@@ -96,7 +96,7 @@ async fn a_partition_is_reported_by_topic_even_if_nothing_follows() -> Result {
     let network = MemoryNetwork::new(3);
     let [a, b, c] = cluster(&network).await?;
     let mut subscription = c.subscribe(">").await?;
-    a.publish("a", "before").confirmed_by(All).await?;
+    assert_eq!(a.publish("a", "before").confirmed_by(All).await?.reach().have, 1);
     network.partition([a.address(), b.address()], [c.address()]);
     a.publish("a", "in flight").await?;
     sleep(secs(30)).await;
@@ -124,7 +124,7 @@ async fn a_gap_of_very_many_topics_is_still_counted() -> Result {
     let network = MemoryNetwork::new(3);
     let [a, b] = cluster(&network).await?;
     let mut subscription = b.subscribe("orders.*").await?;
-    a.publish("orders.first", "").confirmed_by(All).await?;
+    assert_eq!(a.publish("orders.first", "").confirmed_by(All).await?.reach().have, 1);
     network.partition([a.address()], [b.address()]);
     sleep(secs(30)).await;
     for number in 0..3000 {
@@ -147,10 +147,11 @@ async fn a_member_that_was_forgotten_learns_that_it_may_have_missed_anything() -
     let network = MemoryNetwork::new(4);
     let [a, b] = cluster(&network).await?;
     let mut subscription = b.subscribe("a").await?;
-    a.publish("a", "before").confirmed_by(All).await?;
+    assert_eq!(a.publish("a", "before").confirmed_by(All).await?.reach().have, 1);
     network.partition([a.address()], [b.address()]);
     a.publish("a", "lost").await?;
-    until(|| a.forget("n1").is_ok()).await;
+    sleep(secs(30)).await;
+    a.forget("n1")?;
     sleep(secs(2)).await;
     network.heal();
     while a.publish("a", "after").await? == 0 {
@@ -184,6 +185,29 @@ async fn a_slow_subscription_paces_its_topic_and_no_other() -> Result {
         }
     };
     tokio::join!(publishing, reading);
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_subscription_that_reports_progress_holds_its_publishers_beyond_the_stall_timeout()
+-> Result {
+    let [a, b] = cluster(&MemoryNetwork::new(5)).await?;
+    let busy = b.subscribe("a").await?;
+    let publishing = async {
+        for _ in 0..4 {
+            a.publish("a", vec![0; MAX_MESSAGE]).await.expect("it runs");
+        }
+        Instant::now()
+    };
+    let working = async {
+        for _ in 0..30 {
+            sleep(secs(1)).await;
+            busy.report_progress();
+        }
+        Instant::now()
+    };
+    let (published, worked) = tokio::join!(publishing, working);
+    assert!((secs(4)..secs(6)).contains(&(published - worked)));
     Ok(())
 }
 
@@ -240,7 +264,7 @@ async fn a_node_that_leaves_flushes_its_publications_or_warns() -> Result {
     a.leave().await?;
     assert_eq!(next(&mut subscription).await, "n0 a: 1");
 
-    b.publish("a", "2").confirmed_by(All).await?;
+    assert_eq!(b.publish("a", "2").confirmed_by(All).await?.reach().have, 1);
     let mut events = b.observe();
     network.block(b.address(), c.address());
     b.publish("a", "3").await?;

@@ -3,6 +3,7 @@
 use std::iter;
 use std::net::SocketAddr;
 use std::pin::Pin;
+use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot};
@@ -56,6 +57,17 @@ impl Source {
 
     pub(super) fn node(&self) -> SocketAddr {
         self.cluster.address()
+    }
+
+    pub(super) fn gossip_interval(&self) -> Duration {
+        self.cluster.config().gossip_interval
+    }
+
+    /// The publishers of a topic wait for a program that takes longer than their stall timeout.
+    pub(super) fn report_progress(&self) {
+        if let Stream::Messages(messages) = &self.stream {
+            messages.report_progress();
+        }
     }
 
     /// Waits for the next job. `None` when there will be no more. Cancel safe.

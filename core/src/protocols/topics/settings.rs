@@ -57,6 +57,8 @@ pub enum Request<P> {
     Unsubscribe(SubscriptionId),
     /// Takes the next delivery from a queue. If there is one, [`Notice::Read`] follows at once.
     Read(SubscriptionId),
+    /// The application is still working on what it has read, which counts as reading.
+    Working(SubscriptionId),
     /// Asks for the tables that are not known, which the first publication needs.
     Learn,
     /// Sends a message. [`Notice::Published`] follows at once.
