@@ -1,19 +1,20 @@
-//! What applications do with topics, and the judgement of what their subscriptions yield.
+//! The subscriptions of applications, and the judgement of what they yield.
 
-use std::collections::{BTreeMap, VecDeque};
+mod publishing;
+
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use rumormill_core::SocketPeer;
 use rumormill_core::cluster::topics::{Delivery, PublicationId, SubscriptionId};
-use rumormill_core::cluster::{Outcome, ServiceError};
 use rumormill_core::subject::{Pattern, Subject};
 
-use super::application::{TIMEOUT, requirement};
+use self::publishing::Outbox;
+use super::Invariant;
 use super::audience::Pids;
 use super::coverage::Counter;
 use super::process::{Pid, State};
-use super::scenario::{Burst, Quorum, Reader, TOPICS, Topic};
+use super::scenario::{Reader, TOPICS, Topic};
 use super::violation::{Failure, Verdict, ensure};
 use super::world::World;
 
@@ -29,8 +30,7 @@ pub(super) struct Topics {
     subscriptions: Vec<Subscription>,
     /// The confirmed publications without an outcome, each with the processes that it is owed to.
     confirming: BTreeMap<(Pid, PublicationId), (Topic, usize, Pids)>,
-    /// What each process still wants to publish, and since when the first message has waited.
-    outboxes: BTreeMap<Pid, (VecDeque<(Topic, Burst)>, Option<Duration>)>,
+    outboxes: BTreeMap<Pid, Outbox>,
     /// The processes that an operator has forgotten. They lose messages without a report.
     pub(super) forgotten: Pids,
     /// Those that have warned that their publications may be lost.
@@ -85,7 +85,7 @@ impl Topics {
 
 fn topic_of(subject: &Subject) -> Result<Topic, Failure> {
     let topic = TOPICS.into_iter().find(|topic| subject == topic);
-    topic.ok_or_else(|| (super::Invariant::Topics, format!("nobody has published to {subject}")))
+    topic.ok_or_else(|| (Invariant::Topics, format!("nobody has published to {subject}")))
 }
 
 fn mark(topic: Topic) -> Vec<u8> {
@@ -97,10 +97,9 @@ impl World<'_> {
         let process = &mut self.processes[pid];
         let id =
             process.endpoint.subscribe(process.clock.read(self.now), pattern).expect("it runs");
-        let matches = |it: &Topic| Ok(Pattern::new(pattern)?.matches(&Subject::new(it)?));
-        let topics = Vec::from_iter(
-            TOPICS.into_iter().filter(|it| matches(it) == Ok::<_, ServiceError>(true)),
-        );
+        let pattern = Pattern::new(pattern).expect("it is valid");
+        let matches = |topic: &Topic| Subject::new(topic).is_ok_and(|it| pattern.matches(&it));
+        let topics = Vec::from_iter(TOPICS.into_iter().filter(matches));
         let earlier = self.topics.published.iter().filter(|((_, topic), _)| topics.contains(topic));
         let streams =
             earlier.map(|(key, all)| (*key, Stream { earliest: all.len(), ..Stream::default() }));
@@ -127,127 +126,11 @@ impl World<'_> {
         self.wake(pid, self.now);
     }
 
-    pub(super) fn enqueue_publications(&mut self, pid: Pid, topic: Topic, burst: Burst) {
-        self.topics.outboxes.entry(pid).or_default().0.push_back((topic, burst));
-        self.wake(pid, self.now);
-    }
-
     /// The share of topics in a turn. A reader can unblock a publisher on its own node.
     pub(super) fn use_topics(&mut self, pid: Pid) -> Verdict {
         self.read_subscriptions(pid)?;
         self.publish(pid)?;
         self.read_subscriptions(pid)
-    }
-
-    /// Publishes until the node refuses.
-    fn publish(&mut self, pid: Pid) -> Verdict {
-        while self.processes[pid].state == State::Running
-            && let Some(&(topic, burst)) =
-                self.topics.outboxes.get(&pid).and_then(|it| it.0.front())
-        {
-            let result = self.try_publish(pid, topic, burst)?;
-            let (outbox, since) = self.topics.outboxes.get_mut(&pid).expect("it has a message");
-            let waited = self.now - *since.get_or_insert(self.now);
-            match result {
-                Err(ServiceError::Blocked) if burst.confirmation.is_none() => {
-                    self.coverage.add(Counter::PublicationBlocked, waited.is_zero().into());
-                    return self.judge_blocked(pid, topic, waited);
-                }
-                Err(error) if error.is_transient() && burst.confirmation.is_none() => {
-                    *since = None;
-                    break;
-                }
-                Err(error) if error.is_transient() && waited < TIMEOUT => break,
-                _ => *since = None,
-            }
-            outbox[0].1.count -= 1;
-            outbox.pop_front_if(|(_, burst)| burst.count == 0 || result.is_err());
-        }
-        Ok(())
-    }
-
-    fn try_publish(
-        &mut self,
-        pid: Pid,
-        topic: Topic,
-        burst: Burst,
-    ) -> Result<Result<(), ServiceError>, Failure> {
-        let index = self.topics.published.get(&(pid, topic)).map_or(0, Vec::len);
-        let mut payload = [&mark(topic)[..], &index.to_le_bytes()].concat();
-        payload.extend_from_slice(&self.noise[..burst.bytes.saturating_sub(payload.len())]);
-        let (payload, process) = (Bytes::from(payload), &mut self.processes[pid]);
-        let (node, now) = (&mut process.endpoint, process.clock.read(self.now));
-        let result = match burst.confirmation {
-            Some(it) => {
-                node.publish_confirmed(now, topic, payload.clone(), &requirement(it)).map(Some)
-            }
-            None => node.publish(now, topic, payload.clone()).map(|_| None),
-        };
-        let counts_all = burst.confirmation.is_some_and(|it| it.by == Quorum::All { percent: 100 });
-        if result == Err(ServiceError::NoSubscribers) {
-            self.coverage.count(Counter::NoSubscribers);
-            ensure!(
-                !counts_all || self.owe(pid, topic, None).is_empty(),
-                Confirmation,
-                "{} finds no subscriber of {topic}, although one is established",
-                self.processes[pid].name
-            );
-        }
-        Ok(result.map(|confirmed| {
-            let owed = self.owe(pid, topic, Some(index));
-            let owed = if counts_all { owed } else { Pids::new() };
-            self.topics.confirming.extend(confirmed.map(|id| ((pid, id), (topic, index, owed))));
-            let message = Published { at: self.now, payload, readers: Pids::new() };
-            self.topics.published.entry((pid, topic)).or_default().push(message);
-        }))
-    }
-
-    /// The subscribers that have to get the next message of a publisher, which has this index.
-    ///
-    /// Those are the ones that report the publisher as aware of them. If all members have always been
-    /// reachable, they are all that are established.
-    fn owe(&mut self, publisher: Pid, topic: Topic, index: Option<usize>) -> Pids {
-        let (id, mut owed) = (self.processes[publisher].id(), Pids::new());
-        let is_sound = self.unreachable_until.is_zero() && !self.audiences.is_split;
-        let Topics { subscriptions, forgotten, .. } = &mut self.topics;
-        for it in subscriptions.iter_mut().filter(|it| it.topics.contains(&topic)) {
-            let (subscriber, stream) =
-                (&self.processes[it.pid], it.streams.entry((publisher, topic)).or_default());
-            let is_aware = || {
-                subscriber.endpoint.member(id).is_some_and(|member| member.is_live())
-                    && subscriber.endpoint.unaware_of(it.id).iter().all(|member| member.id() != id)
-            };
-            let is_listed = || is_sound && self.audiences.of(publisher).contains(&it.pid);
-            if it.is_established
-                && !it.has_ended
-                && subscriber.state == State::Running
-                && !forgotten.contains(&it.pid)
-                && !forgotten.contains(&publisher)
-                && (stream.first_owed.is_some() || is_listed() || is_aware())
-            {
-                stream.first_owed = stream.first_owed.or(index);
-                owed.insert(it.pid);
-            }
-        }
-        owed
-    }
-
-    /// On a calm network, only a subscription to the same topic holds up a publisher for long.
-    fn judge_blocked(&self, pid: Pid, topic: Topic, waited: Duration) -> Verdict {
-        let (since, config) = (self.now - waited, &self.scenario.config);
-        let readers = || self.topics.subscribers(topic).map(|it| it.reader);
-        let stopped = readers().filter(|reader| *reader == Reader::Stopped).count() as u32;
-        ensure!(
-            !self.was_reachable(since)
-                || waited
-                    <= (config.stall_timeout + 2 * config.gossip_interval) * stopped
-                        + config.probe_interval()
-                || readers().any(|reader| matches!(reader, Reader::Slow(_))),
-            Progress,
-            "{} has waited for {waited:.1?} to publish to {topic}, of which no subscriber is slow",
-            self.processes[pid].name
-        );
-        Ok(())
     }
 
     fn read_subscriptions(&mut self, pid: Pid) -> Verdict {
@@ -391,43 +274,6 @@ impl World<'_> {
         Ok(())
     }
 
-    /// A subscription that is not read at once may have the message in its queue.
-    pub(super) fn judge_publication_outcome(
-        &mut self,
-        pid: Pid,
-        id: PublicationId,
-        outcome: &Outcome<SocketPeer>,
-    ) -> Verdict {
-        let (topic, index, owed) =
-            self.topics.confirming.remove(&(pid, id)).expect("it has one outcome");
-        let mut holders = self.topics.published[&(pid, topic)][index].readers.clone();
-        holders.extend(
-            self.topics
-                .subscribers(topic)
-                .filter(|it| it.reader != Reader::Prompt)
-                .map(|it| it.pid),
-        );
-        let (name, have) = (&self.processes[pid].name, outcome.reach().have as usize);
-        ensure!(
-            have <= holders.len(),
-            Acknowledgement,
-            "{name} counts {have} subscribers for message {index} on {topic}, but {} have it",
-            holders.len()
-        );
-        if let Outcome::Met(_) = outcome {
-            self.coverage.count(Counter::PublicationMet);
-            let is_replaced = |it: &&Pid| self.processes[**it].state != State::Running;
-            let lacking = owed.difference(&holders).find(|it| !is_replaced(it));
-            let lacking = lacking.map(|it| &self.processes[*it].name[..]).unwrap_or_default();
-            ensure!(
-                lacking.is_empty(),
-                Confirmation,
-                "{name} reports Met, but {lacking} lacks message {index} on {topic}"
-            );
-        }
-        Ok(())
-    }
-
     /// Only a member that has subscribed to a topic is sent its payloads. They may reach its successor.
     pub(super) fn judge_carrier(&self, pid: Pid, datagram: &[u8]) -> Verdict {
         if self.topics.published.is_empty() || self.scenario.is_encrypted {
@@ -463,7 +309,7 @@ impl World<'_> {
     pub(super) fn obstacle_of_topics(&self) -> Option<String> {
         let is_running = |pid: Pid| self.processes[pid].state == State::Running;
         let mut outboxes = self.topics.outboxes.iter().filter(|(pid, _)| is_running(**pid));
-        if let Some((pid, _)) = outboxes.find(|(_, (outbox, _))| !outbox.is_empty()) {
+        if let Some((pid, _)) = outboxes.find(|(_, outbox)| !outbox.bursts.is_empty()) {
             return Some(format!("{} is still publishing", self.processes[*pid].name));
         }
         let mut running =
