@@ -4,6 +4,7 @@ use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use core::mem;
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::Peer;
@@ -52,6 +53,13 @@ impl<P: Peer> Inbox<P> {
     pub(super) fn push(&mut self, delivery: &Delivery<P>, settings: &Settings) -> bool {
         let fits = self.bytes < settings.capacity && self.overflow.is_empty();
         match *delivery {
+            // A payload keeps its whole datagram in memory, so a long queue holds copies.
+            Delivery::Message { from, ref topic, ref payload }
+                if fits && self.bytes >= settings.backlog =>
+            {
+                let (topic, payload) = (topic.detached(), Bytes::copy_from_slice(payload));
+                self.append(Delivery::Message { from, topic, payload });
+            }
             _ if fits => self.append(delivery.clone()),
             Delivery::Message { from, ref topic, .. } => {
                 self.overflow.add((from, true), Some(topic), 1);
