@@ -39,7 +39,7 @@ pub(super) fn duration(text: &str) -> Result<Duration, String> {
     let seconds = units.iter().find_map(|&(unit, length)| Some(number(unit)? * length));
     let time = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
     let time = time.filter(|time| time.as_millis() > 0);
-    time.ok_or_else(|| "give a time in ms, s, m or h, such as 500ms, 10s or 2m".into())
+    time.ok_or_else(|| "give a time above 0 in ms, s, m or h, such as 500ms, 10s or 2m".into())
 }
 
 /// A number of bytes, not zero, with an optional unit.
@@ -78,13 +78,22 @@ where
     T: Deserialize<'de>,
     D: Deserializer<'de>,
 {
-    struct List<T>(PhantomData<T>);
+    list_as("a list in square brackets", file)
+}
+
+/// As [`list`], with this advice.
+pub(super) fn list_as<'de, T, D>(advice: &'static str, file: D) -> Result<Vec<T>, D::Error>
+where
+    T: Deserialize<'de>,
+    D: Deserializer<'de>,
+{
+    struct List<T>(&'static str, PhantomData<T>);
 
     impl<'de, T: Deserialize<'de>> Visitor<'de> for List<T> {
         type Value = Vec<T>;
 
         fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-            f.write_str("a list in square brackets")
+            f.write_str(self.0)
         }
 
         fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Vec<T>, A::Error> {
@@ -92,7 +101,7 @@ where
         }
     }
 
-    file.deserialize_seq(List(PhantomData))
+    file.deserialize_seq(List(advice, PhantomData))
 }
 
 fn within<T>(what: &str, range: RangeInclusive<T>, text: &str) -> Result<T, String>

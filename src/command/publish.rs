@@ -123,7 +123,9 @@ impl Publisher<'_> {
     fn nobody(&self) -> String {
         let is_tagged = self.wanted.as_ref().is_some_and(|wanted| !wanted.tags.is_empty());
         let tagged = if is_tagged { " with these tags" } else { "" };
-        format!("no member{tagged} subscribes to {}", self.topic)
+        let live =
+            if self.wanted.as_ref().is_some_and(|wanted| !wanted.all) { "live " } else { "" };
+        format!("no {live}member{tagged} subscribes to {}", self.topic)
     }
 
     /// Says what has become of the messages without a requirement.

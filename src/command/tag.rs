@@ -1,6 +1,6 @@
 //! `rumormill tag`: lists and changes the tags of a running node.
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use clap::{Args, Subcommand};
 use rumormill::agent::protocol::Answer;
 use rumormill::agent::protocol::request::{Edit, Request};
@@ -52,7 +52,13 @@ pub(super) async fn run(Arguments { target, json, action }: &Arguments) -> Resul
     let edit = match action {
         None | Some(Action::List) => Edit::default(),
         Some(Action::Set { tags }) => Edit { set: by_key(tags)?, ..Edit::default() },
-        Some(Action::Delete { keys }) => Edit { delete: keys.clone(), ..Edit::default() },
+        Some(Action::Delete { keys }) => {
+            ensure!(
+                !keys.iter().any(|key| key.contains('=')),
+                "give only the key of a tag, without `=`"
+            );
+            Edit { delete: keys.clone(), ..Edit::default() }
+        }
     };
     let Answer::Tags(tags) = target.connect().await?.ask::<Value>(&Request::Tags(edit)).await?
     else {

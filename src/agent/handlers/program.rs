@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::env;
+use std::fs::File;
+use std::io::Read;
 use std::path::{self, Path, PathBuf};
 use std::time::Duration;
 
@@ -36,6 +38,10 @@ pub enum ProgramError {
     Missing(PathBuf),
     #[error("{} is not executable; allow that with `chmod +x`", .0.display())]
     NotExecutable(PathBuf),
+    #[error("the line `#!` of {} ends with CRLF, so its interpreter is not found; save the file with LF", .0.display())]
+    CarriageReturn(PathBuf),
+    #[error("{} is text without a first line such as `#!/bin/sh`; add one, since handlers run without a shell", .0.display())]
+    NoInterpreter(PathBuf),
 }
 
 impl Program {
@@ -58,6 +64,8 @@ impl Program {
             return Err(ProgramError::Missing(path));
         } else if !is_executable(&path) {
             return Err(ProgramError::NotExecutable(path));
+        } else if cfg!(unix) {
+            check_script(&path)?;
         }
         Ok(Self {
             path,
@@ -67,6 +75,20 @@ impl Program {
             timeout: Self::TIMEOUT,
             max_output: None,
         })
+    }
+}
+
+/// The system would only say that a file is missing, or has the wrong format. A program need not be readable.
+fn check_script(path: &Path) -> Result<(), ProgramError> {
+    let mut head = Vec::new();
+    let _unreadable = File::open(path).and_then(|file| file.take(256).read_to_end(&mut head));
+    let first_line = head.split(|byte| *byte == b'\n').next().unwrap_or_default();
+    match head.starts_with(b"#!") {
+        true if first_line.ends_with(b"\r") => Err(ProgramError::CarriageReturn(path.into())),
+        false if !head.is_empty() && !head.contains(&0) => {
+            Err(ProgramError::NoInterpreter(path.into()))
+        }
+        _ => Ok(()),
     }
 }
 

@@ -54,7 +54,7 @@ impl Selection {
         }
         let member = self.member.iter().map(|member| format!("the name or address {member}"));
         let tags = self.tags.iter().map(|(key, value)| format!("the tag {key}={value}"));
-        let live = if self.all || self.member.is_some() { "" } else { "live " };
+        let live = if self.all || self.member.is_some() { "live or failed " } else { "live " };
         format!("no {live}member has {}", member.chain(tags).collect::<Vec<_>>().join(" and "))
     }
 }

@@ -263,7 +263,7 @@ struct Flags {
     #[arg(long, value_name = "LEVEL")]
     log_level: Option<String>,
     #[arg(skip)]
-    #[serde(default, deserialize_with = "list")]
+    #[serde(default, deserialize_with = "handlers::tables")]
     handler: Vec<handlers::Table>,
 }
 

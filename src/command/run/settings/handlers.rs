@@ -9,10 +9,10 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use rumormill::agent::handlers::{Handler, MemberChange, Program, Trigger};
 use rumormill::cluster::ServiceError;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use super::readers;
-use crate::command::parse::list;
+use crate::command::parse::{list, list_as};
 use crate::command::run::errors::Errors;
 
 /// How many queries of one name run at once by default. Other handlers keep the order of their events.
@@ -36,6 +36,10 @@ pub(super) struct Table {
     max_output: Option<u64>,
     #[serde(default, deserialize_with = "readers::positive::file")]
     concurrency: Option<NonZeroU32>,
+}
+
+pub(super) fn tables<'de, D: Deserializer<'de>>(file: D) -> Result<Vec<Table>, D::Error> {
+    list_as("tables that begin with [[handler]], in double brackets", file)
 }
 
 /// The valid handlers of a file in this directory.

@@ -132,6 +132,11 @@ fn invalid_handlers_are_refused_with_their_cause() {
     fs::set_permissions(nodes.path("plain"), fs::Permissions::from_mode(0o644)).expect("our file");
     let (valid, program) =
         (handler("query = 'a'", ""), |it| format!("[[handler]]\nquery = 'a'\ncommand = {it}"));
+    let script = |name, text| {
+        fs::write(nodes.path(name), text).expect("a file of the test");
+        fs::set_permissions(nodes.path(name), fs::Permissions::from_mode(0o755)).expect("our file");
+        format!("[[handler]]\nquery = 'a'\ncommand = ['./{name}']")
+    };
     for (settings, cause) in [
         (program("[]"), "handler 1: `command` is empty"),
         (program("'uname -r'"), "a list in square brackets"),
@@ -143,6 +148,9 @@ fn invalid_handlers_are_refused_with_their_cause() {
         (handler("members = ['died']", ""), "expected one of `joined`"),
         (handler("query = 'a'\ntimeout = 5", ""), "give a time"),
         (handler("query = 'a'\nmax_output = '2MiB'", ""), "at most 1MiB"),
+        (valid.replace("[[handler]]", "[handler]"), "[[handler]], in double brackets"),
+        (script("crlf", "#!/bin/sh\r\necho\r\n"), "ends with CRLF"),
+        (script("bom", "\u{feff}#!/bin/sh\necho\n"), "without a first line such as"),
         (valid.repeat(2), "handler 2: the query `a` has a handler already"),
         (format!("overlay = true\n{valid}"), "which an overlay does not have"),
     ] {

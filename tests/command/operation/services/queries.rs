@@ -26,7 +26,7 @@ fn replies_errors_missing_handlers_and_silence_are_distinguished() {
     assert_eq!(a.output("query version", 1), expected);
     assert_eq!(a.output("query version --member b", 0), "1.4.2   b\n1 of 1 member answered\n");
     a.refuses("query version --tag role=db", "no live member has the tag role=db");
-    a.refuses("query version --member e", "no member has the name or address e");
+    a.refuses("query version --member e", "no live or failed member has the name or address e");
 
     let document = a.ask(&format!("query version --json --member {}", d.at)).json();
     assert_eq!(
