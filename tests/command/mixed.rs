@@ -226,3 +226,34 @@ fn the_map_is_replicated_among_released_nodes_which_never_count() -> Result {
     assert!(refused.error().contains("another release"), "{refused:?}");
     Ok(())
 }
+
+/// Without `RUMORMILL_RELEASED`, there is no node without these services.
+#[test]
+fn topics_queries_and_statistics_work_beside_a_released_node_which_is_named_as_silent() -> Result {
+    let Some(released) = env::var_os("RUMORMILL_RELEASED") else { return Ok(()) };
+    let homes = homes::<3>("mixed-services");
+    let old = Agent::start(fs::canonicalize(released)?, &homes[0], &["--name", "old"]);
+    let flags = ["--join", &old.address, "--hot", "2"];
+    let mut new = [1, 2].map(|home| Agent::start(THIS_COMMAND.into(), &homes[home], &flags));
+    new.iter_mut().for_each(|agent| drop(agent.node.says_aside("has 3 nodes")));
+    let launch = |node: usize, line: &str| {
+        Agent::launch(&new[node].program, &new[node].home, &Vec::from_iter(line.split(' ')))
+    };
+
+    let mut subscriber = launch(0, "subscribe a");
+    assert!(subscriber.says_aside("do not know the subscription").contains("old"));
+    subscriber.says_aside("subscribed to");
+    let published = launch(1, "publish a hello --share 1").finish();
+    assert!(published.code != Some(0) && published.out.contains("1 of 2"), "{published:?}");
+    subscriber.says("a\thello");
+
+    new[0].call(&["gauge", "set", "a", "1"], "");
+    for line in ["query a --within 2s", "stats a"] {
+        let asked = launch(1, line).finish();
+        assert!(asked.code == Some(4) && asked.out.contains("silent: old"), "{asked:?}");
+        assert!(asked.out.contains("2 of 3 members answered"), "{asked:?}");
+    }
+    let log = old.node.end("TERM").err;
+    assert!(!log.contains("WARN"), "{log}");
+    Ok(())
+}

@@ -104,6 +104,12 @@ impl Endpoint {
         self.config.expected_size.or_else(remembered)
     }
 
+    /// Whether the node may be a restarted member without seeds that the others have yet to find. An
+    /// expected size tells whether there are others, but not who they are.
+    pub(super) fn awaits_former_members(&self) -> bool {
+        !self.joining.is_done() && self.config.expected_size != Some(1) && self.has_just_started()
+    }
+
     /// With an expected size, the node need not wait for former members to find it.
     pub(super) fn may_be_restarting(&self) -> bool {
         !self.joining.is_done() && self.config.expected_size.is_none() && self.has_just_started()

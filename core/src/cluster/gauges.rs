@@ -5,11 +5,13 @@
 //!
 //! ```
 //! use std::time::Duration;
-//! use rumormill_core::cluster::{Endpoint, Event, Recipients};
+//! use rumormill_core::cluster::{Config, Endpoint, Event, Recipients};
 //! use rumormill_core::{Epoch, SocketPeer};
 //!
 //! let (id, now) = (SocketPeer::new("192.0.2.1:7101".parse()?, Epoch(1)), Duration::ZERO);
-//! let mut node = Endpoint::builder().start(id, &[1; 32], now)?;
+//! let mut config = Config::default();
+//! config.expected_size = Some(1);
+//! let mut node = Endpoint::builder().config(config).start(id, &[1; 32], now)?;
 //! node.set_gauge("queue_depth", 17.0)?;
 //! node.collect_stats(now, "queue_depth", &Recipients::all(), None, Duration::from_secs(5))?;
 //! let Some(Event::Stats { stats, .. }) = node.poll_event() else { panic!("it waits for nobody") };

@@ -6,11 +6,13 @@
 //! ```
 //! use std::time::Duration;
 //! use rumormill_core::cluster::queries::Answer;
-//! use rumormill_core::cluster::{Endpoint, Recipients};
+//! use rumormill_core::cluster::{Config, Endpoint, Recipients};
 //! use rumormill_core::{Epoch, SocketPeer};
 //!
 //! let (id, now) = (SocketPeer::new("192.0.2.1:7101".parse()?, Epoch(1)), Duration::ZERO);
-//! let mut node = Endpoint::builder().start(id, &[1; 32], now)?;
+//! let mut config = Config::default();
+//! config.expected_size = Some(1);
+//! let mut node = Endpoint::builder().config(config).start(id, &[1; 32], now)?;
 //! node.add_handler("version")?;
 //! let asked = node.query(now, "version", "", &Recipients::all(), Duration::from_secs(5))?;
 //!

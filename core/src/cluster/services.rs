@@ -48,6 +48,12 @@ pub enum ServiceError {
     /// The members that count are not known, or too few, for the same reason as with a message.
     #[error(transparent)]
     Members(#[from] SendError),
+    /// The node has no seeds and is alone, so it may be a restarted member that the others have yet to
+    /// find. This ends after six probe intervals.
+    #[error(
+        "the node has just started alone, and members of an earlier run may still find it; wait, or set an expected size of 1"
+    )]
+    JustStarted,
     /// A publication was required to be [processed](super::Requirement::processed).
     #[error(
         "a subscriber confirms that it has a message, not that it has processed it; use a query"
@@ -70,7 +76,7 @@ impl ServiceError {
     pub fn is_transient(&self) -> bool {
         match self {
             Self::Members(why) => why.is_transient(),
-            _ => *self == Self::Blocked,
+            _ => matches!(self, Self::Blocked | Self::JustStarted),
         }
     }
 }
@@ -105,11 +111,18 @@ impl Endpoint {
         }
     }
 
+    /// Whether the node knows its members, as far as it can.
+    pub(super) fn check_joined(&self) -> Result<(), ServiceError> {
+        match () {
+            () if self.is_unjoined() => Err(SendError::NotJoined.into()),
+            () if self.awaits_former_members() => Err(ServiceError::JustStarted),
+            () => Ok(()),
+        }
+    }
+
     /// The members that a query or a collection addresses.
     pub(super) fn addressees(&self, to: &Recipients) -> Result<Vec<Member>, ServiceError> {
-        if self.is_unjoined() {
-            return Err(SendError::NotJoined.into());
-        }
+        self.check_joined()?;
         let members: Vec<_> = to.among(&self.members()).cloned().collect();
         if members.is_empty() { Err(SendError::NoRecipients.into()) } else { Ok(members) }
     }

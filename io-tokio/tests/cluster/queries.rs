@@ -187,3 +187,34 @@ async fn an_overlay_has_gauges_but_no_statistics_and_no_gauge_is_infinite() -> R
     assert_eq!(node.query("a", "").await.err(), Some(ServiceError::Overlay));
     Ok(())
 }
+
+/// A rolling restart goes on when the node no longer catches up.
+#[tokio::test(start_paused = true)]
+async fn a_restarted_seed_waits_to_be_found_before_it_counts_the_members_or_has_the_map() -> Result
+{
+    for expected_size in [None, Some(3)] {
+        let network = MemoryNetwork::new(7);
+        let [seed, b, _c] = cluster(&network).await?;
+        b.map().put("a", "1").await?;
+        let _subscription = b.subscribe("a").await?;
+        seed.leave().await?;
+        sleep(secs(4)).await;
+        let config = config(|it| it.expected_size = expected_size);
+        let seed = node(&network).config(config).bind(seed.address()).join().await?;
+        let caught_up = async {
+            until(|| !seed.map().status().catching_up).await;
+            seed.map().get("a")
+        };
+        let (value, answers, stats, subscribers) = tokio::join!(
+            caught_up,
+            answers(seed.query("a", "")),
+            seed.stats("a"),
+            seed.publish("a", "")
+        );
+        assert_eq!(
+            (value, answers?.len(), stats?.total.covered, subscribers?),
+            (Some("1".into()), 3, 3, 1)
+        );
+    }
+    Ok(())
+}

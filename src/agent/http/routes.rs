@@ -24,6 +24,9 @@ use crate::cluster::{MAX_MESSAGE, SendError};
 /// How long a message waits for capacity: less than the server's idle timeout, and more than the default stall timeout.
 const SEND_TIMEOUT: Duration = Duration::from_secs(8);
 
+/// How long a probe waits for the map: enough for a small one, and half of the default timeout of Kubernetes.
+const READY_TIMEOUT: Duration = Duration::from_millis(500);
+
 const PAGE: &str = include_str!("page.html");
 
 /// The methods of a path that only reads.
@@ -59,7 +62,7 @@ pub(super) async fn respond(
     }
     let response = match path {
         "/live" => Ok(live(service)),
-        "/ready" => Ok(ready(service)),
+        "/ready" => Ok(ready(service).await),
         "/" => page(),
         "/metrics" => Ok(metrics(service)),
         "/status" => Ok(json(&service.status())),
@@ -76,12 +79,19 @@ fn live(service: &Service) -> Response {
     text(StatusCode::OK, "live")
 }
 
-fn ready(service: &Service) -> Response {
-    let obstacle = match (service.cluster.readiness(), service.cluster.map().status()) {
+async fn ready(service: &Service) -> Response {
+    let map = service.cluster.map();
+    if map.status().catching_up {
+        let _may_take_longer = timeout(READY_TIMEOUT, map.synchronized()).await;
+    }
+    let obstacle = match (service.cluster.readiness(), map.status()) {
         // A probe needs no token, so it does not get the details.
         (Err(_), _) => "no other node of the cluster answers",
         (Ok(()), map) if !map.catching_up => return text(StatusCode::OK, "ready"),
         (Ok(()), map) if map.full => "the map does not fit into the node",
+        (Ok(()), _) if service.cluster.links().is_empty() => {
+            "members of an earlier run may still find the node"
+        }
         (Ok(()), _) => "the node is copying the map",
     };
     text(StatusCode::SERVICE_UNAVAILABLE, obstacle)

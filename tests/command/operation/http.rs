@@ -66,7 +66,7 @@ pub(super) fn get(site: &str, path: &str) -> (u16, String, String) {
 #[test]
 fn probes_status_and_page_are_served() {
     let nodes = Nodes::of("served-pages");
-    let (node, at, site) = server(&nodes, &[]);
+    let (node, at, site) = server(&nodes, &["--expected-size", "1"]);
     assert_eq!(get(&site, "/live").2, "live\n");
     assert_eq!(get(&site, "/ready").2, "ready\n");
     let status: Value = serde_json::from_str(&get(&site, "/status").2).expect("a document");

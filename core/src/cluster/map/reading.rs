@@ -72,8 +72,9 @@ pub struct MapStatus {
     /// Whether the first synchronisation is complete: the replica has had all that the cluster had
     /// when this node joined.
     pub synchronized: bool,
-    /// Whether the first synchronisation is under way, so that a rolling restart must wait. Unlike
-    /// `synchronized`, this ends if no neighbour has more, even without a majority.
+    /// Whether the first synchronisation is under way, or former members may still find the node, so
+    /// that a rolling restart must wait. Unlike `synchronized`, this ends if no neighbour has more,
+    /// even without a majority.
     pub catching_up: bool,
     /// Whether the replica lacks entries for want of capacity.
     pub full: bool,

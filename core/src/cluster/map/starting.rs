@@ -32,7 +32,7 @@ pub(super) struct Starting {
     /// Since when nothing has shown that there is more to wait for.
     quiet_since: Duration,
     agreeing: BTreeSet<SocketPeer>,
-    /// Until when the node counts as catching up: a neighbour has, or may have, more than it.
+    /// Until when the node counts as catching up: a member has, or may have, more than it.
     behind_until: Duration,
 }
 
@@ -68,13 +68,14 @@ impl Endpoint {
         } else if self.map.starting.next_attempt.is_some_and(|at| at > self.now) {
             return;
         }
-        let sees_the_cluster = self.sees_the_cluster();
+        let (sees_the_cluster, may_be_found) =
+            (self.sees_the_cluster(), self.awaits_former_members());
         let (is_alone, interval) = (self.is_alone(), self.config.probe_interval());
         let Starting { next_attempt, quiet_since, agreeing, behind_until } = &mut self.map.starting;
         let is_first = next_attempt.replace(self.now + interval / ATTEMPTS).is_none();
         let machine = &self.map.machine;
         let is_pulling = machine.source().is_some_and(|peer| !agreeing.contains(&peer));
-        if is_pulling || is_first && !is_alone {
+        if is_pulling || is_first && !is_alone || may_be_found {
             *behind_until = (self.now + interval).max(*behind_until);
         }
         if is_pulling || machine.is_full() || !sees_the_cluster {

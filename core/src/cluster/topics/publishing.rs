@@ -8,7 +8,7 @@ use bytes::Bytes;
 use crate::SocketPeer;
 use crate::cluster::certainty::{Audience, required_share};
 use crate::cluster::countdown::Countdown;
-use crate::cluster::{Endpoint, Event, Requirement, SendError, ServiceError, Uncertainty, Warning};
+use crate::cluster::{Endpoint, Event, Requirement, ServiceError, Warning};
 use crate::protocols::topics::{MAX_PAYLOAD, Notice, Request};
 use crate::rumor::PayloadTooLong;
 use crate::subject::Subject;
@@ -69,7 +69,6 @@ impl Endpoint {
         Ok(PublicationId(ticket))
     }
 
-    /// The members of a node that has just restarted may have subscriptions that it cannot know yet.
     fn admit_publication(
         &mut self,
         now: Duration,
@@ -80,11 +79,7 @@ impl Endpoint {
         PayloadTooLong::check(payload, MAX_PAYLOAD as u32)?;
         self.admit_service(now)?;
         if !self.services.topics.machine.has_learned() {
-            if self.is_unjoined() {
-                return Err(SendError::NotJoined.into());
-            } else if self.may_be_restarting() {
-                return Err(SendError::Uncertain(Uncertainty::JustStarted).into());
-            }
+            self.check_joined()?;
             self.start_topics();
             self.request_topics(Request::Learn);
         }

@@ -112,3 +112,13 @@ fn a_node_that_lacks_keys_is_not_ready_and_exports_nothing() {
     assert!(code == 503 && reason.contains("may be incomplete"), "{code} {reason}");
     assert_eq!(nodes.ask(&["kv", "export", "--node", &at], "").code, Some(2));
 }
+
+#[test]
+fn a_node_without_seeds_is_not_ready_while_former_members_may_find_it() {
+    let nodes = Nodes::of("kv-restarted-http");
+    let mut node = nodes.start(&["run", "--upkeep-ms", "60000", "--http", "127.0.0.1:0"]);
+    let line = node.says_aside("serving http://");
+    let (_, site) = line.trim_end().split_once("http://").expect("an address");
+    let (code, _, reason) = get(site, "/ready");
+    assert!(code == 503 && reason.contains("may still find the node"), "{code} {reason}");
+}
