@@ -99,7 +99,8 @@ impl World<'_> {
             self.queries.collecting.insert((pid, id), (self.now, members));
         }
         self.wake(pid, self.now);
-        Ok(())
+        // The result may be there already, and the process be paused.
+        self.handle_events(pid)
     }
 
     /// The share of queries in a turn.

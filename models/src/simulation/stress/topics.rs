@@ -267,7 +267,7 @@ impl World<'_> {
         let was_unreachable = !self.unreachable_until.is_zero()
             && missed.is_some_and(|missed| missed[0].at < self.unreachable_until + self.settling);
         ensure!(
-            was_unreachable || lagged && may_overflow,
+            was_unreachable || self.may_lock_out || lagged && may_overflow,
             Stability,
             "{name} misses {count} messages of {from} on {topic}, although it is reachable and reads"
         );
@@ -321,6 +321,7 @@ impl World<'_> {
             }
             let is_lacking = |(key, stream): &(&(Pid, Topic), &Stream)| {
                 let has_flushed = self.unreachable_until.is_zero()
+                    && !self.may_lock_out
                     && self.processes[key.0].endpoint.poll_timeout().is_none()
                     && !self.topics.warned.contains(&key.0);
                 (is_running(key.0) || has_flushed)

@@ -105,7 +105,8 @@ impl World<'_> {
     /// reachable, they are all that are established.
     fn owe(&mut self, publisher: Pid, topic: Topic, index: Option<usize>) -> Pids {
         let (id, mut owed) = (self.processes[publisher].id(), Pids::new());
-        let is_sound = self.unreachable_until.is_zero() && !self.audiences.is_split;
+        let is_sound =
+            self.unreachable_until.is_zero() && !self.may_lock_out && !self.audiences.is_split;
         let Topics { subscriptions, forgotten, .. } = &mut self.topics;
         for it in subscriptions.iter_mut().filter(|it| it.topics.contains(&topic)) {
             let (subscriber, stream) =
