@@ -68,7 +68,8 @@ pub(super) struct Connectivity {
     /// Whether further seeds are being resolved.
     expects_seeds: bool,
     is_own_seed: bool,
-    /// The start of the node, or the latest datagram for an earlier process at its address.
+    /// The start of the node, its latest new seed, or the latest datagram for an earlier process at
+    /// its address. Others may answer or find it for some time after each.
     started: Duration,
     next_retry: Duration,
     pub(super) is_isolated: bool,
@@ -136,6 +137,10 @@ impl Endpoint {
     /// Replaces the seeds, for example after their host names were resolved again.
     pub fn set_seeds(&mut self, now: Duration, seeds: &[SocketAddr]) {
         self.advance(now);
+        let is_new = |seed: &_| !self.connectivity.configured.contains(&SocketPeer::contact(*seed));
+        if seeds.iter().any(is_new) {
+            self.connectivity.started = self.now;
+        }
         self.connectivity.set_seeds(self.id(), seeds);
         self.update_contacts();
     }

@@ -122,6 +122,24 @@ async fn nodes_that_are_each_others_seeds_found_a_cluster() -> Result {
 }
 
 #[tokio::test(start_paused = true)]
+async fn nodes_that_have_waited_long_do_not_found_a_cluster_before_a_new_seed_can_answer() -> Result
+{
+    let network = MemoryNetwork::new(1);
+    let [founder] = cluster(&network).await?;
+    let a = node(&network).seed("127.0.0.1:7109").start().await?;
+    let b = node(&network).seed(a.address()).start().await?;
+    tokio::time::sleep(secs(20)).await;
+    network.block(a.address(), founder.address());
+    a.set_seeds([b.address().to_string().parse()?, founder.address().to_string().parse()?])?;
+    tokio::time::sleep(secs(1)).await;
+    assert!(a.readiness().is_err());
+    network.heal();
+    a.ready().await?;
+    assert_eq!(a.send("x").await?.reach().have, 3);
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_chain_of_nodes_joins_when_its_first_one_does() -> Result {
     let network = MemoryNetwork::new(1);
     let mut chain = vec![node(&network).seed("127.0.0.1:7101").start().await?];
