@@ -58,7 +58,7 @@ pub(super) struct Status {
 /// How far a node has joined, in order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub(super) enum Stage {
-    /// It has reached none of its seeds.
+    /// It has reached none of its seeds, or still waits for one.
     Stranded,
     /// It has reached a seed, but no node that has joined.
     Waiting,

@@ -238,15 +238,19 @@ impl Endpoint {
         }
     }
 
-    /// Nodes that are each other's seeds have no founder. If a seed is silent, they wait for the time
-    /// in which it would have answered.
+    /// Nodes that are each other's seeds have no founder.
     fn founds_with_others(&self) -> bool {
         let own = self.status();
         let agrees = |it: &Status| (it.stage, it.digest) == (Stage::Waiting, own.digest);
         agrees(&own)
             && !self.joining.asked.is_empty()
             && self.joining.asked.values().all(|it| it.reply.as_ref().is_some_and(agrees))
-            && (self.has_reached_all_seeds() || !self.has_just_started())
+    }
+
+    /// If a seed is silent, a node waits for the time in which it would have answered. So do those that
+    /// have this node as their seed.
+    fn may_cofound(&self) -> bool {
+        self.has_reached_a_seed() && (self.has_reached_all_seeds() || !self.has_just_started())
     }
 
     fn is_founding(&self) -> bool {
@@ -262,7 +266,7 @@ impl Endpoint {
             Stage::Founding
         } else if self.joining.source().is_some() {
             Stage::Announcing
-        } else if self.has_reached_a_seed() {
+        } else if self.may_cofound() {
             Stage::Waiting
         } else {
             Stage::Stranded
