@@ -85,7 +85,8 @@ def serf() -> Contestant:
 def ask(contestant: Contestant) -> tuple[int, float]:
     """Returns the number of replies, and the time of the last of them in seconds."""
     begin, replies, last = time.monotonic(), 0, 0.0
-    with subprocess.Popen(contestant.query, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as it:
+    command = contestant.query
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as it:
         assert it.stdout
         # A reply of rumormill has no line break until the next one follows.
         seen = b""
@@ -140,7 +141,7 @@ def main() -> int:
     parser.add_argument("--queries", type=int, default=1000)
     parser.add_argument("--serf-queries", type=int, default=30, help="one may take six seconds")
     parser.add_argument("--outside", help=argparse.SUPPRESS)
-    chosen, namespace = parser.parse_args(), os.readlink("/proc/self/ns/net")
+    chosen, namespace = parser.parse_args(), str(Path("/proc/self/ns/net").readlink())
     if chosen.outside in (None, namespace):
         again = [sys.executable, *sys.argv, "--outside", namespace]
         os.execvp("unshare", ["unshare", "--net", *again])
