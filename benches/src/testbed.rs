@@ -14,6 +14,8 @@ use rumormill_core::bytes::Bytes;
 use rumormill_core::cluster::gauges::Stats;
 use rumormill_core::cluster::map::{Write, WriteError};
 use rumormill_core::cluster::{Config, Endpoint, Event, Warning};
+use rumormill_core::stacks::standard;
+use rumormill_core::wire::{Label, decode_frame};
 
 use crate::Identity;
 
@@ -59,7 +61,7 @@ pub struct Record {
     pub lost: u64,
     /// The bytes of the sent datagrams, with the headers of IPv4 and UDP.
     pub bytes: u64,
-    /// The datagrams that have reached node 0.
+    /// The datagrams that have reached node 0, without the plain messages of its machine, such as probes.
     pub received: u64,
     /// The datagrams that came to the bottleneck, and those that it has dropped.
     pub offered: u64,
@@ -123,6 +125,11 @@ fn id(node: usize) -> SocketPeer {
 fn node_at(address: SocketAddr) -> usize {
     let IpAddr::V4(ip) = address.ip() else { unreachable!("all nodes have IPv4") };
     (ip.to_bits() & 0xff_ffff) as usize - 1
+}
+
+fn is_of_machine(receiver: &Endpoint, datagram: &[u8]) -> bool {
+    let label = Label::new(&receiver.config().label).expect("the settings are valid");
+    decode_frame::<standard::Message<SocketPeer>>(&label, &Bytes::copy_from_slice(datagram)).is_ok()
 }
 
 impl Testbed {
@@ -291,7 +298,8 @@ impl Testbed {
             match due {
                 Due::Wake if *wakes_at == at => *wakes_at = Duration::MAX,
                 Due::Datagram(from, mut bytes) if *is_running => {
-                    self.record.received += u64::from(node == 0);
+                    self.record.received +=
+                        u64::from(node == 0 && !is_of_machine(endpoint, &bytes));
                     endpoint.handle_datagram(at, from, &mut bytes)
                 }
                 _ => continue,

@@ -98,6 +98,8 @@ fn collect(testbed: &mut Testbed, size: usize) {
     (0..size).for_each(|it| {
         testbed.call(it, |node, _| node.set_gauge("depth", value(it))).expect("it is valid")
     });
+    // The last acknowledgements of earlier traffic.
+    testbed.run_for(millis(100));
     for every in [size, 100, 10] {
         let has_crashed = |node: &usize| every < size && node % every == 1;
         (0..size).filter(has_crashed).for_each(|node| testbed.crash(node));
@@ -125,7 +127,7 @@ fn collect(testbed: &mut Testbed, size: usize) {
             (stats.total.count as usize, stats.total.sum),
             (running.len(), running.into_iter().map(value).sum())
         );
-        assert!(received <= 100, "they include those of failure detection");
+        assert!((4..=100).contains(&received));
     }
 }
 
