@@ -112,7 +112,7 @@ impl Publisher<'_> {
         };
         for proof in &published.confirmations {
             match proof.of {
-                0 => self.output.say(self.nobody() + ", so nothing was sent"),
+                0 => self.output.say(self.no_subscribers() + ", so nothing was sent"),
                 _ => self.output.say(describe(proof)),
             }
         }
@@ -120,7 +120,7 @@ impl Publisher<'_> {
         Ok(())
     }
 
-    fn nobody(&self) -> String {
+    fn no_subscribers(&self) -> String {
         let is_tagged = self.wanted.as_ref().is_some_and(|wanted| !wanted.tags.is_empty());
         let tagged = if is_tagged { " with these tags" } else { "" };
         let live =
@@ -138,7 +138,7 @@ impl Publisher<'_> {
         let subscribe = counted(subscribers as usize, "member subscribes", "members subscribe");
         log_info(match dropped {
             0 => format!("{all} published; {subscribe}"),
-            _ if dropped == messages => format!("{all} dropped: {}", self.nobody()),
+            _ if dropped == messages => format!("{all} dropped: {}", self.no_subscribers()),
             _ => format!(
                 "{all} published, {} of them without a subscriber; {subscribe}",
                 count(dropped)

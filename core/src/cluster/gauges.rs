@@ -14,7 +14,7 @@
 //! let mut node = Endpoint::builder().config(config).start(id, &[1; 32], now)?;
 //! node.set_gauge("queue_depth", 17.0)?;
 //! node.collect_stats(now, "queue_depth", &Recipients::all(), None, Duration::from_secs(5))?;
-//! let Some(Event::Stats { stats, .. }) = node.poll_event() else { panic!("it waits for nobody") };
+//! let Some(Event::Stats { stats, .. }) = node.poll_event() else { panic!("it is the only member") };
 //! assert_eq!((stats.total.count, stats.total.sum), (1, 17.0));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```

@@ -174,7 +174,9 @@ impl Endpoint {
         !self.joining.is_done() && !self.has_joined()
     }
 
-    pub(super) fn is_closed(&self) -> bool {
+    /// Whether the node has [left](Self::leave) or was [aborted](Self::abort).
+    #[must_use]
+    pub fn is_closed(&self) -> bool {
         self.departure.phase == Phase::Closed
     }
 

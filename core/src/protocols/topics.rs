@@ -44,6 +44,7 @@ use crate::subject::Subject;
 use crate::{Change, Context, Peer, Protocol};
 
 mod inbox;
+mod inboxes;
 mod index;
 mod link;
 mod message;
@@ -53,7 +54,7 @@ mod settings;
 mod subscribing;
 mod tally;
 
-use crate::protocols::topics::inbox::Inbox;
+use crate::protocols::topics::inboxes::Inboxes;
 use crate::protocols::topics::index::Index;
 use crate::protocols::topics::link::Link;
 pub use crate::protocols::topics::message::{Gap, Message, Publication};
@@ -76,7 +77,7 @@ pub struct Topics<P: Peer> {
     is_ticking: bool,
 
     /// This node's table, its version, and the bytes of its patterns.
-    inboxes: BTreeMap<SubscriptionId, Inbox<P>>,
+    inboxes: Inboxes<P>,
     version: u64,
     patterns: usize,
     local: Index<SubscriptionId>,
@@ -107,7 +108,7 @@ impl<P: Peer> Topics<P> {
             links: BTreeMap::new(),
             first_number: 0,
             is_ticking: false,
-            inboxes: BTreeMap::new(),
+            inboxes: Inboxes::default(),
             version: 0,
             patterns: 0,
             local: Index::default(),
@@ -269,7 +270,7 @@ impl<P: Peer> Protocol<P> for Topics<P> {
             Request::Subscribe(pattern) => self.subscribe(context, pattern),
             Request::Unsubscribe(id) => self.unsubscribe(context, id),
             Request::Read(id) => self.read(context, id),
-            Request::Working(id) => _ = self.inboxes.entry(id).and_modify(|it| it.unread = 0),
+            Request::Working(id) => self.inboxes.get_mut(&id).into_iter().for_each(|it| it.unread = 0),
             Request::Learn => self.learn(context),
             Request::Publish { topic, payload, ticket } => {
                 self.publish(context, &topic, &payload, ticket);

@@ -82,7 +82,7 @@ impl Resolver {
         shared.update(|state, now| {
             self.apply(state, now, bind);
             state.resolver = JoinSet::new();
-            if self.names.is_empty() || state.endpoint.poll_timeout().is_none() {
+            if self.names.is_empty() || state.is_closed() {
                 return;
             }
             let following = async move {

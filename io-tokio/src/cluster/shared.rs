@@ -64,7 +64,7 @@ pub(super) struct State {
 
 impl State {
     pub(super) fn is_closed(&self) -> bool {
-        self.endpoint.poll_timeout().is_none()
+        self.endpoint.is_closed()
     }
 }
 

@@ -64,8 +64,8 @@ async fn a_query_goes_only_to_its_recipients() -> Result {
         assert_eq!(answers(a.query("name", "").to(to)).await?, [Answer::Value("n0".into())]);
     }
     assert_eq!((b.metrics().queries_received, c.metrics().queries_received), (0, 3));
-    let nobody = a.query("name", "").to(tag("role", "db")).await;
-    assert_eq!(nobody.err(), Some(ServiceError::Members(SendError::NoRecipients)));
+    let unmatched = a.query("name", "").to(tag("role", "db")).await;
+    assert_eq!(unmatched.err(), Some(ServiceError::Members(SendError::NoRecipients)));
     assert_eq!((c.remove_tag("role"), c.remove_tag("role")), (Some("web".into()), None));
     Ok(())
 }

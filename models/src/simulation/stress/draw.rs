@@ -267,6 +267,21 @@ impl Draw {
         Duration::from_millis(self.magnitude(milliseconds) as u64)
     }
 
+    /// Adds the steps of a few of these kinds.
+    fn add_some_of(&mut self, all: &[fn(&mut Self, Duration)], span: usize) {
+        let kinds: Vec<_> = (0..self.number(1..=4)).map(|_| self.one_of(all)).collect();
+        for _ in 0..self.number(1..=6) {
+            let (kind, at) = (self.one_of(&kinds), self.uniform_time(span));
+            kind(self, at);
+        }
+    }
+
+    fn time_near_a_step(&mut self) -> Duration {
+            let step = self.number(0..=self.scenario.steps.len() - 1);
+            let near = self.scenario.steps[step].at + self.time(1..=10_000);
+            near.saturating_sub(self.time(1..=10_000))
+    }
+
     fn uniform_time(&mut self, milliseconds: usize) -> Duration {
         Duration::from_millis(self.number(0..=milliseconds) as u64)
     }

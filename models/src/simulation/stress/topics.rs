@@ -85,7 +85,7 @@ impl Topics {
 
 fn topic_of(subject: &Subject) -> Result<Topic, Failure> {
     let topic = TOPICS.into_iter().find(|topic| subject == topic);
-    topic.ok_or_else(|| (Invariant::Topics, format!("nobody has published to {subject}")))
+    topic.ok_or_else(|| (Invariant::Topics, format!("no node has published to {subject}")))
 }
 
 fn mark(topic: Topic) -> Vec<u8> {

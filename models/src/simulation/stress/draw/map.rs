@@ -34,16 +34,10 @@ impl Draw {
             let limits = &mut self.scenario.config.limits;
             (limits.tombstones, limits.retention, limits.batch) = (tombstones, retention, batch);
         }
-        let kinds: Vec<_> = (0..self.number(1..=4)).map(|_| self.one_of(KINDS)).collect();
-        for _ in 0..self.number(1..=6) {
-            let (kind, at) = (self.one_of(&kinds), self.uniform_time(span));
-            kind(self, at);
-        }
+        self.add_some_of(KINDS, span);
         // Writes are most likely to go wrong around the other steps.
         for _ in 0..self.number(2..=20) {
-            let step = self.number(0..=self.scenario.steps.len() - 1);
-            let near = self.scenario.steps[step].at + self.time(1..=10_000);
-            let at = near.saturating_sub(self.time(1..=10_000));
+            let at = self.time_near_a_step();
             self.step(at, |it| Action::Write(it.hot_write()));
         }
     }

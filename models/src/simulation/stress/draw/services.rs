@@ -26,16 +26,10 @@ impl Draw {
             let at = self.uniform_time(span / 4);
             self.subscriber(at);
         }
-        let kinds: Vec<_> = (0..self.number(1..=4)).map(|_| self.one_of(KINDS)).collect();
-        for _ in 0..self.number(1..=6) {
-            let (kind, at) = (self.one_of(&kinds), self.uniform_time(span));
-            kind(self, at);
-        }
+        self.add_some_of(KINDS, span);
         // They are most likely to go wrong around the other steps.
         for _ in 0..self.number(2..=20) {
-            let step = self.number(0..=self.scenario.steps.len() - 1);
-            let near = self.scenario.steps[step].at + self.time(1..=10_000);
-            let at = near.saturating_sub(self.time(1..=10_000));
+            let at = self.time_near_a_step();
             self.step(at, |it| match it.number(1..=6) {
                 1 => Action::Collect,
                 2 => it.query(),
