@@ -10,6 +10,7 @@
 
 mod backpressure;
 mod builder;
+mod capabilities;
 mod certainty;
 mod config;
 mod countdown;
@@ -31,6 +32,7 @@ mod metrics;
 mod notices;
 mod path;
 mod paths;
+mod predecessor;
 mod processing;
 pub mod queries;
 mod queue;
@@ -46,8 +48,10 @@ mod services;
 mod size;
 pub mod topics;
 
+pub use crate::endpoint::session::Encryption;
 pub use crate::reach::{Outcome, Uncertainty};
 pub use builder::{EndpointBuilder, StartError};
+pub use capabilities::Capability;
 #[doc(hidden)]
 pub use config::Limits;
 pub use config::{Config, ConfigError, MAX_MEMBERS, MAX_MESSAGE, OverlayConfig, Preset};

@@ -21,12 +21,14 @@
 //! ```
 
 mod addresses;
+mod advertise;
 mod builder;
 mod events;
 pub mod gauges;
 mod keys;
 pub mod map;
 mod memory;
+mod moving;
 mod network;
 pub mod queries;
 mod resolver;
@@ -47,6 +49,7 @@ use std::time::Duration;
 use rumormill_core::SocketPeer;
 
 pub use addresses::AddressError;
+pub use advertise::AdvertiseError;
 pub use builder::{ClusterBuilder, JoinError};
 pub use events::Events;
 pub use keys::RotateKey;
@@ -112,10 +115,15 @@ impl Cluster {
         self.shared.lock().endpoint.config().clone()
     }
 
-    /// Whether the node has a key.
+    /// Whether the node encrypts what it sends.
     #[must_use]
     pub fn is_encrypted(&self) -> bool {
         self.shared.lock().endpoint.is_encrypted()
+    }
+
+    /// Moves on to another stage of [encryption](Config::encryption).
+    pub fn set_encryption(&self, stage: Encryption) {
+        self.shared.update(|state, now| state.endpoint.set_encryption(now, stage));
     }
 
     /// The member list, with this node and with those that have recently failed or left; see [`Member::is_live`]. In an

@@ -138,7 +138,7 @@ impl EndpointBuilder {
         if let Some(label) = stored_label.filter(|label| *label != config.label) {
             return Err(StartError::OtherCluster(label));
         }
-        let node = config.node(id, contacts())?;
+        let node = config.node_with(config.announced_profile()?, id, contacts());
         // The random draws may reveal these 64 bits. The other 192 remain secret.
         let drawn = u64::from_le_bytes(*entropy.first_chunk().expect("it is longer"));
         let rng_seed = rng_seed.unwrap_or(drawn);
@@ -153,6 +153,8 @@ impl EndpointBuilder {
                 overlay: config.overlay.is_some(),
                 adapts: config.client,
             }),
+            advertised: (!config.client).then(|| id.address()),
+            encryption: config.encryption,
             ..driver
         };
         let driver = Driver::new(&driver, node, entropy, now)?;

@@ -11,6 +11,7 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::{Encryption, capabilities};
 use crate::endpoint::MAX_DATAGRAM;
 use crate::protocols::membership::{BadProfile, Profile};
 use crate::wire::{DEFAULT_MAX_DATAGRAM, Label, LabelTooLong};
@@ -53,6 +54,8 @@ pub(super) const MAX_DATAGRAM_TAG: &str = "max-datagram";
 pub struct Config {
     /// The name of the cluster, at most 32 bytes. Default: `rumormill`.
     pub label: String,
+    /// How a node that has a key uses it. Default: it requires encryption.
+    pub encryption: Encryption,
     /// The name of this node on the member list. Default: none.
     pub name: String,
     /// The tags of this node. Together with the name they take at most 200 bytes.
@@ -166,6 +169,7 @@ impl From<Preset> for Config {
     fn from(preset: Preset) -> Self {
         Self {
             label: "rumormill".into(),
+            encryption: Encryption::Require,
             name: String::new(),
             tags: BTreeMap::new(),
             value: 0.0,
@@ -236,6 +240,12 @@ impl Config {
     #[must_use]
     pub fn probe_interval(&self) -> Duration {
         self.probe_interval.unwrap_or_else(|| TICK * self.preset.membership().period.0)
+    }
+
+    /// The [`profile`](Self::profile) of a node that has all capabilities.
+    pub(super) fn announced_profile(&self) -> Result<Profile, ConfigError> {
+        self.validate()?;
+        Ok(capabilities::announce(self.profile()?, self.membership().longest_profile()))
     }
 
     /// The entry of this node on the member list. An overlay has none.

@@ -26,8 +26,8 @@ use super::sending::Confirming;
 use super::separations::Separations;
 use super::services::Services;
 use super::{
-    Aggregate, Config, ConfigError, EndpointBuilder, Event, EventQueue, Links, Machine, Member,
-    Metrics, Notice, Request, Size, Warning,
+    Aggregate, Config, ConfigError, Encryption, EndpointBuilder, Event, EventQueue, Links, Machine,
+    Member, Metrics, Notice, Request, Size, Warning,
 };
 use crate::SocketPeer;
 use crate::endpoint::{Driver, Dropped, SendFailure, Transmit};
@@ -136,7 +136,7 @@ impl Endpoint {
             events: EventQueue::default(),
             backpressure: Backpressure::default(),
             duplicates: Duplicates::default(),
-            roster: Roster::default(),
+            roster: Roster::new(config.membership().longest_profile()),
             connectivity: Connectivity::new(id, seeds, now),
             joining: Joining::default(),
             remembered,
@@ -170,7 +170,7 @@ impl Endpoint {
         self.advance(now);
         self.adjust_flow();
         if let Some((from, frame)) = self.driver.receive_as(self.now, source, datagram) {
-            self.connectivity.heard = self.now;
+            (self.connectivity.heard, self.connectivity.is_unreachable) = (self.now, false);
             self.receive(from, frame);
         } else if let Some(reason) = self.last_dropped() {
             self.on_dropped(reason);
@@ -189,6 +189,7 @@ impl Endpoint {
         self.adjust_flow();
         self.begin_turn();
         self.driver.handle_timeout(self.now);
+        self.driver.poll_unreachable().into_iter().for_each(|source| self.on_unreachable(source));
         self.drain();
         self.handle_processing_timeout();
         self.handle_map_timeout();
@@ -283,10 +284,17 @@ impl Endpoint {
         &self.config
     }
 
-    /// Whether the node has a key.
+    /// Whether the node encrypts what it sends.
     #[must_use]
     pub fn is_encrypted(&self) -> bool {
         self.driver.is_encrypted()
+    }
+
+    /// Moves on to another stage of [encryption](Config::encryption).
+    pub fn set_encryption(&mut self, now: Duration, stage: Encryption) {
+        self.advance(now);
+        self.config.encryption = stage;
+        self.driver.set_encryption(self.now, stage);
     }
 
     /// The member list, with this node and with those that have recently failed or left; see
@@ -324,7 +332,7 @@ impl Endpoint {
         self.advance(now);
         self.request(match config.overlay {
             Some(_) => Request::supply(millionths(value)),
-            None => Request::describe(config.profile()?),
+            None => Request::describe(config.announced_profile()?),
         });
         self.config = config;
         Ok(())

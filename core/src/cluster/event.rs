@@ -2,7 +2,7 @@
 
 use alloc::boxed::Box;
 use alloc::string::String;
-use core::net::SocketAddr;
+use core::net::{IpAddr, SocketAddr};
 use core::time::Duration;
 
 use bytes::Bytes;
@@ -10,7 +10,7 @@ use bytes::Bytes;
 use super::gauges::{CollectionId, Stats};
 use super::map::WriteId;
 use super::topics::PublicationId;
-use super::{Hit, KeyList, Member, Rotation, RotationError, SearchId, Size};
+use super::{Capability, Hit, KeyList, Member, Rotation, RotationError, SearchId, Size};
 use crate::SocketPeer;
 use crate::endpoint::Mismatch;
 use crate::protocols::key_rotation::{Change, OperationId};
@@ -198,7 +198,7 @@ pub enum Warning {
         /// The size of what was lost, without headers.
         bytes: usize,
     },
-    /// The datagrams of this node arrive from this address, which it does not advertise.
+    /// The datagrams of this node arrive from this address, and the one that it advertises does not work.
     #[error("another node sees this one at {0}; check the advertised address, and NAT")]
     SeenAt(SocketAddr),
     /// The member list has no slot for the node at this address.
@@ -247,4 +247,17 @@ pub enum Warning {
         "the node has left before {0} had confirmed all messages of its topics; some may be lost"
     )]
     UnconfirmedPublications(Member),
+    /// The host no longer has this address of the node.
+    #[error("{}", super::NotReady::AddressLost(*.0))]
+    AddressLost(IpAddr),
+    /// The node at this address looks for an earlier process at the address of this one, and seems to
+    /// belong to another cluster. It is ignored. At most once a minute.
+    #[error(
+        "{0} looks for a former member at this node's address, and is ignored; if the two are one \
+         cluster, make it a seed; otherwise give each cluster its own label"
+    )]
+    OtherCluster(SocketAddr),
+    /// A service has addressed a member whose release does not have it. At most once a minute for each.
+    #[error("{0} lacks the capability `{1}`, and never counts for it; upgrade that member")]
+    Unsupported(Member, Capability),
 }

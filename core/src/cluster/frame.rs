@@ -44,6 +44,10 @@ pub(super) enum Extension {
     Relayed { from: SocketPeer, receipt: Receipt },
     /// A receipt of the sender.
     Receipt(Receipt),
+    /// Asks a node that looks for the sender's [predecessor](super::predecessor) whether it knows this seed.
+    Inquiry { seed: SocketPeer },
+    /// It does.
+    Vouch { seed: SocketPeer },
 }
 
 /// A node's reply to an announcement.
@@ -124,7 +128,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_extension_is_refused_or_reads_back(kind in 0..6_u8, fields in prop::collection::vec(0..4_u8, 0..12)) {
+        fn any_extension_is_refused_or_reads_back(kind in 0..8_u8, fields in prop::collection::vec(0..4_u8, 0..12)) {
             let label = Label::new("test").expect("it is short");
             let header = Header { label, from: Epoch(1), to: Epoch(2) };
             let (mut bytes, mut again) = (Vec::new(), Vec::new());

@@ -28,7 +28,7 @@ use core::time::Duration;
 use super::config::ticks;
 use super::frame::Frame;
 use super::hosting::{Host, Hosted, Parts};
-use super::{Config, Endpoint, Event, Member, Recipients, ServiceError};
+use super::{Capability, Config, Endpoint, Event, Member, Recipients, ServiceError};
 use crate::SocketPeer;
 use crate::protocols::gauges::{self, Gauges, Group, Message, Notice, Report, Request, Value};
 pub use crate::protocols::gauges::{CollectionId, MAX_GAUGES};
@@ -45,7 +45,7 @@ pub struct Stats {
     /// Those for each value of the tag that forms the groups; `None` for the members without it.
     /// Empty if there is no such tag.
     pub groups: BTreeMap<Option<String>, Summary>,
-    /// The members that are not covered.
+    /// The members that are not covered, with those that [lack](Member::lacks) statistics.
     pub silent: Vec<Member>,
     /// When the members were asked, as the time since 1970. Each value was read after that.
     pub started: Duration,
@@ -144,7 +144,8 @@ impl Collecting {
         report.silent.sort_unstable();
         let (mut counts, mut silent) = (alloc::vec![(0, 0); self.labels.len().max(1)], Vec::new());
         for (member, group) in self.members.values() {
-            let is_silent = report.silent.binary_search(&member.id).is_ok();
+            let is_silent = report.silent.binary_search(&member.id).is_ok()
+                || member.lacks(Capability::Statistics);
             let counts = &mut counts[*group as usize];
             *counts = (counts.0 + 1, counts.1 + u32::from(is_silent));
             silent.extend(is_silent.then(|| member.clone()));
@@ -239,7 +240,9 @@ impl Endpoint {
         let name = Subject::new(name)?;
         self.admit_service(now)?;
         let collecting = Collecting::new(self.addressees(of)?, by, self.now);
-        let members = collecting.members.iter().map(|(id, (_, group))| (*id, *group)).collect();
+        self.report_lacking(collecting.members.keys().copied(), Capability::Statistics);
+        let able = collecting.members.values().filter(|(it, _)| !it.lacks(Capability::Statistics));
+        let members = able.map(|(member, group)| (member.id, *group)).collect();
         self.services.gauges.starting = Some(collecting);
         match self.request_gauges(Request::Collect { name, members, timeout: ticks(timeout) }) {
             Some(Notice::Started(id)) => Ok(id),

@@ -58,6 +58,8 @@ impl Endpoint {
             Frame::Extension(Extension::Relayed { from: origin, receipt }) => {
                 self.on_relayed(from, origin, receipt);
             }
+            Frame::Extension(Extension::Inquiry { seed }) => self.on_inquiry(from, seed),
+            Frame::Extension(Extension::Vouch { seed }) => self.on_vouch(from, seed),
             Frame::Extension(Extension::Receipt(receipt)) => match receipt {
                 Receipt::WritesAsk(ask) => self.on_writes_ask(from, ask),
                 Receipt::WritesAck(ack) => self.on_writes_ack(from, ack),
@@ -71,7 +73,7 @@ impl Endpoint {
             return;
         }
         if let Message::Neighbors(List(message)) = &mut message
-            && !self.on_list_message(from, message)
+            && !(self.may_answer(from, message) && self.on_list_message(from, message))
         {
             return;
         }

@@ -6,6 +6,7 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::capabilities;
 use crate::SocketPeer;
 use crate::protocols::membership::{Cause, Profile, State};
 
@@ -16,6 +17,8 @@ use crate::protocols::membership::{Cause, Profile, State};
 pub struct Member {
     pub(super) id: SocketPeer,
     pub(super) profile: Profile,
+    /// The longest profile that it can have, or 0 if its profile is unknown.
+    pub(super) profile_limit: u8,
     pub(super) state: MemberState,
     pub(super) incarnation: Option<u32>,
     pub(super) cause: Option<Cause>,
@@ -51,7 +54,7 @@ impl Member {
     /// A node of which only the identity is known.
     pub(super) fn new(id: SocketPeer, changed: Duration) -> Self {
         let (profile, state) = (Profile::default(), MemberState::Alive);
-        Self { id, profile, state, incarnation: None, cause: None, changed }
+        Self { id, profile, profile_limit: 0, state, incarnation: None, cause: None, changed }
     }
 
     /// Its address and epoch. A restarted process has a new identity.
@@ -75,12 +78,12 @@ impl Member {
     /// The value of one of its tags.
     #[must_use]
     pub fn tag(&self, key: &str) -> Option<&str> {
-        self.profile.tag(key)
+        self.tags().find(|(known, _)| *known == key).map(|(_, value)| value)
     }
 
     /// Its tags, ordered by key.
     pub fn tags(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.profile.tags()
+        self.profile.tags().filter(|tag| capabilities::read(*tag).is_none())
     }
 
     /// Its state.

@@ -52,6 +52,8 @@ pub struct Metrics {
     pub queries_sent: u64,
     /// Queries that it has received for one of its handlers.
     pub queries_received: u64,
+    /// Frames that it has accepted in plaintext although it has a key; see [`Encryption`](super::Encryption).
+    pub plaintext_frames: u64,
     /// Protocol messages that a layer refused, by reason.
     pub refused: BTreeMap<String, u64>,
     /// Datagrams, and steps of the machine.
@@ -75,6 +77,7 @@ impl Endpoint {
             unconfirmed: self.metrics.sent - self.first_uncopied(),
             separations: self.separations.count,
             subscriptions: self.services.topics.subscriptions() as u64,
+            plaintext_frames: self.driver.plaintext_frames(),
             counters: self.driver.counters(),
             ..self.metrics.clone()
         }

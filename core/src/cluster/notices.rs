@@ -133,9 +133,13 @@ impl Endpoint {
         self.note_member_change();
     }
 
-    /// The silence needs no warning if its cause was reported: a mismatch, a failure or a departure.
+    /// The silence needs no warning if its cause was reported: an address of this node, a mismatch, a
+    /// failure or a departure.
     fn on_silent_seed(&mut self, seed: SocketPeer) {
         let is_it = |member: &Member| member.id.shares_place_with(&seed);
+        if self.connectivity.lost_address.is_some() || self.connectivity.is_unreachable {
+            return;
+        }
         if let Some(member) = self.absent_members().into_iter().find(is_it) {
             self.warn(Warning::AbsentMember(member));
         } else if !self.members().iter().any(is_it)

@@ -17,7 +17,7 @@ use hashbrown::hash_map::{Entry, HashMap};
 
 use super::frame::Frame;
 use super::path::{self, FRAGMENT, Fragment, Incoming, Packet, Receiver, Rtt, Scratch, Sender};
-use super::{Config, Endpoint, MAX_MEMBERS, Message, Warning};
+use super::{Config, Endpoint, MAX_MEMBERS, Message, Warning, predecessor};
 use crate::SocketPeer;
 use crate::endpoint::Driver;
 use crate::protocols::membership::{self, Kind};
@@ -108,7 +108,10 @@ fn wrap(message: path::Message) -> Message {
 pub(super) fn is_diverted(message: &Message) -> bool {
     match message {
         Message::Delivery(delivery::Message::Streams(message)) => message.is_of_tree(),
-        _ => matches!(probe(message), Some(Kind::Ping { prober: None, .. })),
+        Message::Neighbors(provider::Message::List(it)) => {
+            matches!(it.kind, Kind::Ping { prober: None, .. }) || predecessor::may_be_recall(it)
+        }
+        _ => false,
     }
 }
 
@@ -300,12 +303,14 @@ impl Endpoint {
 
     /// Queues what the machine has sent, and transmits what the paths allow.
     pub(super) fn flush_paths(&mut self) {
-        while let Some((to, message)) = self.driver.poll_diverted() {
+        while let Some((to, mut message)) = self.driver.poll_diverted() {
             if let Message::Delivery(delivery::Message::Streams(message)) = message {
                 self.enqueue(to, message);
                 continue;
             } else if let Some(&Kind::Ping { number, .. }) = probe(&message) {
                 self.paths.ping = Some((to, number, self.now));
+            } else if let Message::Neighbors(provider::Message::List(recall)) = &mut message {
+                self.name_sought(to, recall);
             }
             self.driver.send(self.now, &[to], &message);
         }

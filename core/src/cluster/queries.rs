@@ -35,7 +35,7 @@ use bytes::Bytes;
 use super::config::{TICK, ticks};
 use super::frame::Frame;
 use super::hosting::{Host, Hosted, Parts};
-use super::{Config, Endpoint, Member, Recipients, ServiceError};
+use super::{Capability, Config, Endpoint, Member, Recipients, ServiceError};
 pub use crate::protocols::queries::{Answer, QueryId};
 use crate::protocols::queries::{MAX_PAYLOAD, Message, Notice, Queries, Request};
 use crate::rumor::PayloadTooLong;
@@ -137,7 +137,7 @@ impl Hosted for Machine {
 impl Endpoint {
     /// Asks the recipients to run their handler of this [name](crate::subject). Each of them leads
     /// to one [reply](Self::poll_reply), at the latest after the timeout. A failed member is silent
-    /// at once.
+    /// at once, and so is one that [lacks](Member::lacks) queries.
     ///
     /// # Errors
     /// After a [transient](ServiceError::is_transient) error, try again when the node has handled a
@@ -154,8 +154,9 @@ impl Endpoint {
         PayloadTooLong::check(&payload, MAX_PAYLOAD as u32)?;
         self.admit_service(now)?;
         let addressees = self.addressees(to)?;
-        let (members, failed) =
-            addressees.iter().map(Member::id).partition(|id| self.roster.is_live(*id));
+        self.report_lacking(addressees.iter().map(Member::id), Capability::Queries);
+        let can_answer = |id: &_| self.roster.is_live(*id) && !self.lacks(*id, Capability::Queries);
+        let (members, failed) = addressees.iter().map(Member::id).partition(can_answer);
         let request = Request::Ask { name, payload, members, failed, timeout: ticks(timeout) };
         let Some(Notice::Opened(id)) = self.request_queries(request) else {
             return Err(ServiceError::Blocked);

@@ -2,19 +2,19 @@
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
-use core::net::SocketAddr;
+use core::net::{IpAddr, SocketAddr};
 use core::time::Duration;
 
 use super::config::MAX_DATAGRAM_TAG;
 use super::requirement::missing;
 use super::roster::neighbors;
-use super::{Endpoint, Member, Request, Warning};
+use super::{Capability, Endpoint, Member, Request, Warning};
 use crate::endpoint::session::OpenError;
 use crate::endpoint::{Dropped, Mismatch, Refused};
 use crate::protocols::membership::Membership;
 use crate::stacks::provider::Provider;
 use crate::wire::DEFAULT_MAX_DATAGRAM;
-use crate::{Peer, SocketPeer};
+use crate::{MAX_FANOUT, Peer, SocketPeer};
 
 /// A node that receives nothing for this number of probe intervals is cut off, whatever its list
 /// says: a large cluster is declared failed only member by member.
@@ -53,9 +53,14 @@ pub enum NotReady {
     /// Nothing has arrived for 16 probe intervals.
     #[error("nothing arrives from the other members; check the key, firewalls and routes")]
     Silence,
-    /// The others cannot list this node.
+    /// The others cannot list this node, since they do not reach it at its advertised address.
     #[error("other nodes see this one at another address; check the address that it advertises")]
     Unlisted,
+    /// The host no longer has this address of the node.
+    #[error(
+        "the host no longer has the node's address {0}; restore it, or start the node with the new one"
+    )]
+    AddressLost(IpAddr),
     /// The node is leaving, or has stopped.
     #[error("the node has left the cluster; start a new one")]
     Closed,
@@ -73,6 +78,9 @@ pub(super) struct Connectivity {
     started: Duration,
     next_retry: Duration,
     pub(super) is_isolated: bool,
+    /// Whether a peer has not reached the advertised address, since the latest message arrived.
+    pub(super) is_unreachable: bool,
+    pub(super) lost_address: Option<IpAddr>,
     /// When the latest message arrived.
     pub(super) heard: Duration,
     /// The latest rate-limited warnings, oldest first.
@@ -84,6 +92,9 @@ pub(super) struct Connectivity {
 pub(super) enum Subject {
     Setting(SocketAddr, Mismatch),
     Refutation,
+    Unreachable,
+    OtherCluster,
+    Capability(Capability),
 }
 
 impl Connectivity {
@@ -96,6 +107,8 @@ impl Connectivity {
             started: now,
             next_retry: now,
             is_isolated: false,
+            is_unreachable: false,
+            lost_address: None,
             heard: now,
             warned: VecDeque::new(),
         };
@@ -115,6 +128,10 @@ impl Connectivity {
     /// Whether the node is a cluster even without others.
     pub(super) fn is_founder(&self) -> bool {
         self.seeds.is_empty() && !self.expects_seeds
+    }
+
+    pub(super) fn seeds(&self) -> impl Iterator<Item = SocketPeer> {
+        self.seeds.keys().copied()
     }
 
     pub(super) fn is_seed(&self, peer: SocketPeer) -> bool {
@@ -139,10 +156,29 @@ impl Endpoint {
         self.advance(now);
         let is_new = |seed: &_| !self.connectivity.configured.contains(&SocketPeer::contact(*seed));
         if seeds.iter().any(is_new) {
-            self.connectivity.started = self.now;
+            (self.connectivity.started, self.connectivity.next_retry) = (self.now, self.now);
         }
         self.connectivity.set_seeds(self.id(), seeds);
         self.update_contacts();
+        self.retry_seeds();
+    }
+
+    /// Reports that the host has lost an address that the node needs, or with `None` that it is back. The node keeps
+    /// running, but is not [ready](Self::readiness) meanwhile.
+    pub fn set_lost_address(&mut self, address: Option<IpAddr>) {
+        if let (None, Some(lost)) = (self.connectivity.lost_address, address) {
+            self.warn(Warning::AddressLost(lost));
+        }
+        self.connectivity.lost_address = address;
+    }
+
+    /// A peer sees this node at `source`, and its reply to the advertised address has not arrived.
+    pub(super) fn on_unreachable(&mut self, source: SocketAddr) {
+        let state = &mut self.connectivity;
+        state.is_unreachable = true;
+        if state.lost_address.is_none() && state.may_warn(self.now, Subject::Unreachable) {
+            self.warn(Warning::SeenAt(source));
+        }
     }
 
     /// The machine joins through the seeds, and through the members that the node remembers.
@@ -168,7 +204,11 @@ impl Endpoint {
         let silence = (self.config.probe_interval() * SILENT_INTERVALS).max(SHORTEST_SILENCE);
         if self.is_leaving() {
             Err(NotReady::Closed)
-        } else if self.list().is_some_and(Membership::is_unlisted) {
+        } else if let Some(address) = state.lost_address {
+            Err(NotReady::AddressLost(address))
+        } else if self.list().is_some_and(Membership::is_unlisted)
+            || state.is_unreachable && self.is_alone()
+        {
             Err(NotReady::Unlisted)
         } else if self.joining.is_done() && !self.is_alone() {
             // No member probes a client.
@@ -237,14 +277,19 @@ impl Endpoint {
     }
 
     /// Lifeguard slows the machine of a node whose probes fail, and with it the retries of its seeds. A
-    /// restarted seed waits for them only as long as they usually take.
+    /// restarted seed waits for them only as long as they usually take. And a machine that has started
+    /// before its seeds were resolved tries only one in each period.
     pub(super) fn retry_seeds(&mut self) {
-        let is_slowed = self.list().is_some_and(|list| list.slowdown() > 1);
+        let is_slowed = self
+            .list()
+            .is_some_and(|list| list.slowdown() > 1 || list.is_complete() && self.is_alone());
         if is_slowed && self.connectivity.next_retry <= self.now && !self.is_leaving() {
             let intervals = u32::from(self.config.membership().pause).saturating_sub(1);
             self.connectivity.next_retry = self.now + self.config.probe_interval() * intervals;
             let lost = self.connectivity.seeds.keys().filter(|seed| !self.lists(seed));
-            Vec::from_iter(lost.copied()).into_iter().for_each(|seed| self.ask_for_list(seed));
+            for seed in Vec::from_iter(lost.copied().take(MAX_FANOUT)) {
+                self.ask_for_list(seed);
+            }
         }
     }
 

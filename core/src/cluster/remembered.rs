@@ -62,6 +62,11 @@ impl Remembered {
         self.has_met_one
     }
 
+    /// The one that was at the address of this peer.
+    pub(super) fn at(&self, peer: SocketPeer) -> Option<&(SocketPeer, String)> {
+        self.absent.iter().find(|(id, _)| id.shares_place_with(&peer))
+    }
+
     pub(super) fn seeds(&self) -> impl Iterator<Item = SocketPeer> {
         self.absent.iter().take(SEEDS).map(|(id, _)| id.to_contact())
     }

@@ -12,17 +12,23 @@ use crate::{Peer, SocketPeer};
 /// How many departed neighbours of a partial view are remembered.
 const DEPARTED: usize = 64;
 
-/// The members as they were last seen, by their addresses.
-#[derive(Default)]
-pub(super) struct Roster(BTreeMap<SocketPeer, Member>);
+pub(super) struct Roster {
+    /// As they were last seen, by their addresses.
+    members: BTreeMap<SocketPeer, Member>,
+    profile_limit: u8,
+}
 
 impl Roster {
+    pub(super) fn new(longest_profile: usize) -> Self {
+        Self { members: BTreeMap::new(), profile_limit: longest_profile as u8 }
+    }
+
     pub(super) fn get(&self, id: SocketPeer) -> Option<&Member> {
-        self.0.get(&id.to_contact()).filter(|member| member.id == id)
+        self.members.get(&id.to_contact()).filter(|member| member.id == id)
     }
 
     pub(super) fn ids(&self) -> impl Iterator<Item = SocketPeer> {
-        self.0.values().map(Member::id)
+        self.members.values().map(Member::id)
     }
 
     pub(super) fn is_live(&self, id: SocketPeer) -> bool {
@@ -34,7 +40,7 @@ impl Roster {
         if let Provider::List(list) = &node.protocol.neighbors
             && let Some(entry) = list.member(&id)
         {
-            return self.dated(listed(entry, time));
+            return self.dated(self.listed(entry, time));
         }
         self.get(id).cloned().unwrap_or_else(|| Member::new(id, time))
     }
@@ -47,14 +53,14 @@ impl Roster {
         changed: Duration,
     ) -> Member {
         let member = Member { state, cause, changed, ..member };
-        self.0.insert(member.id.to_contact(), member.clone());
+        self.members.insert(member.id.to_contact(), member.clone());
         member
     }
 
     /// The live members that are not among these, which are ordered by identity.
     pub(super) fn displaced(&self, members: &[Member]) -> Vec<Member> {
         let is_gone = |it: &&Member| members.binary_search_by_key(&it.id, Member::id).is_err();
-        self.0.values().filter(|it| it.is_live()).filter(is_gone).cloned().collect()
+        self.members.values().filter(|it| it.is_live()).filter(is_gone).cloned().collect()
     }
 
     /// Those of these members that had failed, and now count as having left.
@@ -70,13 +76,13 @@ impl Roster {
     }
 
     pub(super) fn replace(&mut self, members: Vec<Member>) {
-        self.0 = members.into_iter().map(|member| (member.id.to_contact(), member)).collect();
+        self.members = members.into_iter().map(|member| (member.id.to_contact(), member)).collect();
     }
 
     /// All members at `time`, ordered by identity.
     pub(super) fn snapshot(&self, node: &Machine, time: Duration) -> Vec<Member> {
         let members: Vec<_> = match &node.protocol.neighbors {
-            Provider::List(list) => list.members().iter().map(|it| listed(it, time)).collect(),
+            Provider::List(list) => list.members().iter().map(|it| self.listed(it, time)).collect(),
             Provider::Guest(copy) => {
                 let copied = |(id, profile): &(_, Profile), state| Member {
                     profile: profile.clone(),
@@ -99,7 +105,8 @@ impl Roster {
     /// The latest neighbours that have failed or left, and have not returned.
     fn departed(&self, node: &Machine) -> impl Iterator<Item = Member> {
         let is_back = |member: &Member| neighbors(node).any(|it| it.answers_for(&member.id));
-        let mut gone: Vec<_> = self.0.values().filter(|it| !it.is_live() && !is_back(it)).collect();
+        let mut gone: Vec<_> =
+            self.members.values().filter(|it| !it.is_live() && !is_back(it)).collect();
         gone.sort_by_key(|member| member.changed);
         gone.into_iter().rev().take(DEPARTED).cloned()
     }
@@ -114,14 +121,15 @@ impl Roster {
             None => now,
         }
     }
-}
 
-fn listed(entry: &membership::Member<SocketPeer>, time: Duration) -> Member {
-    Member {
-        profile: entry.profile.clone(),
-        state: entry.state.into(),
-        incarnation: Some(entry.incarnation),
-        ..Member::new(entry.peer, time)
+    fn listed(&self, entry: &membership::Member<SocketPeer>, time: Duration) -> Member {
+        Member {
+            profile: entry.profile.clone(),
+            profile_limit: if entry.version == 0 { 0 } else { self.profile_limit },
+            state: entry.state.into(),
+            incarnation: Some(entry.incarnation),
+            ..Member::new(entry.peer, time)
+        }
     }
 }
 

@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use super::certainty::Audience;
 use super::config::TICK;
-use super::{Endpoint, Event, Notice, Request, Requirement, Uncertainty};
+use super::{Capability, Endpoint, Event, Notice, Request, Requirement, Uncertainty};
 use crate::SocketPeer;
 use crate::protocols::reach::{self, Among, Progress, Refusal};
 use crate::reach::{Millionths, OutOfRange, Outcome};
@@ -130,6 +130,7 @@ impl Endpoint {
         let ticket = self.metrics.sent;
         self.confirming.insert(ticket, Confirming { share, sent: self.now, excluded });
         let reply = if requirement.processed {
+            self.report_lacking(recipients.iter().copied(), Capability::Processing);
             let (payload, among) = (payload.clone(), Among::These(recipients));
             let request = reach::Request::Send { ticket, payload, among, goal };
             self.process(crate::Event::Request(request)).iter().find_map(reply)

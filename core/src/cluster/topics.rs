@@ -34,7 +34,7 @@ pub use publishing::PublicationId;
 use super::countdown::Countdown;
 use super::frame::Frame;
 use super::hosting::{Host, Hosted, Parts};
-use super::{Config, Endpoint, Member, MemberState, Recipients, ServiceError};
+use super::{Capability, Config, Endpoint, Member, MemberState, Recipients, ServiceError};
 use crate::protocols::topics::{self, Message, Notice, Request, Topics};
 pub use crate::protocols::topics::{MAX_PATTERNS, MAX_SUBSCRIPTIONS, SubscriptionId};
 use crate::subject::Pattern;
@@ -145,10 +145,12 @@ impl Endpoint {
         !self.is_unjoined() && self.services.topics.machine.is_established(id)
     }
 
-    /// The live and the failed members that have not acknowledged a subscription.
+    /// The live and the failed members that have topics, and have not acknowledged a subscription.
     #[must_use]
     pub fn unaware_of(&self, id: SubscriptionId) -> Vec<Member> {
-        let is_unaware = |it: &&Member| !self.services.topics.machine.is_known_to(id, it.id);
+        let machine = &self.services.topics.machine;
+        let is_unaware =
+            |it: &&Member| !machine.is_known_to(id, it.id) && !it.lacks(Capability::Topics);
         Recipients::all().among(&self.members()).filter(is_unaware).cloned().collect()
     }
 
@@ -194,6 +196,7 @@ impl Endpoint {
     fn start_topics(&mut self) {
         if !mem::replace(&mut self.services.topics.is_started, true) {
             self.review_links();
+            self.report_lacking(Vec::from_iter(self.roster.ids()), Capability::Topics);
         }
     }
 
@@ -218,7 +221,8 @@ impl Endpoint {
 
     pub(super) fn update_link(&mut self, id: SocketPeer) {
         if self.services.topics.is_started {
-            let change = if self.roster.is_live(id) { Change::Up } else { Change::Down };
+            let is_up = self.roster.is_live(id) && !self.lacks(id, Capability::Topics);
+            let change = if is_up { Change::Up } else { Change::Down };
             self.announce_change::<Machine>(change(id));
         }
     }

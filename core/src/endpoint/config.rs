@@ -1,8 +1,9 @@
 //! The settings of a [`Driver`](super::Driver).
 
+use core::net::SocketAddr;
 use core::time::Duration;
 
-use super::session::{EncryptionUnavailable, OVERHEAD, Parameters};
+use super::session::{Encryption, EncryptionUnavailable, OVERHEAD, Parameters};
 use crate::keys::KeyRing;
 use crate::trace::Title;
 use crate::wire::{DEFAULT_MAX_DATAGRAM, Label, MAX_OVERHEAD};
@@ -40,6 +41,9 @@ pub struct DriverConfig {
     /// Such an address is sent at most 3 times the bytes of its frames, or 64 times if they have this node's epoch, and
     /// `max_datagram` bytes whenever a handshake with it times out, after 1.6 seconds.
     pub accept_unvalidated: bool,
+    /// The address that identifies the node, whatever source its datagrams have.
+    pub(crate) advertised: Option<SocketAddr>,
+    pub(crate) encryption: Encryption,
 }
 
 impl Default for DriverConfig {
@@ -54,6 +58,8 @@ impl Default for DriverConfig {
             keys: None,
             parameters: None,
             accept_unvalidated: false,
+            advertised: None,
+            encryption: Encryption::Require,
         }
     }
 }

@@ -17,7 +17,7 @@ use super::mismatch::Mismatches;
 use super::outbound::Outbound;
 use super::recording::TraceRecorder;
 use super::rotation::{Keys, RotationHost};
-use super::session::Sessions;
+use super::session::{Encryption, Sessions};
 use super::timers::{Step, Timers};
 use super::{Counters, DriverConfig, DriverError, Gate, Mismatch, SendFailure, Transmit};
 use crate::keys::KeyRing;
@@ -237,7 +237,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         self.sessions.waiting() > 0
     }
 
-    /// Whether the node has a key.
+    /// Whether the node encrypts what it sends.
     #[must_use]
     pub fn is_encrypted(&self) -> bool {
         self.sessions.has_key()
@@ -246,7 +246,22 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
     /// The keys of the node, if it has any.
     #[must_use]
     pub fn key_ring(&self) -> Option<&KeyRing> {
-        self.is_encrypted().then(|| self.sessions.key_ring())
+        self.sessions.can_decrypt().then(|| self.sessions.key_ring())
+    }
+
+    pub(crate) fn set_encryption(&mut self, now: Duration, stage: Encryption) {
+        self.sessions.set_stage(stage);
+        self.arm_handshake_timer(now);
+    }
+
+    /// The frames that were accepted in plaintext although the node has a key.
+    pub(crate) fn plaintext_frames(&self) -> u64 {
+        self.sessions.plaintext_frames
+    }
+
+    /// The source address of this node, if a peer that sees it there has not reached it at its own.
+    pub(crate) fn poll_unreachable(&mut self) -> Option<SocketAddr> {
+        self.sessions.take_unreachable()
     }
 
     /// Changes the node's keys, or coordinates a [key rotation](key_rotation). Returns `None` if the node has no key.
@@ -258,7 +273,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         let Self { rotation: host, sessions, outbound, counters, node, .. } = self;
         let neighbors = node.neighborhood.peers();
         let result = sessions
-            .has_key()
+            .can_decrypt()
             .then(|| act(&mut Keys { now, host, sessions, outbound, counters, neighbors }));
         self.arm_handshake_timer(now);
         result

@@ -18,7 +18,7 @@ pub(super) struct Outbound {
     max_datagram: usize,
     loss: Lossy,
     message: Vec<u8>,
-    frame: Vec<u8>,
+    header: Vec<u8>,
     pub(super) queue: Queue,
 }
 
@@ -31,7 +31,7 @@ impl Outbound {
             max_datagram: config.max_datagram,
             loss: Lossy::new(config.loss),
             message: Vec::new(),
-            frame: Vec::new(),
+            header: Vec::new(),
             queue: Queue::default(),
         }
     }
@@ -51,8 +51,8 @@ impl Outbound {
         self.message.clear();
         encode_message(message, &mut self.message);
         for peer in to {
-            self.write_frame(peer.epoch());
-            if self.frame.len() > self.max_datagram {
+            self.write_header(peer.epoch());
+            if self.header.len() + self.message.len() > self.max_datagram {
                 count.too_long += 1;
             } else if self.loss.happens() {
                 count.lost += 1;
@@ -66,14 +66,15 @@ impl Outbound {
 
     /// Encrypts the frame, if the node has a key. Without a session, it waits until there is one.
     fn seal(&mut self, sessions: &mut Sessions, to: SocketPeer, count: &mut Outgoing) {
-        let sealed = self.queue.push(to, |out| sessions.seal(to, &self.frame, out));
+        let frame = [&self.header[..], &self.message];
+        let sealed = self.queue.push(to, |out| sessions.seal_parts(to, frame, out));
         if sealed == Sealed::Yes {
             return;
         }
         if let Some(hello) = sessions.connect(to) {
-            self.queue.push_handshake(to, &hello);
+            self.queue.push_handshake(to, None, &hello);
         }
-        if sealed == Sealed::No && !sessions.wait(to, &self.frame) {
+        if sealed == Sealed::No && !sessions.wait(to, &frame.concat()) {
             count.unanswered += 1;
         }
     }
@@ -87,24 +88,27 @@ impl Outbound {
 
     /// Retransmits the handshake datagrams that were not answered.
     pub(super) fn retransmit_handshakes(&mut self, sessions: &mut Sessions, count: &mut Outgoing) {
-        let mut peers = Vec::new();
+        let mut sent = Vec::new();
         let expired = sessions.tick(|to, due| match due {
             Due::Handshake(datagram) => {
-                self.queue.push_handshake(to, datagram);
-                peers.push(to);
+                self.queue.push_handshake(to, None, datagram);
+                sent.push((to, datagram.clone()));
             }
             Due::Frame(frame) => self.queue.push(to, |out| out.extend_from_slice(frame)),
         });
         count.unanswered += expired as u64;
-        // Their response may have come from another address.
-        peers.into_iter().for_each(|to| self.send_waiting(sessions, to));
+        for (to, datagram) in sent {
+            if let Some(envelope) = sessions.probe_envelope(to) {
+                self.queue.push_handshake(to, Some(envelope), &datagram);
+            }
+            // The response may have come from another address.
+            self.send_waiting(sessions, to);
+        }
     }
 
-    fn write_frame(&mut self, to: Epoch) {
-        self.frame.clear();
-        self.frame.extend_from_slice(&self.sender);
-        encode_addressee(to, &mut self.frame);
-        self.frame.extend_from_slice(&self.message);
+    fn write_header(&mut self, to: Epoch) {
+        self.header.clone_from(&self.sender);
+        encode_addressee(to, &mut self.header);
     }
 }
 

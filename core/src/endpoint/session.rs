@@ -19,32 +19,38 @@ mod backlog;
 // These two are public for the model checker, and no part of the stable API.
 #[doc(hidden)]
 pub mod crypto;
+mod encryption;
+mod envelope;
 mod format;
 #[doc(hidden)]
 pub mod handshake;
 mod hint;
+mod opening;
 mod outcome;
 mod parameters;
 mod rotation;
 mod secrets;
+mod translation;
 mod unvalidated;
 
 use alloc::vec::Vec;
-use core::net::SocketAddr;
 
 use bytes::Bytes;
 
 use super::{DriverConfig, Gate, Mismatch};
 use crate::keys::KeyRing;
-use crate::wire::{self, Label, Malformed};
+use crate::wire::{self, Label};
 use crate::{Peer as _, SocketPeer};
 use backlog::Backlog;
 use crypto::Crypto as _;
-use format::{HEADER, Kind, PREFIX, Packet, TAG};
+use format::{HEADER, TAG};
 use handshake::{Handshake, Limits, Protection};
 use secrets::Secrets;
+use translation::Translation;
 use unvalidated::Budget;
 
+pub use encryption::Encryption;
+pub(super) use envelope::{Arrival, Envelope};
 pub use format::HandshakeDatagram;
 pub use outcome::{Due, OpenError, Opened, Sealed};
 pub use parameters::Parameters;
@@ -66,12 +72,16 @@ pub struct EncryptionUnavailable;
 #[derive(Debug)]
 pub struct Sessions {
     ring: KeyRing,
+    stage: Encryption,
     handshake: Handshake<Secrets>,
+    translation: Translation,
     backlog: Backlog,
     /// Only a node without a key can have one.
     unvalidated: Option<Budget>,
     /// The mismatch that the latest datagram revealed.
     mismatch: Option<(SocketPeer, Mismatch)>,
+    /// Those that were accepted although the node has a key.
+    pub(super) plaintext_frames: u64,
 }
 
 impl Sessions {
@@ -94,9 +104,12 @@ impl Sessions {
         Ok(Self {
             ring: keys.clone(),
             handshake: Handshake::new(Secrets::new(keys, label, secret), LIMITS),
+            stage: Encryption::Require,
+            translation: Translation::default(),
             backlog: Backlog::default(),
             unvalidated: None,
             mismatch: None,
+            plaintext_frames: 0,
         })
     }
 
@@ -107,40 +120,70 @@ impl Sessions {
     ) -> Result<Self, EncryptionUnavailable> {
         let mut sessions = Self::new(config.keys.as_ref(), config.label, secret)?;
         sessions.handshake.extensions = config.parameters.map(Into::into).unwrap_or_default();
+        if let Some(address) = config.advertised {
+            sessions.handshake.extensions = sessions.handshake.extensions.with_address(address);
+            sessions.translation.address = Some(address);
+        }
+        sessions.set_stage(config.encryption);
         if config.accept_unvalidated && config.keys.is_none() {
             sessions.unvalidated = Some(Budget::new(gate));
         }
         Ok(sessions)
     }
 
-    /// Whether the node has a key.
+    /// Whether the node encrypts with a key.
     #[must_use]
     pub fn has_key(&self) -> bool {
         self.handshake.crypto.encrypts()
     }
 
+    pub(super) fn can_decrypt(&self) -> bool {
+        self.handshake.crypto.can_decrypt()
+    }
+
+    pub(super) fn accepts_plaintext(&self) -> bool {
+        self.handshake.crypto.accepts_plaintext()
+    }
+
     /// Encrypts a frame if the node has a key, and appends the datagram to `out`.
     pub fn seal(&mut self, to: SocketPeer, frame: &[u8], out: &mut Vec<u8>) -> Sealed {
-        let to = to.to_contact();
+        self.seal_parts(to, [frame, &[]], out)
+    }
+
+    /// As [`seal`](Self::seal), for a frame in two parts.
+    pub(super) fn seal_parts(
+        &mut self,
+        peer: SocketPeer,
+        frame: [&[u8]; 2],
+        out: &mut Vec<u8>,
+    ) -> Sealed {
+        // The frames of a key rotation, which have another magic, never travel in plaintext.
+        if !self.has_key() && self.can_decrypt() && !frame[0].starts_with(&wire::MAGIC) {
+            return Sealed::No;
+        }
+        let (to, length) = (peer.to_contact(), frame[0].len() + frame[1].len());
         let on_credit =
-            || self.unvalidated.as_mut()?.spend(to, frame.len()).then_some(Protection::Plain);
-        match self.handshake.protect(to).or_else(on_credit) {
-            None => Sealed::No,
-            Some(Protection::Plain) => {
-                out.extend_from_slice(frame);
-                Sealed::Yes
-            }
-            Some(Protection::Sealed { id, cipher, nonce, is_stale }) => {
+            || self.unvalidated.as_mut()?.spend(to, length).then_some(Protection::Plain);
+        let Some(protection) = self.handshake.protect(to).or_else(on_credit) else {
+            return Sealed::No;
+        };
+        let envelope = self.translation.towards(to).inspect(|envelope| envelope.write(out));
+        // A later process at this address may be unable to read envelopes, or to answer their source.
+        let mut needs_handshake = envelope.is_some() && peer.is_contact();
+        match protection {
+            Protection::Plain => frame.iter().for_each(|part| out.extend_from_slice(part)),
+            Protection::Sealed { id, cipher, nonce, is_stale } => {
                 let header = format::encode_header(id, nonce.number);
-                out.reserve(OVERHEAD + frame.len());
+                out.reserve(OVERHEAD + length);
                 out.extend_from_slice(&header);
                 let start = out.len();
-                out.extend_from_slice(frame);
+                frame.iter().for_each(|part| out.extend_from_slice(part));
                 let tag = cipher.seal(format::nonce(nonce), &header, &mut out[start..]);
                 out.extend_from_slice(&tag);
-                if is_stale { Sealed::Renew } else { Sealed::Yes }
+                needs_handshake |= is_stale;
             }
         }
+        if needs_handshake { Sealed::Renew } else { Sealed::Yes }
     }
 
     /// Begins a handshake, unless one has begun a moment ago. Returns the Hello to send.
@@ -186,6 +229,7 @@ impl Sessions {
         for to in
             self.handshake.tick(|to, packet| send(to, Due::Handshake(&format::encode(packet))))
         {
+            self.translation.on_timeout(to);
             if let Some(budget) = &self.unvalidated {
                 for frame in self.backlog.take(to, budget.allowance()) {
                     send(to, Due::Frame(&frame));
@@ -202,37 +246,6 @@ impl Sessions {
         dropped
     }
 
-    /// Decrypts a datagram in place, if it is encrypted.
-    ///
-    /// # Errors
-    /// If it fails authentication, is not addressed to this process, or is a replay.
-    pub fn open(&mut self, datagram: &mut [u8], source: SocketAddr) -> Result<Opened, OpenError> {
-        let from = SocketPeer::contact(source);
-        let reply = match Kind::of(datagram)? {
-            Kind::Sealed if !self.has_key() => return Err(OpenError::Encrypted),
-            Kind::Plain if self.has_key() => return Err(OpenError::NotEncrypted),
-            Kind::Sealed => return self.open_sealed(datagram, from),
-            Kind::Plain => return self.open_plain(datagram, from),
-            Kind::Hello | Kind::Challenge | Kind::Answer | Kind::Reject => {
-                self.on_packet(datagram, from)?
-            }
-            Kind::Unknown => self.on_unknown(datagram, from)?,
-            Kind::Hint => self.on_hint(datagram).map(|()| None)?,
-        };
-        Ok(Opened::Greeting { reply: reply.as_ref().map(format::encode) })
-    }
-
-    /// What to send back for a datagram that [`open`](Self::open) has refused.
-    #[must_use]
-    pub fn error_reply(datagram: &[u8], error: OpenError) -> Option<HandshakeDatagram> {
-        if error != OpenError::NoSession {
-            return hint::encode(datagram, error);
-        }
-        let is_plain = datagram.starts_with(&wire::MAGIC);
-        let session = if is_plain { &[] } else { datagram.get(PREFIX..HEADER)? };
-        Some(format::datagram(Kind::Unknown, &[session]))
-    }
-
     /// Gives credit for a valid frame, if its source is not validated. Returns whether it did.
     pub(super) fn credit(&mut self, from: SocketPeer, frame: &Bytes) -> bool {
         let from = from.to_contact();
@@ -243,64 +256,6 @@ impl Sessions {
     /// The peer whose settings prevent a session, if the latest datagram has shown one.
     pub(super) fn take_mismatch(&mut self) -> Option<(SocketPeer, Mismatch)> {
         self.mismatch.take()
-    }
-
-    fn open_sealed(&mut self, datagram: &mut [u8], from: SocketPeer) -> Result<Opened, OpenError> {
-        let Some((header, body)) = datagram.split_first_chunk_mut() else {
-            let is_known = self.handshake.is_validated(from);
-            return Err(if is_known { Malformed::Garbled.into() } else { OpenError::NoSession });
-        };
-        let (id, number) = format::decode_header(header);
-        let length = self.handshake.on_sealed(from, id, number, |cipher, nonce| {
-            if body.len() < TAG {
-                return Err(Malformed::Garbled.into());
-            }
-            cipher.open(format::nonce(nonce), header, body).ok_or(OpenError::Forged)
-        })?;
-        Ok(Opened::Frame(HEADER..HEADER + length))
-    }
-
-    fn open_plain(&mut self, frame: &[u8], from: SocketPeer) -> Result<Opened, OpenError> {
-        if !self.handshake.on_plain(from) && self.unvalidated.is_none() {
-            return Err(OpenError::NoSession);
-        }
-        Ok(Opened::Frame(0..frame.len()))
-    }
-
-    fn on_packet(
-        &mut self,
-        datagram: &[u8],
-        from: SocketPeer,
-    ) -> Result<Option<Packet>, OpenError> {
-        let received = self.handshake.on_packet(from, &format::decode(datagram)?)?;
-        let ours = self.handshake.extensions;
-        self.mismatch = received
-            .conflict
-            .and_then(|(peer, theirs)| Some((peer, ours.lasting_mismatch(theirs)?)));
-        Ok(received.reply)
-    }
-
-    fn on_unknown(
-        &mut self,
-        datagram: &[u8],
-        from: SocketPeer,
-    ) -> Result<Option<Packet>, OpenError> {
-        if self.has_key() {
-            let header = datagram.try_into().map_err(|_| Malformed::Garbled)?;
-            return self.handshake.on_unknown(from, Some(format::decode_header(header).0));
-        }
-        let had_credit = self.unvalidated.as_mut().is_some_and(|budget| budget.revoke(from));
-        if had_credit && !self.handshake.is_validated(from) {
-            return Ok(None);
-        }
-        self.handshake.on_unknown(from, None)
-    }
-
-    fn on_hint(&mut self, datagram: &[u8]) -> Result<(), OpenError> {
-        let (token, mismatch) = hint::decode(datagram, self.handshake.crypto.active_key())?;
-        let peer = self.handshake.destination_of(token)?;
-        self.mismatch = self.handshake.is_connecting(peer).then_some((peer, mismatch));
-        Ok(())
     }
 }
 
@@ -315,5 +270,54 @@ mod tests {
         let sessions = Sessions::new(Some(&keys), Label::default(), &[2; 32]);
         let encrypts = sessions.ok().map(|sessions| sessions.has_key());
         assert_eq!(encrypts, cfg!(feature = "encryption").then_some(true));
+    }
+
+    /// The first has completed a handshake with the second.
+    #[cfg(feature = "encryption")]
+    fn connected() -> ([Sessions; 2], SocketPeer) {
+        let keys = KeyRing::new(Key::from_bytes([1; 32]));
+        let new = |secret| Sessions::new(Some(&keys), Label::default(), &[secret; 32]);
+        let (mut both, to) =
+            ([1, 2].map(|it| new(it).expect("it can encrypt")), ([192, 0, 2, 1], 1));
+        let to = SocketPeer::contact(to.into());
+        let hello = both[0].connect(to);
+        shake_hands(&mut both, to, hello);
+        (both, to)
+    }
+
+    #[cfg(feature = "encryption")]
+    fn shake_hands(both: &mut [Sessions; 2], to: SocketPeer, mut next: Option<HandshakeDatagram>) {
+        for receiver in [1, 0, 1] {
+            let opened = both[receiver].open(&mut next.expect("a reply"), to.address());
+            let Ok(Opened::Greeting { reply }) = opened else { panic!("{opened:?}") };
+            next = reply;
+        }
+    }
+
+    #[cfg(feature = "encryption")]
+    #[test]
+    fn a_session_stops_sending_at_its_limit_until_a_handshake_succeeds() {
+        let (mut both, to) = connected();
+        let usable = core::iter::from_fn(|| both[0].handshake.protect(to).map(drop));
+        assert_eq!(usable.take(1 << 24).count(), 1 << 23);
+        let mut out = Vec::new();
+        assert_eq!((both[0].seal(to, b"rm", &mut out), out.len()), (Sealed::No, 0));
+
+        (0..LIMITS.timeout).for_each(|_| _ = both[0].tick(|_, _| {}));
+        let hello = both[0].connect(to);
+        shake_hands(&mut both, to, hello);
+        assert_eq!(both[0].seal(to, b"rm", &mut out), Sealed::Yes);
+        assert!(both[1].open(&mut out, to.address()).is_ok());
+    }
+
+    #[cfg(feature = "encryption")]
+    #[test]
+    fn a_frame_of_key_rotation_is_never_sent_in_plaintext() {
+        let ([mut sessions, _], to) = connected();
+        sessions.set_stage(Encryption::Allow);
+        let mut out = Vec::new();
+        let key_frame = crate::endpoint::rotation::frame::KEY_MAGIC;
+        assert_eq!(sessions.seal(to, &key_frame, &mut out), Sealed::No);
+        assert_eq!((sessions.seal(to, b"rm", &mut out), &out[..]), (Sealed::Yes, &b"rm"[..]));
     }
 }

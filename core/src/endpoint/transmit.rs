@@ -6,6 +6,7 @@ use core::ops::Range;
 
 use hashbrown::HashMap;
 
+use super::session::Envelope;
 use super::{MAX_DATAGRAM, Outgoing};
 use crate::SocketPeer;
 
@@ -111,9 +112,15 @@ impl Queue {
     }
 
     /// Adds a handshake datagram. If the queue is full, a retransmission replaces it.
-    pub(super) fn push_handshake(&mut self, to: SocketPeer, datagram: &[u8]) {
+    pub(super) fn push_handshake(
+        &mut self,
+        to: SocketPeer,
+        envelope: Option<Envelope>,
+        datagram: &[u8],
+    ) {
         if !self.is_full() {
             let start = self.bytes.len();
+            envelope.inspect(|envelope| envelope.write(&mut self.bytes));
             self.bytes.extend_from_slice(datagram);
             self.datagrams.push(Datagram { to, group: HANDSHAKES, bytes: start..self.bytes.len() });
         }
@@ -240,7 +247,7 @@ mod tests {
         for (port, datagram) in [(2, b"a"), (1, b"b"), (2, b"c")] {
             push(&mut queue, port, datagram);
         }
-        queue.push_handshake(peer(1), b"h");
+        queue.push_handshake(peer(1), None, b"h");
         assert_eq!(queue.pop(64, count).map(|sent| sent.contents), Some(&b"h"[..]));
         push(&mut queue, 1, b"d");
         for (port, contents) in [(2, "ac"), (1, "b"), (1, "d")] {

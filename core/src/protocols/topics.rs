@@ -270,7 +270,9 @@ impl<P: Peer> Protocol<P> for Topics<P> {
             Request::Subscribe(pattern) => self.subscribe(context, pattern),
             Request::Unsubscribe(id) => self.unsubscribe(context, id),
             Request::Read(id) => self.read(context, id),
-            Request::Working(id) => self.inboxes.get_mut(&id).into_iter().for_each(|it| it.unread = 0),
+            Request::Working(id) => {
+                self.inboxes.get_mut(&id).into_iter().for_each(|it| it.unread = 0)
+            }
             Request::Learn => self.learn(context),
             Request::Publish { topic, payload, ticket } => {
                 self.publish(context, &topic, &payload, ticket);

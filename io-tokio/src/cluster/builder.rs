@@ -1,6 +1,6 @@
 //! Configures and starts a [`Cluster`].
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,16 +13,20 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout};
 
 use super::addresses::check_advertised;
+use super::advertise::{Advertise, routes};
 use super::keys::{KeyStore, StoreKeys};
 use super::map::{Store, StoreError};
 use super::network::Network;
 use super::resolver::Resolver;
 use super::shared::Shared;
 use super::task::Task;
-use super::{AddressError, Cluster, InvalidSeed, MemoryNetwork, Seed};
+use super::{AddressError, AdvertiseError, Cluster, InvalidSeed, MemoryNetwork, Seed, moving};
 use crate::bind::refusal;
 use crate::catalogue::{Catalogue, Memory};
 use crate::{KeyFileError, KeyRing, SpawnError};
+
+/// A bind address that allows every address of the host.
+const ANYWHERE: SocketAddr = SocketAddr::new(IpAddr::V6(Ipv6Addr::UNSPECIFIED), 0);
 
 /// Configures and starts a node; see [`Cluster::builder`]. Invalid values are reported when it starts.
 #[derive(Clone)]
@@ -61,9 +65,21 @@ pub enum JoinError {
     /// This seed is malformed.
     #[error("`{0}` is not a seed: {1}")]
     InvalidSeed(String, InvalidSeed),
-    /// This address to bind or to advertise is malformed.
+    /// This address to bind is malformed.
     #[error("`{0}` is not a socket address; give an IP address and a port, such as 192.0.2.7:7101")]
     InvalidAddress(String),
+    /// This address to advertise is malformed.
+    #[error(
+        "cannot advertise `{0}`; give an IP address with or without a port, an interface or a subnet, such as \
+         192.0.2.7:7101, eth0 or 192.0.2.0/24"
+    )]
+    InvalidAdvertise(String),
+    /// The host has no address to advertise, or several.
+    #[error(transparent)]
+    Advertise(#[from] AdvertiseError),
+    /// The addresses of the host cannot be listed.
+    #[error("cannot list the addresses of this host; advertise an IP address")]
+    Interfaces(#[source] io::Error),
     /// A seed or the advertised address is unusable with the bind address.
     #[error(transparent)]
     Address(#[from] AddressError),
@@ -128,7 +144,10 @@ impl ClusterBuilder {
         Self { bind: Some(address.to_string()), ..self }
     }
 
-    /// Sets the address at which other nodes reach this one. Needed if it is bound to `0.0.0.0` or `[::]`.
+    /// Sets the address at which other nodes reach this one: an IP address with or without a port, an interface such as
+    /// `eth0`, or a subnet such as `10.0.0.0/8`. Its datagrams may arrive from any other address.
+    ///
+    /// Default: the bind address. For `0.0.0.0` or `[::]`, the host's address that leads to the seeds, or its only one.
     pub fn advertise(self, address: impl ToString) -> Self {
         Self { advertise: Some(address.to_string()), ..self }
     }
@@ -220,12 +239,21 @@ impl ClusterBuilder {
     /// Checks the settings and the addresses without starting a node.
     ///
     /// # Errors
-    /// The first error that is known without DNS, the key file and the socket.
+    /// The first error that is known without DNS, the key file, the host's addresses and the socket.
     pub fn validate(&self) -> Result<(), JoinError> {
         self.effective_config().validate().map_err(StartError::from)?;
         self.parsed_seeds()?;
-        parse(&self.advertise)?;
+        self.wanted()?;
         parse(&self.bind)?.map_or(Ok(()), |bind| self.check_addresses(bind))
+    }
+
+    /// The IP address that the node would advertise if it started now. It may have to resolve the seeds for that.
+    ///
+    /// # Errors
+    /// If a setting is invalid, or the host has no such address or several.
+    pub async fn advertised_ip(&self) -> Result<IpAddr, JoinError> {
+        let mut resolver = Resolver::new(self.parsed_seeds()?, self.network.clone());
+        Ok(self.locate(&mut resolver, self.bind.is_none()).await?.1)
     }
 
     /// Starts the node, and waits until it has the member list and is on the lists of the others. A
@@ -282,32 +310,69 @@ impl ClusterBuilder {
             (endpoint, data) = (endpoint.storage(snapshot), Some(store));
         }
 
-        let (bind, advertise) = (parse(&self.bind)?, parse(&self.advertise)?);
-        let mut resolver = Resolver::new(self.parsed_seeds()?, self.network.clone());
-        if resolves_first {
-            let found = resolver.find_any(bind, self.join_timeout).await;
-            found.map_err(|(name, error)| JoinError::Resolve(name, error))?;
-        }
-        let mut bind = bind.map_or_else(|| self.default_bind(&resolver.addresses(None)), Ok)?;
-        self.check_addresses(bind)?;
+        let (mut resolver, wanted) =
+            (Resolver::new(self.parsed_seeds()?, self.network.clone()), self.wanted()?);
+        let (mut bind, ip) = self.locate(&mut resolver, resolves_first).await?;
         if let Network::Memory(_) = self.network {
-            // It has no interfaces, and no NAT.
-            bind = advertise.unwrap_or(bind);
+            // It has no NAT.
+            bind = wanted.with(ip, bind.port());
         }
         let mut socket = self.network.bind(bind).await.map_err(|error| refusal(bind, error))?;
 
         let (epoch, entropy) = self.network.new_epoch();
-        let id = SocketPeer::new(advertise.unwrap_or(socket.address()), epoch);
+        let id = SocketPeer::new(wanted.with(ip, socket.address().port()), epoch);
         let endpoint = endpoint.seeds(resolver.addresses(Some(bind)));
         let endpoint = endpoint.start(id, &entropy, Duration::ZERO)?;
-        socket.prepare(id.address(), endpoint.is_encrypted());
-        let shared = Shared::new(endpoint, socket.address(), self.network.clone());
+        socket.prepare(id.address(), endpoint.key_ring().is_some());
+        let given = parse(&self.bind)?.unwrap_or(ANYWHERE);
+        let choice = wanted.fixed(given).is_none().then_some((wanted, given));
+        let shared = Shared::new(endpoint, socket.address(), choice, self.network.clone());
+        moving::watch(&shared);
         resolver.follow(&shared);
         let store = KeyStore::spawn(&shared, self.key_file.clone(), self.store_keys.clone());
         tokio::spawn(
             Task::new(Arc::clone(&shared), socket, Arc::clone(&self.catalogue), store).run(data),
         );
         Ok(Cluster::new(shared))
+    }
+
+    /// The address to bind, and the IP address to advertise.
+    async fn locate(
+        &self,
+        resolver: &mut Resolver,
+        resolves_first: bool,
+    ) -> Result<(SocketAddr, IpAddr), JoinError> {
+        let given = parse(&self.bind)?;
+        let needs_seeds = |bind| matches!(self.choose(bind, &[]), Err(JoinError::Advertise(_)));
+        if resolves_first || given.is_some_and(needs_seeds) {
+            let found = resolver.find_any(given, self.join_timeout).await;
+            found.map_err(|(name, error)| JoinError::Resolve(name, error))?;
+        }
+        let seeds = resolver.addresses(given);
+        let bind = match (given, self.wanted()?) {
+            (Some(bind), _) => bind,
+            (None, Advertise::Subnet(..) | Advertise::Interface(_)) => {
+                (self.choose(ANYWHERE, &seeds)?, 0).into()
+            }
+            (None, _) => self.default_bind(&seeds)?,
+        };
+        self.check_addresses(bind)?;
+        Ok((bind, self.choose(bind, &seeds)?))
+    }
+
+    fn choose(&self, bind: SocketAddr, seeds: &[SocketAddr]) -> Result<IpAddr, JoinError> {
+        let wanted = self.wanted()?;
+        if let Some(ip) = wanted.fixed(bind) {
+            return Ok(ip);
+        }
+        let host = self.network.interfaces().map_err(JoinError::Interfaces)?;
+        Ok(wanted.choose(bind, &host, &routes(&self.network, bind, seeds))?)
+    }
+
+    fn wanted(&self) -> Result<Advertise, JoinError> {
+        let parse =
+            |text: &String| text.parse().map_err(|()| JoinError::InvalidAdvertise(text.clone()));
+        self.advertise.as_ref().map_or(Ok(Advertise::Any), parse)
     }
 
     fn effective_config(&self) -> Config {
@@ -324,12 +389,10 @@ impl ClusterBuilder {
 
     fn check_addresses(&self, bind: SocketAddr) -> Result<(), JoinError> {
         self.parsed_seeds()?.iter().try_for_each(|seed| seed.check(bind))?;
-        match parse(&self.advertise)? {
-            Some(address) => Ok(check_advertised(address, bind)?),
-            None if bind.ip().is_unspecified() => {
-                Err(SpawnError::NothingToAdvertise { address: bind }.into())
-            }
-            None => Ok(()),
+        match self.wanted()? {
+            Advertise::Address(address) => Ok(check_advertised(address, bind)?),
+            Advertise::Ip(ip) => Ok(check_advertised((ip, bind.port().max(1)).into(), bind)?),
+            _ => Ok(()),
         }
     }
 

@@ -1,6 +1,6 @@
 //! Sockets, DNS, the clock and entropy, from the operating system or from an in-memory network.
 
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
 use std::{io, thread};
@@ -19,6 +19,13 @@ pub(super) enum Network {
     #[default]
     System,
     Memory(MemoryNetwork),
+}
+
+/// An address of the host.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct Interface {
+    pub(super) name: String,
+    pub(super) ip: IpAddr,
 }
 
 pub(super) enum Socket {
@@ -49,6 +56,19 @@ impl Network {
         // A link-local address keeps its interface.
         from.set_port(0);
         Ok(from)
+    }
+
+    /// An in-memory network has none.
+    pub(super) fn interfaces(&self) -> io::Result<Vec<Interface>> {
+        let all = if let Self::System = self { if_addrs::get_if_addrs()? } else { Vec::new() };
+        Ok(all.into_iter().map(|it| Interface { ip: it.ip(), name: it.name }).collect())
+    }
+
+    /// Whether a real host has the IP address. Another error, such as a lack of descriptors, does not deny that.
+    pub(super) fn has_address(&self, mut address: SocketAddr) -> bool {
+        address.set_port(0);
+        let is_foreign = |error: io::Error| error.kind() == io::ErrorKind::AddrNotAvailable;
+        matches!(self, Self::System) && !UdpSocket::bind(address).is_err_and(is_foreign)
     }
 
     /// A lookup cannot be cancelled. It gets a thread of its own, for which no runtime waits when it shuts down.
@@ -89,11 +109,11 @@ impl Socket {
     }
 
     /// Prepares a real socket for a node with this address, and warns of its risks.
-    pub(super) fn prepare(&mut self, advertised: SocketAddr, is_encrypted: bool) {
+    pub(super) fn prepare(&mut self, advertised: SocketAddr, has_key: bool) {
         if let Self::Udp(udp) = self {
             udp.send_from(advertised.ip());
             udp.warn_of_limits();
-            if !is_encrypted {
+            if !has_key {
                 warn_of_missing_key(udp.address());
             }
         }

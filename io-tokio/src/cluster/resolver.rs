@@ -106,7 +106,8 @@ impl Resolver {
             name.addresses.iter().copied().filter(|&it| is_usable(it, bind)).collect()
         };
         state.resolved = self.names.iter().map(|name| (name.text.clone(), usable(name))).collect();
-        state.endpoint.set_seeds(now, &self.addresses(bind));
+        state.seeds = self.addresses(bind);
+        state.endpoint.set_seeds(now, &state.seeds);
         if self.names.iter().any(|name| name.addresses.is_empty()) {
             state.endpoint.expect_seeds();
         }

@@ -17,6 +17,7 @@ use tokio::sync::{self, Notify, mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
+use super::advertise::Advertise;
 use super::events::Subscribers;
 use super::keys::KeyOperations;
 use super::network::Network;
@@ -27,6 +28,8 @@ use crate::sent::Reporter;
 pub(super) struct Shared {
     pub(super) id: SocketPeer,
     pub(super) local_address: SocketAddr,
+    /// What the advertised address was chosen by, and for which bind address. `None` if it is fixed.
+    pub(super) choice: Option<(Advertise, SocketAddr)>,
     pub(super) network: Network,
     pub(super) runtime: runtime::Handle,
     /// The origin of the endpoint's time.
@@ -59,6 +62,7 @@ pub(super) struct State {
     pub(super) asked: QueryCounters,
     /// The task that resolves the seeds, if any has a host name. It ends when this is dropped.
     pub(super) resolver: JoinSet<()>,
+    pub(super) seeds: Vec<SocketAddr>,
     pub(super) resolved: BTreeMap<String, Vec<SocketAddr>>,
 }
 
@@ -73,11 +77,13 @@ impl Shared {
     pub(super) fn new(
         endpoint: Endpoint,
         local_address: SocketAddr,
+        choice: Option<(Advertise, SocketAddr)>,
         network: Network,
     ) -> Arc<Self> {
         Arc::new(Self {
             id: endpoint.id(),
             local_address,
+            choice,
             network,
             runtime: runtime::Handle::current(),
             start: Instant::now(),
@@ -91,6 +97,7 @@ impl Shared {
                 key_operations: KeyOperations::new(),
                 asked: QueryCounters::default(),
                 resolver: JoinSet::new(),
+                seeds: Vec::new(),
                 resolved: BTreeMap::new(),
             }),
             subscribers: Mutex::default(),

@@ -145,3 +145,17 @@ async fn a_node_whose_seeds_are_removed_founds_a_cluster() -> Result {
     assert_eq!(lone.send("x").await?.reach().have, 1);
     Ok(())
 }
+
+#[tokio::test(start_paused = true)]
+async fn dead_addresses_behind_a_name_do_not_delay_the_join() -> Result {
+    for seed in 0..8 {
+        let network = MemoryNetwork::new(seed);
+        let [good] = cluster(&network).await?;
+        let dead = (1..=5).map(|host| ([127, 0, 1, host], 1).into());
+        network.set_name("seeds.test:1", dead.chain([good.address()]));
+        let started = node(&network).bind("127.0.0.2:1").seed("seeds.test:1").start().await?;
+        sleep(secs(1) / 10).await;
+        assert_eq!(started.readiness(), Ok(()));
+    }
+    Ok(())
+}

@@ -2,15 +2,18 @@
 
 mod confirmations;
 mod consumers;
+mod encryption;
 mod joining;
 mod keys;
 mod leaving;
 mod map;
 mod members;
 mod network;
+mod predecessors;
 mod queries;
 mod sending;
 mod services;
 mod storage;
 mod support;
 mod topics;
+mod translation;

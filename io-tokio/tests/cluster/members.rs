@@ -98,3 +98,14 @@ async fn the_events_of_an_overlay_add_up_to_its_partial_view() -> Result {
     .await;
     Ok(())
 }
+
+#[tokio::test(start_paused = true)]
+async fn members_announce_their_release_beside_their_tags() -> Result {
+    let [a, b] = cluster(&MemoryNetwork::new(1)).await?;
+    b.set_tag("role", "web")?;
+    until(|| a.member(b.id()).is_some_and(|it| it.tags().eq([("role", "web")]))).await;
+    let member = a.member(b.id()).ok_or("it is listed")?;
+    assert_eq!(member.release(), Some(env!("CARGO_PKG_VERSION")));
+    assert_eq!(member.capabilities().map(|all| all.len()), Some(5));
+    Ok(())
+}

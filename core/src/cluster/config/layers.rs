@@ -6,7 +6,7 @@ use core::time::Duration;
 use super::{Config, ConfigError, MAX_MEMBERS, OverlayConfig, Preset, millionths};
 use crate::protocols::averaging::counts_within;
 use crate::protocols::membership::guest::Guest;
-use crate::protocols::membership::{self, Membership};
+use crate::protocols::membership::{self, Membership, Profile};
 use crate::protocols::rendezvous::Rendezvous;
 use crate::protocols::search::{self, Search};
 use crate::protocols::{cyclon, gauges, map, queries, reach, streams, topics};
@@ -60,17 +60,26 @@ impl Config {
         seeds: impl IntoIterator<Item = P>,
     ) -> Result<Node<P, Standard<P>>, ConfigError> {
         self.validate()?;
+        Ok(self.node_with(self.profile()?, me, seeds))
+    }
+
+    pub(in crate::cluster) fn node_with<P: Peer>(
+        &self,
+        profile: Profile,
+        me: P,
+        seeds: impl IntoIterator<Item = P>,
+    ) -> Node<P, Standard<P>> {
         let provider = match self.overlay {
             Some(overlay) => Provider::Overlay(self.crowd(overlay, seeds.into_iter().collect())),
             None if self.client => Provider::Guest(Guest::new(self.probe_ticks(), seeds)),
-            None => Provider::List(Membership::new(self.membership(), self.profile()?, seeds)),
+            None => Provider::List(Membership::new(self.membership(), profile, seeds)),
         };
         let mut delivery = Delivery::new(self.streams(), self.reach());
         if self.overlay.is_none() {
             delivery.streams = delivery.streams.with_stability(self.streams().store / STORE_FACTOR);
         }
         let machine = Standard::new(provider, delivery, Search::new(self.search()));
-        Ok(Node::new(Neighborhood::new(me, self.view()), machine))
+        Node::new(Neighborhood::new(me, self.view()), machine)
     }
 
     /// The settings of membership.

@@ -17,7 +17,7 @@ use crate::cluster::certainty::Audience;
 use crate::cluster::countdown::Countdown;
 use crate::cluster::frame::Receipt;
 use crate::cluster::roster::neighbors;
-use crate::cluster::{Endpoint, Event, Requirement, SendError, Warning};
+use crate::cluster::{Capability, Endpoint, Event, Requirement, SendError, Warning};
 use crate::reach::Millionths;
 
 #[derive(Default)]
@@ -120,12 +120,15 @@ impl Endpoint {
         is_stored: bool,
         timeout: Duration,
     ) {
+        let lacking = self.report_lacking(audience.members.iter().copied(), Capability::Map);
+        let mut countdown = Countdown::new(audience, self.now, timeout);
+        lacking.into_iter().for_each(|member| countdown.give_up(member));
         self.map.confirmations.deadline = Some(self.now);
         self.map.confirmations.pending.push(Pending {
             id,
             writes: self.map.machine.next_dot().counter,
             is_stored,
-            countdown: Countdown::new(audience, self.now, timeout),
+            countdown,
             next_ask: self.now,
         });
     }

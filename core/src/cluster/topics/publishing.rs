@@ -8,7 +8,7 @@ use bytes::Bytes;
 use crate::SocketPeer;
 use crate::cluster::certainty::{Audience, required_share};
 use crate::cluster::countdown::Countdown;
-use crate::cluster::{Endpoint, Event, Requirement, ServiceError, Warning};
+use crate::cluster::{Capability, Endpoint, Event, Requirement, ServiceError, Warning};
 use crate::protocols::topics::{MAX_PAYLOAD, Notice, Request};
 use crate::rumor::PayloadTooLong;
 use crate::subject::Subject;
@@ -40,8 +40,8 @@ impl Endpoint {
     /// [`Event::PublicationOutcome`] follows.
     ///
     /// The recipients are those of the requirement that subscribe to the topic, and those that have
-    /// never told this node whether they do. One counts when the message is in the queues of its
-    /// subscriptions. All are counted, so `error_probability` has no effect.
+    /// never told this node whether they do, unless they [lack](crate::cluster::Member::lacks) topics.
+    /// One counts when the message is in the queues of its subscriptions. All are counted, so `error_probability` has no effect.
     ///
     /// # Errors
     /// Also if there is no subscriber, or the member list is not fit for a confirmation.
@@ -111,7 +111,9 @@ impl Endpoint {
         }
         let (mut list, subscribers) = (self.members(), topics.machine.subscribers(topic));
         self.check_list(requirement, &list)?;
-        let counts = |id| subscribers.contains(&id) || !topics.machine.knows_table_of(id);
+        let may_subscribe =
+            |id| !topics.machine.knows_table_of(id) && !self.lacks(id, Capability::Topics);
+        let counts = |id| subscribers.contains(&id) || may_subscribe(id);
         let mut members = requirement.recipients.select(&list);
         members.retain(|id| counts(*id));
         let unknown =

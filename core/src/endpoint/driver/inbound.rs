@@ -8,7 +8,7 @@ use bytes::{Bytes, BytesMut};
 
 use super::Driver;
 use crate::endpoint::rotation::frame::KEY_MAGIC;
-use crate::endpoint::session::{OpenError, Opened, Sessions};
+use crate::endpoint::session::{Arrival, OpenError, Opened, Sessions};
 use crate::endpoint::{Mismatch, Refused};
 use crate::wire::{DEFAULT_MAX_DATAGRAM, MAGIC, Wire};
 use crate::{Peer, Protocol, SocketPeer};
@@ -48,7 +48,17 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         datagram: &mut [u8],
     ) -> Option<(SocketPeer, M)> {
         self.dropped = None;
-        let Some(opened) = self.open(now, source, datagram).transpose() else {
+        let (source, opened) = match Arrival::read(source, datagram) {
+            Ok((arrival, start)) => {
+                let opened = self.open(now, &arrival, &mut datagram[start..]);
+                let shift = |frame: Range<usize>| start + frame.start..start + frame.end;
+                // Only an accepted datagram is known to come from the address in its envelope.
+                let sender = if opened.is_ok() { arrival.sender().address() } else { source };
+                (sender, opened.map(|frame| frame.map(shift)))
+            }
+            Err(error) => (source, Err(error.into())),
+        };
+        let Some(opened) = opened.transpose() else {
             self.counters.incoming.greetings += 1;
             return None;
         };
@@ -74,14 +84,14 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
     fn open(
         &mut self,
         now: Duration,
-        source: SocketAddr,
+        arrival: &Arrival,
         datagram: &mut [u8],
     ) -> Result<Option<Range<usize>>, OpenError> {
-        let from = SocketPeer::contact(source);
+        let from = arrival.sender();
         if from.is_nowhere() || from == self.node.me().to_contact() {
             return Err(OpenError::Source);
         }
-        let (reply, opened) = match self.sessions.open(datagram, source) {
+        let (reply, opened) = match self.sessions.open_arrived(datagram, arrival) {
             Ok(Opened::Frame(frame)) => return Ok(Some(frame)),
             Ok(Opened::Greeting { reply }) => (reply, Ok(None)),
             Err(error) => (Sessions::error_reply(datagram, error), Err(error)),
@@ -89,8 +99,11 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         if let Some((peer, mismatch)) = self.sessions.take_mismatch() {
             self.mismatches.report(now, peer.address(), mismatch);
         }
-        if let Some(reply) = reply {
-            self.outbound.queue.push_handshake(from, &reply);
+        // An envelope of any host must not direct a reply to a third one.
+        let to = if opened.is_ok() { from } else { arrival.source };
+        if let Some(reply) = reply.filter(|_| !to.is_nowhere()) {
+            let envelope = self.sessions.reply_envelope(arrival);
+            self.outbound.queue.push_handshake(to, envelope, &reply);
         }
         self.outbound.send_waiting(&mut self.sessions, from);
         self.arm_handshake_timer(now);

@@ -8,7 +8,7 @@
 //! | Hello, Reject | key id (4), token a (16), [`Extensions`] (16), MAC (32) |
 //! | Challenge, Answer | key id (4), tokens a and b (32), MAC (32) |
 //! | Unknown | session id (4) and number (8) of the datagram that cannot be opened; nothing for a plain one |
-//! | Hint | token a (16), reason (1) |
+//! | Hint | token a (16), reason (1), for one reason an address |
 
 use arrayvec::ArrayVec;
 

@@ -242,12 +242,15 @@ impl<C: Crypto> Handshake<C> {
         if number <= last.max(self.floor) {
             return Err(OpenError::Replayed);
         }
+        self.begin_session(from, key, [a, b], Side::Responder).answered = number;
+        // A node that encrypts cannot send after a handshake without a key.
+        let can_send = !self.crypto.encrypts() || self.session_key(from) == Some(key);
         if let Some(attempt) = self.attempts.get_mut(&from)
             && attempt.session.is_none()
+            && can_send
         {
             (attempt.session, attempt.retransmit) = (Some(C::session_id(&b)), None);
         }
-        self.begin_session(from, key, [a, b], Side::Responder).answered = number;
         Ok(())
     }
 
@@ -264,7 +267,7 @@ impl<C: Crypto> Handshake<C> {
         let peer = self.peers.get(&from).ok_or(OpenError::Unsolicited)?;
         let [latest, previous] =
             [&peer.latest, &peer.previous].map(|session| Some(session.as_ref()?.id));
-        if id == latest {
+        if id == latest || !self.crypto.encrypts() {
             Ok(self.connect(from))
         } else if id == previous {
             Ok(None)
@@ -290,8 +293,10 @@ impl<C: Crypto> Handshake<C> {
         let (id, cipher) = (C::session_id(&tokens[1]), self.crypto.cipher(key, tokens));
         let new = Validated { latest: None, previous: None, answered: 0, last_used: 0 };
         let peer = self.peers.entry(with).or_insert(new);
-        peer.previous = peer.latest.take();
-        peer.latest = cipher.map(|cipher| Box::new(Session::new(id, key, cipher, side)));
+        if let Some(cipher) = cipher {
+            peer.previous = peer.latest.take();
+            peer.latest = Some(Box::new(Session::new(id, key, cipher, side)));
+        }
         peer.touch(&mut self.clock);
         peer
     }
@@ -312,17 +317,19 @@ impl<C: Crypto> Handshake<C> {
         if !self.crypto.encrypts() {
             return Some(Protection::Plain);
         }
-        let session = peer.latest.as_mut()?;
+        let session = peer.latest.as_mut().filter(|session| !session.is_exhausted())?;
         let nonce = session.next_nonce();
         let is_stale = session.is_stale(self.crypto.active_key());
         Some(Protection::Sealed { id: session.id, cipher: &session.cipher, nonce, is_stale })
     }
 
-    /// Handles a frame at a node without encryption. Returns whether its source is validated.
+    /// Handles a frame in plaintext. Returns whether its source is validated.
     pub fn on_plain(&mut self, from: C::Peer) -> bool {
         let Some(peer) = self.peers.get_mut(&from) else { return false };
         peer.touch(&mut self.clock);
-        if let Some(attempt) = self.attempts.get_mut(&from) {
+        if let Some(attempt) = self.attempts.get_mut(&from)
+            && !self.crypto.encrypts()
+        {
             attempt.retransmit = None;
         }
         true
@@ -387,6 +394,11 @@ impl<C: Crypto> Handshake<C> {
     /// Whether a Hello to the peer awaits its response.
     pub fn is_connecting(&self, to: C::Peer) -> bool {
         self.attempts.get(&to).is_some_and(|attempt| attempt.session.is_none())
+    }
+
+    /// For how many ticks it has done so.
+    pub fn unanswered_for(&self, to: C::Peer) -> u8 {
+        self.attempts.get(&to).filter(|it| it.session.is_none()).map_or(0, |it| it.age)
     }
 
     /// Whether [`tick`](Self::tick) has something to do.

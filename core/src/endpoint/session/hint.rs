@@ -1,10 +1,13 @@
-//! Tells an initiator why its Hello could not be authenticated.
+//! Tells an initiator why its Hello gets no Challenge.
 //!
-//! The two nodes share no key, so a hint is not authenticated: any host that has seen the Hello can forge one. It
-//! changes no state. It names neither the label nor a key of its sender.
+//! The two nodes may share no key, so a hint is not authenticated: any host that has seen the Hello can forge one. It
+//! ends no attempt and no session. It names neither the label nor a key of its sender.
+
+use core::net::SocketAddr;
 
 use super::OpenError;
 use super::crypto::Message;
+use super::envelope::{read_address, write_address};
 use super::format::{self, HandshakeDatagram, Kind, PREFIX, Token};
 use crate::endpoint::Mismatch;
 use crate::keys::KeyId;
@@ -14,6 +17,13 @@ const NO_KEY: u8 = 0;
 const KEY_REQUIRED: u8 = 1;
 const OTHER_KEY: u8 = 2;
 const OTHER_LABEL: u8 = 3;
+const OTHER_SOURCE: u8 = 4;
+
+pub(super) enum Hint {
+    Mismatch(Mismatch),
+    /// The Hello has come from this address, which its sender does not advertise.
+    Source(SocketAddr),
+}
 
 /// The hint for a refused datagram, if it is a Hello with parameters. Other initiators may not know hints.
 pub(super) fn encode(refused: &[u8], error: OpenError) -> Option<HandshakeDatagram> {
@@ -28,17 +38,24 @@ pub(super) fn encode(refused: &[u8], error: OpenError) -> Option<HandshakeDatagr
     theirs.parameters().map(|_| format::datagram(Kind::Hint, &[&token, &[reason]]))
 }
 
+pub(super) fn encode_source(token: Token, source: SocketAddr) -> HandshakeDatagram {
+    format::datagram(Kind::Hint, &[&token, &[OTHER_SOURCE], &write_address(Some(source))])
+}
+
 /// The token of the Hello, and what the hint means to a node with this active key.
-pub(super) fn decode(hint: &[u8], ours: KeyId) -> Result<(Token, Mismatch), Malformed> {
-    let Some((&token, &[reason])) = hint.get(PREFIX..).and_then(<[u8]>::split_first_chunk) else {
-        return Err(Malformed::Garbled);
-    };
-    let mismatch = match reason {
-        NO_KEY => Mismatch::Encryption { ours: true },
-        KEY_REQUIRED => Mismatch::Encryption { ours: false },
-        OTHER_KEY => Mismatch::KeyRejected { ours },
-        OTHER_LABEL => Mismatch::Label,
+pub(super) fn decode(hint: &[u8], ours: KeyId) -> Result<(Token, Hint), Malformed> {
+    let (&token, reason) =
+        hint.get(PREFIX..).and_then(<[u8]>::split_first_chunk).ok_or(Malformed::Garbled)?;
+    let hint = match reason {
+        [NO_KEY] => Hint::Mismatch(Mismatch::Encryption { ours: true }),
+        [KEY_REQUIRED] => Hint::Mismatch(Mismatch::Encryption { ours: false }),
+        [OTHER_KEY] => Hint::Mismatch(Mismatch::KeyRejected { ours }),
+        [OTHER_LABEL] => Hint::Mismatch(Mismatch::Label),
+        [OTHER_SOURCE, address @ ..] => match read_address(address) {
+            Some((Some(source), [])) => Hint::Source(source),
+            _ => return Err(Malformed::Garbled),
+        },
         _ => return Err(Malformed::Garbled),
     };
-    Ok((token, mismatch))
+    Ok((token, hint))
 }

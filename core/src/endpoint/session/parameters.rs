@@ -1,9 +1,12 @@
 //! Transport parameters, as in QUIC: settings that the handshake compares.
 
 use core::fmt;
+use core::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
 
+use super::envelope::write_address;
 use crate::endpoint::Mismatch;
 
 /// The settings on which two nodes must agree.
@@ -27,11 +30,22 @@ impl Parameters {
 }
 
 /// The bytes in which a node announces its [`Parameters`]: `max_datagram` (2; zero for none), flags (1; from the lowest
-/// bit: `overlay`, `adapts`), and 13 reserved ones. Reserved bits are sent as zeros, authenticated, and ignored.
+/// bit: `overlay`, `adapts`), a hash of its advertised address (8; zero for none), and 5 reserved ones. Reserved bits are
+/// sent as zeros, authenticated, and ignored.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 pub struct Extensions(pub(super) [u8; 16]);
 
 impl Extensions {
+    pub(super) fn with_address(mut self, address: SocketAddr) -> Self {
+        self.0[3..11].copy_from_slice(&Sha256::digest(write_address(Some(address)))[..8]);
+        self
+    }
+
+    /// Whether the node advertises an address, and not this one.
+    pub(super) fn is_elsewhere_than(self, address: SocketAddr) -> bool {
+        self.0[3..11] != [0; 8] && self != self.with_address(address)
+    }
+
     /// Whether both announce parameters, and different ones.
     #[must_use]
     pub fn conflict_with(self, theirs: Self) -> bool {

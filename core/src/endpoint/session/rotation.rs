@@ -4,8 +4,8 @@ use alloc::vec::Vec;
 
 use crate::{Peer as _, SocketPeer};
 
-use super::Sessions;
 use super::crypto::Crypto as _;
+use super::{Encryption, Sessions};
 use crate::keys::{Key, KeyId, KeyRefused, KeyRing};
 
 /// The status of one key of a running node.
@@ -82,10 +82,16 @@ impl Sessions {
         self.use_ring();
     }
 
+    pub(in crate::endpoint) fn set_stage(&mut self, stage: Encryption) {
+        if core::mem::replace(&mut self.stage, stage) != stage && self.can_decrypt() {
+            self.use_ring();
+        }
+    }
+
     fn derive_keys(&mut self) {
         // A node with a key sends no plain frame.
         self.unvalidated = None;
-        self.handshake.crypto.set_keys(&self.ring);
+        self.handshake.crypto.set_keys(&self.ring, self.stage);
     }
 
     fn use_ring(&mut self) {

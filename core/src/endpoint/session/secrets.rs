@@ -5,10 +5,10 @@ use core::net::IpAddr;
 
 use zeroize::Zeroizing;
 
-use super::OpenError;
 use super::aead::Aead;
 use super::crypto::{Crypto, Message, SessionId};
 use super::format::{Kind, Packet, Token, fields};
+use super::{Encryption, OpenError};
 use crate::SocketPeer;
 use crate::keys::{KeyId, KeyRing, Mac};
 use crate::wire::{Label, Malformed};
@@ -28,26 +28,37 @@ pub(super) struct Secrets {
 impl Secrets {
     pub(super) fn new(ring: &KeyRing, label: Label, secret: &[u8; 32]) -> Self {
         let mut secrets = Self { label, keys: Vec::new(), process: Mac::new(secret) };
-        secrets.set_keys(ring);
+        secrets.set_keys(ring, Encryption::Require);
         secrets
     }
 
-    pub(super) fn set_keys(&mut self, ring: &KeyRing) {
+    pub(super) fn set_keys(&mut self, ring: &KeyRing, stage: Encryption) {
         let bound = |root: Mac| Mac::new(&root.sign(&[b"label", self.label.as_str().as_bytes()]));
         self.keys = ring.keys().iter().map(|key| (key.id(), bound(key.root()))).collect();
-        if self.keys.is_empty() {
-            self.keys.push((NO_KEY, bound(Mac::new(b"no key"))));
+        let none = (NO_KEY, bound(Mac::new(b"no key")));
+        match stage {
+            Encryption::Allow => self.keys.insert(0, none),
+            Encryption::Require if !self.keys.is_empty() => {}
+            Encryption::Prefer | Encryption::Require => self.keys.push(none),
         }
     }
 
+    pub(super) fn can_decrypt(&self) -> bool {
+        self.encrypts() || self.keys.len() > 1
+    }
+
+    pub(super) fn accepts_plaintext(&self) -> bool {
+        self.keys.iter().any(|(id, _)| *id == NO_KEY)
+    }
+
     pub(super) fn ids(&self) -> impl Iterator<Item = KeyId> {
-        self.keys.iter().map(|(id, _)| *id)
+        self.keys.iter().map(|(id, _)| *id).filter(|id| *id != NO_KEY || !self.can_decrypt())
     }
 
     fn key(&self, id: KeyId) -> Result<&Mac, OpenError> {
         self.keys.iter().find(|key| key.0 == id).map(|key| &key.1).ok_or(match id {
             NO_KEY => OpenError::NotEncrypted,
-            _ if !self.encrypts() => OpenError::Encrypted,
+            _ if !self.can_decrypt() => OpenError::Encrypted,
             _ => OpenError::UnknownKey { id },
         })
     }
@@ -105,11 +116,11 @@ impl Crypto for Secrets {
         if self.key(packet.key)?.verify(&[&[kind as u8], &a, &b], &packet.mac) {
             return Ok(());
         }
-        Err(if self.encrypts() { OpenError::Forged } else { Malformed::Label.into() })
+        Err(if packet.key == NO_KEY { Malformed::Label.into() } else { OpenError::Forged })
     }
 
     fn cipher(&self, key: KeyId, [a, b]: [Token; 2]) -> Option<Aead> {
-        let key = self.key(key).ok().filter(|_| self.encrypts())?;
+        let key = self.key(key).ok().filter(|_| key != NO_KEY)?;
         Aead::new(&Zeroizing::new(key.sign(&[&[Kind::Sealed as u8], &a, &b])))
     }
 }

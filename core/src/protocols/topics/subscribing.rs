@@ -73,7 +73,8 @@ impl<P: Peer> Topics<P> {
     }
 
     pub(super) fn table(&self) -> Message {
-        let entries = self.inboxes.sorted().into_iter().map(|(id, inbox)| (id, inbox.pattern.clone()));
+        let entries =
+            self.inboxes.sorted().into_iter().map(|(id, inbox)| (id, inbox.pattern.clone()));
         Message::Table { version: self.version, entries: entries.collect() }
     }
 

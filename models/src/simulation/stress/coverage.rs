@@ -20,6 +20,7 @@ counters! {
     OneWay: "datagrams dropped in one direction",
     Blocked: "datagrams dropped between one pair",
     Nat: "datagrams translated by NAT",
+    Mapped: "datagrams forwarded to a mapped port",
     Paused: "pauses",
     Crashed: "crashes",
     Left: "departures",

@@ -58,6 +58,7 @@ impl Scenario {
             config: Config::default(),
             is_encrypted: false,
             has_drift: false,
+            has_port_mapping: false,
             latency: Duration::ZERO,
             disk: None,
             has_small_node: false,
@@ -82,6 +83,7 @@ impl Scenario {
         if draw.sometimes(2) {
             draw.use_services(span + 15_000);
         }
+        draw.scenario.has_port_mapping = draw.sometimes(8);
         draw.scenario.steps.sort_by_key(|step| step.at);
         draw.scenario
     }
@@ -277,9 +279,9 @@ impl Draw {
     }
 
     fn time_near_a_step(&mut self) -> Duration {
-            let step = self.number(0..=self.scenario.steps.len() - 1);
-            let near = self.scenario.steps[step].at + self.time(1..=10_000);
-            near.saturating_sub(self.time(1..=10_000))
+        let step = self.number(0..=self.scenario.steps.len() - 1);
+        let near = self.scenario.steps[step].at + self.time(1..=10_000);
+        near.saturating_sub(self.time(1..=10_000))
     }
 
     fn uniform_time(&mut self, milliseconds: usize) -> Duration {

@@ -56,7 +56,8 @@ pub(super) struct Clock {
     pub(super) speed: u32,
 }
 
-/// A router that lets datagrams in only from addresses to which the client has sent.
+/// A router that lets datagrams in only from addresses to which the process has sent. It forwards the
+/// advertised port of a member, too.
 pub(super) struct Nat {
     pub(super) public: SocketAddr,
     pub(super) open: BTreeSet<SocketAddr>,

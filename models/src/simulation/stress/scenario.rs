@@ -21,6 +21,8 @@ pub struct Scenario {
     pub(super) is_encrypted: bool,
     /// Clocks differ in speed by up to 2 %.
     pub(super) has_drift: bool,
+    /// Whether the datagrams of every third node come from another address than its own.
+    pub(super) has_port_mapping: bool,
     pub(super) latency: Duration,
     /// The time of a commit, if the nodes have data directories.
     pub(super) disk: Option<Duration>,
@@ -203,6 +205,7 @@ impl fmt::Display for Scenario {
         for (differs, setting) in [
             (!self.late.is_empty(), format!("not started: {}", names(&self.late))),
             (self.is_chained, "each other node joins through the one before it".into()),
+            (self.has_port_mapping, "every third node has a mapped port".into()),
             (self.has_drift, "clocks drift".into()),
             (self.disk.is_some(), format!("a commit takes {:?}", self.disk.unwrap_or_default())),
             (self.has_small_node, "the last node has a small map_capacity".into()),

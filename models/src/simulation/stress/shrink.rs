@@ -10,6 +10,7 @@ use super::scenario::{Action, Fault, Replacement, Step};
 const SETTINGS: &[fn(&mut Scenario)] = &[
     |it| it.is_encrypted = false,
     |it| it.has_drift = false,
+    |it| it.has_port_mapping = false,
     |it| it.disk = None,
     |it| it.has_small_node = false,
     |it| it.seeds = 1,

@@ -207,6 +207,9 @@ impl World<'_> {
             builder = builder.storage(snapshot);
         }
         let pid = self.spawn(name, node, builder, own);
+        if self.scenario.has_port_mapping && node.is_multiple_of(3) {
+            self.hide_behind_nat(pid);
+        }
         self.offer_services(pid);
         self.judge_restored(node, &self.processes[pid].endpoint)?;
         self.processes[pid].map.shown =
@@ -256,14 +259,17 @@ impl World<'_> {
             builder,
             ([10, 1, 0, 1], port).into(),
         );
-        let process = &mut self.processes[pid];
-        process.outbox.push_back(burst);
+        self.processes[pid].outbox.push_back(burst);
         if is_behind_nat {
-            let public = ([10, 2, 0, 1], port).into();
-            process.nat = Some(Nat { public, open: Default::default() });
-            self.addresses.insert(public, pid);
+            self.hide_behind_nat(pid);
         }
         self.audiences.start_client(pid);
+    }
+
+    fn hide_behind_nat(&mut self, pid: Pid) {
+        let public = ([10, 2, 0, 1], 10_000 + pid as u16).into();
+        self.processes[pid].nat = Some(Nat { public, open: Default::default() });
+        self.addresses.insert(public, pid);
     }
 
     fn spawn(

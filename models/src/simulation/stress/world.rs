@@ -235,6 +235,9 @@ impl<'a> World<'a> {
         self.judge_carrier(pid, &bytes)?;
         let process = &mut self.processes[pid];
         match &process.nat {
+            Some(nat) if nat.public != to && !process.is_client() => {
+                self.coverage.count(Counter::Mapped)
+            }
             Some(nat) if nat.public != to || !nat.open.contains(&from) => return Ok(()),
             // Members only answer a client, so a NAT rarely has anything to drop.
             Some(_) => self.coverage.count(Counter::Nat),

@@ -7,9 +7,12 @@ use crate::endpoint::session::OpenError;
 use crate::endpoint::session::crypto::{Nonce, SessionId, Side};
 use crate::keys::KeyId;
 
-/// The number of datagrams after which a session is replaced. Up to there, an attacker can distinguish encrypted from
-/// random data with a probability of at most 2^-57 (RFC 9001, appendix B.1).
+/// The most datagrams that a session encrypts. Up to there, an attacker can distinguish encrypted from random data with
+/// a probability of at most 2^-57 (RFC 9001, appendix B.1).
 const CONFIDENTIALITY_LIMIT: u64 = 1 << 23;
+
+/// The number after which a handshake begins to replace it. Our choice: the rest lasts for seconds at any rate.
+const RENEWAL: u64 = CONFIDENTIALITY_LIMIT / 2;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub(super) struct Session<K> {
@@ -30,7 +33,11 @@ impl<K> Session<K> {
     /// Whether the session needs renewal: it has encrypted too many datagrams, or this node initiated it and has since
     /// activated another key. If both nodes insisted on their active keys, they would renew it endlessly.
     pub(super) fn is_stale(&self, active: KeyId) -> bool {
-        self.sent >= CONFIDENTIALITY_LIMIT || (self.side == Side::Initiator && self.key != active)
+        self.sent >= RENEWAL || (self.side == Side::Initiator && self.key != active)
+    }
+
+    pub(super) fn is_exhausted(&self) -> bool {
+        self.sent >= CONFIDENTIALITY_LIMIT
     }
 
     pub(super) fn next_nonce(&mut self) -> Nonce {
@@ -64,9 +71,9 @@ mod tests {
     fn a_session_is_replaced_in_time() {
         let (active, other) = (KeyId([1; 4]), KeyId([2; 4]));
         let mut session = Session::new([0; 4], active, (), Side::Responder);
-        session.sent = CONFIDENTIALITY_LIMIT - 1;
+        session.sent = RENEWAL - 1;
         assert!(!session.is_stale(active) && !session.is_stale(other));
         session.next_nonce();
-        assert!(session.is_stale(active));
+        assert!(session.is_stale(active) && !session.is_exhausted());
     }
 }

@@ -1,0 +1,124 @@
+//! What a received datagram does to the sessions.
+
+use core::net::SocketAddr;
+
+use super::crypto::{Crypto as _, Message};
+use super::envelope::Arrival;
+use super::format::{self, HEADER, Kind, PREFIX, TAG};
+use super::hint::{self, Hint};
+use super::{HandshakeDatagram, OpenError, Opened, Sessions};
+use crate::SocketPeer;
+use crate::wire::{self, Malformed};
+
+type Reply = Result<Option<HandshakeDatagram>, OpenError>;
+
+impl Sessions {
+    /// Decrypts a datagram in place, if it is encrypted.
+    ///
+    /// # Errors
+    /// If it fails authentication, is not addressed to this process, or is a replay.
+    pub fn open(&mut self, datagram: &mut [u8], source: SocketAddr) -> Result<Opened, OpenError> {
+        self.open_arrived(datagram, &Arrival::direct(source))
+    }
+
+    /// As [`open`](Self::open), for what follows any envelope.
+    pub(in crate::endpoint) fn open_arrived(
+        &mut self,
+        datagram: &mut [u8],
+        arrival: &Arrival,
+    ) -> Result<Opened, OpenError> {
+        let (from, greeting) = (arrival.sender(), |reply| Opened::Greeting { reply });
+        let frame = match Kind::of(datagram)? {
+            Kind::Sealed if !self.can_decrypt() => return Err(OpenError::Encrypted),
+            Kind::Plain if !self.accepts_plaintext() => return Err(OpenError::NotEncrypted),
+            Kind::Sealed => self.open_sealed(datagram, from)?,
+            Kind::Plain => self.open_plain(datagram, from)?,
+            Kind::Hello | Kind::Challenge | Kind::Answer | Kind::Reject => {
+                return self.on_packet(datagram, arrival).map(greeting);
+            }
+            Kind::Unknown => return self.on_unknown(datagram, from).map(greeting),
+            Kind::Hint => return self.on_hint(datagram).map(greeting),
+        };
+        self.follow_frame(from, arrival);
+        Ok(frame)
+    }
+
+    /// What to send back for a datagram that [`open`](Self::open) has refused.
+    #[must_use]
+    pub fn error_reply(datagram: &[u8], error: OpenError) -> Option<HandshakeDatagram> {
+        if error != OpenError::NoSession {
+            return hint::encode(datagram, error);
+        }
+        let is_plain = datagram.starts_with(&wire::MAGIC);
+        let session = if is_plain { &[] } else { datagram.get(PREFIX..HEADER)? };
+        Some(format::datagram(Kind::Unknown, &[session]))
+    }
+
+    fn open_sealed(&mut self, datagram: &mut [u8], from: SocketPeer) -> Result<Opened, OpenError> {
+        let Some((header, body)) = datagram.split_first_chunk_mut() else {
+            let is_known = self.handshake.is_validated(from);
+            return Err(if is_known { Malformed::Garbled.into() } else { OpenError::NoSession });
+        };
+        let (id, number) = format::decode_header(header);
+        let length = self.handshake.on_sealed(from, id, number, |cipher, nonce| {
+            if body.len() < TAG {
+                return Err(Malformed::Garbled.into());
+            }
+            cipher.open(format::nonce(nonce), header, body).ok_or(OpenError::Forged)
+        })?;
+        Ok(Opened::Frame(HEADER..HEADER + length))
+    }
+
+    fn open_plain(&mut self, frame: &[u8], from: SocketPeer) -> Result<Opened, OpenError> {
+        if !self.handshake.on_plain(from) && self.unvalidated.is_none() {
+            return Err(OpenError::NoSession);
+        }
+        self.plaintext_frames += u64::from(self.can_decrypt());
+        Ok(Opened::Frame(0..frame.len()))
+    }
+
+    fn on_packet(&mut self, datagram: &[u8], arrival: &Arrival) -> Reply {
+        let (from, packet) = (arrival.sender(), format::decode(datagram)?);
+        let received = self.handshake.on_packet(from, &packet)?;
+        let ours = self.handshake.extensions;
+        self.mismatch = received
+            .conflict
+            .and_then(|(peer, theirs)| Some((peer, ours.lasting_mismatch(theirs)?)));
+        match packet.message {
+            Message::Hello(a, theirs)
+                if received.conflict.is_none() && theirs.is_elsewhere_than(from.address()) =>
+            {
+                let hint = || Some(hint::encode_source(a, from.address()));
+                return arrival.envelope.is_none().then(hint).ok_or(OpenError::Source);
+            }
+            Message::Challenge(a, _) => {
+                self.follow_challenge(self.handshake.destination_of(a)?, arrival);
+            }
+            Message::Answer(..) => self.follow_handshake(from, arrival),
+            Message::Hello(..) | Message::Reject(..) => {}
+        }
+        Ok(received.reply.as_ref().map(format::encode))
+    }
+
+    fn on_unknown(&mut self, datagram: &[u8], from: SocketPeer) -> Reply {
+        let had_credit = self.unvalidated.as_mut().is_some_and(|budget| budget.revoke(from));
+        if had_credit && !self.handshake.is_validated(from) {
+            return Ok(None);
+        }
+        let header = self.has_key().then(|| datagram.try_into().map_err(|_| Malformed::Garbled));
+        let session = header.transpose()?.map(|header| format::decode_header(header).0);
+        Ok(self.handshake.on_unknown(from, session)?.as_ref().map(format::encode))
+    }
+
+    fn on_hint(&mut self, datagram: &[u8]) -> Reply {
+        let (token, hint) = hint::decode(datagram, self.handshake.crypto.active_key())?;
+        let peer = self.handshake.destination_of(token)?;
+        match hint {
+            Hint::Mismatch(it) => {
+                self.mismatch = self.handshake.is_connecting(peer).then_some((peer, it))
+            }
+            Hint::Source(source) => self.follow_hint(peer, source),
+        }
+        Ok(None)
+    }
+}

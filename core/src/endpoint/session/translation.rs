@@ -1,0 +1,122 @@
+//! Finds the peers with which source addresses are translated, as by a container's port mapping. Datagrams to them
+//! travel in [envelopes](super::envelope); all others cost nothing more.
+//!
+//! ```text
+//! a Hello has a hash of the address that its sender advertises
+//! B receives a Hello whose source has another hash:
+//!     send Hint(the source) instead of a Challenge
+//! A retransmits a Hello or an Answer:
+//!     also in a mutual envelope, after such a Hint or a Challenge from another source
+//!     also in an envelope, if several Hellos were not answered          ▷ Its source may be unreachable
+//! A gets the Hint, and a session by the peer's own handshake:
+//!     use envelopes
+//! a Challenge, an Answer or a frame of a peer is accepted:
+//!     if its envelope is mutual, or names another address than its source: use envelopes
+//!     else if it belongs to a handshake, or many frames in a row have had none: use none
+//! ```
+//!
+//! A reply to an envelope goes to the address in it. So the handshake validates the advertised address, and is the same
+//! as without envelopes.
+
+use alloc::collections::BTreeMap;
+use core::net::SocketAddr;
+
+use super::envelope::{Arrival, Envelope};
+use super::{LIMITS, Sessions};
+use crate::SocketPeer;
+
+/// The age of an unanswered attempt from which its Hello is also sent in an envelope, in ticks.
+const PROBE_AGE: u8 = 4;
+
+/// After this many frames without an envelope, the peer seems not to get ours. Our choice: a request and its retries
+/// may cross the first envelope.
+const BARE_FRAMES: u8 = 16;
+
+#[derive(Debug, Default)]
+pub(super) struct Translation {
+    /// The address that this node advertises.
+    pub(super) address: Option<SocketAddr>,
+    /// Those that get envelopes, and how many of their latest frames have had none.
+    peers: BTreeMap<SocketPeer, u8>,
+    /// The attempts that have shown a translation. Until its Challenge, each has the source that the peer has seen.
+    attempts: BTreeMap<SocketPeer, Option<SocketAddr>>,
+    /// That source, of the latest attempt that got no further.
+    unreachable: Option<SocketAddr>,
+}
+
+impl Translation {
+    fn envelope(&self, is_mutual: bool) -> Envelope {
+        Envelope { sender: self.address, is_mutual }
+    }
+
+    /// The envelope of a frame.
+    pub(super) fn towards(&self, peer: SocketPeer) -> Option<Envelope> {
+        self.peers.contains_key(&peer).then(|| self.envelope(true))
+    }
+
+    pub(super) fn on_timeout(&mut self, peer: SocketPeer) {
+        self.unreachable = self.attempts.remove(&peer).flatten().or(self.unreachable);
+    }
+}
+
+impl Sessions {
+    /// The envelope of a reply, which must not be longer than what has caused it.
+    pub(in crate::endpoint) fn reply_envelope(&self, to: &Arrival) -> Option<Envelope> {
+        let fits = |ours: &Envelope| to.envelope.is_some_and(|theirs| ours.len() <= theirs.len());
+        to.is_translated().then(|| self.translation.envelope(true)).filter(fits)
+    }
+
+    /// The envelope in which a retransmission is sent once more.
+    pub(in crate::endpoint) fn probe_envelope(&self, to: SocketPeer) -> Option<Envelope> {
+        let it = &self.translation;
+        let is_known = it.peers.contains_key(&to) || it.attempts.contains_key(&to);
+        let is_silent = it.address.is_some() && self.handshake.unanswered_for(to) >= PROBE_AGE;
+        (is_known || is_silent).then(|| it.envelope(is_known))
+    }
+
+    /// The source at which a peer sees this node, if that peer has not reached it at its advertised address.
+    pub(in crate::endpoint) fn take_unreachable(&mut self) -> Option<SocketAddr> {
+        self.translation.unreachable.take()
+    }
+
+    pub(super) fn follow_hint(&mut self, peer: SocketPeer, source: SocketAddr) {
+        if self.handshake.is_connecting(peer) {
+            self.translation.attempts.insert(peer, Some(source));
+        } else {
+            self.set_envelopes(peer, true);
+        }
+    }
+
+    pub(super) fn follow_challenge(&mut self, dialed: SocketPeer, arrival: &Arrival) {
+        if arrival.envelope.is_none() && arrival.source != dialed {
+            self.translation.attempts.insert(dialed, None);
+        } else {
+            self.follow_handshake(dialed, arrival);
+        }
+    }
+
+    pub(super) fn follow_handshake(&mut self, peer: SocketPeer, arrival: &Arrival) {
+        let had_hint = self.translation.attempts.get_mut(&peer).and_then(Option::take).is_some();
+        self.set_envelopes(peer, had_hint || arrival.is_translated());
+    }
+
+    pub(super) fn follow_frame(&mut self, peer: SocketPeer, arrival: &Arrival) {
+        if arrival.is_translated() {
+            self.set_envelopes(peer, true);
+        } else if let Some(bare) = self.translation.peers.get_mut(&peer) {
+            *bare += 1;
+            if *bare == BARE_FRAMES {
+                self.set_envelopes(peer, false);
+            }
+        }
+    }
+
+    fn set_envelopes(&mut self, peer: SocketPeer, is_on: bool) {
+        let peers = &mut self.translation.peers;
+        if !is_on {
+            peers.remove(&peer);
+        } else if peers.insert(peer, 0).is_none() && peers.len() > LIMITS.peers {
+            peers.retain(|peer, _| self.handshake.is_validated(*peer));
+        }
+    }
+}

@@ -1,0 +1,242 @@
+//! Chooses the address that a node advertises.
+
+use std::fmt;
+use std::net::{IpAddr, SocketAddr};
+use std::str::FromStr;
+
+use super::network::{Interface, Network};
+
+/// What the user has said about the address.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(super) enum Advertise {
+    /// Nothing.
+    #[default]
+    Any,
+    Address(SocketAddr),
+    /// With the port of the socket, as all that follow.
+    Ip(IpAddr),
+    Subnet(IpAddr, u32),
+    Interface(String),
+}
+
+/// Why a node has no address to advertise. Its message lists the candidates.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct AdvertiseError {
+    wanted: Advertise,
+    bind: IpAddr,
+    is_ambiguous: bool,
+    candidates: Vec<Interface>,
+}
+
+impl Advertise {
+    /// The IP address, unless it has to be chosen among those of the host.
+    pub(super) fn fixed(&self, bind: SocketAddr) -> Option<IpAddr> {
+        match *self {
+            Self::Address(address) => Some(address.ip()),
+            Self::Ip(ip) => Some(ip),
+            Self::Any if !bind.ip().is_unspecified() => Some(bind.ip()),
+            _ => None,
+        }
+    }
+
+    /// The address of a node with this IP address, whose socket has this port.
+    pub(super) fn with(&self, ip: IpAddr, port: u16) -> SocketAddr {
+        if let Self::Address(address) = *self { address } else { SocketAddr::new(ip, port) }
+    }
+
+    /// The only address of the host that matches and leads to these peers; failing that, the only one that matches.
+    /// IPv4 is preferred.
+    pub(super) fn choose(
+        &self,
+        bind: SocketAddr,
+        host: &[Interface],
+        routes: &[IpAddr],
+    ) -> Result<IpAddr, AdvertiseError> {
+        let mut candidates = Vec::from_iter(host.iter().filter(|it| self.admits(bind.ip(), it)));
+        prefer(&mut candidates, |it| routes.contains(&it.ip));
+        prefer(&mut candidates, |it| !it.ip.is_loopback());
+        prefer(&mut candidates, |it| it.ip.is_ipv4());
+        // A host whose network is not up yet has only the loopback.
+        candidates
+            .retain(|it| *self != Self::Any || !it.ip.is_loopback() || routes.contains(&it.ip));
+        if let [only] = candidates[..] {
+            return Ok(only.ip);
+        }
+        let is_ambiguous = !candidates.is_empty();
+        let candidates =
+            if is_ambiguous { candidates.into_iter().cloned().collect() } else { host.into() };
+        Err(AdvertiseError { wanted: self.clone(), bind: bind.ip(), is_ambiguous, candidates })
+    }
+
+    /// A link-local address is ambiguous without its interface, which the identity of a node does not have.
+    fn admits(&self, bind: IpAddr, Interface { name, ip }: &Interface) -> bool {
+        let is_bound = match bind.is_unspecified() {
+            true => bind.is_ipv6() || ip.is_ipv4(),
+            false => bind.to_canonical() == *ip,
+        };
+        let matches = match self {
+            Self::Subnet(network, prefix) => common_prefix(*network, *ip) >= Some(*prefix),
+            Self::Interface(wanted) => wanted == name,
+            _ => true,
+        };
+        is_bound && matches && !matches!(ip, IpAddr::V6(ip) if ip.is_unicast_link_local())
+    }
+}
+
+/// The addresses from which the host reaches these peers. A seed on the loopback with the node's own port is the node
+/// itself: many hosts resolve their own name that way.
+pub(super) fn routes(network: &Network, bind: SocketAddr, peers: &[SocketAddr]) -> Vec<IpAddr> {
+    let others = peers.iter().filter(|it| !it.ip().is_loopback() || it.port() != bind.port());
+    others.filter_map(|peer| Some(network.route_to(*peer).ok()?.ip().to_canonical())).collect()
+}
+
+/// Keeps only the preferred ones, if there are any.
+fn prefer(candidates: &mut Vec<&Interface>, is_preferred: impl Fn(&Interface) -> bool) {
+    if candidates.iter().any(|it| is_preferred(it)) {
+        candidates.retain(|it| is_preferred(it));
+    }
+}
+
+/// The number of equal leading bits, if both are of one family.
+fn common_prefix(a: IpAddr, b: IpAddr) -> Option<u32> {
+    match (a, b) {
+        (IpAddr::V4(a), IpAddr::V4(b)) => Some((a.to_bits() ^ b.to_bits()).leading_zeros()),
+        (IpAddr::V6(a), IpAddr::V6(b)) => Some((a.to_bits() ^ b.to_bits()).leading_zeros()),
+        _ => None,
+    }
+}
+
+impl FromStr for Advertise {
+    type Err = ();
+
+    fn from_str(text: &str) -> Result<Self, ()> {
+        let unbracketed = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+        if let Ok(super::Seed::Address(address)) = text.parse() {
+            Ok(Self::Address(address))
+        } else if let Ok(ip) = unbracketed.unwrap_or(text).parse() {
+            Ok(Self::Ip(ip))
+        } else if let Some((ip, prefix)) = text.split_once('/') {
+            let (ip, prefix) = (ip.parse().map_err(drop)?, prefix.parse().map_err(drop)?);
+            (common_prefix(ip, ip) >= Some(prefix)).then_some(Self::Subnet(ip, prefix)).ok_or(())
+        } else {
+            let is_name = text.starts_with(char::is_alphabetic) && !text.contains(':');
+            is_name.then(|| Self::Interface(text.into())).ok_or(())
+        }
+    }
+}
+
+impl fmt::Display for AdvertiseError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { wanted, bind, is_ambiguous, candidates } = self;
+        let place = match wanted {
+            Advertise::Subnet(network, prefix) => format!("the subnet {network}/{prefix}"),
+            Advertise::Interface(name) => format!("the interface {}", name.escape_debug()),
+            _ => "this host".into(),
+        };
+        let listed = Vec::from_iter(candidates.iter().map(|it| format!("{} ({})", it.ip, it.name)));
+        let listed = if listed.is_empty() { "none".into() } else { listed.join(", ") };
+        match is_ambiguous {
+            true => write!(
+                f,
+                "the node must advertise one address, and {place} has several: {listed}; choose it, its interface or \
+                 its subnet"
+            ),
+            false => write!(
+                f,
+                "the node must advertise an address, and {place} has none that others can reach through a socket on \
+                 {bind}; the host has {listed}"
+            ),
+        }
+    }
+}
+
+impl std::error::Error for AdvertiseError {}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const HOST: [(&str, &str); 6] = [
+        ("lo", "127.0.0.1"),
+        ("eth0", "10.0.0.3"),
+        ("eth0", "fd00::3"),
+        ("eth0", "fe80::3"),
+        ("eth1", "192.168.1.3"),
+        ("wg0", "fd01::3"),
+    ];
+
+    fn choose(wanted: &str, bind: &str, host: &[(&str, &str)], routes: &[&str]) -> String {
+        let ip = |text: &str| text.parse::<IpAddr>().expect("an address");
+        let host =
+            Vec::from_iter(host.iter().map(|it| Interface { name: it.0.into(), ip: ip(it.1) }));
+        let routes = Vec::from_iter(routes.iter().map(|it| ip(it)));
+        let chosen = wanted.parse::<Advertise>().unwrap_or_default().choose(
+            (ip(bind), 1).into(),
+            &host,
+            &routes,
+        );
+        chosen.map_or_else(|error| error.to_string(), |ip| ip.to_string())
+    }
+
+    #[test]
+    fn the_address_is_the_only_one_that_matches_and_leads_to_the_seeds() {
+        for (wanted, bind, routes, expected) in [
+            ("", "0.0.0.0", &["192.168.1.3"][..], "192.168.1.3"),
+            ("", "0.0.0.0", &["127.0.0.1"], "127.0.0.1"),
+            ("", "0.0.0.0", &["127.0.0.1", "10.0.0.3"], "10.0.0.3"),
+            ("", "::", &["fd00::3"], "fd00::3"),
+            ("", "::", &["fd00::3", "10.0.0.3"], "10.0.0.3"),
+            ("eth0", "::", &[], "10.0.0.3"),
+            ("eth0", "::", &["fd00::3"], "fd00::3"),
+            ("eth0", "0.0.0.0", &["192.168.1.3"], "10.0.0.3"),
+            ("lo", "0.0.0.0", &[], "127.0.0.1"),
+            ("192.168.0.0/16", "0.0.0.0", &[], "192.168.1.3"),
+            ("fd01::/16", "::", &[], "fd01::3"),
+        ] {
+            assert_eq!(choose(wanted, bind, &HOST, routes), expected, "{wanted} {bind} {routes:?}");
+        }
+        assert_eq!(choose("", "0.0.0.0", &HOST[..4], &[]), "10.0.0.3");
+    }
+
+    #[test]
+    fn an_error_lists_the_candidates() {
+        for routes in [&[][..], &["10.0.0.3", "192.168.1.3"]] {
+            let error = choose("", "0.0.0.0", &HOST, routes);
+            assert!(
+                error.contains("several: 10.0.0.3 (eth0), 192.168.1.3 (eth1); choose"),
+                "{error}"
+            );
+        }
+        for (wanted, bind, host) in [
+            ("", "0.0.0.0", &HOST[..1]),
+            ("eth9", "0.0.0.0", &HOST),
+            ("wg0", "0.0.0.0", &HOST),
+            ("eth0", "127.0.0.1", &HOST),
+            ("fe80::/10", "::", &HOST),
+        ] {
+            let error = choose(wanted, bind, host, &[]);
+            assert!(
+                error.contains("has none") && error.contains("the host has 127.0.0.1 (lo)"),
+                "{error}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_mistyped_address_is_no_interface() {
+        for text in ["", "10.0.0.300", "10.0.0.0/33", "::/129", "eth0/8", "host:7101", ":7101"] {
+            assert_eq!(text.parse::<Advertise>(), Err(()), "{text}");
+        }
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn a_subnet_contains_its_own_address(text in r"[0-9]{1,3}(\.[0-9]{1,3}){3}/[0-9]{1,3}|[0-9a-f:]{2,9}/[0-9]{1,3}") {
+            if let Ok(wanted @ Advertise::Subnet(ip, _)) = text.parse() {
+                let is_link_local = matches!(ip, IpAddr::V6(ip) if ip.is_unicast_link_local());
+                let admitted = wanted.admits([0; 16].into(), &Interface { name: String::new(), ip });
+                assert_eq!(admitted, !is_link_local);
+            }
+        }
+    }
+}

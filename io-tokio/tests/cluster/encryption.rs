@@ -1,0 +1,94 @@
+//! Encryption is turned on in a running cluster.
+
+use rumormill_tokio::cluster::{
+    Cluster, ClusterBuilder, Encryption, Event, MemoryNetwork, Outcome, RotationError,
+};
+use rumormill_tokio::{Key, KeyRing};
+use tokio::time::sleep;
+
+use crate::support::*;
+
+const STAGES: [Option<Encryption>; 4] =
+    [None, Some(Encryption::Allow), Some(Encryption::Prefer), Some(Encryption::Require)];
+
+fn staged(network: &MemoryNetwork, stage: Option<Encryption>) -> ClusterBuilder {
+    let Some(stage) = stage else { return node(network) };
+    let keys = KeyRing::new(Key::from_bytes([7; 32]));
+    node(network).config(config(|it| it.encryption = stage)).keys(keys)
+}
+
+async fn assert_all_confirm(nodes: &[Cluster]) -> Result {
+    for node in nodes {
+        let outcome = node.send(vec![1; 3000]).await?;
+        assert!(
+            matches!(&outcome, Outcome::Met(it) if it.have as usize == nodes.len()),
+            "{outcome:?}"
+        );
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn exactly_the_neighbouring_stages_work_together() -> Result {
+    for (a, b) in (0..4_usize).flat_map(|a| (0..4).map(move |b| (a, b))) {
+        let network = MemoryNetwork::new(1);
+        let seed = staged(&network, STAGES[a]).join().await?;
+        let joined = staged(&network, STAGES[b]).seed(seed.address()).join().await;
+        assert_eq!(joined.is_ok(), a.abs_diff(b) <= 1, "{a} {b}: {joined:?}");
+        if let Ok(joined) = joined {
+            assert_all_confirm(&[seed, joined]).await?;
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rolling_restart_through_the_stages_and_back_never_splits_the_cluster() -> Result {
+    let network = MemoryNetwork::new(1);
+    network.set_loss(0.05);
+    let seeds = [1, 2, 3, 4].map(|port| format!("127.0.0.1:{port}"));
+    let start =
+        |number: usize, stage| staged(&network, stage).bind(&seeds[number]).seeds(&seeds).start();
+    let mut nodes = Vec::new();
+    for number in 0..4 {
+        nodes.push(start(number, None).await?);
+    }
+    for stage in [1, 2, 3, 2, 1, 0] {
+        for number in 0..4 {
+            until(|| nodes.iter().all(|it| it.readiness().is_ok())).await;
+            assert_all_confirm(&nodes).await?;
+            nodes[number].leave().await?;
+            nodes[number] = start(number, STAGES[stage]).await?;
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn running_nodes_change_their_stage_and_then_send_no_plaintext() -> Result {
+    let network = MemoryNetwork::new(1);
+    let mut nodes = Vec::<Cluster>::new();
+    for _ in 0..3 {
+        let builder = staged(&network, STAGES[1]).store_keys(|_| async { Ok(()) });
+        nodes.push(builder.seeds(nodes.first().map(Cluster::address)).join().await?);
+    }
+    let mut events = nodes[0].observe_members();
+    assert!(matches!(nodes[0].rotate_key().await, Err(RotationError::Unencrypted)));
+    for stage in [Encryption::Prefer, Encryption::Allow, Encryption::Prefer, Encryption::Require] {
+        for node in &nodes {
+            node.set_encryption(stage);
+            assert_eq!(node.is_encrypted(), stage != Encryption::Allow);
+            assert_all_confirm(&nodes).await?;
+        }
+        sleep(secs(1)).await;
+        let before = nodes[0].metrics().plaintext_frames;
+        sleep(secs(20)).await;
+        assert_eq!(nodes[0].metrics().plaintext_frames > before, stage == Encryption::Allow);
+    }
+    while let Some(event) = events.try_next() {
+        assert!(matches!(event, Event::Joined(_) | Event::Outcome { .. }), "{event:?}");
+    }
+    nodes[0].rotate_key().await?;
+    assert!(node(&network).seed(nodes[0].address()).join().await.is_err());
+    Ok(())
+}

@@ -1,0 +1,249 @@
+//! Nodes whose datagrams do not come from the addresses that they advertise.
+
+use std::collections::BTreeMap;
+use std::iter;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use rumormill_core::cluster::{
+    Config, Endpoint, Event, MemberState, NotReady, Outcome, Requirement, Warning,
+};
+use rumormill_core::keys::{Key, KeyRing};
+use rumormill_core::{Bias, Epoch, SocketPeer};
+
+use crate::support::{config, secs};
+
+const STEP: Duration = Duration::from_millis(10);
+
+fn address(node: usize) -> SocketAddr {
+    ([192, 0, 2, node as u8 + 1], 7101).into()
+}
+
+/// What a router does to the datagrams of a node, or to those for it.
+#[derive(Clone, Copy, PartialEq, Debug)]
+enum Router {
+    /// It gives each flow from the node another source port, and passes replies back.
+    Masquerade,
+    /// It gives them a source that leads nowhere.
+    OneWay,
+    /// It gives the flows to the node a source of its own, too, as Docker's proxy does.
+    Proxy,
+    /// It masquerades, and does not forward the advertised port.
+    Closed,
+}
+
+/// Node 0 has no seeds, and is that of the others.
+struct Network {
+    nodes: Vec<Endpoint>,
+    routers: BTreeMap<usize, Router>,
+    keys: Option<KeyRing>,
+    loss: Bias,
+    now: Duration,
+    starts: u64,
+    /// For each translated source: where a reply to it goes, and as whose.
+    flows: BTreeMap<SocketAddr, (usize, usize)>,
+    enveloped: usize,
+}
+
+impl Network {
+    fn new(routers: &[(usize, Router)], is_encrypted: bool) -> Self {
+        Self {
+            nodes: Vec::new(),
+            routers: routers.iter().copied().collect(),
+            keys: is_encrypted.then(|| KeyRing::new(Key::from_bytes([7; 32]))),
+            loss: Bias::NEVER,
+            now: Duration::ZERO,
+            starts: 0,
+            flows: BTreeMap::new(),
+            enveloped: 0,
+        }
+    }
+
+    fn with_members(mut self, count: usize) -> Self {
+        (0..count).for_each(|node| self.start(node, Config::default()));
+        self
+    }
+
+    fn start(&mut self, node: usize, config: Config) {
+        self.starts += 1;
+        let builder = Endpoint::builder().config(config).inject_loss(self.loss);
+        let builder = builder.seeds((node > 0).then(|| address(0)));
+        let builder = self.keys.clone().into_iter().fold(builder, |it, keys| it.keys(keys));
+        let id = SocketPeer::new(address(node), Epoch(self.starts));
+        let started = builder.start(id, &[self.starts as u8; 32], self.now).expect("it is valid");
+        drop(self.nodes.splice(node..self.nodes.len().min(node + 1), [started]));
+    }
+
+    fn pass(&mut self, time: Duration) {
+        let until = self.now + time;
+        while self.now < until {
+            self.now += STEP;
+            for from in 0..self.nodes.len() {
+                self.nodes[from].handle_timeout(self.now);
+                while let Some(transmit) = self.nodes[from].poll_transmit(1) {
+                    let (to, mut datagram) = (transmit.destination, transmit.contents.to_vec());
+                    self.enveloped += usize::from(datagram.starts_with(b"rv"));
+                    if let Some((to, source)) = self.route(from, to) {
+                        self.nodes[to].handle_datagram(self.now, source, &mut datagram);
+                    }
+                }
+            }
+        }
+    }
+
+    /// The receiver of a datagram, and the source that it sees.
+    fn route(&mut self, from: usize, to: SocketAddr) -> Option<(usize, SocketAddr)> {
+        if let Some(&(initiator, peer)) = self.flows.get(&to) {
+            return (peer == from).then(|| (initiator, address(from)));
+        }
+        let to = (0..self.nodes.len()).find(|node| address(*node) == to)?;
+        let translated = SocketAddr::from(([198, 51, 100, from as u8], 40_000 + to as u16));
+        match (self.routers.get(&from), self.routers.get(&to)) {
+            (_, Some(Router::Closed)) => None,
+            (Some(Router::OneWay), _) => Some((to, translated)),
+            (Some(_), _) | (_, Some(Router::Proxy)) => {
+                self.flows.insert(translated, (from, to));
+                Some((to, translated))
+            }
+            (None, _) => Some((to, address(from))),
+        }
+    }
+
+    fn events(&mut self, node: usize) -> Vec<Event> {
+        iter::from_fn(|| self.nodes[node].poll_event()).collect()
+    }
+
+    /// Each node lists exactly the running ones, and has a long message confirmed by all.
+    #[track_caller]
+    fn assert_whole(&mut self) {
+        let ids = Vec::from_iter(self.nodes.iter().map(Endpoint::id));
+        for node in 0..self.nodes.len() {
+            let members = self.nodes[node].members();
+            let listed = Vec::from_iter(members.iter().map(|it| (it.id(), it.state())));
+            let expected = Vec::from_iter(ids.iter().map(|id| (*id, MemberState::Alive)));
+            assert_eq!(listed, expected, "node {node} with {:?}", self.routers);
+            self.assert_confirmed(node, ids.len());
+        }
+    }
+
+    #[track_caller]
+    fn assert_confirmed(&mut self, node: usize, members: usize) {
+        let requirement = Requirement::default();
+        self.nodes[node].send(self.now, vec![1; 5000], &requirement).expect("it has joined");
+        self.pass(secs(2));
+        let is_met = |event: &Event| match event {
+            Event::Outcome { outcome: Outcome::Met(reach), .. } => reach.have as usize == members,
+            _ => false,
+        };
+        assert!(self.events(node).iter().any(is_met), "node {node} with {:?}", self.routers);
+    }
+}
+
+fn cases() -> impl Iterator<Item = (Router, bool)> {
+    let routers = [Router::Masquerade, Router::OneWay, Router::Proxy];
+    routers.into_iter().flat_map(|router| [(router, false), (router, true)])
+}
+
+#[test]
+fn a_node_that_is_reached_at_its_advertised_address_is_a_member_whatever_its_source_is() {
+    for (router, is_encrypted) in cases() {
+        for behind in [&[0][..], &[2], &[0, 1, 2, 3]] {
+            let routers = Vec::from_iter(behind.iter().map(|node| (*node, router)));
+            let mut network = Network::new(&routers, is_encrypted).with_members(4);
+            network.pass(secs(3));
+            assert!(network.nodes.iter().all(|node| node.readiness().is_ok()), "{routers:?}");
+            network.pass(secs(30));
+            for node in 0..4 {
+                let mut events = network.events(node);
+                events.retain(|it| matches!(it, Event::Warning(_) | Event::Suspected(_)));
+                assert_eq!(events, [], "node {node} with {routers:?}");
+            }
+            network.assert_whole();
+            assert!(network.enveloped > 0);
+        }
+    }
+}
+
+#[test]
+fn such_nodes_find_each_other_after_a_restart() {
+    for (router, is_encrypted) in cases() {
+        for behind in [0, 1] {
+            let mut network = Network::new(&[(behind, router)], is_encrypted).with_members(2);
+            for restarted in [0, 1] {
+                network.pass(secs(10));
+                network.start(restarted, Config::default());
+                network.pass(secs(60));
+                network.assert_whole();
+            }
+        }
+    }
+}
+
+#[test]
+fn a_translation_may_begin_while_the_node_runs() {
+    for is_encrypted in [false, true] {
+        let mut network = Network::new(&[], is_encrypted).with_members(3);
+        network.pass(secs(10));
+        network.routers.insert(1, Router::Masquerade);
+        network.pass(secs(20));
+        assert!(!network.events(0).iter().any(|it| matches!(it, Event::Failed(_))));
+        network.assert_whole();
+    }
+}
+
+#[test]
+fn a_client_sends_through_such_members() {
+    for (router, is_encrypted) in cases() {
+        let mut network = Network::new(&[(0, router), (1, router)], is_encrypted).with_members(2);
+        network.pass(secs(10));
+        network.start(2, config(|it| it.client = true));
+        network.pass(secs(3));
+        network.assert_confirmed(2, 2);
+    }
+}
+
+#[test]
+fn a_node_that_is_not_reached_there_says_so_and_joins_once_it_is() {
+    let mut network = Network::new(&[(1, Router::Closed)], true).with_members(2);
+    network.pass(secs(20));
+    assert_eq!(network.nodes[1].readiness(), Err(NotReady::Unlisted));
+    assert_eq!(
+        network.events(1),
+        [Event::Warning(Warning::SeenAt(([198, 51, 100, 1], 40_000).into()))]
+    );
+    assert_eq!(network.nodes[0].members().len(), 1);
+    network.routers.insert(1, Router::Masquerade);
+    network.pass(secs(10));
+    network.assert_whole();
+}
+
+#[test]
+fn without_translation_no_frame_has_an_envelope_even_after_lost_handshakes() {
+    let mut network = Network::new(&[], true);
+    network.loss = Bias::new(1, 5).expect("it is a probability");
+    let mut network = network.with_members(4);
+    network.routers.insert(0, Router::Closed);
+    network.pass(secs(5));
+    network.routers.clear();
+    network.pass(secs(20));
+    assert!(network.nodes.iter().all(|node| node.members().len() == 4));
+    assert!(std::mem::take(&mut network.enveloped) > 0, "late Hellos have one");
+    network.pass(secs(20));
+    assert_eq!(network.enveloped, 0);
+}
+
+#[test]
+fn an_envelope_directs_no_reply_to_a_third_host_and_gets_no_more_than_it_gave() {
+    let (stranger, third) = (address(8), [4, 192, 0, 2, 99, 0, 53]);
+    let sealed = [&b"rs\x03\x00"[..], &[0; 28]].concat();
+    for (is_encrypted, frame) in [(false, &b"rm\x03\x00"[..]), (true, &sealed)] {
+        for sender in [&third[..], &[0]] {
+            let node = &mut Network::new(&[], is_encrypted).with_members(1).nodes[0];
+            let mut datagram = [b"rv\x01", sender, frame].concat();
+            node.handle_datagram(STEP, stranger, &mut datagram);
+            let reply = node.poll_transmit(1).expect("it does not know the session");
+            assert_eq!(reply.destination, stranger);
+            assert!(reply.contents.len() <= datagram.len());
+        }
+    }
+}
