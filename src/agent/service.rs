@@ -17,7 +17,7 @@ use super::prediction::Prediction;
 use super::protocol::Sent;
 use super::protocol::status::{Member, Message, Obstacle, Services, Status, Totals, now};
 use super::protocol::text::beginning;
-use crate::cluster::{self, Cluster, NotReady, RecentMessage};
+use crate::cluster::{self, Cluster, Encryption, NotReady, RecentMessage};
 
 /// How many clients of a server may wait with a message or a write. Its other slots remain for queries.
 const SENDERS: usize = 48;
@@ -88,14 +88,20 @@ impl Service {
         let (members, messages) = (self.members(), cluster.recent_messages());
         let (config, metrics) = (cluster.config(), cluster.metrics());
         let (problem, prediction) = (cluster.readiness().err(), Prediction::new(&config));
-        let reason = problem
-            .filter(|problem| matches!(problem, NotReady::Mismatch(..) | NotReady::SeedNotJoined));
+        let reason = problem.filter(|problem| {
+            matches!(
+                problem,
+                NotReady::Mismatch(..) | NotReady::SeedNotJoined | NotReady::AddressLost(_)
+            )
+        });
         Status {
             version: env!("CARGO_PKG_VERSION"),
             cluster: config.label,
             peer: cluster.id().to_string(),
             started: cluster.id().epoch().0,
             encrypted: cluster.is_encrypted(),
+            accepts_plaintext: cluster.key_ring().is_some()
+                && config.encryption != Encryption::Require,
             ready: problem.is_none(),
             obstacle: problem.and_then(Obstacle::of),
             reason: reason.map(|reason| reason.to_string()),
@@ -121,6 +127,7 @@ impl Service {
                 missed: metrics.missed,
                 turned_away: metrics.rejected_segments,
                 separations: metrics.separations,
+                plaintext: metrics.plaintext_frames,
                 dropped_log_lines: DROPPED_LOG_LINES.load(Relaxed),
                 slow_clients: SLOW_CLIENTS.load(Relaxed),
                 refused_clients: REFUSED_CLIENTS.load(Relaxed),

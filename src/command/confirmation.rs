@@ -29,13 +29,14 @@ pub(super) fn describe(proof: &Proof) -> impl fmt::Display {
             Kind::Missed if proof.no_data_dir => {
                 write!(f, ", and too many others run without --data-dir")?
             }
+            Kind::Missed if !proof.unsupported.is_empty() => {}
             Kind::Missed => write!(f, ", and too many others count as failed, left or skipped it")?,
             Kind::Open => write!(f, ", and it may still spread")?,
         }
         if proof.outcome != Kind::Met {
             write!(f, "; silent: {}", some_of(&proof.silent))?;
         }
-        f.write_str(&uncounted(proof.failed))
+        write!(f, "{}{}", unsupported(&proof.unsupported), uncounted(proof.failed))
     })
 }
 
@@ -46,6 +47,14 @@ pub(super) fn some_of(names: &[String]) -> String {
         (first, rest) => {
             format!("{} and {}", first.join(", "), counted(rest.len(), "other", "others"))
         }
+    }
+}
+
+/// A clause on the members that lack a service, if there are any.
+pub(super) fn unsupported(names: &[String]) -> String {
+    match names {
+        [] => String::new(),
+        names => format!("; not supported by the release of {}", some_of(names)),
     }
 }
 

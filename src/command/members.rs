@@ -1,5 +1,6 @@
 //! `rumormill members`: the member list of a running node.
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use anyhow::Result;
@@ -63,6 +64,7 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     else {
         return Err(unexpected());
     };
+    let capabilities = members.iter().flat_map(|it| it.capabilities.clone()).flatten().collect();
     members.retain(|member| tags.iter().all(|(key, value)| member.tags.get(key) == Some(value)));
     members.sort_by_cached_key(|member| address(member).parse::<SocketAddr>().ok());
     if members.is_empty() {
@@ -79,7 +81,7 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     if !arguments.json {
         let own = node.node.to_string();
         let width = members.iter().map(|member| address(member).len()).max().unwrap_or_default();
-        members.iter().for_each(|member| output.say(line(member, width, &own)));
+        members.iter().for_each(|member| output.say(line(member, width, &own, &capabilities)));
     }
     output.document(&members)?;
     Ok(Outcome::Holds)
@@ -101,8 +103,9 @@ async fn forget(node: &mut Connection, member: &str, output: Output) -> Result<O
     Ok(Outcome::Holds)
 }
 
-/// Formats a member as a line, with its address padded to `width`. `own` is the address of the local node.
-fn line(member: &Member, width: usize, own: &str) -> String {
+/// Formats a member as a line, with its address padded to `width`. `own` is the address of the local node. Of the
+/// `capabilities` in the cluster, it names those that the member lacks.
+fn line(member: &Member, width: usize, own: &str, capabilities: &BTreeSet<String>) -> String {
     let Member { name, state, tags, changed, .. } = member;
     let state = state.name();
     let time = duration(now().saturating_sub(*changed));
@@ -112,6 +115,15 @@ fn line(member: &Member, width: usize, own: &str) -> String {
     }
     for (key, value) in tags {
         line += &format!("  {}={}", printable(key), printable(value));
+    }
+    if let Some(release) = &member.release {
+        line += &format!("  v{}", printable(release));
+    }
+    let lacks =
+        |name: &&String| member.capabilities.as_ref().is_some_and(|has| !has.contains(name));
+    let lacking = Vec::from_iter(capabilities.iter().filter(lacks).map(String::as_str));
+    if !lacking.is_empty() {
+        line += &format!("  (earlier release; lacks {})", lacking.join(", "));
     }
     if let Some(rtt) = member.rtt_ms {
         line += &format!("  rtt {rtt:.2} ms");
@@ -151,16 +163,18 @@ mod tests {
             tags: BTreeMap::from([("role".into(), "\u{9b}1m".into())]),
             peer: "127.0.0.1:7101#1".into(),
             incarnation: None,
+            release: Some("1\u{1b}".into()),
+            capabilities: Some(Vec::new()),
             changed: u64::MAX,
             links: Default::default(),
             rtt_ms: Some(0.25),
         };
-        let line = line(&member, 16, "127.0.0.1:7102");
+        let line = line(&member, 16, "127.0.0.1:7102", &["map".into()].into());
         assert!(
             line.starts_with("127.0.0.1:7101    failed     for 0 s  a\u{fffd}[2J  role="),
             "{line}"
         );
-        assert!(line.ends_with("  rtt 0.25 ms"), "{line}");
+        assert!(line.ends_with("lacks map)  rtt 0.25 ms"), "{line}");
         assert!(!line.chars().any(char::is_control));
     }
 

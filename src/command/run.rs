@@ -4,6 +4,7 @@
 mod errors;
 mod input;
 mod log;
+mod moving;
 mod operation;
 mod printer;
 #[cfg_attr(not(unix), path = "run/reloading/never.rs")]
@@ -23,6 +24,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use rumormill::agent::handlers::Handlers;
+use rumormill::cluster::JoinError;
 use rumormill::node::warn_of_missing_key;
 use tokio::runtime::{Builder, Runtime};
 
@@ -31,6 +33,7 @@ use super::output::{Output, file, log_info, stderr, stdout_failure};
 use super::signals::{Signals, force_exit_after_signal};
 use errors::Errors;
 use log::Log;
+use moving::Predecessor;
 use printer::Printer;
 use reloading::Reloading;
 pub(crate) use settings::Arguments;
@@ -39,6 +42,9 @@ use share::Share;
 
 /// How long a node that shuts down waits until others have its messages.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How long `--check-config` waits for the seeds' addresses, if it needs them to choose the node's.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The node and its input get a thread of their own, so that output and clients do not delay its probes. It is always
 /// the same one, since allocators keep memory for each thread.
@@ -69,6 +75,12 @@ async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcom
         share = Share::open(&settings) => errors.note(share),
     };
     if arguments.check_config {
+        // The seeds may start later.
+        if let Err(error @ JoinError::Advertise(_)) =
+            settings.builder().join_timeout(LOOKUP_TIMEOUT).advertised_ip().await
+        {
+            errors.note::<()>(Err(name_flag(error)));
+        }
         errors.note(settings.operation.token());
         errors.conclude(())?;
         if settings.keys.is_none() {
@@ -83,20 +95,41 @@ async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcom
         let idle = settings.idle.join(" and ");
         log_info(format_args!("{idle}: no effect {condition} --overlay"));
     }
-    serve(arguments, &settings, share, signals, node).await.map(|()| Outcome::Holds)
+    let reloading = Reloading::listen(arguments, &settings)?;
+    let mut process = Process { arguments, node, signals, reloading, lines: None };
+    let mut moved = serve(&mut process, &settings, share, None).await?;
+    while let Some(predecessor) = moved {
+        // A reload or a key rotation may have changed them.
+        let settings = Settings::of(arguments)?;
+        moved = serve(&mut process, &settings, Share::open(&settings).await?, Some(predecessor))
+            .await?;
+    }
+    Ok(Outcome::Holds)
+}
+
+/// What outlasts a node whose [address changes](moving).
+struct Process<'a> {
+    arguments: &'a Arguments,
+    node: &'a Runtime,
+    signals: Signals,
+    reloading: Reloading<'a>,
+    lines: Option<input::Backlog>,
 }
 
 /// Runs the node with four independent loops: input, output, log and reload.
 async fn serve(
-    arguments: &Arguments,
+    Process { arguments, node, signals, reloading, lines }: &mut Process<'_>,
     settings: &Settings,
     share: Share,
-    mut signals: Signals,
-    node: &Runtime,
-) -> Result<()> {
+    predecessor: Option<Predecessor>,
+) -> Result<Option<Predecessor>> {
     let http = settings.operation.bind_http().await?;
-    let mut reloading = Reloading::listen(arguments, settings)?;
-    let cluster = node.spawn(settings.builder().catalogue(share.catalogue).start()).await??;
+    let builder = settings.builder().seeds(predecessor.iter().flat_map(|it| &it.members));
+    let started = node.spawn(builder.catalogue(share.catalogue).start()).await?;
+    let cluster = started.map_err(name_flag)?;
+    if let Some(predecessor) = predecessor {
+        tokio::spawn(predecessor.retire(cluster.weak_clone(), settings.join.clone()));
+    }
     let handlers =
         Handlers::start(&cluster, &settings.handlers).context("cannot start the handlers")?;
     #[cfg(unix)]
@@ -109,11 +142,13 @@ async fn serve(
     // In this order, both get all events since the start.
     let mut log = Log::start(&cluster, settings);
     let mut printer = Printer::start(&cluster, arguments.form(), share.titles);
-    let input = node.spawn(input::run(cluster.clone(), arguments.form()));
+    let backlog = lines.take().unwrap_or_else(input::open);
+    let input = node.spawn(input::run(cluster.clone(), arguments.form(), backlog));
     let stopped = || Err(anyhow!("the node stopped unexpectedly; start it again"));
     let ended = tokio::select! {
-        () = signals.shutdown_requested() => Ok(()),
-        () = reloading.shutdown_requested(&cluster, http.as_ref()) => Ok(()),
+        () = signals.shutdown_requested() => Ok(None),
+        () = reloading.shutdown_requested(&cluster, http.as_ref()) => Ok(None),
+        to = cluster.moved() => Predecessor::of(&cluster, to, arguments, settings).map(Some),
         () = printer.run() => stopped(),
         () = log.run() => stopped(),
         failure = stdout_failure() => Err(failure),
@@ -128,17 +163,29 @@ async fn serve(
         }
     });
     let saved = match (&settings.record, cluster.take_trace()) {
-        (Some(path), Some(trace)) => save(path, &trace, cluster.is_encrypted()),
+        (Some(path), Some(trace)) => save(path, &trace, settings.keys.is_some()),
         _ => Ok(()),
     };
-    let searches = input.await?;
-    ended?;
+    let (searches, backlog) = input.await?;
+    match ended {
+        Ok(Some(_)) => *lines = Some(backlog),
+        _ => backlog.abandon(),
+    }
+    let moved = ended?;
     summary::print(&cluster, printer, &log, searches, flushed);
     #[cfg(unix)]
     if let Some(control) = control {
         control.closed().await;
     }
-    saved
+    saved.map(|()| moved)
+}
+
+/// The library's error about the address to advertise names no flag.
+fn name_flag(error: JoinError) -> anyhow::Error {
+    match error {
+        JoinError::Advertise(_) => anyhow!("{error} (--advertise)"),
+        error => error.into(),
+    }
 }
 
 /// Rejects a trace path that would overwrite a secret of the node.

@@ -6,7 +6,7 @@ use anyhow::Result;
 use clap::Args;
 use rumormill::agent::protocol::selection::{Named, Selection};
 
-use super::confirmation::{some_of, uncounted};
+use super::confirmation::{some_of, uncounted, unsupported};
 use super::numbers::{count, counted};
 use super::parse::{by_key, duration, tag};
 
@@ -45,7 +45,8 @@ pub(super) fn coverage(answered: usize, remark: &str, silent: &[Named], failed: 
     if !silent.is_empty() {
         sentence += &format!("; silent: {}", some_of(&names(silent)));
     }
-    sentence + &uncounted(failed)
+    let lacking = Vec::from_iter(silent.iter().filter(|it| it.unsupported).cloned());
+    sentence + &unsupported(&names(&lacking)) + &uncounted(failed)
 }
 
 /// The names of members, or their addresses, in order.

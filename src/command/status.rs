@@ -35,6 +35,8 @@ struct Shown {
     started: u64,
     /// Earlier releases do not report it.
     encrypted: Option<bool>,
+    #[serde(default)]
+    accepts_plaintext: bool,
     ready: bool,
     obstacle: Option<Obstacle>,
     reason: Option<String>,
@@ -87,6 +89,14 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
             output.say("reason: no seed answers, nor a member that it knew before its restart");
         } else if let Some(obstacle) = shown.obstacle {
             output.say(format_args!("reason: {obstacle}; the log of the node may have details"));
+        }
+        if shown.accepts_plaintext {
+            let next = if shown.encrypted == Some(true) { "require" } else { "prefer" };
+            output.say(format_args!(
+                "warning: the node still accepts plain datagrams ({} so far); when all nodes are at this stage, set \
+                 --encryption {next}",
+                count(shown.totals.plaintext)
+            ));
         }
         output.say(format_args!("members: {}", members(&shown.members)));
         if !shown.absent.is_empty() {

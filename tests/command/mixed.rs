@@ -222,6 +222,7 @@ fn the_map_is_replicated_among_released_nodes_which_never_count() -> Result {
     assert_eq!(put("--at-least=3").finish().json()["outcome"], "met");
     let all = put("--within=2s").finish().json();
     assert_eq!((&all["have"], &all["silent"]), (&json!(3), &json!([seed.address])), "{all}");
+    assert!(all["outcome"] == "missed" && all["unsupported"] == all["silent"], "{all}");
     let refused = Agent::launch(&late.program, &seed.home, &["kv", "list"]).finish();
     assert!(refused.error().contains("another release"), "{refused:?}");
     Ok(())
@@ -229,7 +230,8 @@ fn the_map_is_replicated_among_released_nodes_which_never_count() -> Result {
 
 /// Without `RUMORMILL_RELEASED`, there is no node without these services.
 #[test]
-fn topics_queries_and_statistics_work_beside_a_released_node_which_is_named_as_silent() -> Result {
+fn topics_queries_and_statistics_work_beside_a_released_node_which_is_named_as_lacking_them()
+-> Result {
     let Some(released) = env::var_os("RUMORMILL_RELEASED") else { return Ok(()) };
     let homes = homes::<3>("mixed-services");
     let old = Agent::start(fs::canonicalize(released)?, &homes[0], &["--name", "old"]);
@@ -241,10 +243,10 @@ fn topics_queries_and_statistics_work_beside_a_released_node_which_is_named_as_s
     };
 
     let mut subscriber = launch(0, "subscribe a");
-    assert!(subscriber.says_aside("do not know the subscription").contains("old"));
     subscriber.says_aside("subscribed to");
     let published = launch(1, "publish a hello --share 1").finish();
-    assert!(published.code != Some(0) && published.out.contains("1 of 2"), "{published:?}");
+    assert!(published.code == Some(0) && published.out.contains("1 of 1"), "{published:?}");
+    assert!(published.out.contains(&format!("by the release of {} (old)", old.address)));
     subscriber.says("a\thello");
 
     new[0].call(&["gauge", "set", "a", "1"], "");
@@ -252,7 +254,10 @@ fn topics_queries_and_statistics_work_beside_a_released_node_which_is_named_as_s
         let asked = launch(1, line).finish();
         assert!(asked.code == Some(4) && asked.out.contains("silent: old"), "{asked:?}");
         assert!(asked.out.contains("2 of 3 members answered"), "{asked:?}");
+        assert!(asked.out.contains("not supported by the release of old"), "{asked:?}");
     }
+    assert!(new[0].call(&["members"], "").contains("old  (earlier release; lacks map, "));
+    new[1].node.says_aside("(old) lacks the capability `queries`");
     let log = old.node.end("TERM").err;
     assert!(!log.contains("WARN"), "{log}");
     Ok(())

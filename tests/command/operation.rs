@@ -2,6 +2,7 @@
 
 mod application;
 mod confirmations;
+mod encryption;
 mod http;
 mod map;
 mod proofs;

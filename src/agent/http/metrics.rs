@@ -60,6 +60,11 @@ pub(super) fn of(status: &Status) -> String {
         ("sent_datagrams", "Datagrams that the operating system accepted.", outgoing.sent),
         ("sent_bytes", "Bytes of these datagrams.", outgoing.bytes),
         ("receive_errors", "Errors of the socket while receiving.", incoming.failures),
+        (
+            "plaintext_datagrams",
+            "Datagrams accepted in plaintext despite a key.",
+            status.totals.plaintext,
+        ),
         ("requests", "Requests to the state machine.", work.requests),
         ("timers", "Timers that fired.", work.timers),
         (

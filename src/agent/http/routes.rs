@@ -19,6 +19,7 @@ use super::response::{EVENTS, Response, content, json, stream, text};
 use super::{map, metrics, updates};
 use crate::agent::protocol::status::now;
 use crate::agent::service::{Result, Service, count_refused};
+use crate::cluster::NotReady;
 use crate::cluster::{MAX_MESSAGE, SendError};
 
 /// How long a message waits for capacity: less than the server's idle timeout, and more than the default stall timeout.
@@ -75,8 +76,12 @@ pub(super) async fn respond(
 
 /// This takes the lock of the node, so the probe of a stuck node times out.
 fn live(service: &Service) -> Response {
-    let _any = service.cluster.readiness();
-    text(StatusCode::OK, "live")
+    match service.cluster.readiness() {
+        Err(NotReady::AddressLost(_)) => {
+            text(StatusCode::SERVICE_UNAVAILABLE, "the host has lost the node's address")
+        }
+        _ => text(StatusCode::OK, "live"),
+    }
 }
 
 async fn ready(service: &Service) -> Response {

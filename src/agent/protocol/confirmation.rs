@@ -11,7 +11,9 @@ use tokio::time::Instant;
 
 use crate::SocketPeer;
 use crate::cluster::map::{Write, WriteError};
-use crate::cluster::{Cluster, Recipients, Requirement, SendError, ServiceError, Uncertainty};
+use crate::cluster::{
+    Capability, Cluster, Recipients, Requirement, SendError, ServiceError, Uncertainty,
+};
 use crate::node::Sent;
 use crate::reach::{DeliveryRequirement, Millionths, Outcome, Reach};
 
@@ -74,7 +76,9 @@ impl Confirmation {
         let sent =
             send.start().await.map_err(|error| self.explain(error, "the message was not sent"))?;
         let (proof, outcome) = Proof::wait(cluster, &sent, &requirement.recipients).await;
-        Ok((Proof { processed: self.processed, ..proof }, outcome))
+        let unsupported =
+            if self.processed { self.lacking(cluster, Capability::Processing) } else { Vec::new() };
+        Ok((Proof { processed: self.processed, unsupported, ..proof }, outcome))
     }
 
     /// Publishes a message, and waits for the outcome. Without a subscriber, it is missed with 0 of 0 members.
@@ -102,7 +106,8 @@ impl Confirmation {
             }
             Err(error) => return Err(error.to_string()),
         };
-        Ok(Proof::at(cluster, None, &outcome, begun.elapsed(), failed))
+        let unsupported = self.lacking(cluster, Capability::Topics);
+        Ok(Proof { unsupported, ..Proof::at(cluster, None, &outcome, begun.elapsed(), failed) })
     }
 
     /// Rejects a requirement that no write can have.
@@ -128,11 +133,13 @@ impl Confirmation {
         let write = if self.stored { write.stored() } else { write };
         let outcome = cluster.map().write(write).require(requirement).await?;
         let time = begun.elapsed();
-        // Only members without a store make a write miss its requirement early.
+        let unsupported = self.lacking(cluster, Capability::Map);
+        // Only members without a map or a store make a write miss its requirement early.
         let is_missed_early = matches!(outcome, Outcome::Missed(_)) && time < self.wanted().within;
         Ok(Proof {
             stored: self.stored,
-            no_data_dir: self.stored && is_missed_early,
+            no_data_dir: self.stored && is_missed_early && unsupported.is_empty(),
+            unsupported,
             ..Proof::at(cluster, None, &outcome, time, failed)
         })
     }
@@ -153,6 +160,17 @@ impl Confirmation {
             error => self.explain(error, REFUSED),
         };
         format!("{REFUSED}: {reason}")
+    }
+
+    /// The live members with the required tags whose release lacks a service.
+    fn lacking(&self, cluster: &Cluster, service: Capability) -> Vec<String> {
+        let mut members = cluster.members();
+        members.retain(|it| self.tags.iter().all(|(key, value)| it.tag(key) == Some(value)));
+        members
+            .iter()
+            .filter(|it| it.is_live() && it.lacks(service))
+            .map(ToString::to_string)
+            .collect()
     }
 
     fn requirement(&self) -> Requirement {
@@ -226,6 +244,9 @@ pub struct Proof {
     pub seconds: f64,
     /// The members whose acknowledgement was requested and is missing.
     pub silent: Vec<String>,
+    /// The members whose release lacks the service. None of them is counted in `have`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unsupported: Vec<String>,
 }
 
 /// The kinds of outcomes.
@@ -291,6 +312,7 @@ impl Proof {
             doubt: (*doubt).into(),
             seconds: time.as_secs_f64(),
             silent,
+            unsupported: Vec::new(),
         }
     }
 }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::confirmation::Confirmation;
 use super::text::printable;
-use crate::cluster::{self, Recipients, SendError, ServiceError};
+use crate::cluster::{self, Capability, Recipients, SendError, ServiceError};
 
 /// Which members are asked, and for how long. By default, the live ones.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -30,6 +30,16 @@ pub struct Named {
     pub peer: String,
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub name: String,
+    /// Whether its release lacks the service.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unsupported: bool,
+}
+
+impl Named {
+    /// A member that was asked for this service.
+    pub fn asked(member: &cluster::Member, service: Capability) -> Self {
+        Self { unsupported: member.lacks(service), ..member.into() }
+    }
 }
 
 impl Selection {
@@ -61,7 +71,7 @@ impl Selection {
 
 impl From<&cluster::Member> for Named {
     fn from(member: &cluster::Member) -> Self {
-        Self { peer: member.id().to_string(), name: member.name().into() }
+        Self { peer: member.id().to_string(), name: member.name().into(), unsupported: false }
     }
 }
 

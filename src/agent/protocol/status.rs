@@ -25,13 +25,15 @@ pub struct Status {
     pub started: u64,
     /// Whether the node encrypts its datagrams.
     pub encrypted: bool,
+    /// Whether it has a key, and still accepts datagrams in plaintext.
+    pub accepts_plaintext: bool,
     /// Whether the node reaches its cluster. The first node of a cluster is ready alone, unless other members have
     /// failed.
     pub ready: bool,
     /// Why it is not ready.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub obstacle: Option<Obstacle>,
-    /// What keeps it from joining although a seed answers, as a sentence.
+    /// The details of the obstacle, as a sentence.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
     /// Whether the node applies backpressure because its events are read too slowly.
@@ -66,7 +68,9 @@ pub enum Obstacle {
     Deserted,
     #[error("nothing arrives from the other members; check the key, firewalls and routes for UDP")]
     Silence,
-    #[error("other nodes see this one at another address than it advertises; check --advertise")]
+    #[error(
+        "other nodes see this one at another address, and do not reach it at the one that it advertises; check --advertise"
+    )]
     Unlisted,
 }
 
@@ -78,7 +82,7 @@ impl Obstacle {
             }
             NotReady::Isolated => Some(Self::Deserted),
             NotReady::Silence => Some(Self::Silence),
-            NotReady::Unlisted => Some(Self::Unlisted),
+            NotReady::Unlisted | NotReady::AddressLost(_) => Some(Self::Unlisted),
             _ => None,
         }
     }
@@ -98,6 +102,12 @@ pub struct Member {
     pub state: State,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub tags: BTreeMap<String, String>,
+    /// The version of rumormill that it has announced.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub release: Option<String>,
+    /// The names of its capabilities, unless they are unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub capabilities: Option<Vec<String>>,
     /// When its state, its name or a tag changed last, or it refuted a suspicion.
     pub changed: u64,
     /// How it is connected with this node.
@@ -118,6 +128,10 @@ impl Member {
             incarnation: member.incarnation().map(u64::from),
             state: member.state().into(),
             tags: member.tags().map(|(key, value)| (key.into(), value.into())).collect(),
+            release: member.release().map(Into::into),
+            capabilities: member
+                .capabilities()
+                .map(|all| all.iter().map(ToString::to_string).collect()),
             changed: member.changed().as_millis() as u64,
             links: links.unwrap_or_default(),
             rtt_ms: None,
@@ -240,6 +254,9 @@ pub struct Totals {
     pub turned_away: u64,
     /// Members that returned after so long that messages may be missing, and not counted as missed.
     pub separations: u64,
+    /// Datagrams accepted in plaintext although the node has a key.
+    #[serde(default)]
+    pub plaintext: u64,
     /// Log lines dropped because standard error was read too slowly.
     pub dropped_log_lines: u64,
     /// Control socket and HTTP clients that were disconnected as too slow.

@@ -80,7 +80,10 @@ mod tests {
             ("b", value(b"1.4.2\n")),
             ("a", value(b"1.4.2\n")),
         ] {
-            groups.add(Reply { from: Named { peer: String::new(), name: name.into() }, answer });
+            groups.add(Reply {
+                from: Named { peer: String::new(), name: name.into(), unsupported: false },
+                answer,
+            });
         }
         let expected = [
             "1.4.2          a b",

@@ -1,5 +1,6 @@
 //! The standard input: each line is a command, or is broadcast.
 
+use std::collections::VecDeque;
 use std::io::{self, IsTerminal};
 use std::time::Duration;
 use std::{mem, thread};
@@ -35,9 +36,15 @@ struct Input {
     report: Option<JoinHandle<()>>,
 }
 
-/// Handles the lines in order, as fast as the cluster accepts them, until the node stops.
-pub(super) async fn run(cluster: Cluster, form: Form) -> Counted {
-    let (queue, mut batches) = mpsc::channel(BATCHES);
+/// The lines that have been read, and not handled.
+pub(super) struct Backlog {
+    batches: mpsc::Receiver<Vec<Bytes>>,
+    batch: VecDeque<Bytes>,
+}
+
+/// Starts to read.
+pub(super) fn open() -> Backlog {
+    let (queue, batches) = mpsc::channel(BATCHES);
     // A read cannot be cancelled when the process exits.
     thread::spawn(move || {
         if let Err(error) = read(&queue) {
@@ -46,33 +53,46 @@ pub(super) async fn run(cluster: Cluster, form: Form) -> Counted {
             ));
         }
     });
+    Backlog { batches, batch: VecDeque::new() }
+}
+
+/// Handles the lines in order, as fast as the cluster accepts them, until the node stops. Returns the others.
+pub(super) async fn run(cluster: Cluster, form: Form, mut lines: Backlog) -> (Counted, Backlog) {
     let mut input = Input {
         cluster,
         is_terminal: io::stdin().is_terminal(),
         searches: Searches::new(form),
         report: None,
     };
-    'reading: loop {
-        let batch = tokio::select! {
-            biased;
-            Some(batch) = batches.recv() => batch,
-            () = input.cluster.closed() => break,
-        };
-        for line in batch {
-            if input.handle(&line).await.is_err() {
-                log_warn(format_args!(
-                    "not sent: `{}`, and the rest of the standard input",
-                    beginning(&line)
-                ));
+    // An endless stream of commands must not outlast the node.
+    let mut last_batches = BATCHES;
+    'reading: while last_batches > 0 {
+        while let Some(line) = lines.batch.front() {
+            if input.handle(line).await.is_err() {
                 break 'reading;
             }
+            lines.batch.pop_front();
         }
-        // An endless stream of commands must not outlast the node.
-        if input.cluster.readiness() == Err(NotReady::Closed) {
-            batches.close();
+        tokio::select! {
+            biased;
+            Some(batch) = lines.batches.recv() => lines.batch = batch.into(),
+            () = input.cluster.closed() => break,
+        }
+        last_batches -= usize::from(input.cluster.readiness() == Err(NotReady::Closed));
+    }
+    (input.searches.finish().await, lines)
+}
+
+impl Backlog {
+    /// No node will send the lines.
+    pub(super) fn abandon(self) {
+        if let Some(line) = self.batch.front() {
+            log_warn(format_args!(
+                "not sent: `{}`, and the rest of the standard input",
+                beginning(line)
+            ));
         }
     }
-    input.searches.finish().await
 }
 
 /// Queues the lines that have arrived together as one batch.

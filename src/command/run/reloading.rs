@@ -26,7 +26,8 @@ use crate::command::logs;
 use crate::command::output::{begin_shutdown, log_info, log_warn};
 
 /// The settings that a running node can change.
-const CHANGEABLE: [&str; 6] = ["http_token_file", "join", "log_level", "name", "tag", "value"];
+const CHANGEABLE: [&str; 7] =
+    ["encryption", "http_token_file", "join", "log_level", "name", "tag", "value"];
 
 /// Those that describe the node to others.
 const IDENTITY: [&str; 3] = ["name", "tag", "value"];
@@ -52,6 +53,7 @@ pub(super) struct Reloading<'a> {
     tags: Tags,
     /// The keys that were last read.
     keys: Option<Vec<KeyId>>,
+    has_handlers: bool,
     /// The terminal of the process, unless the process is to survive it.
     terminal: Option<File>,
     hang_up: Signal,
@@ -73,6 +75,7 @@ impl<'a> Reloading<'a> {
             given: arguments.given()?,
             tags: settings.config.tags.clone(),
             keys: settings.keys.as_ref().map(KeyRing::ids),
+            has_handlers: !settings.handlers.is_empty(),
             terminal,
             hang_up: listen(SignalKind::hangup())?,
             ending: ending.chain(real_time()).map(listen_for).collect::<Result<_>>()?,
@@ -114,6 +117,11 @@ impl<'a> Reloading<'a> {
         .await?;
         // The file may have another `bind`, which the node does not use yet.
         settings.join.iter().try_for_each(|seed| seed.check(cluster.local_address()))?;
+        if cluster.key_ring().is_none() && given.contains_key("encryption") {
+            anyhow::bail!("the node has no key, and gets its first one only by a restart");
+        } else if cluster.config().encryption != settings.config.encryption && self.has_handlers {
+            anyhow::bail!("the node has handlers, so --encryption changes only by a restart");
+        }
         let has_other_token = http.map_or(Ok(false), |server| server.set_token(token))?;
         let names = names(&self.given, &given);
         let (mut changed, fixed): (Vec<_>, Vec<_>) = names.into_iter().partition(|name| {
@@ -138,6 +146,7 @@ impl<'a> Reloading<'a> {
         if has_other_token && !changed.iter().any(|name| name == "http_token_file") {
             changed.push("http_token_file".into());
         }
+        cluster.set_encryption(settings.config.encryption);
         let keys = settings.keys.as_ref().map(KeyRing::ids);
         if keys != self.keys
             && !fixed.iter().any(|name| name == "key_file")

@@ -5,7 +5,7 @@ mod handlers;
 mod readers;
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::num::{NonZeroU16, NonZeroU32};
 use std::path::{self, Path, PathBuf};
 use std::time::Duration;
@@ -16,7 +16,7 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use rumormill::Bias;
 use rumormill::agent::handlers::Handler;
 use rumormill::cluster::{
-    Cluster, ClusterBuilder, Config, ConfigError, OverlayConfig, Preset, Seed,
+    Cluster, ClusterBuilder, Config, ConfigError, Encryption, OverlayConfig, Preset, Seed,
 };
 use rumormill::node::KeyRing;
 use rumormill::wire::Label;
@@ -96,10 +96,10 @@ struct Flags {
     #[arg(long, value_name = "IP:PORT", value_parser = readers::address::flag)]
     #[serde(default, deserialize_with = "readers::address::file")]
     bind: Option<SocketAddr>,
-    /// The address by which other nodes reach this one, if it differs from --bind
-    #[arg(long, value_name = "IP:PORT", value_parser = readers::address::flag)]
-    #[serde(default, deserialize_with = "readers::address::file")]
-    advertise: Option<SocketAddr>,
+    /// The address by which other nodes reach this one: an IP address with or without a port, an interface, or a subnet
+    /// [default: that of --bind; if that is a wildcard, the host's address that leads to the seeds, or its only one]
+    #[arg(long, value_name = "ADDRESS")]
+    advertise: Option<String>,
     /// The address or host name of a seed: a node through which to join the cluster; may be repeated
     #[arg(long, visible_alias = "peer", value_name = "HOST:PORT")]
     #[serde(default, alias = "peers", deserialize_with = "list")]
@@ -112,6 +112,10 @@ struct Flags {
     /// in the environment variable RUMORMILL_KEY, or no encryption]
     #[arg(long, value_name = "FILE")]
     key_file: Option<PathBuf>,
+    /// How a node with a key uses it; to encrypt a running cluster, give all nodes each stage before the next [default:
+    /// require]
+    #[arg(long, value_name = "STAGE", value_parser = stages())]
+    encryption: Option<Encryption>,
     /// Store the replicated map and the members in this directory, so that a restart loses nothing and needs no seed;
     /// it is created if necessary [default: the map is in memory only]
     #[arg(long, value_name = "DIR")]
@@ -277,10 +281,20 @@ fn presets() -> impl TypedValueParser<Value = Preset> {
         .try_map(|name| serde_json::from_value::<Preset>(name.into()))
 }
 
+fn stages() -> impl TypedValueParser<Value = Encryption> {
+    let stages = [
+        ("allow", "Send plaintext, and accept both"),
+        ("prefer", "Encrypt, and accept both"),
+        ("require", "Encrypt, and refuse plaintext"),
+    ];
+    PossibleValuesParser::new(stages.map(|(name, help)| PossibleValue::new(name).help(help)))
+        .try_map(|name| serde_json::from_value::<Encryption>(name.into()))
+}
+
 /// The settings of a node.
 pub(super) struct Settings {
     pub(super) bind: SocketAddr,
-    pub(super) advertise: Option<SocketAddr>,
+    pub(super) advertise: Option<String>,
     pub(super) join: Vec<Seed>,
     pub(super) config: Config,
     pub(super) keys: Option<KeyRing>,
@@ -316,7 +330,7 @@ impl Settings {
 
     /// The node with these settings.
     pub(super) fn builder(&self) -> ClusterBuilder {
-        let mut builder = addressed(self.bind, self.advertise)
+        let mut builder = addressed(self.bind, self.advertise.as_deref())
             .config(self.config.clone())
             .seeds(&self.join)
             .inject_loss(self.loss);
@@ -345,9 +359,9 @@ impl Settings {
         let config = config(flags, &file, errors);
         let join = if flags.join.is_empty() { file.join } else { flags.join.clone() };
         let bind = flags.bind.or(file.bind).unwrap_or(([127, 0, 0, 1], 0).into());
-        let advertise = flags.advertise.or(file.advertise);
+        let advertise = flags.advertise.clone().or(file.advertise);
         let seeds = join.iter().map(|seed| seed.check(bind).map_err(Into::into));
-        for checked in seeds.chain([addressed(bind, advertise).validate()]) {
+        for checked in seeds.chain([addressed(bind, advertise.as_deref()).validate()]) {
             // Here, the advice to bind another address is about a flag.
             errors
                 .note(checked.map_err(|it| anyhow!(it.to_string().replace(" bind ", " --bind "))));
@@ -375,8 +389,21 @@ impl Settings {
         errors.note(data_dir.as_deref().map_or(Ok(()), check_data_dir));
         let handlers = handlers::read(&file.handler, directory, config.overlay.is_some(), errors);
         let keys = keys::load(flags.key_file.as_deref().or(file.key_file.as_deref()));
-        if matches!(keys, Ok(None)) && !file.handler.is_empty() {
-            errors.note(handlers::check_unencrypted(advertise.into_iter().chain([bind])));
+        let has_no_key = matches!(keys, Ok(None));
+        if has_no_key && flags.encryption.or(file.encryption).is_some() {
+            errors.note::<()>(Err(anyhow!(
+                "--encryption needs a key; give it with --key-file or in RUMORMILL_KEY"
+            )));
+        }
+        if (has_no_key || config.encryption != Encryption::Require) && !file.handler.is_empty() {
+            let address = |text: &str| {
+                text.parse()
+                    .ok()
+                    .or_else(|| Some((text.parse::<IpAddr>().ok()?, bind.port()).into()))
+            };
+            errors.note(handlers::check_unencrypted(
+                advertise.as_deref().and_then(address).into_iter().chain([bind]),
+            ));
         }
         Ok(Self {
             bind,
@@ -405,7 +432,7 @@ impl Settings {
     }
 }
 
-fn addressed(bind: SocketAddr, advertise: Option<SocketAddr>) -> ClusterBuilder {
+fn addressed(bind: SocketAddr, advertise: Option<&str>) -> ClusterBuilder {
     advertise.into_iter().fold(Cluster::builder().bind(bind), ClusterBuilder::advertise)
 }
 
@@ -424,6 +451,7 @@ fn config(flags: &Flags, file: &Flags, errors: &mut Errors) -> Config {
     config.stall_timeout = config.gossip_interval * periods.into();
     config.fanout_margin = flags.margin.or(file.margin).unwrap_or(config.fanout_margin);
     config.max_datagram = flags.max_datagram.or(file.max_datagram).unwrap_or(config.max_datagram);
+    config.encryption = flags.encryption.or(file.encryption).unwrap_or_default();
     config.expected_size = flags.expected_size.or(file.expected_size);
     config.map_capacity = flags.map_capacity.or(file.map_capacity).unwrap_or(config.map_capacity);
     config.value = flags.value.or(file.value).unwrap_or(config.value);

@@ -41,8 +41,10 @@ pub(super) fn print(cluster: &Cluster, warning: &Warning) {
         Warning::NoSizeEstimate => format!("{warning} (--upkeep-ms)"),
         Warning::SeenAt(address) => format!(
             "another node sees this one at {address}, not at the address that it advertises, and cannot add it to its \
-             list; check --advertise, and any NAT between them"
+             list; check --advertise, and that the advertised port is open and forwarded for UDP"
         ),
+        Warning::AddressLost(_) => format!("{warning} (--bind, --advertise)"),
+        Warning::OtherCluster(_) => format!("{warning} (--join, --label)"),
         Warning::SlowConsumer => {
             "the standard output is not read, so the node accepts no messages and may miss some"
                 .into()
