@@ -48,8 +48,10 @@ pub(crate) fn in_a_line(error: &clap::Error) -> Option<String> {
 /// Redacts the keys in a text. An error repeats the invalid argument, and may end up in a log.
 pub(crate) fn without_keys(text: &str) -> String {
     let words = text.split(|c: char| !c.is_ascii_alphanumeric());
-    let keys = words.filter(|word| word.parse::<KeyRing>().is_ok());
-    keys.fold(text.into(), |text: String, key| text.replace(key, "<64 digits, not shown>"))
+    // A key in base64 has 43 characters before its padding.
+    let padded = text.match_indices('=').filter_map(|(at, _)| text.get(at.checked_sub(43)?..=at));
+    let keys = words.chain(padded).filter(|word| word.parse::<KeyRing>().is_ok());
+    keys.fold(text.into(), |text: String, key| text.replace(key, "<a key, not shown>"))
 }
 
 /// Joins the paragraphs into one line, omitting the usage.

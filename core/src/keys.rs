@@ -10,6 +10,7 @@ use core::fmt;
 use core::str::FromStr;
 
 use base16ct::{lower, mixed};
+use base64ct::{Base64, Encoding};
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
@@ -19,7 +20,7 @@ pub(crate) use mac::Mac;
 /// The maximum number of keys in a [`KeyRing`].
 pub const MAX_KEYS: usize = 16;
 
-/// The shared secret key of a cluster: 32 bytes, written as 64 hexadecimal digits.
+/// The shared secret key of a cluster: 32 bytes, written as 64 hexadecimal digits. Base64 is read, too.
 ///
 /// It is zeroed on drop, and `Debug` prints only its [`KeyId`].
 #[derive(Clone)]
@@ -42,7 +43,10 @@ pub enum KeyError {
     #[error("there is no key; `rumormill keygen` creates one")]
     Missing,
     /// A line is not a key.
-    #[error("line {line} is not a key of 64 hexadecimal digits; `rumormill keygen` creates one")]
+    #[error(
+        "line {line} is not a key of 64 hexadecimal digits, or of 32 bytes in base64 (those of older serf, with 16 or 24 \
+         bytes, are too short); `rumormill keygen` creates one"
+    )]
     Malformed {
         /// The number of the line, from 1.
         line: usize,
@@ -101,6 +105,16 @@ impl Key {
         KeyId(*hash.first_chunk().expect("a hash is longer"))
     }
 
+    /// Decodes hexadecimal digits or base64, in a time that does not depend on the key.
+    fn decode(text: &str) -> Option<Self> {
+        let mut bytes = Zeroizing::new([0; 32]);
+        let read = match text.len() {
+            64 => mixed::decode(text, &mut bytes[..]).ok()?.len(),
+            _ => Base64::decode(text, &mut bytes[..]).ok()?.len(),
+        };
+        (read == bytes.len()).then(|| Self(bytes))
+    }
+
     /// The key from which all others are derived.
     pub(crate) fn root(&self) -> Mac {
         Mac::new(&self.0[..])
@@ -147,7 +161,7 @@ impl KeyRing {
     }
 }
 
-/// Parses one key per line. Blank lines and lines that begin with `#` are ignored.
+/// Parses one key per line, in hexadecimal digits or base64. Blank lines and lines that begin with `#` are ignored.
 impl FromStr for KeyRing {
     type Err = KeyError;
 
@@ -157,12 +171,7 @@ impl FromStr for KeyRing {
             if digits.is_empty() || digits.starts_with('#') {
                 continue;
             }
-            let mut bytes = Zeroizing::new([0; 32]);
-            let read = mixed::decode(digits, &mut bytes[..]).map(<[u8]>::len);
-            if read != Ok(bytes.len()) {
-                return Err(KeyError::Malformed { line });
-            }
-            let key = Key(bytes);
+            let key = Key::decode(digits).ok_or(KeyError::Malformed { line })?;
             if keys.iter().any(|other| other.id() == key.id()) {
                 return Err(KeyError::Twice { id: key.id() });
             }
@@ -239,6 +248,20 @@ mod tests {
         assert_ne!(key.id(), other.id());
         assert_eq!(key.id().to_string().parse(), Ok(key.id()));
         assert_eq!("0123456".parse::<KeyId>(), Err(NotAnId));
+    }
+
+    #[test]
+    fn a_key_in_base64_has_32_bytes() {
+        let (base64, digits) = ("+/v7".repeat(10) + "+/s=", "fb".repeat(32));
+        let ring: KeyRing = base64.parse().expect("a key");
+        assert_eq!(*ring.keys()[0].to_text(), digits);
+        let both = format!("{base64}\n{digits}").parse::<KeyRing>();
+        assert!(matches!(both, Err(KeyError::Twice { .. })));
+        // 16, 24, 31, 33 and 48 bytes.
+        for (groups, end) in [(5, "+w=="), (8, ""), (10, "+w=="), (11, ""), (16, "")] {
+            let error = ("+/v7".repeat(groups) + end).parse::<KeyRing>().expect_err("no key");
+            assert_eq!(error, KeyError::Malformed { line: 1 });
+        }
     }
 
     #[test]

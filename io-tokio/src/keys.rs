@@ -63,7 +63,7 @@ impl KeyRing {
     }
 }
 
-/// Parses one key per line. Blank lines and lines that begin with `#` are ignored.
+/// Parses one key per line, in hexadecimal digits or base64. Blank lines and lines that begin with `#` are ignored.
 impl FromStr for KeyRing {
     type Err = KeyError;
 

@@ -6,6 +6,9 @@ use std::os::unix::fs::PermissionsExt;
 use crate::process::{Running, command, finish, folder};
 use crate::run::node;
 
+/// A key as `openssl rand -base64 32` prints it.
+const BASE64: &str = "pUqJ+VyV/j5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=";
+
 #[test]
 fn keygen_creates_a_file_that_only_its_owner_can_read_and_never_replaces_one() {
     let printed = finish(&["keygen"]);
@@ -52,6 +55,29 @@ fn a_key_that_others_can_read_or_that_is_none_is_refused_with_its_cause() {
 }
 
 #[test]
+fn a_key_may_be_in_base64_and_a_raw_or_short_one_is_refused_with_advice() {
+    let file = folder("key-formats").join("group.key");
+    let path = file.to_str().expect("text");
+    finish(&["keygen", path]);
+    let check = |content: &[u8]| {
+        fs::write(&file, content).expect("it is ours");
+        finish(&["run", "--check-config", "--key-file", path])
+    };
+    assert_eq!(check(format!("{BASE64}\r\n").as_bytes()).code, Some(0));
+    for (content, advice) in [
+        (&[0xe9; 32][..], "a raw key of 32 bytes; replace it by the output of `base64 < FILE`"),
+        (&[0xe9, 0].repeat(16), "a raw key of 32 bytes"),
+        (&[0xe9; 16], "binary, and not a key of 32 bytes; `rumormill keygen`"),
+        (&[0xe9, 1].repeat(32), "binary, and not a key of 32 bytes"),
+        (b"cg8StVXbQJ0gPvMd9o7yrg==\n", "with 16 or 24 bytes, are too short); `rumormill keygen`"),
+        (&[b"# Schl\xfcssel\n", BASE64.as_bytes()].concat(), "Windows-1252"),
+    ] {
+        let refused = check(content);
+        assert!(refused.error().contains(advice), "{refused:?}");
+    }
+}
+
+#[test]
 fn nodes_with_the_key_understand_each_other_and_others_are_reported() {
     let folder = folder("keys");
     let file = folder.join("group.key");
@@ -89,7 +115,7 @@ fn nodes_with_the_key_understand_each_other_and_others_are_reported() {
 #[test]
 fn a_key_on_the_command_line_is_refused_and_not_repeated() {
     let printed = finish(&["keygen"]);
-    let key = printed.out.trim_end();
+    let keys = [printed.out.trim_end(), BASE64];
     for line in [
         "run",
         "run --key-file",
@@ -98,8 +124,10 @@ fn a_key_on_the_command_line_is_refused_and_not_repeated() {
         "keys rotate",
         "keys rotate --to",
     ] {
-        let refused = finish(&line.split(' ').chain([key]).collect::<Vec<_>>());
-        assert!(!refused.error().contains(&key[..8]), "{refused:?}");
+        for key in keys {
+            let refused = finish(&line.split(' ').chain([key]).collect::<Vec<_>>());
+            assert!(!refused.error().contains(&key[..8]), "{refused:?}");
+        }
     }
 }
 

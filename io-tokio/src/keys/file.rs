@@ -95,7 +95,25 @@ fn contents(file: File) -> io::Result<Zeroizing<String>> {
     // The buffer never grows, so no copy of it remains in memory.
     let mut bytes = Zeroizing::new(Vec::with_capacity(LARGEST + 1));
     file.take(LARGEST as u64).read_to_end(&mut bytes)?;
-    decode_text(&bytes).map_err(|error| io::Error::new(ErrorKind::InvalidData, error))
+    decode_text(&bytes).map_err(|error| match advice_on_binary(&bytes) {
+        Some(advice) => io::Error::new(ErrorKind::InvalidData, advice),
+        None => io::Error::new(ErrorKind::InvalidData, error),
+    })
+}
+
+/// What to do about a file that is not text in any encoding.
+fn advice_on_binary(bytes: &[u8]) -> Option<&'static str> {
+    // UTF-16 has NUL bytes.
+    let is_control = |byte: &u8| matches!(byte, 1..b' ') && !byte.is_ascii_whitespace();
+    match bytes.len() {
+        32 => Some(
+            "the file seems to be a raw key of 32 bytes; replace it by the output of `base64 < FILE`",
+        ),
+        length if length < 32 || bytes.iter().any(is_control) => {
+            Some("the file is binary, and not a key of 32 bytes; `rumormill keygen` creates one")
+        }
+        _ => None,
+    }
 }
 
 #[cfg(unix)]
@@ -162,6 +180,18 @@ mod tests {
         ring.write(file.path())?;
         assert_eq!(fs::metadata(&file)?.permissions().mode() & 0o777, 0o600);
         assert_eq!(KeyRing::read(file.path()).expect("a ring").ids(), ring.ids());
+        Ok(())
+    }
+
+    #[test]
+    fn a_file_in_base64_is_rewritten_with_the_same_key() -> io::Result<()> {
+        let file = tempfile::NamedTempFile::new()?;
+        fs::write(&file, format!("# of serf\n{}+/s=\n", "+/v7".repeat(10)))?;
+        let (mut ring, next) = (KeyRing::read(file.path()).expect("a ring"), Key::generate());
+        ring.install(&next).expect("there is room");
+        ring.write(file.path())?;
+        let text = format!("# of serf\n{}\n{}\n", "fb".repeat(32), *next.to_text());
+        assert_eq!(fs::read_to_string(&file)?, text);
         Ok(())
     }
 
