@@ -20,7 +20,7 @@ pub(crate) struct Arguments {
     /// The suite; `check --list` lists them
     suite: String,
     /// The address to serve on; port 0 chooses a free port
-    #[arg(long, value_name = "IP:PORT", default_value = "127.0.0.1:3000")]
+    #[arg(long, value_name = "IP:PORT", default_value = "127.0.0.1:3000", value_parser = super::parse::address)]
     at: SocketAddr,
     /// Print one JSON document to standard output
     #[arg(long)]

@@ -115,7 +115,10 @@ where
 /// The address of a node.
 pub(super) fn address(text: &str) -> Result<SocketAddr, String> {
     let advice = "give an IP address and a port, such as 127.0.0.1:7101 or [::1]:7101; host names are not looked up";
-    text.parse().map_err(|_| missing(text).unwrap_or_else(|| advice.into()))
+    match text.parse() {
+        Ok(Seed::Address(address)) => Ok(address),
+        _ => Err(missing(text).unwrap_or_else(|| advice.into())),
+    }
 }
 
 /// Resolves a host and a port, IPv4 first. This blocks during the DNS lookup.
@@ -186,6 +189,7 @@ mod tests {
     #[test]
     fn an_address_that_is_incomplete_is_refused_with_the_missing_part() {
         assert_eq!(address("[fe80::1%2]:7"), Ok("[fe80::1%2]:7".parse().expect("an address")));
+        assert_eq!(address("[10.0.0.1]:0"), Ok(([10, 0, 0, 1], 0).into()));
         for (wrong, advice) in [
             ("127.0.0.1", "add the port, such as 127.0.0.1:7101"),
             ("::1", "add brackets and the port, such as [::1]:7101"),

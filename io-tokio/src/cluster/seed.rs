@@ -1,7 +1,7 @@
 //! Parses seed addresses.
 
 use std::fmt::{self, Display};
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, SocketAddr, SocketAddrV4};
 use std::str::FromStr;
 
 use serde::de::{self, Visitor};
@@ -14,7 +14,7 @@ use super::addresses::{AddressError, check_seed};
 #[serde(into = "String")]
 #[non_exhaustive]
 pub enum Seed {
-    /// An address.
+    /// An address. Brackets are optional around an IPv4 address.
     Address(SocketAddr),
     /// A host name, a colon and a port. Each of its addresses is a seed, and it is resolved again at least once a minute.
     Name(String),
@@ -47,7 +47,7 @@ impl FromStr for Seed {
 }
 
 fn seed(text: &str) -> Result<Seed, String> {
-    if let Ok(address) = text.parse() {
+    if let Some(address) = text.parse().ok().or_else(|| bracketed_ipv4(text)) {
         return Ok(Seed::Address(address));
     }
     if let Some((scheme, _)) = text.split_once("://") {
@@ -69,6 +69,12 @@ fn seed(text: &str) -> Result<Seed, String> {
             "give an IP address or a host name, and a port, such as 127.0.0.1:7101 or node-1:7101".into()
         })),
     }
+}
+
+/// Parses `[10.0.0.1]:7101`, so that one template serves both address families.
+fn bracketed_ipv4(text: &str) -> Option<SocketAddr> {
+    let (ip, port) = text.strip_prefix('[')?.split_once("]:")?;
+    format!("{ip}:{port}").parse::<SocketAddrV4>().ok().map(Into::into)
 }
 
 /// Whether this can be a host name. Its last part is not a number, as in an address.
@@ -133,6 +139,7 @@ mod tests {
     #[test]
     fn a_seed_is_an_address_or_a_name_with_a_port() {
         let address = Seed::Address(([127, 0, 0, 1], 7101).into());
+        assert_eq!(seed("[127.0.0.1]:7101"), Ok(address.clone()));
         assert_eq!(seed("127.0.0.1:7101"), Ok(address));
         for name in ["localhost:7101", "node-1.example.org.:1", "büro:65535"] {
             assert_eq!(seed(name), Ok(Seed::Name(name.into())));
