@@ -30,7 +30,7 @@ mod service;
 
 #[cfg(unix)]
 #[doc(hidden)]
-pub use control::socket::local_nodes;
+pub use control::socket::{connect_control_socket, local_nodes};
 #[cfg(unix)]
 pub use control::{
     ControlSocket, serve_control_socket, serve_control_socket_in, socket::SocketError,

@@ -2,6 +2,7 @@
 
 mod map;
 mod queries;
+mod short_path;
 pub(super) mod socket;
 mod topics;
 

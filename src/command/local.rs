@@ -9,10 +9,10 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow, bail};
 use clap::Args;
 use rumormill::SocketPeer;
-use rumormill::agent::local_nodes;
 use rumormill::agent::protocol::Answer;
 use rumormill::agent::protocol::confirmation::Confirmation;
 use rumormill::agent::protocol::request::{Nothing, Request};
+use rumormill::agent::{connect_control_socket, local_nodes};
 use rumormill::cluster::Seed;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -84,7 +84,7 @@ impl Target {
 
 impl Connection {
     async fn open(node: SocketAddr, path: &Path) -> Result<Self> {
-        let stream = UnixStream::connect(path).await;
+        let stream = connect_control_socket(path).await;
         let stream = stream.with_context(|| format!("cannot reach the node at {node}"))?;
         let (stream, used) = (BufReader::new(stream), Instant::now());
         let mut connection = Self { node, path: path.into(), stream, used };

@@ -279,6 +279,20 @@ fn other_users_cannot_open_the_sockets() {
     node.end("TERM");
 }
 
+#[test]
+fn the_folder_of_the_sockets_may_have_a_long_path() {
+    for length in [20, 90, 250] {
+        let nodes = Nodes { sockets: folder("long-sockets").join("s".repeat(length)) };
+        let (killed, stale) = nodes.node(&[]);
+        let (node, at) = nodes.node(&[]);
+        drop(killed);
+        let status = nodes.ask(&["status"], "");
+        assert!(status.code == Some(0) && status.out.starts_with(&at), "{status:?}");
+        assert!(nodes.socket(&at).exists() && !nodes.socket(&stale).exists());
+        node.end("TERM");
+    }
+}
+
 /// Sends a line to the socket of a node, and returns the lines of the answer.
 fn raw(socket: &Path, line: &[u8]) -> Vec<String> {
     let mut stream = UnixStream::connect(socket).expect("a node");

@@ -13,6 +13,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use nix::unistd::geteuid;
 use tokio::net::UnixListener;
 
+use super::short_path::ShortPath;
+
 /// The environment variable that names the directory.
 const FOLDER: &str = "RUMORMILL_SOCKETS";
 
@@ -68,14 +70,15 @@ impl Socket {
         let folder = path.parent().unwrap_or(path);
         DirBuilder::new().recursive(true).mode(0o700).create(folder).map_err(at(folder))?;
         check(folder)?;
-        if UnixStream::connect(path).is_ok() {
+        if UnixStream::connect(ShortPath::to(path).map_err(at(path))?.path()).is_ok() {
             return Err(SocketError::InUse(path.into()));
         }
         // The socket gets its final name only once it listens, so that no client removes it as stale.
         let count = COUNT.fetch_add(1, Ordering::Relaxed);
         let unnamed = folder.join(format!(".{}.{count}", process::id()));
         let _left_behind = fs::remove_file(&unnamed);
-        let listener = UnixListener::bind(&unnamed).map_err(at(&unnamed))?;
+        let short = ShortPath::to(&unnamed).map_err(at(&unnamed))?;
+        let listener = UnixListener::bind(short.path()).map_err(at(&unnamed))?;
         fs::rename(&unnamed, path).map_err(at(path))?;
         Ok(listener)
     }
@@ -102,7 +105,8 @@ pub fn local_nodes() -> Result<Vec<(SocketAddr, PathBuf)>> {
         let name = path.file_name().and_then(|name| name.to_str());
         let address = name.and_then(|name| name.strip_suffix(ENDING)?.parse().ok());
         let Some(address) = address else { continue };
-        match UnixStream::connect(&path).map_err(|error| error.kind()) {
+        let short = ShortPath::to(&path).map_err(at(&path))?;
+        match UnixStream::connect(short.path()).map_err(|error| error.kind()) {
             Ok(_) => nodes.push((address, path)),
             // Another client may have removed it.
             Err(ErrorKind::ConnectionRefused) => drop(fs::remove_file(&path)),
@@ -111,6 +115,14 @@ pub fn local_nodes() -> Result<Vec<(SocketAddr, PathBuf)>> {
     }
     nodes.sort_unstable();
     Ok(nodes)
+}
+
+/// Connects to the socket of one of the [`local_nodes`], however long its path is.
+///
+/// # Errors
+/// If the node does not accept the connection.
+pub async fn connect_control_socket(path: &Path) -> io::Result<tokio::net::UnixStream> {
+    tokio::net::UnixStream::connect(ShortPath::to(path)?.path()).await
 }
 
 pub(super) fn folder() -> PathBuf {
