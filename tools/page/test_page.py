@@ -140,6 +140,14 @@ class PageTest(unittest.TestCase):
         self.first.process.send_signal(signal.SIGCONT)
         self.shows("#health", "Ready, and waiting for others")
 
+    def test_the_page_reconnects_after_an_error_of_a_proxy(self) -> None:
+        self.page.route("**/updates", lambda route: route.fulfill(status=502))
+        with self.page.expect_response(lambda response: response.status == 502):
+            self.page.goto(self.first.site)
+        self.shows("#health", "The node does not answer")
+        self.page.unroute("**/updates")
+        self.shows("#health", "Ready, and waiting for others")
+
     def test_a_name_does_not_reorder_its_tags(self) -> None:
         name = "evil\u202e<b>x</b>"
         self.start("--join", self.first.address, "--name", name, "--tag", "zone=2")
