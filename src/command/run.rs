@@ -138,7 +138,7 @@ async fn serve(
     if let Some(control) = control {
         control.closed().await;
     }
-    saved
+    saved.and(reloading.outcome())
 }
 
 /// Rejects a trace path that would overwrite a secret of the node.

@@ -2,14 +2,16 @@
 //! SIGKILL and those of a crash.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fmt::Display;
+use std::fs::File;
 use std::future::poll_fn;
 use std::ops::RangeInclusive;
+use std::process::Command;
 use std::task::Poll;
 use std::thread;
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use nix::sys::signal::Signal as Known;
 use nix::unistd::tcgetpgrp;
 use rumormill::Cluster;
@@ -36,7 +38,10 @@ const IDENTITY: [&str; 3] = ["name", "tag", "value"];
 const IGNORED: [i32; 7] = [SIGUSR1, SIGUSR2, SIGALRM, SIGVTALRM, SIGPROF, SIGIO, SIGXFSZ];
 
 /// Signals that trigger a graceful shutdown. Not every system has all of them.
-const ENDING: [&str; 5] = ["SIGABRT", "SIGPWR", "SIGQUIT", "SIGSTKFLT", "SIGXCPU"];
+const ENDING: [&str; 2] = ["SIGPWR", "SIGQUIT"];
+
+/// Signals that report a failure. The node shuts down gracefully, too, but exits with an error.
+const FAILING: [&str; 3] = ["SIGABRT", "SIGSTKFLT", "SIGXCPU"];
 
 /// The timeout for reading the files of a reload.
 const LONGEST_READ: Duration = Duration::from_secs(5);
@@ -55,7 +60,10 @@ pub(super) struct Reloading<'a> {
     /// The terminal of the process, unless the process is to survive it.
     terminal: Option<File>,
     hang_up: Signal,
-    ending: Vec<Signal>,
+    /// The signals that shut the node down, with their numbers.
+    ending: Vec<(i32, Signal)>,
+    /// The one that has arrived.
+    ended_by: Option<Known>,
     /// A signal with a handler does not terminate the process.
     _ignored: Vec<Signal>,
 }
@@ -65,9 +73,10 @@ impl<'a> Reloading<'a> {
     pub(super) fn listen(arguments: &'a Arguments, settings: &Settings) -> Result<Self> {
         let listen = |kind| signal(kind).context("cannot listen for signals");
         // `nohup` lets a process survive its terminal.
-        let terminal = if ignores_hang_up() { None } else { File::open("/dev/tty").ok() };
+        let terminal = File::open("/dev/tty").ok().filter(|_| !ignores_hang_up());
         let listen_for = |number| listen(SignalKind::from_raw(number));
-        let ending = ENDING.iter().flat_map(|name| name.parse::<Known>()).map(|known| known as i32);
+        let known = ENDING.iter().chain(&FAILING).flat_map(|name| name.parse::<Known>());
+        let ending = known.map(|known| known as i32).chain(real_time());
         Ok(Self {
             arguments,
             given: arguments.given()?,
@@ -75,7 +84,10 @@ impl<'a> Reloading<'a> {
             keys: settings.keys.as_ref().map(KeyRing::ids),
             terminal,
             hang_up: listen(SignalKind::hangup())?,
-            ending: ending.chain(real_time()).map(listen_for).collect::<Result<_>>()?,
+            ending: ending
+                .map(|number| Ok((number, listen_for(number)?)))
+                .collect::<Result<_>>()?,
+            ended_by: None,
             _ignored: IGNORED.into_iter().map(listen_for).collect::<Result<_>>()?,
         })
     }
@@ -90,7 +102,10 @@ impl<'a> Reloading<'a> {
         loop {
             tokio::select! {
                 _ = self.hang_up.recv() => {}
-                () = any(&mut self.ending) => break,
+                number = any(&mut self.ending) => {
+                    self.ended_by = number.try_into().ok();
+                    break;
+                }
             }
             if self.terminal.as_ref().is_some_and(|terminal| tcgetpgrp(terminal).is_err()) {
                 break;
@@ -104,7 +119,17 @@ impl<'a> Reloading<'a> {
         begin_shutdown();
     }
 
-    /// Reloads the settings. Those that need a restart are named each time until then.
+    /// An error if a signal has reported a failure, so that a supervisor restarts the node.
+    pub(super) fn outcome(&self) -> Result<()> {
+        match self.ended_by.filter(|signal| FAILING.contains(&signal.as_str())) {
+            Some(Known::SIGXCPU) => bail!("shut down by SIGXCPU; raise the limit of CPU time"),
+            Some(signal) => bail!("shut down by {signal}"),
+            None => Ok(()),
+        }
+    }
+
+    /// Reloads the settings. Those that need a restart are named each time until then. An error means that nothing has
+    /// changed.
     async fn reload(&mut self, cluster: &Cluster, http: Option<&HttpServer>) -> Result<()> {
         let (arguments, needs_token) = (self.arguments.clone(), http.is_some());
         let (mut given, token, settings) = read_apart(move || {
@@ -123,15 +148,22 @@ impl<'a> Reloading<'a> {
         if changed.iter().any(|name| IDENTITY.contains(&name.as_str())) {
             let config = settings.config.clone();
             let tags = with_changes(cluster.config().tags, &self.tags, &config.tags);
-            cluster.set_metadata(config.name, tags, config.value)?;
-            self.tags = config.tags;
+            match cluster.set_metadata(config.name, tags, config.value) {
+                Ok(()) => self.tags = config.tags,
+                Err(error) => refuse(&mut changed, &IDENTITY, error),
+            }
+        }
+        if changed.iter().any(|name| name == "log_level")
+            && let Err(error) = logs::change(settings.operation.filter())
+        {
+            refuse(&mut changed, &["log_level"], error);
+        }
+        if changed.iter().any(|name| name == "join")
+            && let Err(error) = cluster.set_seeds(settings.join.clone())
+        {
+            refuse(&mut changed, &["join"], error);
         }
         for name in &changed {
-            match name.as_str() {
-                "log_level" => logs::change(settings.operation.filter())?,
-                "join" => cluster.set_seeds(settings.join.clone())?,
-                _ => {}
-            }
             let value = given.remove(name).unwrap_or(Value::Null);
             self.given.insert(name.clone(), value);
         }
@@ -143,9 +175,13 @@ impl<'a> Reloading<'a> {
             && !fixed.iter().any(|name| name == "key_file")
             && let Some(ring) = settings.keys
         {
-            let differ = cluster.replace_keys(ring)?;
-            changed.extend(differ.then(|| "key_file".into()));
-            self.keys = keys;
+            match cluster.replace_keys(ring) {
+                Ok(differ) => {
+                    changed.extend(differ.then(|| "key_file".into()));
+                    self.keys = keys;
+                }
+                Err(error) => log_warn(format_args!("not reloaded: key_file: {error}")),
+            }
         }
         match (changed.is_empty(), fixed.is_empty()) {
             (false, _) => log_info(format_args!("reloaded: {}", changed.join(", "))),
@@ -157,6 +193,12 @@ impl<'a> Reloading<'a> {
         }
         Ok(())
     }
+}
+
+/// Reports the settings among `names` that the node has refused, and removes them from the changed ones.
+fn refuse(changed: &mut Vec<String>, names: &[&str], error: impl Display) {
+    let refused: Vec<_> = changed.extract_if(.., |name| names.contains(&name.as_str())).collect();
+    log_warn(format_args!("not reloaded: {}: {error}", refused.join(", ")));
 }
 
 /// Applies the changes of the configured tags to those of the node, and keeps what `rumormill tag` has done to the others.
@@ -178,13 +220,15 @@ async fn read_apart<T: Send + 'static>(
     timeout(LONGEST_READ, answered).await.context(late)??
 }
 
-/// Returns after one of the signals.
-async fn any(signals: &mut [Signal]) {
+/// Waits for one of the signals, and returns its number.
+async fn any(signals: &mut [(i32, Signal)]) -> i32 {
     poll_fn(|context| {
-        let has_come = signals.iter_mut().any(|signal| signal.poll_recv(context).is_ready());
-        if has_come { Poll::Ready(()) } else { Poll::Pending }
+        let arrived = signals
+            .iter_mut()
+            .find_map(|(number, signal)| signal.poll_recv(context).is_ready().then_some(*number));
+        arrived.map_or(Poll::Pending, Poll::Ready)
     })
-    .await;
+    .await
 }
 
 /// The real-time signals, which also shut the node down.
@@ -211,10 +255,9 @@ fn names(before: &Map<String, Value>, now: &Map<String, Value>) -> Vec<String> {
     names
 }
 
-/// Whether the process was started with SIGHUP ignored. Only Linux reports this.
+/// Whether the process was started with SIGHUP ignored; to be called before it has a handler. `sigaction` would need
+/// unsafe code, so this asks a child, which inherits the disposition.
 fn ignores_hang_up() -> bool {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    let ignored = ignored.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
-    ignored.is_some_and(|mask| mask & 1 == 1)
+    let child = Command::new("/bin/sh").args(["-c", "kill -HUP $$"]).env_clear().output();
+    child.is_ok_and(|child| child.status.success())
 }

@@ -3,6 +3,7 @@
 use std::fs;
 use std::io::Write;
 use std::os::unix::process::ExitStatusExt;
+use std::process::Stdio;
 
 use pty_process::blocking::open;
 use serde_json::Value;
@@ -30,6 +31,22 @@ fn a_hang_up_reloads_the_settings_that_can_change() {
     assert!(error.contains("line 2"), "{error}");
     let ended = node.end("TERM");
     assert!(!ended.err.contains("no setting has changed"), "{ended:?}");
+}
+
+#[test]
+fn a_reload_names_a_refused_setting_and_applies_the_others() {
+    let nodes = Nodes::of("refused-reload");
+    let file = folder("refused-settings").join("node.toml");
+    fs::write(&file, "").expect("a file of the test");
+    let (mut node, _) = nodes.node(&["--config", file.to_str().expect("a path of ASCII")]);
+    // Each fits into the metadata of a member, but not both.
+    let long = "x".repeat(120);
+    assert_eq!(nodes.ask(&["tag", "set", &format!("a={long}")], "").code, Some(0));
+    fs::write(&file, format!("name = \"{long}\"\nlog_level = \"info\"")).expect("our file");
+    node.signal("HUP");
+    node.says_aside("not reloaded: name: ");
+    node.says_aside("reloaded: log_level\n");
+    assert!(!node.end("TERM").err.contains("unchanged"));
 }
 
 #[test]
@@ -61,14 +78,17 @@ fn no_signal_destroys_a_recording() {
     let finished = node.finish();
     assert!(finished.code == Some(0) && finished.err.contains("recorded; "), "{finished:?}");
     assert_eq!(nodes.ask(&["replay", path], "").code, Some(0));
-    let of_linux = ["PWR", "RTMIN", "RTMAX"];
+    let of_linux = [("PWR", 0), ("RTMIN", 0), ("RTMAX", 0)];
     let of_linux = if cfg!(target_os = "linux") { &of_linux[..] } else { &[] };
-    for signal in ["ABRT", "XCPU"].iter().chain(of_linux) {
+    // A supervisor restarts a node that exits with an error.
+    for &(signal, code) in [("ABRT", 2), ("XCPU", 2)].iter().chain(of_linux) {
         let (node, _) = nodes.node(&["--record", path]);
         node.signal(signal);
         let finished = node.finish();
-        let is_recorded = finished.code == Some(0) && finished.err.contains("recorded; ");
+        let is_recorded = finished.code == Some(code) && finished.err.contains("recorded; ");
         assert!(is_recorded, "{signal}: {finished:?}");
+        let is_named = finished.err.contains(&format!("error: shut down by SIG{signal}"));
+        assert_eq!(is_named, code != 0, "{signal}: {finished:?}");
     }
 }
 
@@ -107,6 +127,18 @@ fn a_node_ends_with_its_terminal_and_writes_its_recording() {
     let status = node.wait().expect("a process of ours");
     assert_eq!((status.code(), status.signal()), (Some(0), None));
     assert!(trace.exists());
+}
+
+#[test]
+fn a_node_under_nohup_survives_its_terminal() {
+    let (keys, end) = open().expect("a pseudo-terminal");
+    let node = for_terminal("nohup").args([env!("CARGO_BIN_EXE_rumormill"), "run"]);
+    let mut node = node.stdout(Stdio::null()).stderr(Stdio::piped()).spawn(end).expect("a node");
+    let mut log = Lines::of(node.stderr.take().expect("a pipe"));
+    log.wait_for("listening on ");
+    drop(keys);
+    log.wait_for("reloaded: no setting has changed");
+    node.kill().and_then(|()| node.wait()).expect("a process of ours");
 }
 
 #[test]

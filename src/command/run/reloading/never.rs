@@ -18,4 +18,8 @@ impl Reloading {
     pub(super) async fn shutdown_requested(&mut self, _: &Cluster, _: Option<&HttpServer>) {
         future::pending().await
     }
+
+    pub(super) fn outcome(&self) -> Result<()> {
+        Ok(())
+    }
 }
