@@ -34,7 +34,7 @@ use log::Log;
 use printer::Printer;
 use reloading::Reloading;
 pub(crate) use settings::Arguments;
-use settings::Settings;
+use settings::{Settings, effective, naming_variables};
 use share::Share;
 
 /// How long a node that shuts down waits until others have its messages.
@@ -70,14 +70,17 @@ async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcom
     };
     if arguments.check_config {
         errors.note(settings.operation.token());
-        errors.conclude(())?;
+        errors.conclude(()).map_err(naming_variables)?;
         if settings.keys.is_none() {
             warn_of_missing_key(settings.bind);
         }
         log_info("the settings are valid");
+        if arguments.print || arguments.json {
+            effective::print(arguments, &settings)?;
+        }
         return Ok(Outcome::Holds);
     }
-    let share = errors.conclude(share)?;
+    let share = errors.conclude(share).map_err(naming_variables)?;
     if !settings.idle.is_empty() {
         let condition = if settings.is_overlay() { "with" } else { "without" };
         let idle = settings.idle.join(" and ");

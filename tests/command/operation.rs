@@ -9,6 +9,7 @@ mod rotation;
 mod services;
 mod signals;
 mod stalls;
+mod variables;
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};

@@ -1,16 +1,19 @@
-//! The settings of a node, from a file and from flags. A flag overrides the file.
+//! The settings of a node, from flags, environment variables and a file, in this order of precedence.
 
+pub(super) mod effective;
 mod file;
 mod handlers;
 mod readers;
+mod variables;
 
 use std::collections::BTreeMap;
+use std::env;
 use std::net::SocketAddr;
 use std::num::{NonZeroU16, NonZeroU32};
 use std::path::{self, Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Result, anyhow, bail};
+use anyhow::{Error, Result, anyhow, bail, ensure};
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use rumormill::Bias;
@@ -29,7 +32,13 @@ use super::printer::Form;
 use crate::command::parse::{self, list};
 use crate::command::{keys, logs};
 
+/// The default of `--hot`.
+const HOT: u16 = 10;
+
 /// Run a node that broadcasts the lines of its standard input and prints those it receives
+///
+/// Each setting also has an environment variable, such as RUMORMILL_DATA_DIR for --data-dir; commas separate the items of
+/// a list. A flag overrides its variable, and a variable overrides the file.
 #[derive(Clone, Args)]
 pub(crate) struct Arguments {
     /// Read settings from a TOML file; its keys are the flags below, with _ instead of -, and `join` is
@@ -48,6 +57,10 @@ pub(crate) struct Arguments {
     /// Validate the settings and the files that they name, and exit
     #[arg(long)]
     pub(super) check_config: bool,
+    /// With --check-config: print the effective settings without secrets, as a configuration file; --json prints them as
+    /// JSON
+    #[arg(long, requires = "check_config")]
+    pub(super) print: bool,
 }
 
 impl Arguments {
@@ -59,16 +72,18 @@ impl Arguments {
         }
     }
 
-    /// Starts the log in the format of the flags, to report an error in the file.
+    /// Starts the log in the format of the flag or its variable, to report an error in the other settings.
     pub(super) fn begin_log(&self) -> Result<()> {
-        let log_format = self.flags.log_format;
+        let mut variables = Flags::default();
+        let _invalid = variables::apply(&mut variables);
+        let log_format = self.flags.log_format.or(variables.log_format);
         Operation { log_format, ..Operation::default() }.begin_log()
     }
 
     /// The settings that are given, by their names in the file.
     pub(super) fn given(&self) -> Result<Map<String, Value>> {
         let mut given = Map::new();
-        for flags in [&self.file()?, &self.flags] {
+        for flags in [&self.base()?, &self.flags] {
             let Value::Object(fields) = serde_json::to_value(flags)? else { continue };
             let nothing = [Value::Null, Value::Bool(false), Value::Array(Vec::new())];
             let is_given = |value: &Value| !nothing.contains(value);
@@ -79,16 +94,36 @@ impl Arguments {
 
     /// The directory of the file, as an absolute path.
     fn directory(&self) -> Result<PathBuf> {
-        let file = self.config.as_ref().map(path::absolute).transpose()?.unwrap_or_default();
+        let file = self.path()?.map(path::absolute).transpose()?.unwrap_or_default();
         Ok(file.parent().map(Into::into).unwrap_or_default())
     }
 
-    fn file(&self) -> Result<Flags> {
-        self.config.as_deref().map_or_else(|| Ok(Flags::default()), file::read)
+    /// The path of the file.
+    fn path(&self) -> Result<Option<PathBuf>> {
+        let (None, Some(path)) = (&self.config, env::var_os(variables::CONFIG)) else {
+            return Ok(self.config.clone());
+        };
+        let path = PathBuf::from(path);
+        ensure!(path.exists(), "cannot use {}: {path:?} does not exist", variables::CONFIG);
+        Ok(Some(path))
+    }
+
+    /// The settings that flags override: those of the file, with the variables applied.
+    fn base(&self) -> Result<Flags> {
+        let mut base = self.path()?.as_deref().map_or_else(|| Ok(Flags::default()), file::read)?;
+        variables::apply(&mut base).map(|()| base)
     }
 }
 
-/// The settings that can be given by a flag or in the file.
+/// Adds the variables that are set to an error in the combined settings, which names only flags.
+pub(super) fn naming_variables(error: Error) -> Error {
+    match variables::present().join(", ") {
+        names if names.is_empty() => error,
+        names => anyhow!("{error:#}\nalso check the variables that are set: {names}"),
+    }
+}
+
+/// The settings that can be given by a flag, by a variable or in the file.
 #[derive(Clone, Args, Serialize, Deserialize, Default)]
 #[serde(deny_unknown_fields)]
 struct Flags {
@@ -308,9 +343,9 @@ impl Settings {
         errors.conclude(settings)
     }
 
-    /// The settings, with defaults in place of invalid ones. It is an error if the file cannot be read.
+    /// The settings, with defaults in place of invalid ones. It is an error if the file or a variable cannot be read.
     pub(super) fn noting(arguments: &Arguments, errors: &mut Errors) -> Result<Self> {
-        let file = arguments.file()?;
+        let file = arguments.base()?;
         Self::merged(&arguments.flags, file, &arguments.directory()?, errors)
     }
 
@@ -420,7 +455,7 @@ fn config(flags: &Flags, file: &Flags, errors: &mut Errors) -> Config {
     config.probe_interval = flags.upkeep_ms.or(file.upkeep_ms).map(duration);
     config.gossip_interval =
         flags.period_ms.or(file.period_ms).map_or(config.gossip_interval, duration);
-    let periods = flags.hot.or(file.hot).map_or(10, NonZeroU16::get).min(255);
+    let periods = flags.hot.or(file.hot).map_or(HOT, NonZeroU16::get).min(255);
     config.stall_timeout = config.gossip_interval * periods.into();
     config.fanout_margin = flags.margin.or(file.margin).unwrap_or(config.fanout_margin);
     config.max_datagram = flags.max_datagram.or(file.max_datagram).unwrap_or(config.max_datagram);

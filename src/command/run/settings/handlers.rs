@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use rumormill::agent::handlers::{Handler, MemberChange, Program, Trigger};
 use rumormill::cluster::ServiceError;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::readers;
 use crate::command::parse::{list, list_as};
@@ -30,12 +30,16 @@ pub(super) struct Table {
     command: Vec<String>,
     #[serde(default)]
     env: BTreeMap<String, String>,
-    #[serde(default, deserialize_with = "readers::duration::file")]
+    #[serde(default, deserialize_with = "readers::duration::file", serialize_with = "seconds")]
     timeout: Option<Duration>,
     #[serde(default, deserialize_with = "readers::size::file")]
     max_output: Option<u64>,
     #[serde(default, deserialize_with = "readers::positive::file")]
     concurrency: Option<NonZeroU32>,
+}
+
+fn seconds<S: Serializer>(time: &Option<Duration>, file: S) -> Result<S::Ok, S::Error> {
+    time.map(|time| format!("{}s", time.as_secs_f64())).serialize(file)
 }
 
 pub(super) fn tables<'de, D: Deserializer<'de>>(file: D) -> Result<Vec<Table>, D::Error> {

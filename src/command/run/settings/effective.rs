@@ -1,0 +1,59 @@
+//! Prints the effective settings, as a configuration file or as JSON.
+
+use anyhow::Result;
+use serde_json::{Map, Value, json};
+
+use super::{Arguments, HOT, Settings};
+use crate::command::output::Output;
+
+/// Replaces the values in the `env` of a handler, which may be secrets. Keys and tokens are not settings.
+const HIDDEN: &str = "<not shown>";
+
+/// Prints the settings that are given, and the defaults of the others.
+pub(in crate::command::run) fn print(arguments: &Arguments, settings: &Settings) -> Result<()> {
+    let mut all = defaults(settings);
+    for (name, value) in arguments.given()? {
+        all[name] = value;
+    }
+    let handlers = all.get_mut("handler").and_then(Value::as_array_mut).into_iter().flatten();
+    handlers.filter_map(Value::as_object_mut).for_each(redact);
+    let output = Output { json: arguments.json };
+    if !arguments.json {
+        output.say(toml::to_string(&all)?.trim_end());
+    }
+    output.document(&all)
+}
+
+/// The values in use of the settings that have a default.
+fn defaults(settings: &Settings) -> Value {
+    let config = &settings.config;
+    let mut defaults = json!({
+        "bind": settings.bind,
+        "hot": HOT,
+        "join": [],
+        "label": config.label,
+        "loss": 0,
+        "map_capacity": config.map_capacity,
+        "margin": config.fanout_margin,
+        "max_datagram": config.max_datagram,
+        "overlay": settings.is_overlay(),
+        "period_ms": config.gossip_interval.as_millis(),
+        "preset": config.preset,
+        "tag": [],
+        "upkeep_ms": config.probe_interval().as_millis(),
+        "value": config.value,
+    });
+    if let Some(overlay) = &config.overlay {
+        defaults["size"] = overlay.initial_size.into();
+        defaults["view"] = overlay.view.into();
+    }
+    defaults
+}
+
+/// Removes the secrets of a handler, and its unset keys, which TOML cannot express.
+fn redact(handler: &mut Map<String, Value>) {
+    handler.retain(|_, value| !value.is_null() && *value != json!({}));
+    if let Some(Value::Object(variables)) = handler.get_mut("env") {
+        variables.values_mut().for_each(|value| *value = HIDDEN.into());
+    }
+}
