@@ -22,6 +22,8 @@ metadata:
 spec:
   serviceName: rumormill
   replicas: 3
+  # A pod may need the others to become ready, so none waits for its predecessor. Updates still go pod by pod.
+  podManagementPolicy: Parallel
   selector:
     matchLabels: {app: rumormill}
   template:
@@ -33,7 +35,7 @@ spec:
         runAsNonRoot: true
         runAsUser: 65532
         runAsGroup: 65532
-        # This group may read the secrets.
+        # This group may read the secrets, and write the data.
         fsGroup: 65532
         seccompProfile: {type: RuntimeDefault}
       containers:
@@ -42,11 +44,14 @@ spec:
           # The node looks the name up again and again: it leads to nothing while the first pod starts.
           args:
             - run
-            - --bind=$(ADDRESS):7101
+            # IPv6 needs the brackets, and IPv4 allows them.
+            - --bind=[$(ADDRESS)]:7101
             - --join=rumormill:7101
+            # The others recognise a pod by its name when it returns at another address.
             - --name=$(NAME)
+            - --data-dir=/var/lib/rumormill
             - --key-file=/etc/rumormill/group.key
-            - --http=$(ADDRESS):8080
+            - --http=[$(ADDRESS)]:8080
             - --http-token-file=/etc/rumormill/http-token
             - --log-format=json
             # The map has to fit into the memory limit.
@@ -61,6 +66,12 @@ spec:
           ports:
             - {name: gossip, containerPort: 7101, protocol: UDP}
             - {name: http, containerPort: 8080, protocol: TCP}
+          # The node loads its map before it serves HTTP.
+          startupProbe:
+            httpGet: {path: /live, port: http}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 150
           livenessProbe:
             httpGet: {path: /live, port: http}
             periodSeconds: 10
@@ -77,6 +88,7 @@ spec:
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           volumeMounts:
+            - {name: data, mountPath: /var/lib/rumormill}
             - {name: sockets, mountPath: /tmp}
             - {name: secrets, mountPath: /etc/rumormill, readOnly: true}
       volumes:
@@ -84,6 +96,14 @@ spec:
           emptyDir: {medium: Memory, sizeLimit: 1Mi}
         - name: secrets
           secret: {secretName: rumormill, defaultMode: 0400}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        # The file takes about four times the size of the map.
+        resources:
+          requests: {storage: 1Gi}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -91,5 +111,7 @@ metadata:
   name: rumormill
 spec:
   maxUnavailable: 1
+  # Pods that are not ready must not block a drain.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {app: rumormill}

@@ -3,6 +3,7 @@
 mod application;
 mod confirmations;
 mod http;
+mod kubernetes;
 mod map;
 mod proofs;
 mod rotation;
