@@ -39,6 +39,9 @@ BUGS = {
         "Counts { live, known: live, expected: 0 }",
     ),
     "a-shrinking-minority-confirms": Bug("cluster/certainty.rs", "*share > 0.5", "false"),
+    "the-source-is-the-sender": Bug(
+        "endpoint/session/envelope.rs", "self.envelope.and_then(|it| it.sender)", "None"
+    ),
     "all-means-live": Bug("cluster/requirement.rs", "!self.only_live", "false"),
     "a-restarted-seed-confirms": Bug("cluster/certainty.rs", "self.has_just_started()", "false"),
     "a-stranded-node-confirms": Bug(
