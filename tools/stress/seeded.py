@@ -43,7 +43,9 @@ BUGS = {
         "endpoint/session/envelope.rs", "self.envelope.and_then(|it| it.sender)", "None"
     ),
     "all-means-live": Bug("cluster/requirement.rs", "!self.only_live", "false"),
-    "a-restarted-seed-confirms": Bug("cluster/certainty.rs", "self.has_just_started()", "false"),
+    "a-restarted-seed-confirms": Bug(
+        "cluster/certainty.rs", "self.is_alone() && self.may_be_restarting()", "false"
+    ),
     "a-stranded-node-confirms": Bug(
         "cluster/readiness.rs", "self.connectivity.is_founder()", "true"
     ),
@@ -96,8 +98,8 @@ BUGS = {
         "protocols/topics/publishing.rs", "!self.awaits_tables()", "true"
     ),
     "a-gap-is-confirmed": Bug("protocols/topics/publishing.rs", "intact.contains(&number)", "true"),
-    "a-slow-subscription-pauses-nobody": Bug(
-        "protocols/topics/inbox.rs", "self.bytes >= settings.backlog", "false"
+    "a-slow-subscription-pauses-no-publisher": Bug(
+        "protocols/topics/subscribing.rs", "inbox.is_congested(&self.settings)", "false"
     ),
     "a-pause-holds-all-topics": Bug(
         "protocols/topics/publishing.rs", "link.paused.contains_key(id)", "!link.paused.is_empty()"
