@@ -18,7 +18,8 @@ import tempfile
 import time
 from pathlib import Path
 
-from group import COMMAND, Group, address, enter_own_network
+from agents import COMMAND, address, enter_own_network
+from group import Group
 
 NODES = 4
 

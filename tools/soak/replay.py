@@ -12,7 +12,8 @@ from random import Random
 from statistics import mean
 from typing import Any
 
-from group import CAUSED_BY_LOSS, Group, Run
+from agents import Run
+from group import CAUSED_BY_LOSS, Group
 from recording import FILE_HEADER, HEADER
 
 MOST_GROWTH = 0.03

@@ -26,7 +26,8 @@ from sched import scheduler
 from statistics import linear_regression, mean
 from typing import Any
 
-from group import COMMAND, Group, enter_own_network
+from agents import COMMAND, enter_own_network
+from group import Group
 from recording import Recording
 from replay import MOST_GROWTH, check_replay
 
