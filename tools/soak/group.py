@@ -33,8 +33,8 @@ class Group(Agents):
         super().__init__(folder, size)
 
     def command_line(self, number: int) -> list[str]:
-        """`{}` in an option stands for the number of the node."""
-        return [str(self.command), *(it.replace("{}", str(number)) for it in self.options)]
+        """The same for all nodes."""
+        return [str(self.command), *self.options]
 
     def take(self, run: Run, event: dict[str, Any]) -> None:
         """Counts the event, and checks a message or a gap."""
