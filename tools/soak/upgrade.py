@@ -39,10 +39,10 @@ def play(name: str, cluster: Rolling) -> None:
     """Prints a line for each pass. Ends at the first problem."""
     cluster.check_cluster()
     for setup in SCENARIOS[name][1:]:
+        begin = time.monotonic()
+        messages = [] if cluster.problems else cluster.roll(setup)
         if cluster.problems:
             return
-        begin = time.monotonic()
-        messages = cluster.roll(setup)
         printed = sum(len(it.receivers) for it in messages)
         outcomes = Counter(reach["outcome"] for it in messages if (reach := it.confirmation()))
         print(
