@@ -4,10 +4,11 @@
     cargo build --release
     tools/soak/soak.py --minutes 60
 
-Messages flow all the time. At the end, each member list must be correct, each node must have
-each message, and the memory must not have grown. Replaying the recorded datagrams must change
-nothing. The nodes run on this host, in their own network namespace, for which the program needs
-`unshare` and `ip`.
+Broadcasts, writes of the map, topics and queries go on all the time. At the end, each member list
+must be correct, each node must have each message, and the replicas must agree. The memory must stay
+below its bound, and not grow in the second half of an hour. Replaying the recorded datagrams must
+change nothing, and stored writes must survive a kill of all nodes. The nodes run on this host, in
+their own network namespace, for which the program needs `unshare` and `ip`.
 """
 
 import argparse
@@ -19,7 +20,7 @@ import sys
 import tempfile
 import time
 from collections import Counter
-from dataclasses import dataclass
+from collections.abc import Iterable
 from pathlib import Path
 from random import Random
 from sched import scheduler
@@ -27,57 +28,31 @@ from statistics import linear_regression, mean
 from typing import Any
 
 from agents import COMMAND, enter_own_network
+from faults import FAULTS, faults
 from group import Group
+from queries import HANDLER, Queries
 from recording import Recording
 from replay import MOST_GROWTH, check_replay
+from service import Service
+from serving import Serving
+from topics import Topics
+from writes import Writes
 
 STORE = 8000
 """Somewhat more messages than a node stores. Then its memory has its full size."""
 
 PAUSE = 0.2
-"""The seconds between two messages. In half an hour, a node has replaced all that it has stored at
-the beginning. Until then, its memory may grow: what arrives slowly lies there less densely."""
+"""The seconds between two messages."""
 
-FAULTS = {
-    "kills": (signal.SIGKILL, 0.2, 30),
-    "leaves": (signal.SIGTERM, 3, 30),
-    "short pauses": (signal.SIGSTOP, 1, 5),
-    "long pauses": (signal.SIGSTOP, 15, 40),
-}
-"""The signal, and the least and the most seconds until the node resumes or restarts. A
-suspicion lasts longer than a short pause, and not as long as a long one."""
-
-BETWEEN_FAULTS = 15
-"""The mean number of seconds."""
+TURNOVER = STORE * PAUSE
+"""After this many seconds, a node has replaced all that it has stored at the beginning. Until then,
+its memory may grow: what arrives slowly lies there less densely."""
 
 SAMPLES = 60
 """How often the memory is measured."""
 
-
-@dataclass(frozen=True)
-class Fault:
-    """A node fails, and resumes later."""
-
-    kind: str
-    node: int
-    begin: float
-    end: float
-
-
-def faults(random: Random, nodes: int, seconds: float) -> list[Fault]:
-    """The first half of the nodes is only paused, so that their memory can be compared."""
-    found = []
-    free = [0.0] * nodes
-    begin = random.uniform(0, BETWEEN_FAULTS)
-    while begin < seconds:
-        node = random.randrange(nodes)
-        kind = random.choice(list(FAULTS)[2 if node < nodes // 2 else 0 :])
-        end = begin + random.uniform(*FAULTS[kind][1:])
-        if free[node] <= begin and end < seconds:
-            found.append(Fault(kind, node, begin, end))
-            free[node] = end + BETWEEN_FAULTS
-        begin += random.uniform(0, 2 * BETWEEN_FAULTS)
-    return found
+EVENTS = ("message", "joined", "suspected", "recovered", "failed", "left")
+"""The nodes must have printed each of these during the faults."""
 
 
 def fill(group: Group) -> None:
@@ -87,11 +62,13 @@ def fill(group: Group) -> None:
         group.watch(0.004)
 
 
-def disturb(group: Group, random: Random, seconds: float) -> dict[str, Any]:
-    """Lets messages flow while nodes fail. Returns what has happened."""
+def disturb(
+    group: Group, services: list[Service], random: Random, seconds: float
+) -> dict[str, Any]:
+    """Uses all services while nodes fail. Returns what has happened."""
     plan = scheduler(time.monotonic, group.watch)
     begin, before, sent = time.monotonic(), group.processor_time(), group.sent()
-    planned = faults(random, len(group.runs), seconds)
+    events, planned = group.events.copy(), faults(random, len(group.runs), seconds)
     for fault in planned:
         by = FAULTS[fault.kind][0]
         plan.enterabs(begin + fault.begin, 0, group.stop, (fault.node, by))
@@ -99,20 +76,37 @@ def disturb(group: Group, random: Random, seconds: float) -> dict[str, Any]:
     for number in range(int(seconds / PAUSE)):
         node = random.randrange(len(group.runs))
         plan.enterabs(begin + number * PAUSE, 1, group.send, (node,))
+
+    def operate(service: Service, at: float) -> None:
+        service.operate(group.ready())
+        # A stall of this program causes no burst.
+        if (at := max(at, time.monotonic()) + service.interval) < begin + seconds:
+            plan.enterabs(at, 1, operate, (service, at))
+
+    for service in services:
+        operate(service, begin)
     steady = group.runs[: len(group.runs) // 2]
     memory: list[list[int]] = []
     for number in range(SAMPLES + 1):
         sample = begin + number * seconds / SAMPLES
         plan.enterabs(sample, 2, lambda: memory.append([run.memory() for run in steady]))
     plan.run()
+    happened = Counter(fault.kind for fault in planned)
+    require(group, "faults", happened, FAULTS)
+    require(group, "events", group.events - events, EVENTS)
     return {
         "messages": group.sent() - sent,
-        "faults": Counter(fault.kind for fault in planned),
+        "faults": happened,
         "memory_mb": mean(memory[-1]) / 1000,
         "most_memory_mb": max(map(max, memory)) / 1000,
         "growth": growth(memory[SAMPLES // 2 :]),
         "processor_seconds_per_minute": (group.processor_time() - before) / seconds * 60,
     }
+
+
+def require(group: Group, name: str, seen: Counter[str], kinds: Iterable[str]) -> None:
+    """A soak in which one of these kinds never happened proves too little."""
+    group.problems += [f"{name}: `{kind}` has not happened" for kind in kinds if not seen[kind]]
 
 
 def growth(memory: list[list[int]]) -> float:
@@ -122,14 +116,30 @@ def growth(memory: list[list[int]]) -> float:
     return slope * (len(means) - 1) / start
 
 
-def soak(group: Group, recording: Recording, seed: int, seconds: float) -> dict[str, Any]:
+def soak(group: Serving, recording: Recording, seed: int, seconds: float) -> dict[str, Any]:
     """All phases. Returns the figures."""
     group.handle(recording.socket.fileno(), recording.take)
     group.watch(5)
     fill(group)
-    figures = disturb(group, Random(seed), seconds)
-    if figures["growth"] > MOST_GROWTH:
+    writes = Writes(group, Random(seed))
+    services = {
+        "map": writes,
+        "topics": Topics(group, Random(seed)),
+        "queries": Queries(group, Random(seed)),
+    }
+
+    def check_services() -> None:
+        group.wait(lambda: [line for it in services.values() for line in it.mistakes()], 1)
+
+    figures = disturb(group, list(services.values()), Random(seed), seconds)
+    if seconds / 2 >= TURNOVER and figures["growth"] > MOST_GROWTH:
         group.problems.append(f"the memory grew by {figures['growth']:.1%}")
+
+    group.await_ready()
+    check_services()
+    for name, service in services.items():
+        require(group, name, service.seen, service.expected)
+        figures[name] = service.seen
 
     dead = group.runs[-1]
     group.stop(len(group.runs) - 1, signal.SIGKILL)
@@ -151,6 +161,10 @@ def soak(group: Group, recording: Recording, seed: int, seconds: float) -> dict[
         group.send(number)
     group.settle(dead)
     figures["delivered"] = group.events["message"]
+    check_services()
+    figures["peak_memory_mb"] = group.check_peak()
+    group.restart_all()
+    group.wait(lambda: writes.mistakes(is_from_disks=True), 1)
     return figures
 
 
@@ -158,11 +172,15 @@ def table(of: dict[str, Any], size: int, minutes: float) -> str:
     """The figures in human-readable form."""
     rows = {
         "group": f"{size} nodes, {minutes:g} minutes",
-        "faults": ", ".join(f"{count} {kind}" for kind, count in of["faults"].items()),
+        **{
+            name: ", ".join(f"{count:,} {kind}" for kind, count in sorted(of[name].items()))
+            for name in ("faults", "map", "topics", "queries")
+        },
         "messages": f"{of['messages']:,} sent, and {STORE:,} before; {of['delivered']:,} received",
         "datagrams": f"{of['recorded']:,} recorded; {of['lost']:,} others lost on purpose",
         "last change": f"{of['settled_after']:.1f} s after the last fault",
         "memory": f"{of['memory_mb']:.1f} MB per node, {of['growth']:+.1%} in the second half",
+        "peak memory": f"{of['peak_memory_mb']:.1f} MB in one process",
         "processor time": f"{of['processor_seconds_per_minute']:.1f} s per minute",
     }
     for name in ("replay", "shuffled replay"):
@@ -197,11 +215,14 @@ def main() -> int:
         options.append(f"--key-file={key}")
     print(f"logs and datagrams are in {folder} until the end", file=sys.stderr)
     recording = Recording(folder / "datagrams.pcap")
-    group = Group(chosen.command.resolve(), folder, chosen.nodes, options)
+    (folder / "node.toml").write_text(HANDLER)
+    group = Serving(chosen.command.resolve(), folder, chosen.nodes, options)
     try:
         figures = soak(group, recording, chosen.seed, chosen.minutes * 60)
     finally:
         group.end()
+    if chosen.loss and not figures["lost"]:
+        group.problems.append("no datagram was lost")
     if chosen.json:
         print(json.dumps({"holds": not group.problems, "problems": group.problems, **figures}))
     else:
