@@ -151,6 +151,7 @@ fn members_are_listed_by_address_and_chosen_by_tags() {
     for (line, (at, end)) in all.lines().zip(expected) {
         // The round trip appears after the first probe.
         let line = line.split_once("  rtt ").map_or(line, |(before, _)| before);
+        let line = line.replace(concat!("  v", env!("CARGO_PKG_VERSION")), "");
         assert!(line.starts_with(at) && line.ends_with(end), "{all}");
     }
     let chosen = ["members", "--node", &at_a, "--json", "--tag"];

@@ -172,7 +172,7 @@ fn an_address_in_use_is_an_error_that_says_so() {
     let (_a, at_a) = node(&[]);
     let finished = finish(&["run", "--bind", &at_a]);
     assert!(finished.error().contains("in use"), "{finished:?}");
-    let finished = finish(&["run", "--bind", "0.0.0.0:0"]);
+    let finished = finish(&["run", "--bind", "0.0.0.0:0", "--advertise", "203.0.113.0/30"]);
     assert!(finished.error().contains("address"), "{finished:?}");
 }
 

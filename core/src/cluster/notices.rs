@@ -88,7 +88,7 @@ impl Endpoint {
             List::SameAddress(id) => self.warn(Warning::AddressConflict(id.address())),
             List::OnlyThroughOthers(id) => self.warn(Warning::NoDirectPath(self.describe(id))),
             List::TurnedAway(id) => self.warn(Warning::ListFull(id.address())),
-            List::SeenElsewhere(id) => self.warn(Warning::SeenAt(id.address())),
+            List::SeenElsewhere(id) => self.on_unreachable(id.address()),
             List::SilentContact(seed) => self.on_silent_seed(seed),
         }
     }

@@ -172,7 +172,7 @@ impl Endpoint {
         self.connectivity.lost_address = address;
     }
 
-    /// A peer sees this node at `source`, and its reply to the advertised address has not arrived.
+    /// A peer sees this node at `source`, and has not reached it at its advertised address.
     pub(super) fn on_unreachable(&mut self, source: SocketAddr) {
         let state = &mut self.connectivity;
         state.is_unreachable = true;

@@ -9,7 +9,7 @@ use super::session::{Due, Sealed, Sessions};
 use super::transmit::Queue;
 use super::{DriverConfig, Loss, Outgoing};
 use crate::wire::{Wire, encode_addressee, encode_message, encode_sender};
-use crate::{Bias, Epoch, FromRng, SocketPeer};
+use crate::{Bias, Epoch, FromRng, Peer as _, SocketPeer};
 
 /// Encodes and queues the frames of a node.
 pub(super) struct Outbound {
@@ -72,7 +72,7 @@ impl Outbound {
             return;
         }
         if let Some(hello) = sessions.connect(to) {
-            self.queue.push_handshake(to, None, &hello);
+            self.push_handshake(sessions, to, &hello);
         }
         if sealed == Sealed::No && !sessions.wait(to, &frame.concat()) {
             count.unanswered += 1;
@@ -88,21 +88,23 @@ impl Outbound {
 
     /// Retransmits the handshake datagrams that were not answered.
     pub(super) fn retransmit_handshakes(&mut self, sessions: &mut Sessions, count: &mut Outgoing) {
-        let mut sent = Vec::new();
-        let expired = sessions.tick(|to, due| match due {
-            Due::Handshake(datagram) => {
-                self.queue.push_handshake(to, None, datagram);
-                sent.push((to, datagram.clone()));
-            }
+        let mut due = Vec::new();
+        let expired = sessions.tick(|to, it| match it {
+            Due::Handshake(datagram) => due.push((to, datagram.clone())),
             Due::Frame(frame) => self.queue.push(to, |out| out.extend_from_slice(frame)),
         });
         count.unanswered += expired as u64;
-        for (to, datagram) in sent {
-            if let Some(envelope) = sessions.probe_envelope(to) {
-                self.queue.push_handshake(to, Some(envelope), &datagram);
-            }
+        for (to, datagram) in due {
+            self.push_handshake(sessions, to, &datagram);
             // The response may have come from another address.
             self.send_waiting(sessions, to);
+        }
+    }
+
+    fn push_handshake(&mut self, sessions: &Sessions, to: SocketPeer, datagram: &[u8]) {
+        self.queue.push_handshake(to, None, datagram);
+        if let Some(envelope) = sessions.probe_envelope(to.to_contact()) {
+            self.queue.push_handshake(to, Some(envelope), datagram);
         }
     }
 

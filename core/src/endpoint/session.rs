@@ -120,10 +120,9 @@ impl Sessions {
     ) -> Result<Self, EncryptionUnavailable> {
         let mut sessions = Self::new(config.keys.as_ref(), config.label, secret)?;
         sessions.handshake.extensions = config.parameters.map(Into::into).unwrap_or_default();
-        if let Some(address) = config.advertised {
-            sessions.handshake.extensions = sessions.handshake.extensions.with_address(address);
-            sessions.translation.address = Some(address);
-        }
+        sessions.handshake.extensions =
+            sessions.handshake.extensions.with_address(config.advertised);
+        sessions.translation.address = config.advertised;
         sessions.set_stage(config.encryption);
         if config.accept_unvalidated && config.keys.is_none() {
             sessions.unvalidated = Some(Budget::new(gate));
@@ -162,6 +161,7 @@ impl Sessions {
             return Sealed::No;
         }
         let (to, length) = (peer.to_contact(), frame[0].len() + frame[1].len());
+        let is_probe_due = self.translation.is_anonymous() && !self.is_handshaking();
         let on_credit =
             || self.unvalidated.as_mut()?.spend(to, length).then_some(Protection::Plain);
         let Some(protection) = self.handshake.protect(to).or_else(on_credit) else {
@@ -169,7 +169,7 @@ impl Sessions {
         };
         let envelope = self.translation.towards(to).inspect(|envelope| envelope.write(out));
         // A later process at this address may be unable to read envelopes, or to answer their source.
-        let mut needs_handshake = envelope.is_some() && peer.is_contact();
+        let mut needs_handshake = envelope.is_some() && peer.is_contact() || is_probe_due;
         match protection {
             Protection::Plain => frame.iter().for_each(|part| out.extend_from_slice(part)),
             Protection::Sealed { id, cipher, nonce, is_stale } => {
@@ -229,7 +229,7 @@ impl Sessions {
         for to in
             self.handshake.tick(|to, packet| send(to, Due::Handshake(&format::encode(packet))))
         {
-            self.translation.on_timeout(to);
+            self.follow_timeout(to);
             if let Some(budget) = &self.unvalidated {
                 for frame in self.backlog.take(to, budget.allowance()) {
                     send(to, Due::Frame(&frame));

@@ -203,18 +203,27 @@ fn a_client_sends_through_such_members() {
 }
 
 #[test]
-fn a_node_that_is_not_reached_there_says_so_and_joins_once_it_is() {
-    let mut network = Network::new(&[(1, Router::Closed)], true).with_members(2);
-    network.pass(secs(20));
-    assert_eq!(network.nodes[1].readiness(), Err(NotReady::Unlisted));
-    assert_eq!(
-        network.events(1),
-        [Event::Warning(Warning::SeenAt(([198, 51, 100, 1], 40_000).into()))]
-    );
-    assert_eq!(network.nodes[0].members().len(), 1);
-    network.routers.insert(1, Router::Masquerade);
-    network.pass(secs(10));
-    network.assert_whole();
+fn a_node_that_is_not_reached_there_says_so_can_still_send_and_joins_once_it_is() {
+    for is_encrypted in [false, true] {
+        let mut network = Network::new(&[(2, Router::Closed)], is_encrypted).with_members(3);
+        network.pass(secs(20));
+        assert_eq!(network.nodes[2].readiness(), Err(NotReady::Unlisted));
+        let mut events = network.events(2);
+        events.retain(|it| matches!(it, Event::Warning(_)));
+        let source = ([198, 51, 100, 2], 40_000).into();
+        assert_eq!(events, [Event::Warning(Warning::SeenAt(source))]);
+        network.nodes[2].broadcast(network.now, "one way").expect("it has capacity");
+        network.pass(secs(10));
+        assert_eq!(
+            (network.nodes[0].members().len(), network.nodes[0].metrics().delivered),
+            (2, 1)
+        );
+
+        network.routers.insert(2, Router::Masquerade);
+        network.pass(secs(20));
+        assert_eq!(network.nodes[2].readiness(), Ok(()));
+        network.assert_whole();
+    }
 }
 
 #[test]

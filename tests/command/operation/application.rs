@@ -29,7 +29,8 @@ fn an_application_is_operated_like_the_command() -> Result {
     let command = |arguments: &[&str]| nodes.ask(&[arguments, &["--node", &at]].concat(), "").out;
     let members = command(&["members"]);
     assert!(
-        members.contains("shop  role=web  (this node)") && members.contains(&at_seed),
+        members.contains(concat!("shop  role=web  v", env!("CARGO_PKG_VERSION"), "  (this node)"))
+            && members.contains(&at_seed),
         "{members}"
     );
     assert!(command(&["status"]).contains(": ready; "));

@@ -310,6 +310,13 @@ impl<C: Crypto> Handshake<C> {
         }
     }
 
+    /// Ends all attempts and sessions.
+    pub fn clear(&mut self) {
+        self.floor = self.issued;
+        self.peers.clear();
+        self.attempts.clear();
+    }
+
     /// How to send the next frame to a peer, or `None` if that needs a handshake.
     pub fn protect(&mut self, to: C::Peer) -> Option<Protection<'_, C::Cipher>> {
         let peer = self.peers.get_mut(&to)?;

@@ -36,14 +36,15 @@ impl Parameters {
 pub struct Extensions(pub(super) [u8; 16]);
 
 impl Extensions {
-    pub(super) fn with_address(mut self, address: SocketAddr) -> Self {
-        self.0[3..11].copy_from_slice(&Sha256::digest(write_address(Some(address)))[..8]);
+    pub(super) fn with_address(mut self, address: Option<SocketAddr>) -> Self {
+        let hash = address.map(|_| Sha256::digest(write_address(address))).unwrap_or_default();
+        self.0[3..11].copy_from_slice(&hash[..8]);
         self
     }
 
     /// Whether the node advertises an address, and not this one.
     pub(super) fn is_elsewhere_than(self, address: SocketAddr) -> bool {
-        self.0[3..11] != [0; 8] && self != self.with_address(address)
+        self != self.with_address(None) && self != self.with_address(Some(address))
     }
 
     /// Whether both announce parameters, and different ones.

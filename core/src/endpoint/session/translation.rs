@@ -13,12 +13,16 @@
 //! a Challenge, an Answer or a frame of a peer is accepted:
 //!     if its envelope is mutual, or names another address than its source: use envelopes
 //!     else if it belongs to a handshake, or many frames in a row have had none: use none
+//! an attempt times out after the Hint, and no envelope has ever been answered:
+//!     leave the hash out, and so be known by the source, as a client is
+//!     keep sending Hellos in envelopes; when one is answered, begin all sessions anew
 //! ```
 //!
 //! A reply to an envelope goes to the address in it. So the handshake validates the advertised address, and is the same
 //! as without envelopes.
 
 use alloc::collections::BTreeMap;
+use core::mem;
 use core::net::SocketAddr;
 
 use super::envelope::{Arrival, Envelope};
@@ -32,10 +36,20 @@ const PROBE_AGE: u8 = 4;
 /// may cross the first envelope.
 const BARE_FRAMES: u8 = 16;
 
+/// Whether others reach this node at its advertised address.
+#[derive(Clone, Copy, PartialEq, Debug, Default)]
+enum Reachable {
+    #[default]
+    Unknown,
+    Yes,
+    No,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Translation {
     /// The address that this node advertises.
     pub(super) address: Option<SocketAddr>,
+    reachable: Reachable,
     /// Those that get envelopes, and how many of their latest frames have had none.
     peers: BTreeMap<SocketPeer, u8>,
     /// The attempts that have shown a translation. Until its Challenge, each has the source that the peer has seen.
@@ -54,8 +68,9 @@ impl Translation {
         self.peers.contains_key(&peer).then(|| self.envelope(true))
     }
 
-    pub(super) fn on_timeout(&mut self, peer: SocketPeer) {
-        self.unreachable = self.attempts.remove(&peer).flatten().or(self.unreachable);
+    /// Whether the node is known by its source.
+    pub(super) fn is_anonymous(&self) -> bool {
+        self.reachable == Reachable::No
     }
 }
 
@@ -66,10 +81,12 @@ impl Sessions {
         to.is_translated().then(|| self.translation.envelope(true)).filter(fits)
     }
 
-    /// The envelope in which a retransmission is sent once more.
+    /// The envelope in which a Hello or a retransmission is sent once more.
     pub(in crate::endpoint) fn probe_envelope(&self, to: SocketPeer) -> Option<Envelope> {
         let it = &self.translation;
-        let is_known = it.peers.contains_key(&to) || it.attempts.contains_key(&to);
+        let is_known = it.peers.contains_key(&to)
+            || it.attempts.contains_key(&to)
+            || it.is_anonymous() && self.handshake.is_connecting(to);
         let is_silent = it.address.is_some() && self.handshake.unanswered_for(to) >= PROBE_AGE;
         (is_known || is_silent).then(|| it.envelope(is_known))
     }
@@ -77,6 +94,15 @@ impl Sessions {
     /// The source at which a peer sees this node, if that peer has not reached it at its advertised address.
     pub(in crate::endpoint) fn take_unreachable(&mut self) -> Option<SocketAddr> {
         self.translation.unreachable.take()
+    }
+
+    pub(super) fn follow_timeout(&mut self, peer: SocketPeer) {
+        let Some(source) = self.translation.attempts.remove(&peer).flatten() else { return };
+        self.translation.unreachable = Some(source);
+        if self.translation.reachable == Reachable::Unknown {
+            self.translation.reachable = Reachable::No;
+            self.handshake.extensions = self.handshake.extensions.with_address(None);
+        }
     }
 
     pub(super) fn follow_hint(&mut self, peer: SocketPeer, source: SocketAddr) {
@@ -88,8 +114,15 @@ impl Sessions {
     }
 
     pub(super) fn follow_challenge(&mut self, dialed: SocketPeer, arrival: &Arrival) {
+        let it = &mut self.translation;
         if arrival.envelope.is_none() && arrival.source != dialed {
-            self.translation.attempts.insert(dialed, None);
+            it.attempts.insert(dialed, None);
+        } else if arrival.envelope.is_some()
+            && mem::replace(&mut it.reachable, Reachable::Yes) == Reachable::No
+        {
+            self.handshake.extensions = self.handshake.extensions.with_address(it.address);
+            it.attempts.clear();
+            self.handshake.clear();
         } else {
             self.follow_handshake(dialed, arrival);
         }

@@ -43,7 +43,7 @@ fn defaults(settings: &Settings) -> Value {
         "upkeep_ms": config.probe_interval().as_millis(),
         "value": config.value,
     });
-    if settings.keys.is_some() {
+    if settings.key_file.is_some() {
         defaults["encryption"] = json!(config.encryption);
     }
     if let Some(overlay) = &config.overlay {
