@@ -30,6 +30,13 @@ use crate::{Epoch, Peer, SocketPeer};
 /// The most seeds in an inquiry. Our choice: a cluster that knows none of these knows no other.
 const SEEDS: usize = 8;
 
+/// For the claim that this node is the member that another one looks for.
+enum Evidence {
+    Enough,
+    Against,
+    Open,
+}
+
 /// Whether this message of the machine may be an attempt to reach a failed or a remembered member.
 pub(super) fn may_be_recall(message: &Message<SocketPeer>) -> bool {
     match (message.kind, &message.records[..]) {
@@ -74,38 +81,41 @@ impl Endpoint {
         let me = self.id();
         let is_predecessor = |it: &&Record<_>| me.shares_place_with(&it.peer) && it.peer != me;
         let Some(record) = sought(message).filter(is_predecessor) else { return true };
-        if self.list().is_none()
-            || self.roster.get(from).is_some()
-            || self.connectivity.is_seed(from)
-        {
-            return true;
-        }
-        let (ours, theirs) =
-            (&self.config.name, record.profile.as_ref().map(|it| it.profile.name()));
-        let is_same = theirs.filter(|it| !it.is_empty() && !ours.is_empty()).map(|it| it == ours);
-        let is_remembered = message.kind != Kind::News && is_same != Some(false);
-        let (is_founder, has_joined) = (self.connectivity.is_founder(), self.joining.is_done());
-
-        let has_waited = !self.has_just_started();
-        if is_same != Some(false)
-            && (self.remembered.at(from).is_some() || is_founder && !has_joined)
-        {
-            return true;
-        } else if has_joined && !is_remembered || is_founder && is_same != Some(true) {
-            if self.connectivity.may_warn(self.now, Subject::OtherCluster) {
+        let name = record.profile.as_ref().map(|it| it.profile.name());
+        match self.weigh(from, name, message.kind != Kind::News) {
+            Evidence::Enough => return true,
+            Evidence::Against if self.connectivity.may_warn(self.now, Subject::OtherCluster) => {
                 self.warn(Warning::OtherCluster(from.address()));
             }
-            return false;
-        } else if is_same == Some(true) && has_waited {
-            return true;
-        } else if theirs.is_none() {
             // Release f6fc386 sends no name, and answers no inquiry.
-            return has_waited;
-        }
-        for seed in Vec::from_iter(self.connectivity.seeds().take(SEEDS)) {
-            self.send_extension(&[from], Extension::Inquiry { seed });
+            Evidence::Open if name.is_none() => return !self.has_just_started(),
+            Evidence::Open => {
+                for seed in Vec::from_iter(self.connectivity.seeds().take(SEEDS)) {
+                    self.send_extension(&[from], Extension::Inquiry { seed });
+                }
+            }
+            Evidence::Against => {}
         }
         false
+    }
+
+    /// `from` looks for a member with this name, which it lists as failed or only remembers.
+    fn weigh(&self, from: SocketPeer, name: Option<&str>, is_remembered: bool) -> Evidence {
+        let own = &*self.config.name;
+        let name = name.filter(|it| !it.is_empty() && !own.is_empty());
+        let (is_same, is_other) = (name == Some(own), name.is_some_and(|it| it != own));
+        let (is_founder, has_joined) = (self.connectivity.is_founder(), self.joining.is_done());
+        let is_known = self.roster.get(from).is_some() || self.connectivity.is_seed(from);
+        match () {
+            () if is_known || self.list().is_none() => Evidence::Enough,
+            () if is_other && (is_founder || has_joined) => Evidence::Against,
+            () if !is_other && self.remembered.at(from).is_some() => Evidence::Enough,
+            () if is_founder && !has_joined => Evidence::Enough,
+            () if has_joined && !is_remembered => Evidence::Against,
+            () if is_same && !self.has_just_started() => Evidence::Enough,
+            () if is_founder && !is_same => Evidence::Against,
+            () => Evidence::Open,
+        }
     }
 
     pub(super) fn on_inquiry(&mut self, from: SocketPeer, seed: SocketPeer) {
