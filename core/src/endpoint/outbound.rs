@@ -74,7 +74,7 @@ impl Outbound {
         if let Some(hello) = sessions.connect(to) {
             self.push_handshake(sessions, to, &hello);
         }
-        if sealed == Sealed::No && !sessions.wait(to, &frame.concat()) {
+        if sealed == Sealed::No && !sessions.wait(to, &[&self.header[..], &self.message].concat()) {
             count.unanswered += 1;
         }
     }
