@@ -46,6 +46,7 @@ mod sending;
 mod separations;
 mod services;
 mod size;
+mod succession;
 pub mod topics;
 
 pub use crate::endpoint::session::Encryption;

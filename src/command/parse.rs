@@ -117,7 +117,10 @@ pub(super) fn address(text: &str) -> Result<SocketAddr, String> {
     let advice = "give an IP address and a port, such as 127.0.0.1:7101 or [::1]:7101; host names are not looked up";
     match text.parse() {
         Ok(Seed::Address(address)) => Ok(address),
-        _ => Err(missing(text).unwrap_or_else(|| advice.into())),
+        Err(incomplete) if text.parse::<IpAddr>().is_ok() || text.contains('%') => {
+            Err(incomplete.to_string())
+        }
+        _ => Err(advice.into()),
     }
 }
 
@@ -128,18 +131,6 @@ pub(super) fn resolve(host: &Seed) -> anyhow::Result<Vec<SocketAddr>> {
     let mut addresses: Vec<_> = found.collect();
     addresses.sort_by_key(SocketAddr::is_ipv6);
     Ok(addresses)
-}
-
-/// Advice for an incomplete address; `None` if the text is no address at all.
-fn missing(text: &str) -> Option<String> {
-    match text.parse() {
-        Ok(IpAddr::V4(_)) => Some(format!("add the port, such as {text}:7101")),
-        Ok(IpAddr::V6(_)) => Some(format!("add brackets and the port, such as [{text}]:7101")),
-        Err(_) if text.contains('%') => {
-            Some("give the interface by its number, such as [fe80::1%2]:7101".into())
-        }
-        Err(_) => None,
-    }
 }
 
 #[cfg(test)]
@@ -193,6 +184,7 @@ mod tests {
         for (wrong, advice) in [
             ("127.0.0.1", "add the port, such as 127.0.0.1:7101"),
             ("::1", "add brackets and the port, such as [::1]:7101"),
+            ("fd00::5:7102", "such as [fd00::5]:7102"),
             ("[fe80::1%eth0]:7101", "give the interface by its number"),
             ("localhost:7101", "host names are not looked up"),
             ("127.0.0.1:70000", "give an IP address and a port"),

@@ -1,10 +1,10 @@
 //! `rumormill run`: the agent. It broadcasts the lines of its standard input, or searches for them, and prints the
 //! messages and search results that it receives.
 
+mod addresses;
 mod errors;
 mod input;
 mod log;
-mod moving;
 mod operation;
 mod printer;
 #[cfg_attr(not(unix), path = "run/reloading/never.rs")]
@@ -24,7 +24,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use rumormill::agent::handlers::Handlers;
-use rumormill::cluster::JoinError;
+use rumormill::cluster::Cluster;
 use rumormill::node::warn_of_missing_key;
 use tokio::runtime::{Builder, Runtime};
 
@@ -33,7 +33,6 @@ use super::output::{Output, file, log_info, stderr, stdout_failure};
 use super::signals::{Signals, force_exit_after_signal};
 use errors::Errors;
 use log::Log;
-use moving::Predecessor;
 use printer::Printer;
 use reloading::Reloading;
 pub(crate) use settings::Arguments;
@@ -42,9 +41,6 @@ use share::Share;
 
 /// How long a node that shuts down waits until others have its messages.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// How long `--check-config` waits for the seeds' addresses, if it needs them to choose the node's.
-const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The node and its input get a thread of their own, so that output and clients do not delay its probes. It is always
 /// the same one, since allocators keep memory for each thread.
@@ -75,17 +71,13 @@ async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcom
         share = Share::open(&settings) => errors.note(share),
     };
     if arguments.check_config {
-        // The seeds may start later.
-        if let Err(error @ JoinError::Advertise(_)) =
-            settings.builder().join_timeout(LOOKUP_TIMEOUT).advertised_ip().await
-        {
-            errors.note::<()>(Err(name_flag(error)));
-        }
+        errors.note(addresses::check(&settings).await);
         errors.note(settings.operation.token());
         errors.conclude(()).map_err(naming_variables)?;
         if settings.keys.is_none() {
             warn_of_missing_key(settings.bind);
         }
+        settings::report_ignored_variables();
         log_info("the settings are valid");
         if arguments.print || arguments.json {
             effective::print(arguments, &settings)?;
@@ -101,16 +93,16 @@ async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcom
     let reloading = Reloading::listen(arguments, &settings)?;
     let mut process = Process { arguments, node, signals, reloading, lines: None };
     let mut moved = serve(&mut process, &settings, share, None).await?;
-    while let Some(predecessor) = moved {
+    while let Some(forerunner) = moved {
         // A reload or a key rotation may have changed them.
         let settings = Settings::of(arguments)?;
-        moved = serve(&mut process, &settings, Share::open(&settings).await?, Some(predecessor))
-            .await?;
+        moved =
+            serve(&mut process, &settings, Share::open(&settings).await?, Some(forerunner)).await?;
     }
     Ok(Outcome::Holds)
 }
 
-/// What outlasts a node whose [address changes](moving).
+/// What outlasts a node whose address changes.
 struct Process<'a> {
     arguments: &'a Arguments,
     node: &'a Runtime,
@@ -119,20 +111,19 @@ struct Process<'a> {
     lines: Option<input::Backlog>,
 }
 
-/// Runs the node with four independent loops: input, output, log and reload.
+/// Runs the node with four independent loops: input, output, log and reload. Returns it if it has stopped because
+/// its address has changed.
 async fn serve(
     Process { arguments, node, signals, reloading, lines }: &mut Process<'_>,
     settings: &Settings,
     share: Share,
-    predecessor: Option<Predecessor>,
-) -> Result<Option<Predecessor>> {
+    forerunner: Option<Cluster>,
+) -> Result<Option<Cluster>> {
     let http = settings.operation.bind_http().await?;
-    let builder = settings.builder().seeds(predecessor.iter().flat_map(|it| &it.members));
+    let builder = forerunner.into_iter().fold(settings.builder(), |it, node| it.succeed(&node));
     let started = node.spawn(builder.catalogue(share.catalogue).start()).await?;
-    let cluster = started.map_err(name_flag)?;
-    if let Some(predecessor) = predecessor {
-        tokio::spawn(predecessor.retire(cluster.weak_clone(), settings.join.clone()));
-    }
+    let cluster = started.map_err(addresses::name_flag)?;
+    addresses::warn_of_loopback(cluster.address().ip(), settings);
     let handlers =
         Handlers::start(&cluster, &settings.handlers).context("cannot start the handlers")?;
     #[cfg(unix)]
@@ -151,7 +142,10 @@ async fn serve(
     let ended = tokio::select! {
         () = signals.shutdown_requested() => Ok(None),
         () = reloading.shutdown_requested(&cluster, http.as_ref()) => Ok(None),
-        to = cluster.moved() => Predecessor::of(&cluster, to, arguments, settings).map(Some),
+        to = cluster.moved() => {
+            log.flush();
+            addresses::announce_move(&cluster, to, arguments, settings).map(|()| Some(cluster.clone()))
+        }
         () = printer.run() => stopped(),
         () = log.run() => stopped(),
         failure = stdout_failure() => Err(failure),
@@ -181,14 +175,6 @@ async fn serve(
         control.closed().await;
     }
     saved.and(reloading.outcome()).map(|()| moved)
-}
-
-/// The library's error about the address to advertise names no flag.
-fn name_flag(error: JoinError) -> anyhow::Error {
-    match error {
-        JoinError::Advertise(_) => anyhow!("{error} (--advertise)"),
-        error => error.into(),
-    }
 }
 
 /// Rejects a trace path that would overwrite a secret of the node.

@@ -36,7 +36,8 @@ class Host:
         self.folder = Path(cleanup.enter_context(TemporaryDirectory()))
         subprocess.run(["ip", "netns", "add", self.name], check=True)
         cleanup.callback(subprocess.run, ["ip", "netns", "del", self.name], check=True)
-        self.inside = ["ip", "netns", "exec", self.name, "env", f"RUMORMILL_SOCKETS={self.folder}/s"]
+        sockets = f"RUMORMILL_SOCKETS={self.folder}/sockets"
+        self.inside = ["ip", "netns", "exec", self.name, "env", sockets]
         self.shell("ip link set lo up")
 
     def shell(self, script: str) -> str:

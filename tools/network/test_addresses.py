@@ -81,8 +81,8 @@ class Addresses(unittest.TestCase):
     def test_an_ambiguous_choice_lists_the_candidates(self) -> None:
         self.add_second_network()
         host = self.hosts[2]
-        for check in [[], ["--check-config"]]:
-            refused = host.call("run", "--bind=0.0.0.0:7101", *check)
+        for flags in [[], ["--check-config"], ["--check-config", "--join=nowhere.invalid:1"]]:
+            refused = host.call("run", "--bind=0.0.0.0:7101", *flags)
             self.assertEqual(refused.returncode, 2)
             self.assertIn("10.9.0.3 (eth0), 192.168.7.3 (eth1)", refused.stderr)
         for choice, address in [("eth1", "192.168.7.3:7101"), ("10.0.0.0/8", "10.9.0.3:7101")]:
@@ -95,8 +95,10 @@ class Addresses(unittest.TestCase):
     def test_a_node_rejoins_with_the_new_address_of_its_host(self) -> None:
         self.start_others()
         host = self.hosts[2]
-        process = host.start(f"--bind=0.0.0.0:7101 --http=127.0.0.1:8080 {JOIN}")
+        process = host.start(f"--bind=0.0.0.0:7101 --name=c --http=127.0.0.1:8080 {JOIN}")
         self.assert_third_is_at("10.9.0.3:7101")
+        self.hosts[0].call("send", "--all", "theirs")
+        host.call("send", "--all", "its own")
         self.hosts[0].call("kv", "put", "a", "kept")
         for old, new in [(3, 33), (33, 34)]:
             self.move(host, old, new)
@@ -107,6 +109,8 @@ class Addresses(unittest.TestCase):
         process.stdin.write(b"still read\n")
         process.stdin.flush()
         until(lambda: "still read" in self.hosts[0].output(), "its input is sent")
+        self.assertEqual([host.output().count(it) for it in ["theirs", "its own"]], [1, 0])
+        self.assertNotIn("same name", host.log())
 
     def test_the_only_seed_rejoins_through_its_members(self) -> None:
         for host in self.hosts:

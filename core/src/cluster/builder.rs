@@ -11,6 +11,7 @@ use super::config::TICK;
 use super::joining::Trust;
 use super::map::{Replication, Snapshot};
 use super::remembered::Remembered;
+use super::succession::Inheritance;
 use super::{Config, ConfigError, Endpoint, MACHINE};
 use crate::endpoint::session::Parameters;
 use crate::endpoint::{Driver, DriverConfig, DriverError, Loss, Recording};
@@ -29,6 +30,7 @@ pub struct EndpointBuilder {
     trust: Trust,
     driver: DriverConfig,
     snapshot: Option<Snapshot>,
+    inheritance: Option<Inheritance>,
 }
 
 /// Why an endpoint was not started.
@@ -92,6 +94,12 @@ impl EndpointBuilder {
         Self { snapshot: Some(snapshot), ..self }
     }
 
+    /// Lets the node take the place of one that has stopped because its address is gone. It joins through that
+    /// one's members, too, announces its departure, and delivers no message again.
+    pub fn succeed(self, forerunner: &Endpoint) -> Self {
+        Self { inheritance: Some(forerunner.inheritance()), ..self }
+    }
+
     /// Records up to 64 MiB of the machine's steps under this description; see
     /// [`Endpoint::take_trace`].
     pub fn record(mut self, about: &str) -> Self {
@@ -125,7 +133,7 @@ impl EndpointBuilder {
         entropy: &[u8; 32],
         now: Duration,
     ) -> Result<Endpoint, StartError> {
-        let Self { config, seeds, rng_seed, trust, driver, snapshot } = self;
+        let Self { config, seeds, rng_seed, trust, driver, snapshot, inheritance } = self;
         let contacts = || seeds.iter().copied().map(SocketPeer::contact);
         if id.names_no_process() {
             return Err(StartError::Identity(id));
@@ -158,7 +166,9 @@ impl EndpointBuilder {
             ..driver
         };
         let driver = Driver::new(&driver, node, entropy, now)?;
-        let members = snapshot.as_ref().map(|it| it.members.clone()).unwrap_or_default();
+        let members =
+            inheritance.as_ref().map(|it| &it.members).or(snapshot.as_ref().map(|it| &it.members));
+        let members = members.cloned().unwrap_or_default();
         let stored = (
             Replication::new(&config, writer(id, entropy), snapshot),
             Remembered::new(members, id, now),
@@ -166,6 +176,9 @@ impl EndpointBuilder {
         let mut endpoint =
             Endpoint::new(config, driver, &seeds, stored, rng_seed.rotate_left(16), now);
         endpoint.joining.trust = trust;
+        if let Some(Inheritance { id, duplicates, .. }) = inheritance {
+            (endpoint.forerunner, endpoint.duplicates) = (Some(id), duplicates);
+        }
         Ok(endpoint)
     }
 }

@@ -8,13 +8,14 @@ use crate::SocketPeer;
 /// may offer them again. Our choice: well more than the machine remembers.
 const LATEST: u64 = 12_000;
 
-#[derive(Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Duplicates {
     origins: BTreeMap<SocketPeer, Origin>,
     /// The number of origins so far.
     count: u64,
 }
 
+#[derive(Clone, Debug)]
 struct Origin {
     /// The number of origins up to this one.
     rank: u64,

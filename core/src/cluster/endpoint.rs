@@ -94,6 +94,8 @@ pub struct Endpoint {
     pub(super) connectivity: Connectivity,
     pub(super) joining: Joining,
     pub(super) remembered: Remembered,
+    /// The node whose [place](super::succession) this one has taken.
+    pub(super) forerunner: Option<SocketPeer>,
     pub(super) separations: Separations,
     /// The latest result of an overlay's estimator.
     pub(super) estimate: Option<(Size, Aggregate)>,
@@ -140,6 +142,7 @@ impl Endpoint {
             connectivity: Connectivity::new(id, seeds, now),
             joining: Joining::default(),
             remembered,
+            forerunner: None,
             separations: Separations::new(id, config.retention()),
             estimate: None,
             confirming: BTreeMap::new(),

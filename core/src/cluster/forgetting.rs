@@ -51,17 +51,7 @@ impl Endpoint {
                 None => Ok(failed),
             };
         }
-        let others: Vec<_> = neighbors(self.node()).collect();
-        for member in &failed {
-            // The machine treats it as the member's own announcement, and spreads it by gossip,
-            // too.
-            let record =
-                Record::new(member.id, member.incarnation.unwrap_or_default(), State::Left);
-            let news = list_message(Kind::News, [record].into());
-            self.driver.send(self.now, &others, &news);
-            self.driver.handle_message(self.now, member.id, news);
-            self.remembered.forget(member.id);
-        }
+        failed.iter().for_each(|member| self.announce_departure(member));
         self.drain();
         self.connectivity.is_isolated = false;
         self.review();
@@ -71,5 +61,15 @@ impl Endpoint {
             ..self.describe(it.id)
         };
         Ok(failed.into_iter().map(left).collect())
+    }
+
+    /// The machine treats this as the member's own announcement, and spreads it by gossip, too.
+    pub(super) fn announce_departure(&mut self, member: &Member) {
+        let others: Vec<_> = neighbors(self.node()).collect();
+        let record = Record::new(member.id, member.incarnation.unwrap_or_default(), State::Left);
+        let news = list_message(Kind::News, [record].into());
+        self.driver.send(self.now, &others, &news);
+        self.driver.handle_message(self.now, member.id, news);
+        self.remembered.forget(member.id);
     }
 }

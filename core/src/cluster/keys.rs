@@ -335,8 +335,8 @@ impl Endpoint {
             Err(RotationError::Stopped)
         } else if self.config.overlay.is_some() {
             Err(RotationError::Overlay)
-        } else if !self.is_encrypted() {
-            Err(RotationError::Unencrypted)
+        } else if !self.is_encrypted() && self.key_ring().is_some() {
+            Err(RotationError::NotEncrypting)
         } else if !self.has_member_list() {
             Err(RotationError::Joining)
         } else if self.key_jobs.listings.len() + self.key_jobs.rotations.len() >= MAX_OPERATIONS {

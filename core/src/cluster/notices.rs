@@ -84,6 +84,7 @@ impl Endpoint {
                     self.warn(Warning::Refuted(self.describe(id)));
                 }
             }
+            List::SameName(id) if self.forerunner == Some(id) => {}
             List::SameName(id) => self.warn(Warning::NameConflict(self.describe(id))),
             List::SameAddress(id) => self.warn(Warning::AddressConflict(id.address())),
             List::OnlyThroughOthers(id) => self.warn(Warning::NoDirectPath(self.describe(id))),

@@ -9,13 +9,14 @@
 //!   if q is a seed then answer
 //!   else if this node has no seeds then answer, unless it has members or another name
 //!   else if q remembers it from before a restart of its own, or this node has not joined, then
-//!     if it has the same name, and the seeds have had their time, then answer
-//!     else send(INQUIRY, seed) to q for each seed
+//!     send(INQUIRY, seed) to q for each seed
 //! function Inquiry(p, seed)
 //!   if the seed is on the list, or is a seed of this node, too, then send(VOUCH, seed) to p
 //! function Vouch(q, seed)
 //!   join through q
 //! ```
+//!
+//! The same name is no evidence, since clusters are often named alike.
 //!
 //! A message to a configured seed is always answered, so that is how two clusters are merged on purpose.
 
@@ -101,9 +102,7 @@ impl Endpoint {
 
     /// `from` looks for a member with this name, which it lists as failed or only remembers.
     fn weigh(&self, from: SocketPeer, name: Option<&str>, is_remembered: bool) -> Evidence {
-        let own = &*self.config.name;
-        let name = name.filter(|it| !it.is_empty() && !own.is_empty());
-        let (is_same, is_other) = (name == Some(own), name.is_some_and(|it| it != own));
+        let is_other = name.is_some_and(|it| it != self.config.name);
         let (is_founder, has_joined) = (self.connectivity.is_founder(), self.joining.is_done());
         let is_known = self.roster.get(from).is_some() || self.connectivity.is_seed(from);
         match () {
@@ -111,9 +110,7 @@ impl Endpoint {
             () if is_other && (is_founder || has_joined) => Evidence::Against,
             () if !is_other && self.remembered.at(from).is_some() => Evidence::Enough,
             () if is_founder && !has_joined => Evidence::Enough,
-            () if has_joined && !is_remembered => Evidence::Against,
-            () if is_same && !self.has_just_started() => Evidence::Enough,
-            () if is_founder && !is_same => Evidence::Against,
+            () if has_joined && (is_founder || !is_remembered) => Evidence::Against,
             () => Evidence::Open,
         }
     }

@@ -58,7 +58,7 @@ pub enum NotReady {
     Unlisted,
     /// The host no longer has this address of the node.
     #[error(
-        "the host no longer has the node's address {0}; restore it, or start the node with the new one"
+        "the host no longer has the node's address {0}; if that address is fixed, restore it or change it"
     )]
     AddressLost(IpAddr),
     /// The node is leaving, or has stopped.
@@ -266,6 +266,8 @@ impl Endpoint {
         if self.is_leaving() {
             self.await_members();
         }
+        self.retire_forerunner();
+        self.drain();
         self.review();
         self.continue_first_synchronization();
     }

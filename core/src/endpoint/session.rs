@@ -157,15 +157,15 @@ impl Sessions {
         out: &mut Vec<u8>,
     ) -> Sealed {
         // The frames of a key rotation, which have another magic, never travel in plaintext.
-        if !self.has_key() && self.can_decrypt() && !frame[0].starts_with(&wire::MAGIC) {
-            return Sealed::No;
-        }
+        let is_secret = !frame[0].starts_with(&wire::MAGIC) && self.can_decrypt();
         let (to, length) = (peer.to_contact(), frame[0].len() + frame[1].len());
         let is_probe_due = self.translation.is_anonymous() && !self.is_handshaking();
         let on_credit =
             || self.unvalidated.as_mut()?.spend(to, length).then_some(Protection::Plain);
-        let Some(protection) = self.handshake.protect(to).or_else(on_credit) else {
-            return Sealed::No;
+        let protection = match self.handshake.protect(to).or_else(on_credit) {
+            Some(Protection::Plain) if is_secret => return Sealed::No,
+            Some(protection) => protection,
+            None => return Sealed::No,
         };
         let envelope = self.translation.towards(to).inspect(|envelope| envelope.write(out));
         // A later process at this address may be unable to read envelopes, or to answer their source.
@@ -313,8 +313,18 @@ mod tests {
     #[cfg(feature = "encryption")]
     #[test]
     fn a_frame_of_key_rotation_is_never_sent_in_plaintext() {
-        let ([mut sessions, _], to) = connected();
-        sessions.set_stage(Encryption::Allow);
+        let (mut both, to) = connected();
+        (0..LIMITS.timeout).for_each(|_| _ = both[0].tick(|_, _| {}));
+        both[0].set_stage(Encryption::Allow);
+        both[1].set_stage(Encryption::Prefer);
+        let mut hello = None;
+        both[0].tick(|_, due| {
+            if let Due::Handshake(it) = due {
+                hello = Some(it.clone())
+            }
+        });
+        shake_hands(&mut both, to, hello);
+        let sessions = &mut both[1];
         let mut out = Vec::new();
         let key_frame = crate::endpoint::rotation::frame::KEY_MAGIC;
         assert_eq!(sessions.seal(to, &key_frame, &mut out), Sealed::No);

@@ -45,6 +45,9 @@ fn unusable(address: SocketAddr, bind: SocketAddr) -> Option<&'static str> {
         );
     }
     match (bind.ip().to_canonical(), address.ip().to_canonical()) {
+        (IpAddr::V4(from), IpAddr::V6(_)) if from.is_unspecified() => {
+            Some("bind the IPv6 wildcard, such as [::]:7101")
+        }
         (IpAddr::V4(_), IpAddr::V6(_)) => Some("bind an IPv6 address, such as [::1]:0"),
         (IpAddr::V6(from), IpAddr::V4(_)) if !from.is_unspecified() => {
             Some("bind an IPv4 address, such as 127.0.0.1:0")

@@ -143,8 +143,8 @@ impl fmt::Display for AdvertiseError {
             ),
             false => write!(
                 f,
-                "the node must advertise an address, and {place} has none that others can reach through a socket on \
-                 {bind}; the host has {listed}"
+                "the node must advertise an address, and finds none for {place} that others can reach through a socket \
+                 on {bind}; the host has {listed}"
             ),
         }
     }
@@ -216,7 +216,7 @@ mod tests {
         ] {
             let error = choose(wanted, bind, host, &[]);
             assert!(
-                error.contains("has none") && error.contains("the host has 127.0.0.1 (lo)"),
+                error.contains("finds none") && error.contains("the host has 127.0.0.1 (lo)"),
                 "{error}"
             );
         }

@@ -206,6 +206,12 @@ impl ClusterBuilder {
         Self { data_dir: Some(directory.into()), ..self }
     }
 
+    /// Lets the node take the place of one that has stopped after it has [moved](Cluster::moved). It joins through that
+    /// one's members, too, announces its departure, and delivers no message again.
+    pub fn succeed(self, forerunner: &Cluster) -> Self {
+        Self { endpoint: self.endpoint.succeed(&forerunner.shared.lock().endpoint), ..self }
+    }
+
     /// Limits the wait for DNS and for the seeds. Default: ten seconds.
     pub fn join_timeout(self, join_timeout: Duration) -> Self {
         Self { join_timeout, ..self }
@@ -346,7 +352,10 @@ impl ClusterBuilder {
         let needs_seeds = |bind| matches!(self.choose(bind, &[]), Err(JoinError::Advertise(_)));
         if resolves_first || given.is_some_and(needs_seeds) {
             let found = resolver.find_any(given, self.join_timeout).await;
-            found.map_err(|(name, error)| JoinError::Resolve(name, error))?;
+            // Otherwise the error that follows lists the candidates.
+            if let (Err((name, error)), true) = (found, resolves_first) {
+                return Err(JoinError::Resolve(name, error));
+            }
         }
         let seeds = resolver.addresses(given);
         let bind = match (given, self.wanted()?) {

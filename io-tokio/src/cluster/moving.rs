@@ -35,8 +35,8 @@ impl Cluster {
     /// Waits until the host has [lost](NotReady::AddressLost) the address of this node, and the settings lead to another
     /// one. Returns that. With a fixed address, it waits for ever.
     ///
-    /// The address is part of a node's identity. So to move, [leave](Self::leave), start a new node with the same
-    /// settings and the [members](Self::members) as further seeds, and [forget](Self::forget) the old one.
+    /// The address is part of a node's identity. So to move, [leave](Self::leave), and start a node with the same
+    /// settings that [succeeds](super::ClusterBuilder::succeed) this one.
     pub async fn moved(&self) -> IpAddr {
         let Some((wanted, bind)) = &self.shared.choice else { return pending().await };
         loop {

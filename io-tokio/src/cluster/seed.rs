@@ -124,7 +124,14 @@ impl Display for Seed {
 fn missing(text: &str) -> Option<String> {
     match text.parse() {
         Ok(IpAddr::V4(_)) => Some(format!("add the port, such as {text}:7101")),
-        Ok(IpAddr::V6(_)) => Some(format!("add brackets and the port, such as [{text}]:7101")),
+        Ok(IpAddr::V6(_)) => {
+            // The last group may be meant as the port.
+            let split = text.rsplit_once(':').filter(|(ip, port)| {
+                ip.parse::<IpAddr>().is_ok() && port.parse::<u16>().is_ok_and(|it| it >= 1024)
+            });
+            let (ip, port) = split.unwrap_or((text, "7101"));
+            Some(format!("add brackets and the port, such as [{ip}]:{port}"))
+        }
         Err(_) if text.contains('%') => {
             Some("give the interface by its number, such as [fe80::1%2]:7101".into())
         }

@@ -29,12 +29,12 @@ async fn assert_all_confirm(nodes: &[Cluster]) -> Result {
 }
 
 #[tokio::test(start_paused = true)]
-async fn exactly_the_neighbouring_stages_work_together() -> Result {
+async fn a_node_joins_exactly_the_seeds_that_accept_the_form_in_which_it_contacts_them() -> Result {
     for (a, b) in (0..4_usize).flat_map(|a| (0..4).map(move |b| (a, b))) {
         let network = MemoryNetwork::new(1);
         let seed = staged(&network, STAGES[a]).join().await?;
         let joined = staged(&network, STAGES[b]).seed(seed.address()).join().await;
-        assert_eq!(joined.is_ok(), a.abs_diff(b) <= 1, "{a} {b}: {joined:?}");
+        assert_eq!(joined.is_ok(), if b < 2 { a < 3 } else { a > 0 }, "{a} {b}: {joined:?}");
         if let Ok(joined) = joined {
             assert_all_confirm(&[seed, joined]).await?;
         }
@@ -73,7 +73,7 @@ async fn running_nodes_change_their_stage_and_then_send_no_plaintext() -> Result
         nodes.push(builder.seeds(nodes.first().map(Cluster::address)).join().await?);
     }
     let mut events = nodes[0].observe_members();
-    assert!(matches!(nodes[0].rotate_key().await, Err(RotationError::Unencrypted)));
+    assert!(matches!(nodes[0].rotate_key().await, Err(RotationError::NotEncrypting)));
     for stage in [Encryption::Prefer, Encryption::Allow, Encryption::Prefer, Encryption::Require] {
         for node in &nodes {
             node.set_encryption(stage);
@@ -90,5 +90,18 @@ async fn running_nodes_change_their_stage_and_then_send_no_plaintext() -> Result
     }
     nodes[0].rotate_key().await?;
     assert!(node(&network).seed(nodes[0].address()).join().await.is_err());
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn clients_with_and_without_the_key_work_until_the_last_stage() -> Result {
+    for (stage, has_key) in [(1, false), (1, true), (2, false), (2, true)] {
+        let network = MemoryNetwork::new(1);
+        let seed = staged(&network, STAGES[stage]).join().await?;
+        let _other = staged(&network, STAGES[stage]).seed(seed.address()).join().await?;
+        let client =
+            staged(&network, STAGES[3].filter(|_| has_key)).config(config(|it| it.client = true));
+        assert_eq!(client.seed(seed.address()).join().await?.send("x").await?.reach().have, 2);
+    }
     Ok(())
 }

@@ -40,7 +40,7 @@ async fn until_failed(observer: &Cluster, count: usize) {
 #[tokio::test(start_paused = true)]
 async fn a_node_of_another_cluster_at_the_address_of_a_crashed_one_merges_nothing() -> Result {
     for (name, delay, is_seed_late) in
-        [("", 0, false), ("", 20, false), ("", 20, true), ("a", 20, false)]
+        [("", 0, false), ("", 20, false), ("", 20, true), ("a", 20, false), ("a", 20, true)]
     {
         let network = MemoryNetwork::new(1);
         let [first, _second] = bereaved(&network, name).await?;
@@ -62,7 +62,7 @@ async fn a_node_of_another_cluster_at_the_address_of_a_crashed_one_merges_nothin
 
 #[tokio::test(start_paused = true)]
 async fn neither_does_a_founder_that_has_members_or_another_name() -> Result {
-    for (names, has_member) in [(["a", "b"], false), (["", ""], true)] {
+    for (names, has_member) in [(["a", "b"], false), (["a", ""], false), (["", ""], true)] {
         let network = MemoryNetwork::new(1);
         let [first, _second] = bereaved(&network, names[0]).await?;
         let founder = at(&network, 3, names[1], &[]).join().await?;
@@ -90,9 +90,9 @@ async fn a_configured_seed_merges_the_two() -> Result {
 /// Its seed, if it has one, has crashed, too. So only the others can find it.
 #[tokio::test(start_paused = true)]
 async fn a_restarted_node_is_found_by_its_own_cluster() -> Result {
-    for (name, seeds) in [("", &[][..]), ("a", &[]), ("", &[1]), ("a", &[99])] {
+    for (name, seeds) in [("", &[][..]), ("a", &[]), ("", &[1]), ("b", &[1])] {
         let network = MemoryNetwork::new(1);
-        let [first, second] = bereaved(&network, name).await?;
+        let [first, second] = bereaved(&network, &name.replace('b', "a")).await?;
         first.abort().await;
         until_failed(&second, 2).await;
         let restarted = at(&network, 3, name, seeds).start().await?;

@@ -29,6 +29,7 @@ use serde_json::{Map, Value};
 use super::errors::Errors;
 use super::operation::{Operation, check_host};
 use super::printer::Form;
+use crate::command::output::log_warn;
 use crate::command::parse::{self, list};
 use crate::command::{keys, logs};
 
@@ -112,6 +113,14 @@ impl Arguments {
     fn base(&self) -> Result<Flags> {
         let mut base = self.path()?.as_deref().map_or_else(|| Ok(Flags::default()), file::read)?;
         variables::apply(&mut base).map(|()| base)
+    }
+}
+
+/// Names the variables that look like settings, and are none.
+pub(super) fn report_ignored_variables() {
+    let names = variables::ignored();
+    if !names.is_empty() {
+        log_warn(format_args!("not a setting, and ignored: {}", names.join(", ")));
     }
 }
 
@@ -318,8 +327,8 @@ fn presets() -> impl TypedValueParser<Value = Preset> {
 
 fn stages() -> impl TypedValueParser<Value = Encryption> {
     let stages = [
-        ("allow", "Send plaintext, and accept both"),
-        ("prefer", "Encrypt, and accept both"),
+        ("allow", "Contact others in plaintext, and accept both"),
+        ("prefer", "Contact others with encryption, and accept both"),
         ("require", "Encrypt, and refuse plaintext"),
     ];
     PossibleValuesParser::new(stages.map(|(name, help)| PossibleValue::new(name).help(help)))

@@ -25,6 +25,10 @@ pub(super) fn print(cluster: &Cluster, warning: &Warning) {
             format!("cannot join: {warning}. This node keeps trying")
         }
         // Any host can cause these, so --log-level always applies. Released filters name this target.
+        Warning::Mismatch(_, Mismatch::Encryption { .. }) => {
+            let stages = "and change --encryption only one stage at a time";
+            return tracing::warn!(target: "rumormill_tokio::warnings", "{warning}, {stages}");
+        }
         Warning::Mismatch(..) => {
             return tracing::warn!(target: "rumormill_tokio::warnings", "{warning}");
         }
@@ -43,7 +47,6 @@ pub(super) fn print(cluster: &Cluster, warning: &Warning) {
             "another node sees this one at {address}, not at the address that it advertises, and cannot add it to its \
              list; check --advertise, and that the advertised port is open and forwarded for UDP"
         ),
-        Warning::AddressLost(_) => format!("{warning} (--bind, --advertise)"),
         Warning::OtherCluster(_) => format!("{warning} (--join, --label)"),
         Warning::SlowConsumer => {
             "the standard output is not read, so the node accepts no messages and may miss some"

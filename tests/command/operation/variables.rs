@@ -127,3 +127,22 @@ fn a_variable_still_overrides_the_file_after_a_reload() {
     assert!(nodes.ask(&["members"], "").out.contains("web-1"));
     node.end("TERM");
 }
+
+#[test]
+fn a_check_names_a_misspelt_variable_and_an_address_that_cannot_work() {
+    let mut check = Nodes::of("misspelt-variable").command(&["run", "--check-config"]);
+    check.envs([
+        ("RUMORMILL_KEYFILE", "k"),
+        ("RUMORMILL_PORT", "1"),
+        ("RUMORMILL_ADVERTISE", "192.0.2.1:1"),
+    ]);
+    let checked = crate::process::Running::of(check).finish();
+    assert!(
+        checked.err.contains("RUMORMILL_KEYFILE") && !checked.err.contains("RUMORMILL_PORT"),
+        "{checked:?}"
+    );
+    assert!(
+        checked.code == Some(0) && checked.err.contains("listens only on the loopback"),
+        "{checked:?}"
+    );
+}

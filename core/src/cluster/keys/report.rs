@@ -63,6 +63,9 @@ pub enum RotationError {
     /// The node has no key.
     #[error("the node was started without a key; restart it with one")]
     Unencrypted,
+    /// The node has a key, and is at the stage [`Allow`](crate::cluster::Encryption::Allow).
+    #[error("the node does not encrypt yet; set `encryption` to `prefer` on all nodes first")]
+    NotEncrypting,
     /// The node runs in an overlay.
     #[error("an overlay has no member list; replace the keys on each node")]
     Overlay,

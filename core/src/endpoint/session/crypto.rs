@@ -23,8 +23,13 @@ pub trait Crypto {
     /// The key with which this node begins handshakes.
     fn active_key(&self) -> KeyId;
 
-    /// Whether frames are encrypted.
+    /// Whether the handshakes of this node lead to encrypted sessions.
     fn encrypts(&self) -> bool;
+
+    /// Whether frames may be in plaintext, to and from a peer whose handshake had no key.
+    fn accepts_plaintext(&self) -> bool {
+        !self.encrypts()
+    }
 
     /// A token that only this process can make. That of a responder is bound to the initiator's token and address.
     fn token(&self, number: u64, bound_to: Option<(Self::Token, Self::Peer)>) -> Self::Token;

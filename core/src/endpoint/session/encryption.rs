@@ -10,9 +10,9 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Encryption {
-    /// It sends plaintext, and accepts both.
+    /// It contacts others in plaintext, and answers each in the form that it chooses.
     Allow,
-    /// It encrypts, and accepts both.
+    /// It contacts others with encryption, and answers each in the form that it chooses.
     Prefer,
     /// It encrypts, and refuses plaintext.
     #[default]

@@ -81,7 +81,7 @@ pub struct Limits {
 /// A peer that has proved its address.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 struct Validated<K> {
-    /// The session in which frames are sent. Without encryption there is none.
+    /// The session in which frames are sent. After a handshake without a key there is none.
     latest: Option<Box<Session<K>>>,
     /// For frames in flight. After simultaneous handshakes it may be the peer's latest one.
     previous: Option<Box<Session<K>>>,
@@ -242,15 +242,12 @@ impl<C: Crypto> Handshake<C> {
         if number <= last.max(self.floor) {
             return Err(OpenError::Replayed);
         }
-        self.begin_session(from, key, [a, b], Side::Responder).answered = number;
-        // A node that encrypts cannot send after a handshake without a key.
-        let can_send = !self.crypto.encrypts() || self.session_key(from) == Some(key);
         if let Some(attempt) = self.attempts.get_mut(&from)
             && attempt.session.is_none()
-            && can_send
         {
             (attempt.session, attempt.retransmit) = (Some(C::session_id(&b)), None);
         }
+        self.begin_session(from, key, [a, b], Side::Responder).answered = number;
         Ok(())
     }
 
@@ -267,7 +264,7 @@ impl<C: Crypto> Handshake<C> {
         let peer = self.peers.get(&from).ok_or(OpenError::Unsolicited)?;
         let [latest, previous] =
             [&peer.latest, &peer.previous].map(|session| Some(session.as_ref()?.id));
-        if id == latest || !self.crypto.encrypts() {
+        if id == latest {
             Ok(self.connect(from))
         } else if id == previous {
             Ok(None)
@@ -293,10 +290,8 @@ impl<C: Crypto> Handshake<C> {
         let (id, cipher) = (C::session_id(&tokens[1]), self.crypto.cipher(key, tokens));
         let new = Validated { latest: None, previous: None, answered: 0, last_used: 0 };
         let peer = self.peers.entry(with).or_insert(new);
-        if let Some(cipher) = cipher {
-            peer.previous = peer.latest.take();
-            peer.latest = Some(Box::new(Session::new(id, key, cipher, side)));
-        }
+        peer.previous = peer.latest.take();
+        peer.latest = cipher.map(|cipher| Box::new(Session::new(id, key, cipher, side)));
         peer.touch(&mut self.clock);
         peer
     }
@@ -321,7 +316,7 @@ impl<C: Crypto> Handshake<C> {
     pub fn protect(&mut self, to: C::Peer) -> Option<Protection<'_, C::Cipher>> {
         let peer = self.peers.get_mut(&to)?;
         peer.touch(&mut self.clock);
-        if !self.crypto.encrypts() {
+        if peer.latest.is_none() && self.crypto.accepts_plaintext() {
             return Some(Protection::Plain);
         }
         let session = peer.latest.as_mut().filter(|session| !session.is_exhausted())?;
@@ -357,6 +352,10 @@ impl<C: Crypto> Handshake<C> {
         let mut sessions = peer.latest.iter_mut().chain(&mut peer.previous);
         let session = sessions.find(|session| session.id == id).ok_or(OpenError::NoSession)?;
         let frame = session.open(number, decrypt)?;
+        if peer.latest.is_none() && self.crypto.encrypts() {
+            // A handshake without a key has crossed this one.
+            peer.latest = peer.previous.take();
+        }
         peer.touch(&mut self.clock);
         if let Some(attempt) = self.attempts.get_mut(&from)
             && attempt.session == Some(id)
@@ -370,7 +369,9 @@ impl<C: Crypto> Handshake<C> {
     /// to each peer whose session does not have the active key.
     pub fn rekey(&mut self, accepted: &[KeyId]) {
         for peer in self.peers.values_mut() {
-            let sessions = peer.latest.take().into_iter().chain(peer.previous.take());
+            // The session before a handshake without a key may be that of an earlier process.
+            let previous = peer.previous.take().filter(|_| peer.latest.is_some());
+            let sessions = peer.latest.take().into_iter().chain(previous);
             let mut kept = sessions.filter(|session| accepted.contains(&session.key));
             (peer.latest, peer.previous) = (kept.next(), kept.next());
         }

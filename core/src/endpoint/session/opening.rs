@@ -105,7 +105,9 @@ impl Sessions {
         if had_credit && !self.handshake.is_validated(from) {
             return Ok(None);
         }
-        let header = self.has_key().then(|| datagram.try_into().map_err(|_| Malformed::Garbled));
+        let is_of_plain =
+            !self.can_decrypt() || self.accepts_plaintext() && datagram.len() == PREFIX;
+        let header = (!is_of_plain).then(|| datagram.try_into().map_err(|_| Malformed::Garbled));
         let session = header.transpose()?.map(|header| format::decode_header(header).0);
         Ok(self.handshake.on_unknown(from, session)?.as_ref().map(format::encode))
     }

@@ -47,10 +47,6 @@ impl Secrets {
         self.encrypts() || self.keys.len() > 1
     }
 
-    pub(super) fn accepts_plaintext(&self) -> bool {
-        self.keys.iter().any(|(id, _)| *id == NO_KEY)
-    }
-
     pub(super) fn ids(&self) -> impl Iterator<Item = KeyId> {
         self.keys.iter().map(|(id, _)| *id).filter(|id| *id != NO_KEY || !self.can_decrypt())
     }
@@ -76,6 +72,10 @@ impl Crypto for Secrets {
 
     fn encrypts(&self) -> bool {
         self.active_key() != NO_KEY
+    }
+
+    fn accepts_plaintext(&self) -> bool {
+        self.keys.iter().any(|(id, _)| *id == NO_KEY)
     }
 
     fn token(&self, number: u64, bound_to: Option<(Token, SocketPeer)>) -> Token {

@@ -1,6 +1,7 @@
 //! A system without SIGHUP: the settings change only by a restart.
 
 use std::future;
+use std::marker::PhantomData;
 
 use anyhow::Result;
 use rumormill::Cluster;
@@ -8,11 +9,11 @@ use rumormill::agent::HttpServer;
 
 use super::settings::{Arguments, Settings};
 
-pub(super) struct Reloading;
+pub(super) struct Reloading<'a>(PhantomData<&'a Arguments>);
 
-impl Reloading {
+impl Reloading<'_> {
     pub(super) fn listen(_: &Arguments, _: &Settings) -> Result<Self> {
-        Ok(Self)
+        Ok(Self(PhantomData))
     }
 
     pub(super) async fn shutdown_requested(&mut self, _: &Cluster, _: Option<&HttpServer>) {

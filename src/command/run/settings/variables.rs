@@ -34,6 +34,22 @@ pub(super) fn present() -> Vec<String> {
     names.filter(|name| env::var_os(name).is_some()).collect()
 }
 
+/// The names of the variables with the prefix that nothing reads.
+pub(super) fn ignored() -> Vec<String> {
+    let (present, names) = (present(), env::vars_os().flat_map(|(name, _)| name.into_string()));
+    let is_ignored = |name: &String| !present.contains(name) && !has_another_meaning(name);
+    names.filter(|name| name.starts_with("RUMORMILL_")).filter(is_ignored).collect()
+}
+
+/// Whether the command reads it elsewhere, or it is set for a handler or by Kubernetes.
+fn has_another_meaning(name: &str) -> bool {
+    let ours = ["CONFIG", "HTTP_TOKEN", "KEY", "LOG", "SOCKETS"];
+    let of_handlers =
+        ["EVENT", "MAP_KEY", "MEMBER_ADDRESS", "MEMBER_NAME", "NODE", "QUERY", "TOPIC"];
+    let is_of_kubernetes = name.contains("_PORT") || name.ends_with("_SERVICE_HOST");
+    is_of_kubernetes || ours.iter().chain(&of_handlers).any(|it| name == format!("RUMORMILL_{it}"))
+}
+
 /// The flags, changed so that a variable can also turn a switch off, and empty a list.
 fn flags() -> Vec<Arg> {
     let flags = Flags::augment_args(Command::new("run"));
@@ -92,14 +108,6 @@ mod tests {
 
     #[test]
     fn no_flag_takes_a_variable_that_has_another_meaning() {
-        let ours = ["CONFIG", "HTTP_TOKEN", "KEY", "LOG", "SOCKETS"];
-        let of_handlers =
-            ["EVENT", "MAP_KEY", "MEMBER_ADDRESS", "MEMBER_NAME", "NODE", "QUERY", "TOPIC"];
-        for name in flags().iter().map(name) {
-            let is_of_kubernetes = name.ends_with("_PORT") || name.ends_with("_SERVICE_HOST");
-            let is_taken =
-                ours.iter().chain(&of_handlers).any(|it| name == format!("RUMORMILL_{it}"));
-            assert!(!is_of_kubernetes && !is_taken, "{name}");
-        }
+        assert_eq!(flags().iter().map(name).find(|name| has_another_meaning(name)), None);
     }
 }
