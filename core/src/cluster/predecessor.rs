@@ -8,6 +8,7 @@
 //! a stranger q looks for an earlier process at this address:
 //!   if q is a seed then answer
 //!   else if this node has no seeds then answer, unless it has members or another name
+//!     ▷ Members do not count while it awaits others from before its restart, and q remembers its name
 //!   else if q remembers it from before a restart of its own, or this node has not joined, then
 //!     send(INQUIRY, seed) to q for each seed
 //! function Inquiry(p, seed)
@@ -105,11 +106,14 @@ impl Endpoint {
         let is_other = name.is_some_and(|it| it != self.config.name);
         let (is_founder, has_joined) = (self.connectivity.is_founder(), self.joining.is_done());
         let is_known = self.roster.get(from).is_some() || self.connectivity.is_seed(from);
+        // Both have restarted from their disks, and the other one may have a new address.
+        let is_awaited =
+            is_remembered && !self.config.name.is_empty() && !self.remembered.is_empty();
         match () {
             () if is_known || self.list().is_none() => Evidence::Enough,
             () if is_other && (is_founder || has_joined) => Evidence::Against,
             () if !is_other && self.remembered.at(from).is_some() => Evidence::Enough,
-            () if is_founder && !has_joined => Evidence::Enough,
+            () if is_founder && (!has_joined || is_awaited) => Evidence::Enough,
             () if has_joined && (is_founder || !is_remembered) => Evidence::Against,
             () => Evidence::Open,
         }

@@ -26,7 +26,8 @@ impl Endpoint {
 
     /// Announces the departure that the earlier node could not.
     pub(super) fn retire_forerunner(&mut self) {
-        let member = self.forerunner.and_then(|id| self.member(id));
+        let member =
+            self.forerunner.and_then(|id| self.members().into_iter().find(|it| it.id == id));
         if let Some(member) =
             member.filter(|it| it.state != MemberState::Left && self.list().is_some())
         {
