@@ -191,6 +191,19 @@ fn a_translation_may_begin_while_the_node_runs() {
     }
 }
 
+/// The seed does not know its members, and they do not know its new source.
+#[test]
+fn a_translation_may_begin_with_the_restart_of_the_seed() {
+    for (router, is_encrypted) in cases() {
+        let mut network = Network::new(&[], is_encrypted).with_members(2);
+        network.pass(secs(10));
+        network.routers.insert(0, router);
+        network.start(0, Config::default());
+        network.pass(secs(60));
+        network.assert_whole();
+    }
+}
+
 #[test]
 fn a_client_sends_through_such_members() {
     for (router, is_encrypted) in cases() {

@@ -104,6 +104,12 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         if let Some(reply) = reply.filter(|_| !to.is_nowhere()) {
             let envelope = self.sessions.reply_envelope(arrival);
             self.outbound.queue.push_handshake(to, envelope, &reply);
+            if opened == Err(OpenError::NoSession) {
+                let spare = datagram.len().saturating_sub(2 * reply.len());
+                if let Some(envelope) = self.sessions.unknown_envelope(arrival, spare) {
+                    self.outbound.queue.push_handshake(to, Some(envelope), &reply);
+                }
+            }
         }
         self.outbound.send_waiting(&mut self.sessions, from);
         self.arm_handshake_timer(now);

@@ -13,6 +13,8 @@
 //! a Challenge, an Answer or a frame of a peer is accepted:
 //!     if its envelope is mutual, or names another address than its source: use envelopes
 //!     else if it belongs to a handshake, or many frames in a row have had none: use none
+//! a frame without an envelope has no session:
+//!     send Unknown also in an envelope                                   ▷ This process may have another source
 //! an attempt times out after the Hint, and no envelope has ever been answered:
 //!     leave the hash out, and so be known by the source, as a client is
 //!     keep sending Hellos in envelopes; when one is answered, begin all sessions anew
@@ -79,6 +81,18 @@ impl Sessions {
     pub(in crate::endpoint) fn reply_envelope(&self, to: &Arrival) -> Option<Envelope> {
         let fits = |ours: &Envelope| to.envelope.is_some_and(|theirs| ours.len() <= theirs.len());
         to.is_translated().then(|| self.translation.envelope(true)).filter(fits)
+    }
+
+    /// The envelope of at most `spare` bytes in which an Unknown is sent once more. The peer has a session with the
+    /// advertised address of this node, and ignores an Unknown from any other source.
+    pub(in crate::endpoint) fn unknown_envelope(
+        &self,
+        to: &Arrival,
+        spare: usize,
+    ) -> Option<Envelope> {
+        let envelope = self.translation.envelope(false);
+        (!to.is_translated() && envelope.sender.is_some() && envelope.len() <= spare)
+            .then_some(envelope)
     }
 
     /// The envelope in which a Hello or a retransmission is sent once more.

@@ -21,7 +21,7 @@ pub struct Scenario {
     pub(super) is_encrypted: bool,
     /// Clocks differ in speed by up to 2 %.
     pub(super) has_drift: bool,
-    /// Whether the datagrams of every third node come from another address than its own.
+    /// Whether some processes have a [mapped port](Self::is_mapped).
     pub(super) has_port_mapping: bool,
     pub(super) latency: Duration,
     /// The time of a commit, if the nodes have data directories.
@@ -193,6 +193,13 @@ impl Fault {
     }
 }
 
+impl Scenario {
+    /// Whether the datagrams of a node come from another address than its own, after this many restarts.
+    pub(super) fn is_mapped(&self, node: usize, restarts: usize) -> bool {
+        self.has_port_mapping && !(node + restarts + (self.seed % 3) as usize).is_multiple_of(3)
+    }
+}
+
 impl fmt::Display for Scenario {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (config, usual) = (&self.config, Config::default());
@@ -202,10 +209,11 @@ impl fmt::Display for Scenario {
             1 => writeln!(f, "n0 is the seed of the others")?,
             seeds => writeln!(f, "the first {seeds} are the seeds of all")?,
         }
+        let mapped = Vec::from_iter((0..self.nodes).filter(|node| self.is_mapped(*node, 0)));
         for (differs, setting) in [
             (!self.late.is_empty(), format!("not started: {}", names(&self.late))),
             (self.is_chained, "each other node joins through the one before it".into()),
-            (self.has_port_mapping, "every third node has a mapped port".into()),
+            (self.has_port_mapping, format!("mapped ports, until a restart: {}", names(&mapped))),
             (self.has_drift, "clocks drift".into()),
             (self.disk.is_some(), format!("a commit takes {:?}", self.disk.unwrap_or_default())),
             (self.has_small_node, "the last node has a small map_capacity".into()),

@@ -207,7 +207,7 @@ impl World<'_> {
             builder = builder.storage(snapshot);
         }
         let pid = self.spawn(name, node, builder, own);
-        if self.scenario.has_port_mapping && node.is_multiple_of(3) {
+        if self.scenario.is_mapped(node, count) {
             self.hide_behind_nat(pid);
         }
         self.offer_services(pid);
