@@ -12,6 +12,8 @@ const KINDS: &[fn(&mut Draw, Duration)] = &[
     Draw::subscriber,
     Draw::race,
     Draw::flood_of_topic,
+    Draw::new_publisher,
+    Draw::slow_and_prompt_topics,
     Draw::queries,
     Draw::restart,
     Draw::partition,
@@ -87,6 +89,30 @@ impl Draw {
         let bytes = self.one_of(&[1, 1000, 30_000, MAX_MESSAGE]);
         let burst = self.bounded(Burst { count: 1000, bytes, confirmation: None }, senders);
         (0..senders).for_each(|_| self.step(at, |_| Action::Publish { topic, burst }));
+    }
+
+    /// A node publishes as soon as it has joined.
+    fn new_publisher(&mut self, at: Duration) {
+        let (node, publication, start) = (self.node(), self.publication(), at + self.length());
+        self.push(at, node, Action::Leave);
+        self.push(start, node, Action::Start { moves: false });
+        self.push(start, node, publication);
+    }
+
+    /// A subscriber is behind with one topic, while its publisher goes on with another.
+    fn slow_and_prompt_topics(&mut self, at: Duration) {
+        let (subscriber, publisher, [slow, _, prompt]) = (self.node(), self.node(), TOPICS);
+        let flood = self.bounded(Burst { count: 50, bytes: 30_000, confirmation: None }, 1);
+        let topics = [
+            (slow, Reader::Slow(self.time(50..=200)), flood),
+            (prompt, Reader::Prompt, Burst { count: 1, ..flood }),
+        ];
+        let mut later = at + self.length();
+        for (topic, reader, burst) in topics {
+            self.push(at, subscriber, Action::Subscribe { pattern: topic, reader });
+            self.push(later, publisher, Action::Publish { topic, burst });
+            later += self.time(100..=1000);
+        }
     }
 
     fn queries(&mut self, at: Duration) {
