@@ -158,13 +158,11 @@ pub(in crate::cluster) struct Incoming {
     bytes: Vec<u8>,
     /// The position of the fragment that continues it.
     next: u64,
-    /// The length of the previous frame. A buffer of this size rarely has to grow.
-    expected: usize,
 }
 
 impl Incoming {
     pub(in crate::cluster) fn buffered(&self) -> usize {
-        self.bytes.capacity()
+        self.bytes.len()
     }
 
     /// Returns the frame that a fragment completes. Unless `may_wait`, an incomplete one is dropped.
@@ -174,16 +172,13 @@ impl Incoming {
         if is_first && is_last {
             return Some(bytes);
         } else if is_first {
-            frame = Vec::with_capacity(self.expected);
+            frame.clear();
         } else if frame.is_empty() || position != self.next || frame.len() + bytes.len() > MAX_FRAME
         {
             return None;
         }
         frame.extend_from_slice(&bytes);
         if is_last {
-            self.expected = frame.len();
-            // The application may keep it.
-            frame.shrink_to_fit();
             return Some(frame.into());
         } else if may_wait {
             (self.bytes, self.next) = (frame, position.wrapping_add(bytes.len() as u64));
