@@ -53,7 +53,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
 #[tokio::main(flavor = "current_thread")]
 async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcome> {
     let mut errors = Errors::default();
-    let settings = Settings::noting(arguments, &mut errors).inspect_err(|_| {
+    let mut settings = Settings::noting(arguments, &mut errors).inspect_err(|_| {
         // The error in the file is the one to report.
         let _invalid = arguments.begin_log();
     })?;
@@ -94,8 +94,7 @@ async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcom
     let mut process = Process { arguments, node, signals, reloading, lines: None };
     let mut moved = serve(&mut process, &settings, share, None).await?;
     while let Some(forerunner) = moved {
-        // A reload or a key rotation may have changed them.
-        let settings = Settings::of(arguments)?;
+        settings = addresses::settings_after_move(arguments, settings, &forerunner);
         moved =
             serve(&mut process, &settings, Share::open(&settings).await?, Some(forerunner)).await?;
     }

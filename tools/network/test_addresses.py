@@ -112,6 +112,17 @@ class Addresses(unittest.TestCase):
         self.assertEqual([host.output().count(it) for it in ["theirs", "its own"]], [1, 0])
         self.assertNotIn("same name", host.log())
 
+    def test_a_node_rejoins_although_its_file_has_become_invalid(self) -> None:
+        self.start_others()
+        host, file = self.hosts[2], self.hosts[2].folder / "node.toml"
+        file.write_text('name = "c"')
+        host.start(f"--bind=0.0.0.0:7101 --config={file} {JOIN}")
+        self.assert_third_is_at("10.9.0.3:7101")
+        file.write_text("name = ")
+        self.move(host, 3, 33)
+        self.assert_third_is_at("10.9.0.33:7101")
+        self.assertIn("the settings are unchanged", host.log())
+
     def test_the_only_seed_rejoins_through_its_members(self) -> None:
         for host in self.hosts:
             host.start(f"--bind=0.0.0.0:7101 {JOIN}")

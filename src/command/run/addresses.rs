@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::{Error, Result, anyhow, ensure};
 use rumormill::cluster::{Cluster, JoinError, Seed};
 
+use super::errors::warn_unchanged;
 use super::settings::{Arguments, Settings};
 use crate::command::output::{log_info, log_warn};
 
@@ -65,4 +66,16 @@ pub(super) fn announce_move(
     );
     log_info(format_args!("the host's address has changed from {from} to {to}; rejoining"));
     Ok(())
+}
+
+/// A reload or a key rotation may have changed the settings. An invalid file changes nothing, as at a reload.
+pub(super) fn settings_after_move(
+    arguments: &Arguments,
+    before: Settings,
+    node: &Cluster,
+) -> Settings {
+    Settings::of(arguments).unwrap_or_else(|error| {
+        warn_unchanged(&error);
+        Settings { config: node.config(), keys: node.key_ring(), ..before }
+    })
 }

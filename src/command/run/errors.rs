@@ -1,6 +1,8 @@
 //! Collects configuration errors, so that they are reported together.
 
-use anyhow::{Result, bail};
+use anyhow::{Error, Result, bail};
+
+use crate::command::output::log_warn;
 
 /// The errors so far.
 #[derive(Default)]
@@ -18,5 +20,12 @@ impl Errors {
     /// Returns the value, or an error with one line for each recorded error.
     pub(super) fn conclude<T>(self, value: T) -> Result<T> {
         if self.0.is_empty() { Ok(value) } else { bail!(self.0.join("\n")) }
+    }
+}
+
+/// Logs why a running node keeps its settings.
+pub(super) fn warn_unchanged(error: &Error) {
+    for error in format!("{error:#}").lines() {
+        log_warn(format_args!("the settings are unchanged: {error}"));
     }
 }

@@ -23,6 +23,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
+use super::errors::warn_unchanged;
 use super::settings::{Arguments, Settings};
 use crate::command::logs;
 use crate::command::output::{begin_shutdown, log_info, log_warn};
@@ -114,9 +115,7 @@ impl<'a> Reloading<'a> {
                 break;
             }
             if let Err(error) = self.reload(cluster, http).await {
-                for error in format!("{error:#}").lines() {
-                    log_warn(format_args!("the settings are unchanged: {error}"));
-                }
+                warn_unchanged(&error);
             }
         }
         begin_shutdown();
