@@ -8,7 +8,7 @@ mod variables;
 
 use std::collections::BTreeMap;
 use std::env;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::num::{NonZeroU16, NonZeroU32};
 use std::path::{self, Path, PathBuf};
 use std::time::Duration;
@@ -440,10 +440,11 @@ impl Settings {
             )));
         }
         if (has_no_key || config.encryption != Encryption::Require) && !file.handler.is_empty() {
-            let address = |text: &str| {
-                text.parse()
-                    .ok()
-                    .or_else(|| Some((text.parse::<IpAddr>().ok()?, bind.port()).into()))
+            let address = |text: &str| match text.parse() {
+                Ok(Seed::Address(address)) => Some(address),
+                _ => {
+                    Some(SocketAddr::new(text.trim_matches(['[', ']']).parse().ok()?, bind.port()))
+                }
             };
             errors.note(handlers::check_unencrypted(
                 advertise.as_deref().and_then(address).into_iter().chain([bind]),
