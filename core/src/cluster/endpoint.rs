@@ -287,7 +287,8 @@ impl Endpoint {
         &self.config
     }
 
-    /// Whether the node encrypts what it sends.
+    /// Whether the node encrypts the sessions that it begins. At the stage [`Prefer`](Encryption::Prefer), it
+    /// still answers a peer without a key in plaintext.
     #[must_use]
     pub fn is_encrypted(&self) -> bool {
         self.driver.is_encrypted()

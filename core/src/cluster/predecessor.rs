@@ -17,7 +17,7 @@
 //!   join through q
 //! ```
 //!
-//! The same name is no evidence, since clusters are often named alike.
+//! Clusters are often named alike, so the same name never suffices. It only adds to what a data directory remembers.
 //!
 //! A message to a configured seed is always answered, so that is how two clusters are merged on purpose.
 

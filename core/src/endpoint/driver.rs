@@ -237,7 +237,8 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         self.sessions.waiting() > 0
     }
 
-    /// Whether the node encrypts what it sends.
+    /// Whether the node encrypts the sessions that it begins. At the stage [`Prefer`](Encryption::Prefer), it
+    /// still answers a peer without a key in plaintext.
     #[must_use]
     pub fn is_encrypted(&self) -> bool {
         self.sessions.has_key()

@@ -23,7 +23,7 @@ pub struct Status {
     /// This node: its address, `#` and its epoch.
     pub peer: String,
     pub started: u64,
-    /// Whether the node encrypts its datagrams.
+    /// Whether the node encrypts the sessions that it begins; all of them unless it `accepts_plaintext`.
     pub encrypted: bool,
     /// Whether it has a key, and still accepts datagrams in plaintext.
     pub accepts_plaintext: bool,
