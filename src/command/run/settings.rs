@@ -23,6 +23,7 @@ use rumormill::cluster::{
 };
 use rumormill::node::KeyRing;
 use rumormill::wire::Label;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -316,23 +317,28 @@ struct Flags {
 }
 
 fn presets() -> impl TypedValueParser<Value = Preset> {
-    let presets = [
+    variants([
         ("one-host", "All nodes on one host: a probe every 500 ms"),
         ("local", "A local network: a probe every second"),
         ("wide", "Round trips of up to a second: a probe every two seconds"),
-    ];
-    PossibleValuesParser::new(presets.map(|(name, help)| PossibleValue::new(name).help(help)))
-        .try_map(|name| serde_json::from_value::<Preset>(name.into()))
+    ])
 }
 
 fn stages() -> impl TypedValueParser<Value = Encryption> {
-    let stages = [
+    variants([
         ("allow", "Contact others in plaintext, and accept both"),
         ("prefer", "Contact others with encryption, and accept both"),
         ("require", "Encrypt, and refuse plaintext"),
-    ];
-    PossibleValuesParser::new(stages.map(|(name, help)| PossibleValue::new(name).help(help)))
-        .try_map(|name| serde_json::from_value::<Encryption>(name.into()))
+    ])
+}
+
+/// Parses the variants of an enum by their names in the file. Each has its help.
+fn variants<T>(all: [(&'static str, &'static str); 3]) -> impl TypedValueParser<Value = T>
+where
+    T: DeserializeOwned + Clone + Send + Sync + 'static,
+{
+    PossibleValuesParser::new(all.map(|(name, help)| PossibleValue::new(name).help(help)))
+        .try_map(|name| serde_json::from_value::<T>(name.into()))
 }
 
 /// The settings of a node.
