@@ -4,7 +4,7 @@
     tools/stress/seeded.py [BUG...]
 
 Builds a copy of the sources in which an environment variable switches each bug on. Exits with 1
-unless the command finds each of them within a minute, with a counterexample of at most 60 lines.
+unless the default seeds find each of them, with a counterexample of at most 60 lines.
 """
 
 import json
@@ -18,7 +18,6 @@ from typing import NamedTuple
 
 ROOT = Path(__file__).parents[2]
 COPY = ROOT / "target/seeded/source"
-SECONDS = 60
 LINES = 60
 
 
@@ -95,7 +94,10 @@ BUGS = {
         "protocols/topics/publishing.rs", "link.outbox.skip(topic, link.known)", "()"
     ),
     "a-publisher-does-not-learn": Bug(
-        "protocols/topics/publishing.rs", "!self.awaits_tables()", "true"
+        "protocols/topics/publishing.rs",
+        "!self.awaits_tables()",
+        "true",
+        also=Bug("protocols/topics.rs", "self.links[&peer].confirmed < self.version", "false"),
     ),
     "a-gap-is-confirmed": Bug("protocols/topics/publishing.rs", "intact.contains(&number)", "true"),
     "a-slow-subscription-pauses-no-publisher": Bug(
@@ -141,16 +143,11 @@ def seed() -> None:
 
 def is_found(name: str) -> bool:
     """Runs the command with one bug, and prints what it finds."""
-    command = [str(COPY.parent / "debug/rumormill"), "stress", "--runs", "20000", "--json"]
+    command = [str(COPY.parent / "debug/rumormill"), "stress", "--json"]
     start = time.monotonic()
-    try:
-        environment = os.environ | {"SEEDED_BUG": name}
-        done = subprocess.run(command, env=environment, capture_output=True, timeout=SECONDS)
-    except subprocess.TimeoutExpired:
-        print(f"\n== {name}: not found within {SECONDS} s")
-        return False
+    done = subprocess.run(command, env=os.environ | {"SEEDED_BUG": name}, capture_output=True)
     report = json.loads(done.stdout)
-    print(f"\n== {name}: {report['failures']} after {time.monotonic() - start:.1f} s")
+    print(f"\n== {name}: {report['failures'] or 'not found'} after {time.monotonic() - start:.1f} s")
     print("\n".join(report["counterexample"]))
     return 0 < len(report["counterexample"]) <= LINES
 

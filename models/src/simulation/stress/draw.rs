@@ -203,7 +203,8 @@ impl Draw {
             let at = at + self.time(1..=2000);
             self.step(at, |_| Action::StopReading(length));
         }
-        self.flood(at);
+        // Most have stopped by then.
+        self.flood(at + Duration::from_millis(200));
     }
 
     /// The member may only be cut off.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use rumormill_core::cluster::MAX_MESSAGE;
 
 use super::Draw;
-use crate::simulation::stress::scenario::{Action, Burst, PATTERNS, Reader, TOPICS};
+use crate::simulation::stress::scenario::{Action, Burst, Fault, PATTERNS, Reader, TOPICS};
 
 /// Each adds some steps at a time.
 const KINDS: &[fn(&mut Draw, Duration)] = &[
@@ -91,10 +91,12 @@ impl Draw {
         (0..senders).for_each(|_| self.step(at, |_| Action::Publish { topic, burst }));
     }
 
-    /// A node publishes as soon as it has joined.
+    /// A node publishes as soon as it has joined, while delays let the subscriptions arrive later.
     fn new_publisher(&mut self, at: Duration) {
         let (node, publication, start) = (self.node(), self.publication(), at + self.length());
         self.push(at, node, Action::Leave);
+        let delay = Fault::Delay(Duration::from_millis(50));
+        self.push(start, node, Action::Network(delay, Duration::from_secs(3)));
         self.push(start, node, Action::Start { moves: false });
         self.push(start, node, publication);
     }
