@@ -40,6 +40,7 @@ mod readiness;
 mod recent;
 mod remembered;
 mod requirement;
+mod restarts;
 mod roster;
 mod search;
 mod sending;

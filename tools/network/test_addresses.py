@@ -72,6 +72,22 @@ class Addresses(unittest.TestCase):
         until(lambda: "sees this one at 10.9.0.3:" in node.log(), "the log has the cause")
         self.assertEqual(node.status()["obstacle"], "unlisted")
 
+    def test_a_container_that_restarts_without_its_address_is_not_counted(self) -> None:
+        inner, flags = container(self.hosts[1], 17102), f"--bind=0.0.0.0:7101 {JOIN}"
+        self.hosts[0].start(flags)
+        process = inner.start(f"{flags} --advertise=10.9.0.2:17102")
+        until(lambda: len(self.hosts[0].members()) == 2, "it has joined")
+        # Its flow leads through the mapping, so the replies come from the mapped port.
+        self.hosts[2].start(flags)
+        nodes, others = [self.hosts[0], self.hosts[2]], ["10.9.0.1:7101", "10.9.0.3:7101"]
+        self.assert_cluster([*nodes, inner], sorted([*others, "10.9.0.2:17102"]))
+        process.terminate()
+        process.wait(PATIENCE)
+        inner.start(flags)
+        until(lambda: "do not reach it" in inner.call("status").stdout, "it names the cause")
+        inner.call("send", "--within=5s", "one way")
+        self.assertEqual([it.members() for it in nodes], [others, others])
+
     def test_the_address_that_leads_to_the_seeds_is_chosen(self) -> None:
         self.add_second_network()
         self.start_others()

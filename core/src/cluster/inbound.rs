@@ -77,6 +77,7 @@ impl Endpoint {
         {
             return;
         }
+        let Some(from) = self.identify(from, &message) else { return };
         if let Message::Delivery(Reach(reach::Message::Have { key, next, .. })) = message
             && key == self.prover(false).key()
         {

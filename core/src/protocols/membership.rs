@@ -187,6 +187,11 @@ impl<P: Peer> Membership<P> {
         self.members.get(peer)
     }
 
+    /// The entry of an earlier epoch at the address of this peer.
+    pub(crate) fn superseded_by(&self, peer: &P) -> Option<&Member<P>> {
+        self.members.at_place_of(peer).filter(|known| peer.supersedes(&known.peer))
+    }
+
     /// Whether the member list is complete: this node has copied one, or needs none, and no copy is
     /// in progress.
     #[must_use]

@@ -65,11 +65,15 @@ impl Network {
     }
 
     fn start(&mut self, node: usize, config: Config) {
+        self.start_as(node, address(node), config);
+    }
+
+    fn start_as(&mut self, node: usize, advertised: SocketAddr, config: Config) {
         self.starts += 1;
         let builder = Endpoint::builder().config(config).inject_loss(self.loss);
         let builder = builder.seeds((node > 0).then(|| address(0)));
         let builder = self.keys.clone().into_iter().fold(builder, |it, keys| it.keys(keys));
-        let id = SocketPeer::new(address(node), Epoch(self.starts));
+        let id = SocketPeer::new(advertised, Epoch(self.starts));
         let started = builder.start(id, &[self.starts as u8; 32], self.now).expect("it is valid");
         drop(self.nodes.splice(node..self.nodes.len().min(node + 1), [started]));
     }
@@ -235,6 +239,33 @@ fn a_node_that_is_not_reached_there_says_so_can_still_send_and_joins_once_it_is(
         network.routers.insert(2, Router::Masquerade);
         network.pass(secs(20));
         assert_eq!(network.nodes[2].readiness(), Ok(()));
+        network.assert_whole();
+    }
+}
+
+/// The others still reach it at the address of its earlier process, and its datagrams come from there.
+#[test]
+fn a_node_that_restarts_with_a_wrong_address_is_not_listed_under_either() {
+    for (is_encrypted, has_left) in [(false, false), (false, true), (true, false), (true, true)] {
+        let mut network = Network::new(&[], is_encrypted).with_members(3);
+        network.pass(secs(10));
+        if has_left {
+            network.nodes[2].leave(network.now, secs(1));
+            network.pass(secs(2));
+        }
+        network.start_as(2, ([172, 17, 0, 2], 7101).into(), Config::default());
+        let epoch = network.nodes[2].id().epoch();
+        for _ in 0..60 {
+            network.pass(secs(1));
+            let _may_not_have_joined = network.nodes[2].broadcast(network.now, "one way");
+            let listed = network.nodes[..2].iter().flat_map(Endpoint::members);
+            assert_eq!(Vec::from_iter(listed.filter(|it| it.id().epoch() == epoch)), []);
+        }
+        assert_eq!(network.nodes[2].readiness(), Err(NotReady::Unlisted));
+        assert!(network.nodes[0].metrics().delivered > 0);
+
+        network.start(2, Config::default());
+        network.pass(secs(20));
         network.assert_whole();
     }
 }
