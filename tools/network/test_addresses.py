@@ -116,11 +116,13 @@ class Addresses(unittest.TestCase):
         self.hosts[0].call("send", "--all", "theirs")
         host.call("send", "--all", "its own")
         self.hosts[0].call("kv", "put", "a", "kept")
+        host.call("tag", "set", "role=web")
         for old, new in [(3, 33), (33, 34)]:
             self.move(host, old, new)
             self.assert_third_is_at(f"10.9.0.{new}:7101")
         until(lambda: host.probe("/ready") == "200", "it is ready")
         self.assertEqual(host.call("kv", "get", "a").stdout.strip(), "kept")
+        self.assertIn("role=web", self.hosts[0].call("members").stdout)
         assert process.stdin
         process.stdin.write(b"still read\n")
         process.stdin.flush()

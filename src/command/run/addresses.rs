@@ -69,13 +69,16 @@ pub(super) fn announce_move(
 }
 
 /// A reload or a key rotation may have changed the settings. An invalid file changes nothing, as at a reload.
+/// The node keeps its tags, which `rumormill tag` may have set.
 pub(super) fn settings_after_move(
     arguments: &Arguments,
     before: Settings,
     node: &Cluster,
 ) -> Settings {
-    Settings::of(arguments).unwrap_or_else(|error| {
+    let mut settings = Settings::of(arguments).unwrap_or_else(|error| {
         warn_unchanged(&error);
         Settings { config: node.config(), keys: node.key_ring(), ..before }
-    })
+    });
+    settings.config.tags = node.config().tags;
+    settings
 }
