@@ -165,7 +165,7 @@ impl Connection {
     }
 
     fn refusal(&self, reason: &str) -> anyhow::Error {
-        match reason.starts_with("unknown variant") {
+        match ["unknown variant", "unknown field"].iter().any(|it| reason.starts_with(it)) {
             true => unexpected(),
             false => anyhow!("the node at {} refuses: {reason}", self.node),
         }

@@ -19,8 +19,7 @@ use super::response::{EVENTS, Response, content, json, stream, text};
 use super::{map, metrics, updates};
 use crate::agent::protocol::status::now;
 use crate::agent::service::{Result, Service, count_refused};
-use crate::cluster::NotReady;
-use crate::cluster::{MAX_MESSAGE, SendError};
+use crate::cluster::{MAX_MESSAGE, NotReady, SendError};
 
 /// How long a message waits for capacity: less than the server's idle timeout, and more than the default stall timeout.
 const SEND_TIMEOUT: Duration = Duration::from_secs(8);
@@ -91,6 +90,7 @@ async fn ready(service: &Service) -> Response {
     }
     let obstacle = match (service.cluster.readiness(), map.status()) {
         // A probe needs no token, so it does not get the details.
+        (Err(NotReady::Unlisted), _) => "the other nodes do not reach the advertised address",
         (Err(_), _) => "no other node of the cluster answers",
         (Ok(()), map) if !map.catching_up => return text(StatusCode::OK, "ready"),
         (Ok(()), map) if map.full => "the map does not fit into the node",

@@ -520,8 +520,9 @@ fn config(flags: &Flags, file: &Flags, errors: &mut Errors) -> Config {
 
 /// The directory is not opened, since a running node may have locked it.
 fn check_data_dir(path: &Path) -> Result<()> {
-    if path.as_os_str().is_empty() || path.exists() && !path.is_dir() {
-        bail!("`{}` in --data-dir is not a directory; choose another path", path.display());
+    let existing = path.ancestors().find(|it| it.exists()).unwrap_or(path);
+    if path.as_os_str().is_empty() || existing.exists() && !existing.is_dir() {
+        bail!("`{}` in --data-dir is not a directory; choose another path", existing.display());
     }
     Ok(())
 }

@@ -78,7 +78,9 @@ fn a_data_directory_that_cannot_be_used_is_refused_with_the_reason() {
     node.process.end("TERM");
 
     assert!(refusal(&["--data-dir", &directory, "--label", "b"]).contains("cluster \"rumormill\""));
-    assert!(refusal(&["--data-dir", &file, "--check-config"]).contains("is not a directory"));
+    for path in [file.clone(), format!("{file}/map")] {
+        assert!(refusal(&["--data-dir", &path, "--check-config"]).contains("is not a directory"));
+    }
     assert!(refusal(&["--data-dir", &format!("{file}/a")]).contains("check its permissions"));
     assert!(refusal(&["--map-capacity", "5 apples"]).contains("such as 512MiB"));
     fs::write(data.join("a/map.redb"), "damaged").expect("our file");
