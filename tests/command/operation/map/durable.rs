@@ -81,7 +81,8 @@ fn a_data_directory_that_cannot_be_used_is_refused_with_the_reason() {
     for path in [file.clone(), format!("{file}/map")] {
         assert!(refusal(&["--data-dir", &path, "--check-config"]).contains("is not a directory"));
     }
-    assert!(refusal(&["--data-dir", &format!("{file}/a")]).contains("check its permissions"));
+    let too_long = format!("{directory}/{}", "a".repeat(300));
+    assert!(refusal(&["--data-dir", &too_long]).contains("check its permissions"));
     assert!(refusal(&["--map-capacity", "5 apples"]).contains("such as 512MiB"));
     fs::write(data.join("a/map.redb"), "damaged").expect("our file");
     assert!(refusal(&["--data-dir", &directory]).contains("is damaged"));
