@@ -147,7 +147,8 @@ def is_found(name: str) -> bool:
     start = time.monotonic()
     done = subprocess.run(command, env=os.environ | {"SEEDED_BUG": name}, capture_output=True)
     report = json.loads(done.stdout)
-    print(f"\n== {name}: {report['failures'] or 'not found'} after {time.monotonic() - start:.1f} s")
+    failure = report["failures"] or "not found"
+    print(f"\n== {name}: {failure} after {time.monotonic() - start:.1f} s")
     print("\n".join(report["counterexample"]))
     return 0 < len(report["counterexample"]) <= LINES
 
