@@ -1,3 +1,4 @@
+#!/usr/bin/env python3
 """Measures clusters of `rumormill run` on this host, with default settings.
 
 idle      the datagrams that a node sends per second in an idle cluster
