@@ -19,6 +19,8 @@ from typing import NamedTuple
 ROOT = Path(__file__).parents[2]
 COPY = ROOT / "target/seeded/source"
 LINES = 60
+# In seconds. All default seeds take a few minutes; a bug may also make the node loop.
+TIMEOUT = 1800
 
 
 class Bug(NamedTuple):
@@ -110,6 +112,9 @@ BUGS = {
         "protocols/queries/responding.rs", "!it.queries.contains_key(&id)", "true"
     ),
     "a-branch-is-lost": Bug("protocols/gauges.rs", "branch.members.split_off(1)", "Vec::new()"),
+    "a-burst-is-a-black-hole": Bug(
+        "cluster/path/sender.rs", "sent.serial >= self.next_round", "true"
+    ),
 }
 
 SWITCH = """
@@ -145,7 +150,8 @@ def is_found(name: str) -> bool:
     """Runs the command with one bug, and prints what it finds."""
     command = [str(COPY.parent / "debug/rumormill"), "stress", "--json"]
     start = time.monotonic()
-    done = subprocess.run(command, env=os.environ | {"SEEDED_BUG": name}, capture_output=True)
+    environment = os.environ | {"SEEDED_BUG": name}
+    done = subprocess.run(command, env=environment, capture_output=True, timeout=TIMEOUT)
     report = json.loads(done.stdout)
     failure = report["failures"] or "not found"
     print(f"\n== {name}: {failure} after {time.monotonic() - start:.1f} s")

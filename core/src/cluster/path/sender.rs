@@ -23,8 +23,8 @@ const PERSISTENT: u8 = 3;
 /// After this number of probe timeouts the path is given up. That takes 2 to 8 seconds.
 const GIVE_UP: u8 = 8;
 
-/// A path drops large datagrams if they are lost this often in a row, while small ones arrive. At a
-/// loss of 30 %, chance does that once in two million times.
+/// A path drops large datagrams if they are lost in this many round trips in a row, while small ones
+/// arrive. At a loss of 30 %, chance does that once in two million times.
 const BLACK_HOLE: u8 = 12;
 
 /// Any path carries chunks of this length.
@@ -60,8 +60,10 @@ pub(in crate::cluster) struct Sender {
     timeouts: u8,
     probe: Option<Probe>,
 
-    /// How often large chunks were lost since one arrived.
+    /// How often large chunks were lost since one arrived, and the first serial that counts again: a
+    /// full queue drops a whole burst.
     large_losses: u8,
+    next_round: u64,
     /// The longest chunk on a path that drops larger ones, and until when.
     reduced: Option<(usize, Duration)>,
 }
@@ -136,6 +138,7 @@ impl Sender {
             timeouts: 0,
             probe: None,
             large_losses: 0,
+            next_round: 0,
             reduced: None,
         }
     }
@@ -350,7 +353,6 @@ impl Sender {
     /// A chunk is lost if a later transmission has arrived, and reordering would have ended by now.
     fn detect_losses(&mut self, now: Duration) {
         let ((serial, end), delay) = (self.overtaken, self.rtt.loss_delay());
-        let mut is_large = false;
         self.loss_deadline = None;
         for (sent, _) in self.flight.iter_mut().zip(self.floor..end) {
             if sent.serial >= serial && !sent.is_repeated {
@@ -366,9 +368,12 @@ impl Sender {
             sent.state = State::Lost;
             (self.in_flight, self.lost) = (self.in_flight - sent.chunk.size(), self.lost + 1);
             self.congestion.on_lost(sent.serial, self.serial);
-            is_large |= sent.chunk.bytes.len() > SMALL && sent.is_repeated;
+            if sent.chunk.bytes.len() > SMALL && sent.is_repeated && sent.serial >= self.next_round
+            {
+                (self.large_losses, self.next_round) =
+                    (self.large_losses.saturating_add(1), self.serial);
+            }
         }
-        self.large_losses = self.large_losses.saturating_add(is_large.into());
     }
 
     /// If the path has turned out to drop large datagrams, switches to smaller ones. Returns the

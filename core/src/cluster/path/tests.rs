@@ -205,3 +205,31 @@ fn reordering_causes_no_retransmission() {
     assert_eq!(link.received.len(), 500);
     assert_eq!(link.chunks, 500);
 }
+
+/// Paced chunks are declared lost one by one, although a full queue has dropped them together.
+#[test]
+fn the_loss_of_a_burst_is_no_black_hole() {
+    let (mut link, step) = (Link::new(Vec::new()), Duration::from_millis(1));
+    link.sender = Sender::new(0, Rtt::default(), 3 * LIMIT);
+    (0..20).for_each(|number| link.sender.push(segment(1, number, 400)));
+    for round in 0..2 {
+        let mut dropped = 0;
+        while link.sender.poll(link.now, LIMIT, &mut link.scratch).is_some() {
+            (link.now, dropped) = (link.now + step, dropped + 1);
+        }
+        assert_eq!(dropped, 20);
+        link.sender.push(segment(2, round, 1));
+        let small = link.sender.poll(link.now, LIMIT, &mut link.scratch).expect("it fits");
+        link.arrive(small);
+        let ack = link.receiver.take_ack(link.now);
+        link.now += 40 * step;
+        link.arrive(Packet { ack, ..Packet::default() });
+        for _ in 0..100 {
+            link.now += step;
+            link.sender.handle_timeout(link.now);
+            assert_eq!(link.sender.reduce(link.now), None);
+        }
+    }
+    link.run();
+    assert_eq!(link.received.len(), 22);
+}

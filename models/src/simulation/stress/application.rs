@@ -145,6 +145,7 @@ impl World<'_> {
                 Event::Warning(Warning::UnconfirmedPublications(_)) => {
                     _ = self.topics.warned.insert(pid)
                 }
+                Event::Warning(Warning::LargeDatagramsLost { .. }) => self.judge_black_hole(pid)?,
                 Event::Stats { id, stats, .. } => self.judge_stats(pid, *id, stats)?,
                 Event::Warning(Warning::MapFull) => self.coverage.count(Counter::ReplicaFull),
                 Event::StoreKeys { .. } => {

@@ -127,6 +127,18 @@ impl World<'_> {
         Ok(())
     }
 
+    /// A sender drops what is in flight when it finds that a path loses large datagrams. None here does.
+    pub(super) fn judge_black_hole(&self, sender: Pid) -> Verdict {
+        let (name, end) = (&self.processes[sender].name, self.unreachable_until);
+        let is_excused = !end.is_zero() && self.now < end + self.settling;
+        ensure!(
+            is_excused,
+            Stability,
+            "{name} gives up large datagrams on a path that carries them"
+        );
+        Ok(())
+    }
+
     pub(super) fn judge_acknowledgement(&self, sender: Pid, sequence: u64, by: Pid) -> Verdict {
         let [name, member] = [sender, by].map(|it| &self.processes[it].name);
         let has_it = self.ledgers[sender].messages[sequence as usize].holders.contains(&by);
