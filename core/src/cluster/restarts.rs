@@ -32,7 +32,10 @@ impl Endpoint {
                 Some(from.to_contact())
             }
             Message::Neighbors(_) => return Some(from),
-            _ if earlier.state.is_live() => None,
+            _ if earlier.state.is_live() => {
+                self.metrics.refuse("a restarted member has not introduced itself yet");
+                None
+            }
             _ => return Some(from),
         };
         let unknown = list_message(Kind::News, [Record::new(from, 0, State::Failed)].into());

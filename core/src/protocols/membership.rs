@@ -226,12 +226,10 @@ impl<P: Peer> Membership<P> {
     /// Returns whether the sender of a message is a member. If it has restarted, the neighbourhood
     /// has already replaced its earlier epoch, and the list follows.
     fn meet(&mut self, context: &mut Context<'_, P, Self>, sender: P) -> bool {
-        let Some(known) = self.members.at_place_of(&sender) else { return false };
-        if !sender.supersedes(&known.peer) {
-            return known.peer == sender && known.state.is_live();
+        if let Some(earlier) = self.superseded_by(&sender) {
+            let record = Record::new(sender, earlier.incarnation, State::Alive);
+            self.take(context, &record, Cause::Report, true);
         }
-        let record = Record::new(sender, known.incarnation, State::Alive);
-        self.take(context, &record, Cause::Report, true);
         self.members.is_live(&sender)
     }
 

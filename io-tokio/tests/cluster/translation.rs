@@ -263,6 +263,9 @@ fn a_node_that_restarts_with_a_wrong_address_is_not_listed_under_either() {
         }
         assert_eq!(network.nodes[2].readiness(), Err(NotReady::Unlisted));
         assert!(network.nodes[0].metrics().delivered > 0);
+        let is_counted =
+            network.nodes[0].metrics().refused.keys().any(|it| it.contains("restarted"));
+        assert_eq!(is_counted, !has_left);
 
         network.start(2, Config::default());
         network.pass(secs(20));
