@@ -204,13 +204,13 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
 
     /// Returns whether more of them may be waiting.
     fn take_datagrams(&mut self) -> bool {
+        let now = self.now();
         for _ in 0..BATCH {
             if self.channels.notices.wait_until().is_some() {
                 return false;
             }
             match self.udp.try_receive() {
                 Ok((source, datagram)) => {
-                    let now = self.start.elapsed();
                     let bytes = datagram.len();
                     if let Some((from, message)) = self.driver.receive(now, source, datagram) {
                         self.take_message(now, from, message, bytes);
