@@ -223,8 +223,10 @@ fn the_map_is_replicated_among_released_nodes_which_never_count() -> Result {
     let all = put("--within=2s").finish().json();
     assert_eq!((&all["have"], &all["silent"]), (&json!(3), &json!([seed.address])), "{all}");
     assert!(all["outcome"] == "missed" && all["unsupported"] == all["silent"], "{all}");
-    let refused = Agent::launch(&late.program, &seed.home, &["kv", "list"]).finish();
-    assert!(refused.error().contains("another release"), "{refused:?}");
+    for unknown in [&["kv", "list"][..], &["send", "--processed", "--share=1", "a"]] {
+        let refused = Agent::launch(&late.program, &seed.home, unknown).finish();
+        assert!(refused.error().contains("another release"), "{refused:?}");
+    }
     Ok(())
 }
 

@@ -176,10 +176,11 @@ fn a_node_that_advertises_a_wrong_address_is_not_ready() {
     let (_first, at) = nodes.node(&[]);
     let unused = std::net::UdpSocket::bind("127.0.0.1:0").expect("a free port");
     let wrong = unused.local_addr().expect("its address").to_string();
-    let (mut node, _) = nodes.node(&["--join", &at, "--advertise", &wrong]);
+    let (mut node, _, site) = http::server(&nodes, &["--join", &at, "--advertise", &wrong]);
     node.says_aside("check --advertise");
     let status = nodes.wait_for(&wrong, "the list", |status| members(status, "alive") == 2);
     assert_eq!(status["ready"], false);
+    assert!(http::get(&site, "/ready").2.contains("do not reach the advertised address"));
 }
 
 /// Host names are looked up after the start.
