@@ -34,7 +34,7 @@ impl Draw {
             let at = self.time_near_a_step();
             self.step(at, |it| match it.number(1..=6) {
                 1 => Action::Collect,
-                2 => it.query(),
+                2 => it.query(Duration::ZERO),
                 _ => it.publication(),
             });
         }
@@ -56,11 +56,11 @@ impl Draw {
         Action::Publish { topic: self.one_of(&TOPICS), burst: Burst { count, bytes, confirmation } }
     }
 
-    fn query(&mut self) -> Action {
+    fn query(&mut self, least_delay: Duration) -> Action {
         let most = if self.sometimes(10) { MAX_MESSAGE } else { 4000 };
         let burst = Burst { count: 1, bytes: self.magnitude(1..=most), confirmation: None };
         let delay = if self.sometimes(3) { self.time(1..=20_000) } else { Duration::ZERO };
-        Action::Query { bytes: self.bounded(burst, 4).bytes, delay }
+        Action::Query { bytes: self.bounded(burst, 4).bytes, delay: delay.max(least_delay) }
     }
 
     /// It may end again.
@@ -117,11 +117,15 @@ impl Draw {
         }
     }
 
+    /// A long series has slow handlers and two askers, since one cannot exceed a member's limit.
     fn queries(&mut self, at: Duration) {
         let (node, most) = (self.node(), self.one_of(&[2, 20]));
-        for _ in 0..self.number(2..=most) {
-            let (at, query) = (at + self.time(1..=1000), self.query());
-            self.push(at, node, query);
+        let count = self.number(2..=most);
+        let (askers, least_delay) =
+            if count > 8 { (2, Duration::from_secs(2)) } else { (1, Duration::ZERO) };
+        for index in 0..count {
+            let (at, query) = (at + self.time(1..=1000), self.query(least_delay));
+            self.push(at, (node + index % askers) % self.scenario.nodes, query);
         }
     }
 }
