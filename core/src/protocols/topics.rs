@@ -35,7 +35,7 @@
 //! - **The members** are the view at the start, and those that come up later. A node that is one of
 //!   its own members gets its own publications.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use core::mem;
 
 use serde::{Deserialize, Serialize};
@@ -66,14 +66,17 @@ pub use crate::protocols::topics::settings::{
 /// What a message costs in a log or a queue, besides its topic and its payload, in bytes.
 const OVERHEAD: u64 = 128;
 
+/// The most forgotten members that are recognised when they return. Our choice: a whole member list.
+const FORMER: usize = 5000;
+
 /// Publish/subscribe; see the [module documentation](self).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Topics<P: Peer> {
     settings: Settings,
     links: BTreeMap<P, Link>,
-    /// No forgotten link has used this number.
-    first_number: u64,
+    /// The latest forgotten members that knew a subscription of this node, oldest first.
+    former: VecDeque<P>,
     is_ticking: bool,
 
     /// This node's table, its version, and the bytes of its patterns.
@@ -87,6 +90,7 @@ pub struct Topics<P: Peer> {
     /// The subscriptions in the copies of the tables.
     remote: Index<(P, SubscriptionId)>,
     role: Role,
+    /// The number of publications. A new link begins with it, so a forgotten member sees a gap.
     published: u64,
 }
 
@@ -106,7 +110,7 @@ impl<P: Peer> Topics<P> {
         Self {
             settings,
             links: BTreeMap::new(),
-            first_number: 0,
+            former: VecDeque::new(),
             is_ticking: false,
             inboxes: Inboxes::default(),
             version: 0,
@@ -175,7 +179,7 @@ impl<P: Peer> Topics<P> {
     ) {
         let link = self.links.get_mut(&from).expect("the sender is a member");
         link.hear(version);
-        // It is less if the other node has forgotten this one.
+        link.was_forgotten |= known < link.confirmed;
         link.confirmed = known.min(self.version);
         let (table, gaps) = (!link.is_current(), sent > link.received);
         if table || gaps {
@@ -185,7 +189,10 @@ impl<P: Peer> Topics<P> {
     }
 
     fn on_up(&mut self, context: &mut Context<'_, P, Self>, peer: P) {
-        let link = self.links.entry(peer).or_insert_with(|| Link::new(self.first_number));
+        let link = self
+            .links
+            .entry(peer)
+            .or_insert_with(|| Link::new(self.published, self.former.contains(&peer)));
         if mem::replace(&mut link.is_up, true) {
             return;
         }
@@ -201,7 +208,10 @@ impl<P: Peer> Topics<P> {
 
     fn forget(&mut self, peer: P) {
         if let Some(link) = self.links.remove(&peer) {
-            self.first_number = self.first_number.max(link.outbox.next());
+            if link.confirmed > 0 {
+                self.former.push_back(peer);
+                self.former.drain(..self.former.len().saturating_sub(FORMER));
+            }
             link.table.iter().for_each(|(id, pattern)| self.remote.remove(pattern, &(peer, *id)));
         }
     }

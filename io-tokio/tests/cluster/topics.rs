@@ -163,6 +163,36 @@ async fn a_member_that_was_forgotten_learns_that_it_may_have_missed_anything() -
     Ok(())
 }
 
+/// Nothing is in flight when they are cut off, and the subscriber may never have had a message.
+#[tokio::test(start_paused = true)]
+async fn what_is_published_while_a_member_is_forgotten_is_reported() -> Result {
+    for (had_one, is_mutual) in [(true, false), (false, false), (true, true), (false, true)] {
+        let network = MemoryNetwork::new(4);
+        let [a, b] = cluster(&network).await?;
+        let mut subscription = b.subscribe("a").await?;
+        if had_one {
+            assert_eq!(a.publish("a", "before").confirmed_by(All).await?.reach().have, 1);
+            assert_eq!(next(&mut subscription).await, "n0 a: before");
+        }
+        network.partition([a.address()], [b.address()]);
+        sleep(secs(30)).await;
+        a.forget("n1")?;
+        if is_mutual {
+            b.forget("n0")?;
+        }
+        sleep(secs(2)).await;
+        assert_eq!(a.publish("a", "dropped").await?, 0);
+        network.heal();
+        while a.publish("a", "after").await? == 0 {
+            sleep(secs(1)).await;
+        }
+        for expected in ["n0 ?: 0 missed", "n0 a: after"] {
+            assert_eq!(next(&mut subscription).await, expected, "{had_one}, {is_mutual}");
+        }
+    }
+    Ok(())
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_slow_subscription_paces_its_topic_and_no_other() -> Result {
     let [a, b] = cluster(&MemoryNetwork::new(5)).await?;

@@ -17,6 +17,8 @@ pub(super) struct Link {
     pub(super) is_stalled: bool,
     /// The version of this node's table that it has.
     pub(super) confirmed: u64,
+    /// Whether it knew a subscription of this node, and one of the two has forgotten the other since.
+    pub(super) was_forgotten: bool,
 
     /// The copy of its table, the version of that, and the latest version that it has mentioned.
     pub(super) table: BTreeMap<SubscriptionId, Pattern>,
@@ -37,8 +39,8 @@ pub(super) struct Link {
 
 impl Link {
     /// `first` must not be less than the numbers of an earlier link to the same member.
-    pub(super) fn new(first: u64) -> Self {
-        Self { outbox: Outbox::at(first), ..Self::default() }
+    pub(super) fn new(first: u64, was_forgotten: bool) -> Self {
+        Self { was_forgotten, outbox: Outbox::at(first), ..Self::default() }
     }
 
     pub(super) fn hear(&mut self, version: u64) {

@@ -133,7 +133,7 @@ impl<P: Peer> Topics<P> {
         let received = link.received;
         if received < first {
             link.receive(first - received, false);
-            if received > 0 {
+            if received > 0 || link.was_forgotten {
                 self.deliver(context, u64::MAX, &Delivery::missed(from, None, 0));
             }
         }
