@@ -9,6 +9,7 @@ use super::queries::Querying;
 use super::topics::Messaging;
 use super::{Config, Endpoint, Member, Recipients, SendError};
 use crate::protocols::gauges::Gauges;
+use crate::protocols::membership::Membership;
 use crate::protocols::queries::Queries;
 use crate::rumor::PayloadTooLong;
 use crate::subject::InvalidSubject;
@@ -54,6 +55,11 @@ pub enum ServiceError {
         "the node has just started alone, and members of an earlier run may still find it; wait, or set an expected size of 1"
     )]
     JustStarted,
+    /// The members do not answer a node that is [not on their lists](super::NotReady::Unlisted).
+    #[error(
+        "the other members do not reach this node at its advertised address, so nothing was sent; check that address"
+    )]
+    Unlisted,
     /// A publication was required to be [processed](super::Requirement::processed).
     #[error(
         "a subscriber confirms that it has a message, not that it has processed it; use a query"
@@ -120,9 +126,16 @@ impl Endpoint {
         }
     }
 
+    /// Whether the members serve this node. One that has yet to join may still be listed.
+    pub(super) fn check_listed(&self) -> Result<(), ServiceError> {
+        let is_unlisted = self.list().is_some_and(Membership::is_unlisted);
+        if is_unlisted && !self.is_unjoined() { Err(ServiceError::Unlisted) } else { Ok(()) }
+    }
+
     /// The members that a query or a collection addresses.
     pub(super) fn addressees(&self, to: &Recipients) -> Result<Vec<Member>, ServiceError> {
         self.check_joined()?;
+        self.check_listed()?;
         let members: Vec<_> = to.among(&self.members()).cloned().collect();
         if members.is_empty() { Err(SendError::NoRecipients.into()) } else { Ok(members) }
     }

@@ -6,7 +6,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use rumormill_core::cluster::{
-    Config, Endpoint, Event, MemberState, NotReady, Outcome, Requirement, Warning,
+    Config, Endpoint, Event, MemberState, NotReady, Outcome, Recipients, Requirement, ServiceError,
+    Warning,
 };
 use rumormill_core::keys::{Key, KeyRing};
 use rumormill_core::{Bias, Epoch, SocketPeer};
@@ -229,7 +230,11 @@ fn a_node_that_is_not_reached_there_says_so_can_still_send_and_joins_once_it_is(
         events.retain(|it| matches!(it, Event::Warning(_)));
         let source = ([198, 51, 100, 2], 40_000).into();
         assert_eq!(events, [Event::Warning(Warning::SeenAt(source))]);
-        network.nodes[2].broadcast(network.now, "one way").expect("it has capacity");
+        let (node, now, all) = (&mut network.nodes[2], network.now, Recipients::all());
+        assert_eq!(node.publish(now, "a", ""), Err(ServiceError::Unlisted));
+        assert_eq!(node.query(now, "a", "", &all, secs(1)), Err(ServiceError::Unlisted));
+        assert_eq!(node.collect_stats(now, "a", &all, None, secs(1)), Err(ServiceError::Unlisted));
+        node.broadcast(now, "one way").expect("it has capacity");
         network.pass(secs(10));
         assert_eq!(
             (network.nodes[0].members().len(), network.nodes[0].metrics().delivered),

@@ -78,6 +78,7 @@ impl Endpoint {
         let topic = Subject::new(topic)?;
         PayloadTooLong::check(payload, MAX_PAYLOAD as u32)?;
         self.admit_service(now)?;
+        self.check_listed()?;
         if !self.services.topics.machine.has_learned() {
             self.check_joined()?;
             self.start_topics();
