@@ -94,6 +94,19 @@ class Addresses(unittest.TestCase):
         self.hosts[2].start(f"--bind=[::]:7101 {JOIN}")
         self.assert_third_is_at("10.9.0.3:7101")
 
+    def test_a_name_with_only_an_ipv6_address_leads_to_ipv6(self) -> None:
+        for number, host in enumerate(self.hosts, 1):
+            host.shell(f"ip address add fd00::{number}/64 dev eth0 nodad")
+        host = self.hosts[2]
+        names = host.folder / "hosts"
+        names.write_text("fd00::1 seed\n")
+        script = f'mount --bind {names} /etc/hosts && exec "$@"'
+        host.inside = [*host.inside, "unshare", "--mount", "sh", "-c", script, "sh"]
+        self.hosts[0].start("--bind=[fd00::1]:7101")
+        host.start("--bind=[::]:7101 --join=seed:7101")
+        both = ["[fd00::1]:7101", "[fd00::3]:7101"]
+        until(lambda: self.hosts[0].members() == both, "it has joined")
+
     def test_an_ambiguous_choice_lists_the_candidates(self) -> None:
         self.add_second_network()
         host = self.hosts[2]

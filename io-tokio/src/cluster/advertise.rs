@@ -44,6 +44,11 @@ impl Advertise {
         if let Self::Address(address) = *self { address } else { SocketAddr::new(ip, port) }
     }
 
+    /// Whether the choice may depend on the routes to the seeds.
+    pub(super) fn needs_routes(&self, bind: SocketAddr, host: &[Interface]) -> bool {
+        host.iter().filter(|it| self.admits(bind.ip(), it) && !it.ip.is_loopback()).count() != 1
+    }
+
     /// The only address of the host that matches and leads to these peers; failing that, the only one that matches.
     /// IPv4 is preferred.
     pub(super) fn choose(

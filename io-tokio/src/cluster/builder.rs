@@ -10,7 +10,7 @@ use rumormill_core::cluster::{Config, EndpointBuilder, NotReady, StartError};
 use rumormill_core::endpoint::Mismatch;
 use rumormill_core::{Bias, SocketPeer};
 use tokio::task::spawn_blocking;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::addresses::check_advertised;
 use super::advertise::{Advertise, routes};
@@ -27,6 +27,9 @@ use crate::{KeyFileError, KeyRing, SpawnError};
 
 /// A bind address that allows every address of the host.
 const ANYWHERE: SocketAddr = SocketAddr::new(IpAddr::V6(Ipv6Addr::UNSPECIFIED), 0);
+
+/// How long a client tries only the address family of its first seed. Our choice: several attempts.
+const FAMILY_DELAY: Duration = Duration::from_secs(1);
 
 /// Configures and starts a node; see [`Cluster::builder`]. Invalid values are reported when it starts.
 #[derive(Clone)]
@@ -263,7 +266,8 @@ impl ClusterBuilder {
     }
 
     /// Starts the node, and waits until it has the member list and is on the lists of the others. A
-    /// [client](Config::client) adopts the `max_datagram` of the cluster.
+    /// [client](Config::client) adopts the `max_datagram` of the cluster, and without [`bind`](Self::bind) tries both IPv4
+    /// and IPv6.
     ///
     /// # Errors
     /// If the node cannot [start](Self::start), no seed answers in time, or a setting differs from that of the seeds.
@@ -295,12 +299,41 @@ impl ClusterBuilder {
         let cluster = self.launch(true).await?;
         // Reading a large map takes a while.
         let spent = if self.data_dir.is_some() { Duration::ZERO } else { begun.elapsed() };
-        let ready = timeout(self.join_timeout.saturating_sub(spent), cluster.ready());
-        let Err(reason) = ready.await.unwrap_or_else(|_| cluster.readiness()) else {
-            return Ok(cluster);
-        };
+        let answered = timeout(self.join_timeout.saturating_sub(spent), async {
+            tokio::select! {
+                biased;
+                _ = cluster.ready() => None,
+                Some(other) = self.join_in_other_family(&cluster) => Some(other),
+            }
+        });
+        let cluster = answered.await.ok().flatten().unwrap_or(cluster);
+        let Err(reason) = cluster.readiness() else { return Ok(cluster) };
         let _nothing_was_sent = cluster.leave_within(Duration::ZERO).await;
         Err(JoinError::NotJoined { seeds: self.seeds.clone(), reason })
+    }
+
+    /// A client has no address of its own, so it can take that of either family.
+    fn may_switch_family(&self) -> bool {
+        self.config.client && self.bind.is_none()
+    }
+
+    /// If no seed answers the first client, a second one tries those that the first cannot reach.
+    async fn join_in_other_family(&self, first: &Cluster) -> Option<Cluster> {
+        sleep(FAMILY_DELAY).await;
+        if !self.may_switch_family() || first.readiness() != Err(NotReady::Joining) {
+            return None;
+        }
+        let mut resolver = Resolver::new(self.parsed_seeds().ok()?, self.network.clone());
+        resolver.find_any(None, self.join_timeout).await.ok()?;
+        let mut seeds = resolver.addresses(None);
+        seeds.retain(|seed| seed.is_ipv4() != first.address().is_ipv4());
+        if seeds.is_empty() {
+            return None;
+        }
+        let seeds = seeds.iter().map(SocketAddr::to_string).collect();
+        let second = Self { seeds, ..self.clone() }.launch(true).await.ok()?;
+        let _the_caller_asks_again = second.ready().await;
+        Some(second)
     }
 
     async fn launch(&self, resolves_first: bool) -> Result<Cluster, JoinError> {
@@ -348,8 +381,11 @@ impl ClusterBuilder {
         resolver: &mut Resolver,
         resolves_first: bool,
     ) -> Result<(SocketAddr, IpAddr), JoinError> {
-        let given = parse(&self.bind)?;
-        let needs_seeds = |bind| matches!(self.choose(bind, &[]), Err(JoinError::Advertise(_)));
+        let (given, wanted) = (parse(&self.bind)?, self.wanted()?);
+        let needs_seeds = |bind| {
+            wanted.fixed(bind).is_none()
+                && self.network.interfaces().is_ok_and(|host| wanted.needs_routes(bind, &host))
+        };
         if resolves_first || given.is_some_and(needs_seeds) {
             let found = resolver.find_any(given, self.join_timeout).await;
             // Otherwise the error that follows lists the candidates.
@@ -358,7 +394,7 @@ impl ClusterBuilder {
             }
         }
         let seeds = resolver.addresses(given);
-        let bind = match (given, self.wanted()?) {
+        let bind = match (given, wanted) {
             (Some(bind), _) => bind,
             (None, Advertise::Subnet(..) | Advertise::Interface(_)) => {
                 (self.choose(ANYWHERE, &seeds)?, 0).into()
@@ -397,7 +433,11 @@ impl ClusterBuilder {
     }
 
     fn check_addresses(&self, bind: SocketAddr) -> Result<(), JoinError> {
-        self.parsed_seeds()?.iter().try_for_each(|seed| seed.check(bind))?;
+        let mut seeds = self.parsed_seeds()?;
+        if self.may_switch_family() {
+            seeds.retain(|it| !matches!(it, Seed::Address(it) if it.is_ipv4() != bind.is_ipv4()));
+        }
+        seeds.iter().try_for_each(|seed| seed.check(bind))?;
         match self.wanted()? {
             Advertise::Address(address) => Ok(check_advertised(address, bind)?),
             Advertise::Ip(ip) => Ok(check_advertised((ip, bind.port().max(1)).into(), bind)?),

@@ -159,3 +159,18 @@ async fn dead_addresses_behind_a_name_do_not_delay_the_join() -> Result {
     }
     Ok(())
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_client_tries_the_other_address_family() -> Result {
+    let (dead, live) = ("192.0.2.50:7101".parse()?, "[2001:db8::1]:7101".parse()?);
+    let network = MemoryNetwork::new(1);
+    network.set_name("seed:7101", [dead, live]);
+    let _seed =
+        node(&network).config(config(|it| it.expected_size = Some(1))).bind(live).join().await?;
+    for seeds in [vec!["seed:7101".into()], vec![dead.to_string(), live.to_string()]] {
+        let client =
+            node(&network).config(config(|it| it.client = true)).seeds(seeds).join().await?;
+        assert_eq!(client.send("a").await?.reach().have, 1);
+    }
+    Ok(())
+}
