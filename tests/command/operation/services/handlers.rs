@@ -167,7 +167,7 @@ fn handlers_beyond_the_loopback_need_a_key() {
     // An address for documentation, which no host has.
     let run = ["run", "--config", &settings, "--bind", "192.0.2.1:7101"];
     assert!(nodes.ask(&run, "").error().contains("handlers and no key"));
-    for address in ["192.0.2.1", "[2001:db8::1]", "[2001:db8::1]:7101"] {
+    for address in ["2001:db8::1", "[2001:db8::1]", "[2001:db8::1]:7101"] {
         let check = [&run[..3], &["--check-config", "--bind", "[::1]:0", "--advertise", address]];
         assert!(nodes.ask(&check.concat(), "").error().contains("handlers and no key"));
     }
