@@ -169,7 +169,8 @@ fn handlers_beyond_the_loopback_need_a_key() {
     assert!(nodes.ask(&run, "").error().contains("handlers and no key"));
     for address in ["2001:db8::1", "[2001:db8::1]", "[2001:db8::1]:7101"] {
         let check = [&run[..3], &["--check-config", "--bind", "[::1]:0", "--advertise", address]];
-        assert!(nodes.ask(&check.concat(), "").error().contains("handlers and no key"));
+        let refused = nodes.ask(&check.concat(), "");
+        assert!(refused.code == Some(2) && refused.err.contains("and no key"), "{refused:?}");
     }
     let mut check = nodes.command(&run);
     check.arg("--check-config").env("RUMORMILL_KEY", "ab".repeat(32));
