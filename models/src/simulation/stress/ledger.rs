@@ -114,13 +114,12 @@ impl World<'_> {
     pub(super) fn judge_miss(&self, receiver: Pid, sender: Pid, last: u64) -> Verdict {
         let (member, origin) = (&self.processes[receiver], &self.processes[sender]);
         let ledger = &self.ledgers[sender];
-        let is_over = |end: Duration, rest| {
-            end.is_zero() || end + rest <= ledger.messages[last as usize].sent
-        };
+        let sent = || ledger.messages[last as usize].sent;
+        let (unread, stall_timeout) = (member.unread_until, self.scenario.config.stall_timeout);
         let is_owed = origin.is_running_member()
             && ledger.first_owed.get(&receiver).is_some_and(|first| *first <= last)
-            && is_over(self.unreachable_until, self.settling)
-            && is_over(member.unread_until, self.scenario.config.stall_timeout)
+            && !self.had_outage_since(sent())
+            && (unread.is_zero() || unread + stall_timeout <= sent())
             && !self.may_lock_out
             && member.endpoint.metrics().rejected_segments == 0;
         ensure!(!is_owed, Stability, "{} misses message {last} of {}", member.name, origin.name);
@@ -129,10 +128,9 @@ impl World<'_> {
 
     /// A sender drops what is in flight when it finds that a path loses large datagrams. None here does.
     pub(super) fn judge_black_hole(&self, sender: Pid) -> Verdict {
-        let (name, end) = (&self.processes[sender].name, self.unreachable_until);
-        let is_excused = !end.is_zero() && self.now < end + self.settling;
+        let name = &self.processes[sender].name;
         ensure!(
-            is_excused,
+            self.had_outage_since(self.now),
             Stability,
             "{name} gives up large datagrams on a path that carries them"
         );

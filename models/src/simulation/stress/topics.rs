@@ -264,8 +264,8 @@ impl World<'_> {
             self.processes.len() as u64 * (settings.window + longest.unwrap_or(0) + 256);
         let may_overflow =
             it.reader == Reader::Stopped || settings.backlog + in_flight > settings.capacity;
-        let was_unreachable = !self.unreachable_until.is_zero()
-            && missed.is_some_and(|missed| missed[0].at < self.unreachable_until + self.settling);
+        let first_missed = missed.and_then(<[_]>::first).map(|it| it.at);
+        let was_unreachable = first_missed.is_some_and(|at| self.had_outage_since(at));
         ensure!(
             was_unreachable || self.may_lock_out || lagged && may_overflow,
             Stability,

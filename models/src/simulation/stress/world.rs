@@ -190,6 +190,11 @@ impl<'a> World<'a> {
             .ok_or_else(|| (Invariant::Delivery, format!("an event names {id}, which never ran")))
     }
 
+    /// Whether a fault may have kept a member from being heard, then or later.
+    pub(super) fn had_outage_since(&self, time: Duration) -> bool {
+        !self.unreachable_until.is_zero() && time < self.unreachable_until + self.settling
+    }
+
     /// Whether all members have listed and heard each other at all times since then.
     pub(super) fn was_reachable(&self, since: Duration) -> bool {
         let is_settled = self.last_churn.is_zero() || self.last_churn + self.settling < since;
