@@ -261,7 +261,7 @@ impl ClusterBuilder {
     /// # Errors
     /// If a setting is invalid, or the host has no such address or several.
     pub async fn advertised_ip(&self) -> Result<IpAddr, JoinError> {
-        let mut resolver = Resolver::new(self.parsed_seeds()?, self.network.clone());
+        let mut resolver = self.resolver()?;
         Ok(self.locate(&mut resolver, self.bind.is_none()).await?.1)
     }
 
@@ -323,7 +323,7 @@ impl ClusterBuilder {
         if !self.may_switch_family() || first.readiness() != Err(NotReady::Joining) {
             return None;
         }
-        let mut resolver = Resolver::new(self.parsed_seeds().ok()?, self.network.clone());
+        let mut resolver = self.resolver().ok()?;
         resolver.find_any(None, self.join_timeout).await.ok()?;
         let mut seeds = resolver.addresses(None);
         seeds.retain(|seed| seed.is_ipv4() != first.address().is_ipv4());
@@ -349,8 +349,7 @@ impl ClusterBuilder {
             (endpoint, data) = (endpoint.storage(snapshot), Some(store));
         }
 
-        let (mut resolver, wanted) =
-            (Resolver::new(self.parsed_seeds()?, self.network.clone()), self.wanted()?);
+        let (mut resolver, wanted) = (self.resolver()?, self.wanted()?);
         let (mut bind, ip) = self.locate(&mut resolver, resolves_first).await?;
         if let Network::Memory(_) = self.network {
             // It has no NAT.
@@ -430,6 +429,10 @@ impl ClusterBuilder {
     fn parsed_seeds(&self) -> Result<Vec<Seed>, JoinError> {
         let parse = |it: &String| it.parse().map_err(|why| JoinError::InvalidSeed(it.clone(), why));
         self.seeds.iter().map(parse).collect()
+    }
+
+    fn resolver(&self) -> Result<Resolver, JoinError> {
+        Ok(Resolver::new(self.parsed_seeds()?, self.network.clone()))
     }
 
     fn check_addresses(&self, bind: SocketAddr) -> Result<(), JoinError> {
