@@ -88,6 +88,17 @@ class Addresses(unittest.TestCase):
         inner.call("send", "--within=5s", "one way")
         self.assertEqual([it.members() for it in nodes], [others, others])
 
+    def test_a_container_that_restarts_with_another_members_address_is_not_listed(self) -> None:
+        self.start_others()
+        inner, flags = container(self.hosts[2], 17101), f"--bind=0.0.0.0:7101 {JOIN}"
+        process = inner.start(f"{flags} --advertise=10.9.0.3:17101")
+        self.assert_third_is_at("10.9.0.3:17101", inner)
+        process.kill()
+        process.wait(PATIENCE)
+        inner.start(f"{flags} --advertise=10.9.0.2:7101")
+        until(lambda: "do not reach it" in inner.call("status").stdout, "it names the cause")
+        self.assertNotIn("restarted: 10.9.0.2", self.hosts[0].log())
+
     def test_the_address_that_leads_to_the_seeds_is_chosen(self) -> None:
         self.add_second_network()
         self.start_others()

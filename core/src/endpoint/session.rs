@@ -159,6 +159,9 @@ impl Sessions {
         // The frames of a key rotation, which have another magic, never travel in plaintext.
         let is_secret = !frame[0].starts_with(&wire::MAGIC) && self.can_decrypt();
         let (to, length) = (peer.to_contact(), frame[0].len() + frame[1].len());
+        if self.translation.needs_validation(to) {
+            return Sealed::No;
+        }
         let is_probe_due = self.translation.is_anonymous() && !self.is_handshaking();
         let on_credit =
             || self.unvalidated.as_mut()?.spend(to, length).then_some(Protection::Plain);
@@ -188,7 +191,11 @@ impl Sessions {
 
     /// Begins a handshake, unless one has begun a moment ago. Returns the Hello to send.
     pub fn connect(&mut self, to: SocketPeer) -> Option<HandshakeDatagram> {
-        self.handshake.connect(to.to_contact()).as_ref().map(format::encode)
+        let to = to.to_contact();
+        if self.translation.needs_validation(to) && !self.handshake.is_connecting(to) {
+            self.handshake.expire(to);
+        }
+        self.handshake.connect(to).as_ref().map(format::encode)
     }
 
     /// Queues a frame until the handshake completes. Returns false if no handshake is in progress, or the queue is
@@ -203,7 +210,7 @@ impl Sessions {
     pub fn take_waiting(&mut self, to: SocketPeer) -> Vec<Vec<u8>> {
         let to = to.to_contact();
         match &self.unvalidated {
-            _ if !self.backlog.contains(to) => Vec::new(),
+            _ if !self.backlog.contains(to) || self.translation.needs_validation(to) => Vec::new(),
             _ if !self.handshake.is_connecting(to) => self.backlog.take(to, usize::MAX),
             Some(budget) => self.backlog.take(to, budget.credit(to)),
             None => Vec::new(),

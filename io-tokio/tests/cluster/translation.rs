@@ -278,6 +278,28 @@ fn a_node_that_restarts_with_a_wrong_address_is_not_listed_under_either() {
     }
 }
 
+/// The others dial the address of its earlier process, so it has sessions in which nobody has tried the new one.
+#[test]
+fn a_node_that_restarts_with_the_address_of_another_does_not_displace_it() {
+    for (router, is_encrypted) in cases() {
+        for restarted in [0, 2] {
+            let mut network = Network::new(&[(restarted, router)], is_encrypted).with_members(3);
+            network.pass(secs(10));
+            let (owner, witness) = (network.nodes[1].id(), 2 - restarted);
+            network.start_as(restarted, owner.address(), Config::default());
+            for _ in 0..600 {
+                network.pass(10 * STEP);
+                let listed = network.nodes[witness].members();
+                let is_listed = listed.iter().any(|it| it.id() == owner);
+                assert!(is_listed, "node {restarted} with {router:?}: {listed:?}");
+            }
+            network.start(restarted, Config::default());
+            network.pass(secs(60));
+            network.assert_whole();
+        }
+    }
+}
+
 #[test]
 fn without_translation_no_frame_has_an_envelope_even_after_lost_handshakes() {
     let mut network = Network::new(&[], true);

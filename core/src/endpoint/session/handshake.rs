@@ -166,6 +166,11 @@ impl<C: Crypto> Handshake<C> {
         expired.map(|(to, _)| to).collect()
     }
 
+    /// Ends an attempt, as its timeout would.
+    pub(super) fn expire(&mut self, to: C::Peer) {
+        self.attempts.remove(&to);
+    }
+
     /// Handles a packet.
     ///
     /// # Errors

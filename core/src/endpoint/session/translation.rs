@@ -13,6 +13,8 @@
 //! a Challenge, an Answer or a frame of a peer is accepted:
 //!     if its envelope is mutual, or names another address than its source: use envelopes
 //!     else if it belongs to a handshake, or many frames in a row have had none: use none
+//! a frame needs an envelope, and no Challenge has come to the advertised address yet:
+//!     it waits for a handshake of this node                              ▷ The address may be another node's
 //! a frame without an envelope has no session:
 //!     send Unknown also in an envelope                                   ▷ This process may have another source
 //! an attempt times out after the Hint, and no envelope has ever been answered:
@@ -67,7 +69,16 @@ impl Translation {
 
     /// The envelope of a frame.
     pub(super) fn towards(&self, peer: SocketPeer) -> Option<Envelope> {
-        self.peers.contains_key(&peer).then(|| self.envelope(true))
+        let sender = self.address.filter(|_| !self.is_anonymous());
+        self.peers.contains_key(&peer).then_some(Envelope { sender, is_mutual: true })
+    }
+
+    /// Whether that envelope would name an address at which nobody is known to reach this node. A session does not
+    /// show it: the peer may have dialled the address of an earlier process.
+    pub(super) fn needs_validation(&self, peer: SocketPeer) -> bool {
+        self.reachable == Reachable::Unknown
+            && self.address.is_some()
+            && self.peers.contains_key(&peer)
     }
 
     /// Whether the node is known by its source.
@@ -129,6 +140,10 @@ impl Sessions {
 
     pub(super) fn follow_challenge(&mut self, dialed: SocketPeer, arrival: &Arrival) {
         let it = &mut self.translation;
+        if it.needs_validation(dialed) {
+            // Even without an envelope: this peer would have sent a Hint to any other source.
+            it.reachable = Reachable::Yes;
+        }
         if arrival.envelope.is_none() && arrival.source != dialed {
             it.attempts.insert(dialed, None);
         } else if arrival.envelope.is_some()
