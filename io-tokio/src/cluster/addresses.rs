@@ -37,6 +37,12 @@ pub(super) fn check_advertised(address: SocketAddr, bind: SocketAddr) -> Result<
     unusable(address, bind).map_or(Ok(()), error)
 }
 
+/// As [`check_advertised`], with the port of `bind`, which the system may have yet to choose.
+pub(super) fn check_advertised_ip(ip: IpAddr, bind: SocketAddr) -> Result<(), AddressError> {
+    check_advertised((ip, bind.port().max(1)).into(), bind)
+        .map_err(|error| AddressError { address: (ip, bind.port()).into(), ..error })
+}
+
 /// What to do if no node can be at the address, or it is of another family. A socket on `[::]` can use both.
 fn unusable(address: SocketAddr, bind: SocketAddr) -> Option<&'static str> {
     if SocketPeer::contact(address).is_nowhere() {
@@ -128,5 +134,7 @@ mod tests {
         is_refused(check_advertised(address("[::1]:9"), bind), "IPv6");
         assert!(check_advertised(address("192.0.2.1:9"), address("0.0.0.0:9")).is_ok());
         assert!(check_advertised(address("192.0.2.1:9"), address("[::]:9")).is_ok());
+        assert!(check_advertised_ip(bind.ip(), bind).is_ok());
+        is_refused(check_advertised_ip(address("[::1]:9").ip(), bind), "advertise [::1]:0 from");
     }
 }

@@ -12,7 +12,7 @@ use rumormill_core::{Bias, SocketPeer};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::addresses::check_advertised;
+use super::addresses::{check_advertised, check_advertised_ip};
 use super::advertise::{Advertise, routes};
 use super::keys::{KeyStore, StoreKeys};
 use super::map::{Store, StoreError};
@@ -47,6 +47,8 @@ pub struct ClusterBuilder {
     store_keys: Option<StoreKeys>,
     data_dir: Option<PathBuf>,
     join_timeout: Duration,
+    /// A client has no address of its own, so [`join`](Self::join) tries one of either family.
+    may_switch_family: bool,
     catalogue: Arc<dyn Catalogue>,
     network: Network,
     endpoint: EndpointBuilder,
@@ -117,6 +119,7 @@ impl Default for ClusterBuilder {
             store_keys: None,
             data_dir: None,
             join_timeout: Duration::from_secs(10),
+            may_switch_family: false,
             catalogue: Arc::new(Memory::default()),
             network: Network::System,
             endpoint: EndpointBuilder::default(),
@@ -272,6 +275,7 @@ impl ClusterBuilder {
     /// # Errors
     /// If the node cannot [start](Self::start), no seed answers in time, or a setting differs from that of the seeds.
     pub async fn join(mut self) -> Result<Cluster, JoinError> {
+        self.may_switch_family = self.config.client && self.bind.is_none();
         match self.join_once().await {
             Err(JoinError::NotJoined {
                 reason: NotReady::Mismatch(_, Mismatch::MaxDatagram { theirs: Some(limit), .. }),
@@ -312,15 +316,10 @@ impl ClusterBuilder {
         Err(JoinError::NotJoined { seeds: self.seeds.clone(), reason })
     }
 
-    /// A client has no address of its own, so it can take that of either family.
-    fn may_switch_family(&self) -> bool {
-        self.config.client && self.bind.is_none()
-    }
-
     /// If no seed answers the first client, a second one tries those that the first cannot reach.
     async fn join_in_other_family(&self, first: &Cluster) -> Option<Cluster> {
         sleep(FAMILY_DELAY).await;
-        if !self.may_switch_family() || first.readiness() != Err(NotReady::Joining) {
+        if !self.may_switch_family || first.readiness() != Err(NotReady::Joining) {
             return None;
         }
         let mut resolver = self.resolver().ok()?;
@@ -437,13 +436,13 @@ impl ClusterBuilder {
 
     fn check_addresses(&self, bind: SocketAddr) -> Result<(), JoinError> {
         let mut seeds = self.parsed_seeds()?;
-        if self.may_switch_family() {
+        if self.may_switch_family {
             seeds.retain(|it| !matches!(it, Seed::Address(it) if it.is_ipv4() != bind.is_ipv4()));
         }
         seeds.iter().try_for_each(|seed| seed.check(bind))?;
         match self.wanted()? {
             Advertise::Address(address) => Ok(check_advertised(address, bind)?),
-            Advertise::Ip(ip) => Ok(check_advertised((ip, bind.port().max(1)).into(), bind)?),
+            Advertise::Ip(ip) => Ok(check_advertised_ip(ip, bind)?),
             _ => Ok(()),
         }
     }

@@ -172,5 +172,7 @@ async fn a_client_tries_the_other_address_family() -> Result {
             node(&network).config(config(|it| it.client = true)).seeds(seeds).join().await?;
         assert_eq!(client.send("a").await?.reach().have, 1);
     }
+    let client = node(&network).config(config(|it| it.client = true)).seeds([dead, live]);
+    assert!(matches!(client.start().await, Err(JoinError::Address(_))), "it would try only one");
     Ok(())
 }
