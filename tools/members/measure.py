@@ -64,14 +64,14 @@ class Group:
         self.nodes.append(node)
         threading.Thread(target=node.watch, daemon=True).start()
 
-    def sent(self) -> list[int]:
-        """How many datagrams each node has sent, handshakes included."""
+    def sent(self) -> list[tuple[int, float]]:
+        """How many datagrams each node has sent, handshakes included, and when it said so."""
         counts = []
         for node in self.nodes:
             ask = [str(self.command), "status", "--json", "--node", node.address]
             answer = subprocess.run(ask, capture_output=True, text=True, check=False)
             outgoing = json.loads(answer.stdout)["counters"]["outgoing"]
-            counts.append(outgoing["sent"] + outgoing["greetings"])
+            counts.append((outgoing["sent"] + outgoing["greetings"], time.monotonic()))
         return counts
 
     def wait(self, size: int, nodes: list[Node]) -> float | None:
@@ -106,10 +106,10 @@ def idle(group: Group, size: int, seconds: int, has_map: bool) -> bool:
         put = [str(group.command), "kv", "put", "a", "1", "--node", first]
         subprocess.run(put, capture_output=True, check=True)
     time.sleep(SETTLING)
-    begun, before = time.monotonic(), group.sent()
+    before = group.sent()
     time.sleep(seconds)
-    passed, after = time.monotonic() - begun, group.sent()
-    rates = [(now - then) / passed for then, now in zip(before, after, strict=True)]
+    pairs = zip(before, group.sent(), strict=True)
+    rates = [(last - first) / (end - begun) for (first, begun), (last, end) in pairs]
     most = max(rates)
     print(f"{size} nodes: {mean(rates):.2f} datagrams per node and second, at most {most:.2f}")
     # A map takes the whole budget, and a node is by chance probed more often than the others.
