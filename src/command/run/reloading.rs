@@ -55,7 +55,9 @@ pub(super) struct Reloading<'a> {
     arguments: &'a Arguments,
     /// The settings that are in use.
     given: Map<String, Value>,
-    /// The tags in those settings. The node's may have been changed since.
+    /// Those of the file that flags or variables overrode at the start.
+    overridden: Map<String, Value>,
+    /// The tags in the settings. The node's may have been changed since.
     tags: Tags,
     /// The keys that were last read.
     keys: Option<Vec<KeyId>>,
@@ -83,6 +85,7 @@ impl<'a> Reloading<'a> {
         Ok(Self {
             arguments,
             given: arguments.given()?,
+            overridden: arguments.overridden()?,
             tags: settings.config.tags.clone(),
             keys: settings.keys.as_ref().map(KeyRing::ids),
             has_handlers: !settings.handlers.is_empty(),
@@ -134,9 +137,10 @@ impl<'a> Reloading<'a> {
     /// changed.
     async fn reload(&mut self, cluster: &Cluster, http: Option<&HttpServer>) -> Result<()> {
         let (arguments, needs_token) = (self.arguments.clone(), http.is_some());
-        let (mut given, token, settings) = read_apart(move || {
+        let (mut given, mut overridden, token, settings) = read_apart(move || {
             let (given, settings) = (arguments.given()?, Settings::of(&arguments)?);
-            Ok((given, if needs_token { settings.operation.token()? } else { None }, settings))
+            let token = if needs_token { settings.operation.token()? } else { None };
+            Ok((given, arguments.overridden()?, token, settings))
         })
         .await?;
         // The file may have another `bind`, which the node does not use yet.
@@ -190,6 +194,10 @@ impl<'a> Reloading<'a> {
                 }
                 Err(error) => log_warn(format_args!("not reloaded: key_file: {error}")),
             }
+        }
+        overridden.retain(|name, value| self.overridden.get(name) != Some(value));
+        for name in overridden.keys() {
+            log_warn(format_args!("not reloaded: {name}: a flag or a variable overrides the file"));
         }
         match (changed.is_empty(), fixed.is_empty()) {
             (false, _) => log_info(format_args!("reloaded: {}", changed.join(", "))),

@@ -84,14 +84,16 @@ impl Arguments {
 
     /// The settings that are given, by their names in the file.
     pub(super) fn given(&self) -> Result<Map<String, Value>> {
-        let mut given = Map::new();
-        for flags in [&self.base()?, &self.flags] {
-            let Value::Object(fields) = serde_json::to_value(flags)? else { continue };
-            let nothing = [Value::Null, Value::Bool(false), Value::Array(Vec::new())];
-            let is_given = |value: &Value| !nothing.contains(value);
-            given.extend(fields.into_iter().filter(|(_, value)| is_given(value)));
-        }
+        let mut given = self.base()?.given()?;
+        given.extend(self.flags.given()?);
         Ok(given)
+    }
+
+    /// The settings of the file that a flag or a variable overrides with another value.
+    pub(super) fn overridden(&self) -> Result<Map<String, Value>> {
+        let (mut in_file, given) = (self.file()?.given()?, self.given()?);
+        in_file.retain(|name, value| given.get(name) != Some(value));
+        Ok(in_file)
     }
 
     /// The directory of the file, as an absolute path.
@@ -112,8 +114,12 @@ impl Arguments {
 
     /// The settings that flags override: those of the file, with the variables applied.
     fn base(&self) -> Result<Flags> {
-        let mut base = self.path()?.as_deref().map_or_else(|| Ok(Flags::default()), file::read)?;
+        let mut base = self.file()?;
         variables::apply(&mut base).map(|()| base)
+    }
+
+    fn file(&self) -> Result<Flags> {
+        self.path()?.as_deref().map_or_else(|| Ok(Flags::default()), file::read)
     }
 }
 
@@ -314,6 +320,16 @@ struct Flags {
     #[arg(skip)]
     #[serde(default, deserialize_with = "handlers::tables")]
     handler: Vec<handlers::Table>,
+}
+
+impl Flags {
+    /// Those that are set, by their names in the file.
+    fn given(&self) -> Result<Map<String, Value>> {
+        let mut fields: Map<String, Value> = serde_json::from_value(serde_json::to_value(self)?)?;
+        let nothing = [Value::Null, Value::Bool(false), Value::Array(Vec::new())];
+        fields.retain(|_, value| !nothing.contains(value));
+        Ok(fields)
+    }
 }
 
 fn presets() -> impl TypedValueParser<Value = Preset> {

@@ -50,6 +50,19 @@ fn a_reload_names_a_refused_setting_and_applies_the_others() {
 }
 
 #[test]
+fn a_reload_names_a_change_that_a_flag_overrides() {
+    let nodes = Nodes::of("overridden-reloading");
+    let file = folder("overridden-settings").join("node.toml");
+    fs::write(&file, "value = 1").expect("a file of the test");
+    let path = file.to_str().expect("a path of ASCII");
+    let (mut node, _) = nodes.node(&["--config", path, "--name", "a", "--value", "2"]);
+    fs::write(&file, "value = 1\nname = \"b\"").expect("our file");
+    node.signal("HUP");
+    node.says_aside("not reloaded: name: a flag or a variable overrides the file");
+    assert!(!node.end("TERM").err.contains("not reloaded: value"));
+}
+
+#[test]
 fn a_node_whose_lines_wait_for_room_joins_through_new_seeds() {
     let nodes = Nodes::of("full-reloading");
     let file = folder("full-reloaded-settings").join("node.toml");
