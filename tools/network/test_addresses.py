@@ -99,6 +99,16 @@ class Addresses(unittest.TestCase):
         until(lambda: "do not reach it" in inner.call("status").stdout, "it names the cause")
         self.assertNotIn("restarted: 10.9.0.2", self.hosts[0].log())
 
+    def test_a_container_that_advertises_its_only_seed_is_no_cluster_of_one(self) -> None:
+        self.start_others()
+        until(lambda: len(self.hosts[0].members()) == 2, "the seed runs")
+        inner = container(self.hosts[2], 17101)
+        inner.start(f"--bind=0.0.0.0:7101 --advertise=10.9.0.1:7101 {JOIN}")
+        until(lambda: "sees this one at 10.9.0.3:" in inner.log(), "the log has the cause")
+        self.assertEqual(inner.status()["obstacle"], "unlisted")
+        for command in (["send", "x"], ["kv", "put", "a", "1"]):
+            self.assertNotEqual(inner.call(*command, "--all", "--within=15s").returncode, 0)
+
     def test_the_address_that_leads_to_the_seeds_is_chosen(self) -> None:
         self.add_second_network()
         self.start_others()

@@ -172,6 +172,16 @@ impl Endpoint {
         self.connectivity.lost_address = address;
     }
 
+    /// Sends a Hello to the advertised address. If another node responds there, this one is not
+    /// [ready](Self::readiness). Call it after the start if the socket is bound to another address: a node whose only
+    /// seed is its advertised address would otherwise take itself for the first of the cluster.
+    pub fn check_address(&mut self, now: Duration) {
+        self.advance(now);
+        if !self.config.client {
+            self.driver.connect(self.now, self.id());
+        }
+    }
+
     /// A peer sees this node at `source`, and has not reached it at its advertised address.
     pub(super) fn on_unreachable(&mut self, source: SocketAddr) {
         let state = &mut self.connectivity;
@@ -243,7 +253,10 @@ impl Endpoint {
 
     /// Failed members are forgotten after some time, which does not bring them back.
     pub(super) fn is_isolated(&self, members: &[Member]) -> bool {
-        self.is_alone() && (self.connectivity.is_isolated || missing(members).next().is_some())
+        let state = &self.connectivity;
+        let is_address_taken = state.is_founder() && state.is_unreachable;
+        self.is_alone()
+            && (state.is_isolated || is_address_taken || missing(members).next().is_some())
     }
 
     /// Whether the node has the whole member list. A node with seeds is not a cluster on its own.

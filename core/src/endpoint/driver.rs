@@ -136,6 +136,12 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         self.step(now, Event::Request(request), Step::Other);
     }
 
+    /// Begins a handshake without a message.
+    pub(crate) fn connect(&mut self, now: Duration, to: SocketPeer) {
+        self.outbound.connect(&mut self.sessions, to);
+        self.arm_handshake_timer(now);
+    }
+
     /// Sends a message that the state machine has not produced.
     pub(crate) fn send(&mut self, now: Duration, to: &[SocketPeer], message: &impl Wire) {
         self.outbound.send(&mut self.sessions, MAGIC, to, message, &mut self.counters.outgoing);

@@ -71,11 +71,16 @@ impl Outbound {
         if sealed == Sealed::Yes {
             return;
         }
-        if let Some(hello) = sessions.connect(to) {
-            self.push_handshake(sessions, to, &hello);
-        }
+        self.connect(sessions, to);
         if sealed == Sealed::No && !sessions.wait(to, &[&self.header[..], &self.message].concat()) {
             count.unanswered += 1;
+        }
+    }
+
+    /// Queues a Hello, unless a handshake has just begun.
+    pub(super) fn connect(&mut self, sessions: &mut Sessions, to: SocketPeer) {
+        if let Some(hello) = sessions.connect(to) {
+            self.push_handshake(sessions, to, &hello);
         }
     }
 

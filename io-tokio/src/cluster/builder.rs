@@ -359,7 +359,10 @@ impl ClusterBuilder {
         let (epoch, entropy) = self.network.new_epoch();
         let id = SocketPeer::new(wanted.with(ip, socket.address().port()), epoch);
         let endpoint = endpoint.seeds(resolver.addresses(Some(bind)));
-        let endpoint = endpoint.start(id, &entropy, Duration::ZERO)?;
+        let mut endpoint = endpoint.start(id, &entropy, Duration::ZERO)?;
+        if wanted.fixed(bind).is_some() && id.address() != socket.address() {
+            endpoint.check_address(Duration::ZERO);
+        }
         socket.prepare(id.address(), endpoint.key_ring().is_some());
         let given = parse(&self.bind)?.unwrap_or(ANYWHERE);
         let choice = wanted.fixed(given).is_none().then_some((wanted, given));

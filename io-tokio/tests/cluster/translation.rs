@@ -300,6 +300,33 @@ fn a_node_that_restarts_with_the_address_of_another_does_not_displace_it() {
     }
 }
 
+/// It drops that seed as its own address, and so has none.
+#[test]
+fn a_node_that_advertises_the_address_of_its_only_seed_is_no_cluster_of_one() {
+    for is_encrypted in [false, true] {
+        let mut network = Network::new(&[(1, Router::Masquerade)], is_encrypted).with_members(1);
+        network.start_as(1, address(0), Config::default());
+        network.nodes.iter_mut().for_each(|node| node.check_address(network.now));
+        network.pass(secs(20));
+        let [owner, other] = &network.nodes[..] else { unreachable!() };
+        assert_eq!((owner.readiness(), other.readiness()), (Ok(()), Err(NotReady::Unlisted)));
+        assert_eq!(owner.check_members(&Requirement::default()), Ok(()));
+        assert!(other.check_members(&Requirement::default()).is_err());
+    }
+}
+
+#[test]
+fn a_hello_that_returns_from_the_advertised_address_ends_the_check() {
+    for routers in [&[(0, Router::Masquerade)][..], &[]] {
+        let mut network = Network::new(routers, true).with_members(1);
+        network.nodes[0].check_address(network.now);
+        network.pass(secs(5));
+        assert_eq!(network.flows.len(), routers.len(), "the Hello was sent");
+        assert_eq!(network.nodes[0].metrics().refused.values().sum::<u64>(), 0);
+        assert_eq!(network.nodes[0].readiness(), Ok(()));
+    }
+}
+
 #[test]
 fn without_translation_no_frame_has_an_envelope_even_after_lost_handshakes() {
     let mut network = Network::new(&[], true);

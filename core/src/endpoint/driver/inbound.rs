@@ -88,7 +88,8 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         datagram: &mut [u8],
     ) -> Result<Option<Range<usize>>, OpenError> {
         let from = arrival.sender();
-        if from.is_nowhere() || from == self.node.me().to_contact() {
+        let is_own = from == self.node.me().to_contact();
+        if from.is_nowhere() || is_own && !self.sessions.may_end_own_check(datagram) {
             return Err(OpenError::Source);
         }
         let (reply, opened) = match self.sessions.open_arrived(datagram, arrival) {

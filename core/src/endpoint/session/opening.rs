@@ -79,6 +79,11 @@ impl Sessions {
 
     fn on_packet(&mut self, datagram: &[u8], arrival: &Arrival) -> Reply {
         let (from, packet) = (arrival.sender(), format::decode(datagram)?);
+        if let Message::Hello(token, _) = packet.message
+            && self.end_own_check(token)
+        {
+            return Ok(None);
+        }
         let received = self.handshake.on_packet(from, &packet)?;
         let ours = self.handshake.extensions;
         self.mismatch = received

@@ -20,6 +20,8 @@
 //! an attempt times out after the Hint, and no envelope has ever been answered:
 //!     leave the hash out, and so be known by the source, as a client is
 //!     keep sending Hellos in envelopes; when one is answered, begin all sessions anew
+//! the node is asked to check its address:
+//!     send it a Hello, which returns, is lost, or gets the Hint of another node
 //! ```
 //!
 //! A reply to an envelope goes to the address in it. So the handshake validates the advertised address, and is the same
@@ -30,6 +32,7 @@ use core::mem;
 use core::net::SocketAddr;
 
 use super::envelope::{Arrival, Envelope};
+use super::format::{Kind, Token};
 use super::{LIMITS, Sessions};
 use crate::SocketPeer;
 
@@ -119,6 +122,23 @@ impl Sessions {
     /// The source at which a peer sees this node, if that peer has not reached it at its advertised address.
     pub(in crate::endpoint) fn take_unreachable(&mut self) -> Option<SocketAddr> {
         self.translation.unreachable.take()
+    }
+
+    /// The advertised address, while a Hello to it awaits its response.
+    fn own_check(&self) -> Option<SocketPeer> {
+        let me = self.translation.address.map(SocketPeer::contact);
+        me.filter(|me| self.handshake.is_connecting(*me))
+    }
+
+    /// Whether a datagram from the advertised address may be that Hello, or the Hint of another node there.
+    pub(in crate::endpoint) fn may_end_own_check(&self, datagram: &[u8]) -> bool {
+        self.own_check().is_some() && matches!(Kind::of(datagram), Ok(Kind::Hello | Kind::Hint))
+    }
+
+    /// Ends the check if its Hello has this token, and so has returned. Returns whether it did.
+    pub(super) fn end_own_check(&mut self, token: Token) -> bool {
+        let me = self.own_check().filter(|me| self.handshake.destination_of(token) == Ok(*me));
+        me.map(|me| self.handshake.expire(me)).is_some()
     }
 
     pub(super) fn follow_timeout(&mut self, peer: SocketPeer) {
