@@ -12,8 +12,17 @@ Take = Callable[[Any], bool]
 """Handles a line of a response, or None at its premature end. Returns whether more is to come."""
 
 
-def follow(agents: Agents, run: Run, request: dict[str, Any], take: Take) -> None:
-    """Sends a request. Only a node that is disturbed meanwhile may refuse it, or hang up."""
+def follow(
+    agents: Agents,
+    run: Run,
+    request: dict[str, Any],
+    take: Take,
+    is_justified: Callable[[str], bool] = lambda _: False,
+) -> None:
+    """Sends a request. Only a node that is disturbed meanwhile may refuse it, or hang up.
+
+    An error that `is_justified` counts as a response.
+    """
     begin, client, rest = time.monotonic(), agents.connect(run, request), b""
 
     def read() -> None:
@@ -23,7 +32,8 @@ def follow(agents: Agents, run: Run, request: dict[str, Any], take: Take) -> Non
             text = client.recv(1 << 20)
         *lines, rest = (rest + text).split(b"\n")
         for line in map(json.loads, lines) if text else [{"error": "the connection has ended"}]:
-            has_failed = "error" in line or line.get("event") == "end"
+            is_refused = "error" in line and not is_justified(line["error"])
+            has_failed = is_refused or line.get("event") == "end"
             if has_failed and run.is_undisturbed(begin):
                 agents.problems.append(f"{run.peer} responded to {request!s:.200} with {line}")
             if not take(None if has_failed else line) or has_failed:

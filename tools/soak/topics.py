@@ -8,8 +8,8 @@ from math import inf
 from random import Random
 from typing import Any
 
-from agents import Agents, Run
-from control import call, follow
+from agents import RECOVERY, Agents, Run, address
+from control import follow
 from service import Service
 from subscription import TOPICS, Stream, Subscription
 
@@ -91,24 +91,38 @@ class Topics(Service):
             subscription.expect(run, topic, len(stream), publication.begin)
         stream.append(publication)
 
-        def take(response: Any) -> None:
+        def take(response: Any) -> bool:
             # Without a response, the next number is unknown, so the stream ends.
-            if not response:
-                return
-            publication.end = time.monotonic()
-            publication.paused = {
-                it
+            if response and "error" in response:
+                # Its number is used again, so it is found out if it was sent after all.
+                stream.pop()
+                self.seen["unsent"] += 1
+            elif response:
+                self._take_outcome(publication, response["published"])
+            return False
+
+        def awaits_new_member(error: str) -> bool:
+            return any(
+                f"{address(it.node)} has not announced its subscriptions" in error
                 for it in self.agents.runs
-                if it.stopped_by == signal.SIGSTOP and it.stopped < publication.begin
-            }
-            self.seen["published"] += 1
-            for reach in response["published"].get("confirmations", []):
-                publication.have = reach["have"]
-                self.seen["confirmed" if reach["outcome"] == "met" else "unconfirmed"] += 1
+                if publication.begin < max(it.started, it.resumed) + RECOVERY
+            )
 
         wanted = self.random.choice(({}, {"wanted": {"share": 1, "within_ms": 3000}}))
         request = {"topic": topic, "messages": [{"text": text, **wanted}]}
-        call(self.agents, run, {"publish": request}, take)
+        follow(self.agents, run, {"publish": request}, take, awaits_new_member)
+
+    def _take_outcome(self, publication: Publication, outcome: dict[str, Any]) -> None:
+        publication.end = time.monotonic()
+        publication.paused = {
+            it
+            for it in self.agents.runs
+            if it.stopped_by == signal.SIGSTOP and it.stopped < publication.begin
+        }
+        self.seen["published"] += 1
+        for reach in outcome.get("confirmations", []):
+            publication.have = reach["have"]
+            self.seen["confirmed" if reach["outcome"] == "met" else "unconfirmed"] += 1
 
     def mistakes(self) -> list[str]:
         """Unreported gaps at the end of a running publisher's stream, and false confirmations."""

@@ -2,6 +2,7 @@
 //! common. All three need the member list, and cause no traffic until they are used.
 
 use alloc::vec::Vec;
+use core::net::SocketAddr;
 use core::time::Duration;
 
 use super::gauges::Monitoring;
@@ -37,12 +38,18 @@ pub enum ServiceError {
         /// The limit.
         limit: usize,
     },
-    /// Backpressure: subscribers have not taken earlier messages or have not answered yet, or too
-    /// many operations are in progress.
+    /// Backpressure: subscribers have not taken earlier messages, or too many operations are in
+    /// progress.
     #[error(
         "earlier messages or requests are still in flight, so nothing was sent; try again later"
     )]
     Blocked,
+    /// A publication waits for the subscriptions of the member at this address: the first one of
+    /// this node, or a confirmed one. A silent member is left out after the stall timeout.
+    #[error(
+        "the member at {0} has not announced its subscriptions yet, so nothing was sent; try again, or allow more time than the stall timeout"
+    )]
+    UnknownSubscriptions(SocketAddr),
     /// No member is known to subscribe to the topic, or none of those that count.
     #[error("no member subscribes to the topic, so nothing was sent")]
     NoSubscribers,
@@ -82,7 +89,7 @@ impl ServiceError {
     pub fn is_transient(&self) -> bool {
         match self {
             Self::Members(why) => why.is_transient(),
-            _ => matches!(self, Self::Blocked | Self::JustStarted),
+            _ => matches!(self, Self::Blocked | Self::UnknownSubscriptions(_) | Self::JustStarted),
         }
     }
 }

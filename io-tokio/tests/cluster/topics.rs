@@ -286,6 +286,27 @@ async fn a_confirmation_counts_the_subscribers_and_the_members_that_may_be() -> 
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_publication_that_times_out_before_it_is_sent_names_the_member_that_it_awaits() -> Result
+{
+    let network = MemoryNetwork::new(7);
+    let [a, b] = cluster(&network).await?;
+    let mut subscription = b.subscribe("a").await?;
+    // The first publication of a node, and a later one.
+    for (text, address) in [("first", "127.0.0.1:7101"), ("later", "127.0.0.1:7102")] {
+        let address = address.parse()?;
+        network.block(address, a.address());
+        let new = node(&network).bind(address).seed(b.address()).join().await?;
+        until(|| a.member(new.id()).is_some()).await;
+        let publish = |payload| a.publish("a", payload).confirmed_by(Recipients::member("n1"));
+        let refused = publish("unsent").timeout(secs(1)).await;
+        assert_eq!(refused, Err(ServiceError::UnknownSubscriptions(address)));
+        assert!(matches!(publish(text).await?, Outcome::Met(_)));
+        assert_eq!(next(&mut subscription).await, format!("n0 a: {text}"));
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_node_that_leaves_flushes_its_publications_or_warns() -> Result {
     let network = MemoryNetwork::new(8);
     let [a, b, c] = cluster(&network).await?;

@@ -23,7 +23,7 @@ impl Endpoint {
     ///
     /// # Errors
     /// After a [transient](ServiceError::is_transient) error, try again when the node has handled a
-    /// datagram or a timeout. The first call is usually blocked, and asks the members for their
+    /// datagram or a timeout. The first call usually has one, because it asks the members for their
     /// subscriptions.
     pub fn publish(
         &mut self,
@@ -83,8 +83,14 @@ impl Endpoint {
             self.check_joined()?;
             self.start_topics();
             self.request_topics(Request::Learn);
+            self.check_tables()?;
         }
         Ok(topic)
+    }
+
+    fn check_tables(&self) -> Result<(), ServiceError> {
+        let awaited = self.services.topics.machine.awaited_table();
+        awaited.map_or(Ok(()), |id| Err(ServiceError::UnknownSubscriptions(id.address())))
     }
 
     fn send_publication(
@@ -104,10 +110,9 @@ impl Endpoint {
         topic: &Subject,
         requirement: &Requirement,
     ) -> Result<Countdown, ServiceError> {
+        self.check_tables()?;
         let topics = &self.services.topics;
-        if topics.machine.awaits_tables()
-            || topics.confirming.len() >= self.config.limits.confirmations as usize
-        {
+        if topics.confirming.len() >= self.config.limits.confirmations as usize {
             return Err(ServiceError::Blocked);
         }
         let (mut list, subscribers) = (self.members(), topics.machine.subscribers(topic));

@@ -32,10 +32,10 @@ impl<P: Peer> Topics<P> {
         self.links.get(&peer).is_some_and(|link| link.is_current())
     }
 
-    /// Whether that is not so for a member that is not stalled.
+    /// A member for which that is not so, and which is not stalled.
     #[must_use]
-    pub fn awaits_tables(&self) -> bool {
-        self.links.values().any(|link| !link.is_current() && !link.is_stalled)
+    pub fn awaited_table(&self) -> Option<P> {
+        self.links.iter().find(|(_, it)| !it.is_current() && !it.is_stalled).map(|(peer, _)| *peer)
     }
 
     /// The members that are up, and have not acknowledged all publications and gaps.
@@ -52,7 +52,7 @@ impl<P: Peer> Topics<P> {
     }
 
     pub(super) fn finish_learning(&mut self) {
-        if self.role == Role::Learner && !self.awaits_tables() {
+        if self.role == Role::Learner && self.awaited_table().is_none() {
             self.role = Role::Publisher;
         }
     }

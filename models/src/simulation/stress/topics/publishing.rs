@@ -46,7 +46,9 @@ impl World<'_> {
                 self.topics.outboxes.get_mut(&pid).expect("it has a message");
             let waited = self.now - *since.get_or_insert(self.now);
             match result {
-                Err(ServiceError::Blocked) if burst.confirmation.is_none() => {
+                Err(ServiceError::Blocked | ServiceError::UnknownSubscriptions(_))
+                    if burst.confirmation.is_none() =>
+                {
                     self.coverage.add(Counter::PublicationBlocked, waited.is_zero().into());
                     return self.judge_blocked(pid, topic, waited);
                 }

@@ -61,7 +61,7 @@ pub(super) const BUGS: &[Bug] = &[
         name: "publishes_before_it_has_learned",
         thought: "the members send their tables to a new node before it can publish",
         file: PUBLISHING,
-        right: "self.role == Role::Learner && !self.awaits_tables()",
+        right: "self.role == Role::Learner && self.awaited_table().is_none()",
         wrong: "self.role == Role::Learner",
     },
     Bug {
