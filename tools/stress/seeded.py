@@ -99,7 +99,7 @@ BUGS = {
     ),
     "a-publisher-does-not-learn": Bug(
         "protocols/topics/publishing.rs",
-        "!self.awaits_tables()",
+        "self.awaited_table().is_none()",
         "true",
         also=Bug("protocols/topics.rs", "self.links[&peer].confirmed < self.version", "false"),
     ),
