@@ -13,11 +13,20 @@ from agents import PATIENCE, STEP, Agents, Run
 LENGTH = 1000
 """The length of a message. It fills a datagram, so each takes the same memory in a node."""
 
-CAUSED_BY_LOSS = ("suspected", "recovered")
-"""Events that happen without a fault: direct and indirect probes may be lost."""
+HISTORY = 600
+"""A process must get the stored messages of an origin that has sent within this many seconds before
+its start. Older ones may arrive at any time: nodes offer them for 15 minutes plus their pauses."""
+
+BACKGROUND = ("suspected", "recovered", "history")
+"""Events that happen without a fault: probes may be lost, and old messages arrive."""
 
 QUIET = 5
 """After this many seconds without an event, the cluster counts as quiescent."""
+
+
+def is_owed(run: Run, origin: Run) -> bool:
+    """Whether a process must get the messages of an origin that has sent some."""
+    return origin.sent[-1] > run.started - HISTORY
 
 
 class Group(Agents):
@@ -27,7 +36,7 @@ class Group(Agents):
         self.command, self.options = command, options
         self.events: Counter[str] = Counter()
         self.latest = 0.0
-        """When the latest event happened that loss does not cause."""
+        """When the latest event happened, except for those of the `BACKGROUND`."""
         self.suspicions: set[tuple[str, int]] = set()
         """The suspected processes with their incarnations."""
         super().__init__(folder, size)
@@ -39,8 +48,10 @@ class Group(Agents):
     def take(self, run: Run, event: dict[str, Any]) -> None:
         """Counts the event, and checks a message or a gap."""
         kind = event.get("change", event["event"])
-        self.events[kind] += 1
-        if kind not in CAUSED_BY_LOSS:
+        source = self._origin(event) if kind in ("message", "missed") else None
+        counted = "history" if source and not is_owed(run, source) else kind
+        self.events[counted] += 1
+        if counted not in BACKGROUND:
             self.latest = time.monotonic()
         if kind == "suspected":
             self.suspicions.add((event["peer"], event.get("incarnation", 0)))
@@ -51,13 +62,17 @@ class Group(Agents):
                 self.problems.append(f"{run.peer} printed {event} instead of message {due}")
             run.next[origin] = number + 1
         elif kind == "missed":
-            self._take_missed(run, event)
+            self._take_missed(run, source, event)
 
-    def _take_missed(self, run: Run, event: dict[str, Any]) -> None:
+    def _origin(self, event: dict[str, Any]) -> Run | None:
+        """The process that has sent a message, unless that was a client."""
+        return next((it for it in [*self.runs, *self.former] if it.peer == event["origin"]), None)
+
+    def _take_missed(self, run: Run, source: Run | None, event: dict[str, Any]) -> None:
         """Only messages from before the start of a process may be missing."""
         origin, last = event["origin"], event["last"]
-        source = next(it for it in [*self.runs, *self.former] if it.peer == origin)
-        if event["first"] != run.next.get(origin, 0) or source.sent[last] > run.started:
+        is_earlier = source and source.sent[last] <= run.started
+        if event["first"] != run.next.get(origin, 0) or not is_earlier:
             self.problems.append(f"{run.peer} lacks messages: {event}")
         run.next[origin] = last + 1
 
@@ -109,8 +124,8 @@ class Group(Agents):
     def mistakes(self, dead: Run) -> list[str]:
         """The wrong lists of live nodes, and the messages that they lack.
 
-        A node must have all messages that were sent after its start. If their origin was killed, it
-        must have those that another node has.
+        A node must have the latest message of each origin within `HISTORY`. If that was killed,
+        it must have the latest that another node has.
         """
         live, found = self.live(), []
         truth = {(run.peer, "alive") for run in live} | {(dead.peer, "failed")}
@@ -124,6 +139,6 @@ class Group(Agents):
                 sent = max(run.next.get(origin.peer, 0) for run in live)
             for run in live:
                 has = run.next.get(origin.peer, 0)
-                if run is not origin and has < sent and origin.sent[sent - 1] > run.started:
+                if run is not origin and has < sent and is_owed(run, origin):
                     found.append(f"{run.peer} has {has} of {sent} messages of {origin.peer}")
         return found

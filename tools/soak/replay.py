@@ -13,7 +13,7 @@ from statistics import mean
 from typing import Any
 
 from agents import Run
-from group import CAUSED_BY_LOSS, Group
+from group import BACKGROUND, Group
 from recording import FILE_HEADER, HEADER
 
 MOST_GROWTH = 0.03
@@ -30,7 +30,7 @@ MOST_WAITING = 64 << 10
 class Sight:
     """What has happened in the live nodes until one moment."""
 
-    events: int
+    events: Counter[str]
     suspicions: int
     memory: float
     sent: int
@@ -46,7 +46,7 @@ class Sight:
         for counts in incoming:
             refused.update(counts["refused"], greetings=counts["greetings"])
         return Sight(
-            sum(count for kind, count in group.events.items() if kind not in CAUSED_BY_LOSS),
+            Counter({kind: n for kind, n in group.events.items() if kind not in BACKGROUND}),
             len(group.suspicions),
             mean(run.memory() for run in group.live()),
             sum(of["outgoing"]["sent"] for of in counters),
@@ -72,7 +72,7 @@ def check_replay(group: Group, dead: Run, path: Path, order: Random | None) -> d
     refused = after.refused - before.refused
     problems = {
         "no datagram was refused as replayed": not refused["replayed"],
-        f"{events} events happened": events > 0,
+        f"events happened: {dict(events)}": bool(events),
         f"{suspicions} members were suspected, and {usual} without it": suspicions > 3 * usual + 6,
         f"{accepted} old datagrams were accepted": accepted > len(group.runs),
         f"the memory grew by {growth:.1%}": growth > MOST_GROWTH,
