@@ -83,7 +83,6 @@ impl Endpoint {
             self.check_joined()?;
             self.start_topics();
             self.request_topics(Request::Learn);
-            self.check_tables()?;
         }
         Ok(topic)
     }
@@ -100,7 +99,12 @@ impl Endpoint {
         ticket: Option<u64>,
     ) -> Result<u32, ServiceError> {
         let reply = self.request_topics(Request::Publish { topic, payload, ticket });
-        let Some(Notice::Published { members }) = reply else { return Err(ServiceError::Blocked) };
+        let Some(Notice::Published { members }) = reply else {
+            if !self.services.topics.machine.has_learned() {
+                self.check_tables()?;
+            }
+            return Err(ServiceError::Blocked);
+        };
         self.metrics.published += 1;
         Ok(members)
     }
