@@ -44,11 +44,17 @@ def follow(
     agents.handle(client.fileno(), read)
 
 
-def call(agents: Agents, run: Run, request: dict[str, Any], take: Callable[[Any], None]) -> None:
+def call(
+    agents: Agents,
+    run: Run,
+    request: dict[str, Any],
+    take: Callable[[Any], None],
+    is_justified: Callable[[str], bool] = lambda _: False,
+) -> None:
     """As `follow`, for a response of one line."""
 
     def take_once(line: Any) -> bool:
         take(line)
         return False
 
-    follow(agents, run, request, take_once)
+    follow(agents, run, request, take_once, is_justified)

@@ -9,7 +9,7 @@ from random import Random
 from typing import Any
 
 from agents import RECOVERY, Agents, Run, address
-from control import follow
+from control import call, follow
 from service import Service
 from subscription import TOPICS, Stream, Subscription
 
@@ -91,15 +91,16 @@ class Topics(Service):
             subscription.expect(run, topic, len(stream), publication.begin)
         stream.append(publication)
 
-        def take(response: Any) -> bool:
+        def take(response: Any) -> None:
             # Without a response, the next number is unknown, so the stream ends.
-            if response and "error" in response:
+            if not response:
+                return
+            if "error" in response:
                 # Its number is used again, so it is found out if it was sent after all.
                 stream.pop()
                 self.seen["unsent"] += 1
-            elif response:
+            else:
                 self._take_outcome(publication, response["published"])
-            return False
 
         def awaits_new_member(error: str) -> bool:
             return any(
@@ -110,7 +111,7 @@ class Topics(Service):
 
         wanted = self.random.choice(({}, {"wanted": {"share": 1, "within_ms": 3000}}))
         request = {"topic": topic, "messages": [{"text": text, **wanted}]}
-        follow(self.agents, run, {"publish": request}, take, awaits_new_member)
+        call(self.agents, run, {"publish": request}, take, awaits_new_member)
 
     def _take_outcome(self, publication: Publication, outcome: dict[str, Any]) -> None:
         publication.end = time.monotonic()
