@@ -30,7 +30,6 @@ pub mod map;
 mod member;
 mod metrics;
 mod notices;
-mod path;
 mod paths;
 mod predecessor;
 mod processing;
@@ -50,7 +49,7 @@ mod size;
 mod succession;
 pub mod topics;
 
-pub use crate::endpoint::session::Encryption;
+pub use crate::driver::session::Encryption;
 pub use crate::reach::{Outcome, Uncertainty};
 pub use builder::{EndpointBuilder, StartError};
 pub use capabilities::Capability;

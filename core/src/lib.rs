@@ -71,6 +71,7 @@ extern crate alloc;
 
 pub mod analysis;
 pub mod cluster;
+mod driver;
 mod effects;
 pub mod endpoint;
 mod id;
@@ -91,6 +92,7 @@ mod stack;
 pub mod stacks;
 pub mod subject;
 pub mod trace;
+mod transport;
 mod view;
 pub mod wire;
 

@@ -25,7 +25,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     }
     // A bug may be in a part of a protocol, which is in the protocol's folder.
     let protocol = |file: &&str| {
-        let depth = if file.starts_with("endpoint/session/") { 3 } else { 2 };
+        let depth = if file.starts_with("driver/session/") { 3 } else { 2 };
         let names: Vec<_> = file.trim_end_matches(".rs").split('/').take(depth).collect();
         format!("{}.rs", names.join("/"))
     };

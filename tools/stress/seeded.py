@@ -43,7 +43,7 @@ BUGS = {
     ),
     "a-shrinking-minority-confirms": Bug("cluster/certainty.rs", "*share > 0.5", "false"),
     "the-source-is-the-sender": Bug(
-        "endpoint/session/envelope.rs", "self.envelope.and_then(|it| it.sender)", "None"
+        "driver/session/envelope.rs", "self.envelope.and_then(|it| it.sender)", "None"
     ),
     "all-means-live": Bug("cluster/requirement.rs", "!self.only_live", "false"),
     "a-restarted-seed-confirms": Bug(
@@ -115,7 +115,7 @@ BUGS = {
     ),
     "a-branch-is-lost": Bug("protocols/gauges.rs", "branch.members.split_off(1)", "Vec::new()"),
     "a-burst-is-a-black-hole": Bug(
-        "cluster/path/sender.rs", "sent.serial >= self.next_round", "true", first_seed=19917
+        "transport/path/sender.rs", "sent.serial >= self.next_round", "true", first_seed=19917
     ),
 }
 

@@ -12,7 +12,7 @@ use core::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::{Encryption, capabilities};
-use crate::endpoint::MAX_DATAGRAM;
+use crate::driver::MAX_DATAGRAM;
 use crate::protocols::membership::{BadProfile, Profile};
 use crate::wire::{DEFAULT_MAX_DATAGRAM, Label, LabelTooLong};
 

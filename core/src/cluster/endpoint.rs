@@ -30,7 +30,7 @@ use super::{
     Member, Metrics, Notice, Request, Size, Warning,
 };
 use crate::SocketPeer;
-use crate::endpoint::{Driver, Dropped, SendFailure, Transmit};
+use crate::driver::{Driver, Dropped, SendFailure, Transmit};
 use crate::protocols::key_rotation::Storage;
 use crate::stacks::standard::Standard;
 

@@ -12,7 +12,7 @@ use super::map::WriteId;
 use super::topics::PublicationId;
 use super::{Capability, Hit, KeyList, Member, Rotation, RotationError, SearchId, Size};
 use crate::SocketPeer;
-use crate::endpoint::Mismatch;
+use crate::driver::Mismatch;
 use crate::protocols::key_rotation::{Change, OperationId};
 use crate::protocols::sample_and_collide::Failure;
 use crate::reach::Outcome;

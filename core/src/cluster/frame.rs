@@ -6,10 +6,10 @@
 use serde::{Deserialize, Serialize};
 
 use super::map::{WritesAck, WritesAsk};
-use super::path::Packet;
 use crate::SocketPeer;
 use crate::protocols::{gauges, map, queries, reach, topics};
 use crate::stacks::standard::Message;
+use crate::transport::path::Packet;
 use crate::wire::{Malformed, Reader, Wire, Writer};
 
 /// The tags after those of the machine's layers.

@@ -1,6 +1,6 @@
 //! Runs further state machines beside the node's own, on the same view.
 //!
-//! Their messages travel on [paths](super::path), and may be longer than a datagram. A message to
+//! Their messages travel on [paths](crate::transport::path), and may be longer than a datagram. A message to
 //! this node itself arrives within the same call.
 
 use alloc::collections::{BTreeMap, VecDeque};
@@ -13,7 +13,7 @@ use rand::rngs::Xoshiro256PlusPlus;
 
 use super::Endpoint;
 use super::config::TICK;
-use crate::endpoint::Driver;
+use crate::driver::Driver;
 use crate::stacks::standard::Standard;
 use crate::{Change, Context, Effect, Effects, Event, FromRng, Protocol, SocketPeer};
 

@@ -12,7 +12,7 @@ use core::time::Duration;
 
 use super::{Endpoint, Event, Member, MemberState, Uncertainty};
 use crate::SocketPeer;
-use crate::endpoint::Keys;
+use crate::driver::Keys;
 use crate::keys::{Key, KeyId, KeyRing};
 use crate::protocols::key_rotation::{
     MAX_OPERATIONS, Notice, OperationId, Progress, Storage, Survey, Task,

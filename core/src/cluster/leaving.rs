@@ -19,7 +19,7 @@ use core::time::Duration;
 
 use super::config::BATCHING_DELAY;
 use super::{Endpoint, Member, Request, reach_message};
-use crate::endpoint::SendFailure;
+use crate::driver::SendFailure;
 use crate::protocols::reach;
 use crate::protocols::streams::Stream;
 use crate::{Protocol, SocketPeer};

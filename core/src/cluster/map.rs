@@ -50,10 +50,10 @@ use self::storage::Storage;
 use self::watch::Watches;
 use super::frame::Frame;
 use super::hosting::{Host, Hosted, Parts};
-use super::path::Bulk;
 use super::{Config, Endpoint, Warning};
 use crate::protocols::map::{Comparison, Entry, Map, Message, Notice, Request};
 pub use crate::protocols::map::{InvalidEntry, MAX_KEY, MAX_VALUE, Refusal};
+use crate::transport::path::Bulk;
 use crate::{Event, SocketPeer};
 
 type Machine = Map<SocketPeer>;

@@ -6,7 +6,7 @@ use alloc::string::{String, ToString};
 use serde::Serialize;
 
 use super::Endpoint;
-use crate::endpoint::Counters;
+use crate::driver::Counters;
 
 /// The counters of a node since its start, all taken at the same moment.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]

@@ -2,7 +2,7 @@
 
 use super::readiness::Subject;
 use super::{Endpoint, Event, Member, MemberState, Notice, Warning};
-use crate::endpoint::Mismatch;
+use crate::driver::Mismatch;
 use crate::protocols::membership::{self, Cause};
 use crate::protocols::{adoption, cyclon, neighbor_management, random_walk, streams};
 use crate::rumor::Rumor;

@@ -1,4 +1,4 @@
-//! Sends the messages of the broadcast trees over [paths](super::path), and measures round trips.
+//! Sends the messages of the broadcast trees over [paths](crate::transport::path), and measures round trips.
 //!
 //! Release f6fc386 and the low-level API have no paths. So a peer gets plain messages, paced only by its
 //! credit, until it has shown that it has them: by joining, or by its answer to a [`hello`].
@@ -16,14 +16,16 @@ use bytes::Bytes;
 use hashbrown::hash_map::{Entry, HashMap};
 
 use super::frame::Frame;
-use super::path::{self, FRAGMENT, Fragment, Incoming, Packet, Receiver, Rtt, Scratch, Sender};
 use super::{Config, Endpoint, MAX_MEMBERS, Message, Warning, predecessor};
 use crate::SocketPeer;
-use crate::endpoint::Driver;
+use crate::driver::Driver;
 use crate::protocols::membership::{self, Kind};
 use crate::protocols::streams::{self, ANY};
 use crate::stacks::standard::Standard;
 use crate::stacks::{delivery, provider};
+use crate::transport::path::{
+    self, FRAGMENT, Fragment, Incoming, Packet, Receiver, Rtt, Scratch, Sender,
+};
 use crate::wire::{MAX_LABEL, MAX_OVERHEAD, Reader, Wire};
 
 /// The most paths. Our choice: all members, and clients.

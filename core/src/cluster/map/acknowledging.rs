@@ -12,9 +12,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::SocketPeer;
 use crate::cluster::frame::{Extension, Frame, Receipt};
-use crate::cluster::path::Bulk;
 use crate::cluster::{Endpoint, MAX_MEMBERS};
 use crate::protocols::map::Request;
+use crate::transport::path::Bulk;
 
 /// Asks for acknowledgements until the receiver has the first `have` writes of a writer, and has
 /// stored the first `stored`.

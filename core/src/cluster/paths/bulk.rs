@@ -1,4 +1,4 @@
-//! Sends [frames of any length](crate::cluster::path::Bulk) over paths, and bounds what they take.
+//! Sends [frames of any length](crate::transport::path::Bulk) over paths, and bounds what they take.
 
 use bytes::Bytes;
 
@@ -6,7 +6,7 @@ use super::{Path, Paths};
 use crate::SocketPeer;
 use crate::cluster::Endpoint;
 use crate::cluster::frame::Frame;
-use crate::cluster::path::{Bulk, Fragment};
+use crate::transport::path::{Bulk, Fragment};
 use crate::wire::{Reader, Wire};
 
 /// The most bytes that wait in a path; further frames are dropped. The paths share most of them.

@@ -2,8 +2,8 @@
 
 use super::Bug;
 
-const HANDSHAKE: &str = "endpoint/session/handshake.rs";
-const SESSION: &str = "endpoint/session/handshake/session.rs";
+const HANDSHAKE: &str = "driver/session/handshake.rs";
+const SESSION: &str = "driver/session/handshake/session.rs";
 
 pub(super) const BUGS: &[Bug] = &[
     Bug {

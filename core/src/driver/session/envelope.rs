@@ -18,7 +18,7 @@ const MAGIC: [u8; 2] = *b"rv";
 const MUTUAL: u8 = 1;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(in crate::endpoint) struct Envelope {
+pub(in crate::driver) struct Envelope {
     /// The address that the sender advertises. A client has none.
     pub(super) sender: Option<SocketAddr>,
     /// Asks for envelopes in the other direction, too.
@@ -27,8 +27,8 @@ pub(in crate::endpoint) struct Envelope {
 
 /// How a datagram has arrived.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::endpoint) struct Arrival {
-    pub(in crate::endpoint) source: SocketPeer,
+pub(in crate::driver) struct Arrival {
+    pub(in crate::driver) source: SocketPeer,
     pub(super) envelope: Option<Envelope>,
 }
 
@@ -37,7 +37,7 @@ impl Envelope {
         MAGIC.len() + 1 + write_address(self.sender).len()
     }
 
-    pub(in crate::endpoint) fn write(self, out: &mut Vec<u8>) {
+    pub(in crate::driver) fn write(self, out: &mut Vec<u8>) {
         out.extend(MAGIC.into_iter().chain([if self.is_mutual { MUTUAL } else { 0 }]));
         out.extend(write_address(self.sender));
     }
@@ -49,7 +49,7 @@ impl Arrival {
     }
 
     /// Reads the envelope, if there is one, and returns its length.
-    pub(in crate::endpoint) fn read(
+    pub(in crate::driver) fn read(
         source: SocketAddr,
         datagram: &[u8],
     ) -> Result<(Self, usize), Malformed> {
@@ -63,7 +63,7 @@ impl Arrival {
     }
 
     /// The address that identifies the sender.
-    pub(in crate::endpoint) fn sender(&self) -> SocketPeer {
+    pub(in crate::driver) fn sender(&self) -> SocketPeer {
         self.envelope.and_then(|it| it.sender).map_or(self.source, SocketPeer::contact)
     }
 

@@ -7,9 +7,9 @@ use core::time::Duration;
 use bytes::{Bytes, BytesMut};
 
 use super::Driver;
-use crate::endpoint::rotation::frame::KEY_MAGIC;
-use crate::endpoint::session::{Arrival, OpenError, Opened, Sessions};
-use crate::endpoint::{Mismatch, Refused};
+use crate::driver::rotation::frame::KEY_MAGIC;
+use crate::driver::session::{Arrival, OpenError, Opened, Sessions};
+use crate::driver::{Mismatch, Refused};
 use crate::wire::{DEFAULT_MAX_DATAGRAM, MAGIC, Wire};
 use crate::{Peer, Protocol, SocketPeer};
 

@@ -333,7 +333,7 @@ mod tests {
         shake_hands(&mut both, to, hello);
         let sessions = &mut both[1];
         let mut out = Vec::new();
-        let key_frame = crate::endpoint::rotation::frame::KEY_MAGIC;
+        let key_frame = crate::driver::rotation::frame::KEY_MAGIC;
         assert_eq!(sessions.seal(to, &key_frame, &mut out), Sealed::No);
         assert_eq!((sessions.seal(to, b"rm", &mut out), &out[..]), (Sealed::Yes, &b"rm"[..]));
     }

@@ -19,17 +19,17 @@ mod sender;
 
 use core::time::Duration;
 
-pub(super) use bulk::{Bulk, FRAGMENT, Fragment, Incoming};
+pub(crate) use bulk::{Bulk, FRAGMENT, Fragment, Incoming};
 use packet::Chunk;
-pub(super) use packet::Packet;
-pub(super) use receiver::Receiver;
-pub(super) use rtt::Rtt;
-pub(super) use sender::{Scratch, Sender};
+pub(crate) use packet::Packet;
+pub(crate) use receiver::Receiver;
+pub(crate) use rtt::Rtt;
+pub(crate) use sender::{Scratch, Sender};
 
 use crate::SocketPeer;
 use crate::protocols::streams;
 
-pub(super) type Message = streams::Message<SocketPeer>;
+pub(crate) type Message = streams::Message<SocketPeer>;
 
 /// The most chunks from the first unacknowledged one on. Our choice: the credit of four streams.
 const WINDOW: u64 = 1024;

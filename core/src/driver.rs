@@ -1,6 +1,16 @@
 //! The sans-IO driver: datagrams, requests and the time go in; datagrams, a deadline and notices come out.
 
+mod config;
+mod counters;
+mod gate;
 mod inbound;
+mod mismatch;
+mod outbound;
+mod recording;
+mod rotation;
+pub mod session;
+mod timers;
+mod transmit;
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -13,20 +23,27 @@ use bytes::BytesMut;
 use rand::SeedableRng;
 use rand::rngs::Xoshiro256PlusPlus;
 
-use super::mismatch::Mismatches;
-use super::outbound::Outbound;
-use super::recording::TraceRecorder;
-use super::rotation::{Keys, RotationHost};
-use super::session::{Encryption, Sessions};
-use super::timers::{Step, Timers};
-use super::{Counters, DriverConfig, DriverError, Gate, Mismatch, SendFailure, Transmit};
+use self::mismatch::Mismatches;
+use self::outbound::Outbound;
+use self::recording::TraceRecorder;
+use self::rotation::RotationHost;
+use self::session::{Encryption, Sessions};
+use self::timers::{Step, Timers};
 use crate::keys::KeyRing;
 use crate::protocol::Changes;
 use crate::protocols::key_rotation;
 use crate::wire::{MAGIC, Wire};
 use crate::{Context, Effect, Effects, Event, FromRng, Node, Protocol, Randomness, SocketPeer};
 
+pub use config::{DriverConfig, DriverError, Loss, MAX_DATAGRAM, MIN_DATAGRAM, Recording};
+pub use counters::{Counters, Incoming, Outgoing, Refusals, SendFailures, Work};
+pub use gate::{Gate, Refused};
 pub use inbound::Dropped;
+pub use mismatch::Mismatch;
+pub use rotation::Keys;
+#[cfg(any(fuzzing, test))]
+pub use rotation::frame::rewrite_key_frame;
+pub use transmit::{SendFailure, Transmit};
 
 /// The maximum number of timers that fire in one call, so that a timer without a delay cannot starve other events.
 const MAX_TIMERS: usize = 64;

@@ -27,15 +27,15 @@ pub(super) const OVERHEAD: usize = 1 + 1 + 9 + 9 + 2 + 1 + 3;
 const LAST: u64 = 1 << 62;
 
 #[derive(Clone, PartialEq, Debug, Default)]
-pub(in crate::cluster) struct Packet {
-    pub(in crate::cluster) ack: Option<Ack>,
+pub(crate) struct Packet {
+    pub(crate) ack: Option<Ack>,
     /// Counts the transmissions, so that an acknowledgement shows which of them has arrived.
-    pub(in crate::cluster) serial: Option<u64>,
-    pub(in crate::cluster) data: Option<Data>,
+    pub(crate) serial: Option<u64>,
+    pub(crate) data: Option<Data>,
 }
 
 #[derive(Clone, PartialEq, Debug)]
-pub(in crate::cluster) struct Ack {
+pub(crate) struct Ack {
     /// The chunks before this number have arrived, or were skipped.
     pub(super) next: u64,
     /// The serial of the latest packet, and the time since its arrival.
@@ -46,7 +46,7 @@ pub(in crate::cluster) struct Ack {
 }
 
 #[derive(Clone, PartialEq, Debug)]
-pub(in crate::cluster) struct Data {
+pub(crate) struct Data {
     pub(super) number: u64,
     /// No chunk before this number will be sent again.
     pub(super) floor: u64,

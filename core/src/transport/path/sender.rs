@@ -33,13 +33,13 @@ const SMALL: usize = 400;
 /// After this time, chunks of full length are tried again (RFC 8899, 5.1.1).
 const RAISE_INTERVAL: Duration = Duration::from_secs(600);
 
-pub(in crate::cluster) struct Sender {
-    pub(in crate::cluster) rtt: Rtt,
+pub(crate) struct Sender {
+    pub(crate) rtt: Rtt,
     congestion: Congestion,
     queue: Queue,
-    pub(in crate::cluster) bulk: Outgoing,
+    pub(crate) bulk: Outgoing,
     /// Whether the peer is known to support paths. Until then, bulk frames wait.
-    pub(in crate::cluster) is_open: bool,
+    pub(crate) is_open: bool,
     /// What is left of a message that is sent in fragments.
     rest: Bytes,
 
@@ -93,7 +93,7 @@ enum Probe {
 
 /// The buffers that all paths share.
 #[derive(Default)]
-pub(in crate::cluster) struct Scratch {
+pub(crate) struct Scratch {
     encoded: Vec<u8>,
     /// Chunks are slices of this. It is used again when they are acknowledged.
     memory: BytesMut,
@@ -101,7 +101,7 @@ pub(in crate::cluster) struct Scratch {
 
 impl Scratch {
     /// Encodes a short frame without an allocation of its own. `tail` follows it.
-    pub(in crate::cluster) fn encode(&mut self, frame: &impl Wire, tail: Bytes) -> Bulk {
+    pub(crate) fn encode(&mut self, frame: &impl Wire, tail: Bytes) -> Bulk {
         self.encoded.clear();
         encode_message(frame, &mut self.encoded);
         Bulk::of(self.freeze(), tail)
@@ -118,7 +118,7 @@ impl Scratch {
 
 impl Sender {
     /// `first` must exceed the numbers of all earlier paths to the same peer.
-    pub(in crate::cluster) fn new(first: u64, rtt: Rtt, max_datagram: usize) -> Self {
+    pub(crate) fn new(first: u64, rtt: Rtt, max_datagram: usize) -> Self {
         Self {
             rtt,
             congestion: Congestion::new(max_datagram),
@@ -143,32 +143,32 @@ impl Sender {
         }
     }
 
-    pub(in crate::cluster) fn push(&mut self, message: Message) {
+    pub(crate) fn push(&mut self, message: Message) {
         self.queue.push(message);
     }
 
     /// The peer needs no segment of this origin before `next`.
-    pub(in crate::cluster) fn cancel(&mut self, origin: SocketPeer, next: u64) {
+    pub(crate) fn cancel(&mut self, origin: SocketPeer, next: u64) {
         self.queue.cancel(origin, next);
     }
 
     /// The number of messages that wait for the window.
-    pub(in crate::cluster) fn queued(&self) -> usize {
+    pub(crate) fn queued(&self) -> usize {
         self.queue.len()
     }
 
     /// Whether the peer may have failed.
-    pub(in crate::cluster) fn is_stalled(&self) -> bool {
+    pub(crate) fn is_stalled(&self) -> bool {
         !self.is_open || self.timeouts >= PERSISTENT
     }
 
     /// The number of the next new chunk.
-    pub(in crate::cluster) fn next_number(&self) -> u64 {
+    pub(crate) fn next_number(&self) -> u64 {
         self.floor + self.flight.len() as u64
     }
 
     /// Drops all that is not acknowledged, and frees the memory.
-    pub(in crate::cluster) fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         self.queue = Queue::default();
         self.bulk.clear();
         self.abandon();
@@ -181,7 +181,7 @@ impl Sender {
     }
 
     /// When there is something to do; `None` if all is acknowledged.
-    pub(in crate::cluster) fn deadline(&self) -> Option<Duration> {
+    pub(crate) fn deadline(&self) -> Option<Duration> {
         self.timer().into_iter().chain(self.release()).min()
     }
 
@@ -200,7 +200,7 @@ impl Sender {
     }
 
     /// If the peer has stopped answering, the path is cleared and no longer open.
-    pub(in crate::cluster) fn handle_timeout(&mut self, now: Duration) {
+    pub(crate) fn handle_timeout(&mut self, now: Duration) {
         if self.timer().is_none_or(|deadline| deadline > now) {
             return;
         } else if self.loss_deadline.is_some() {
@@ -217,7 +217,7 @@ impl Sender {
     }
 
     /// The next packet that may be sent now. `limit` is the most bytes of a packet.
-    pub(in crate::cluster) fn poll(
+    pub(crate) fn poll(
         &mut self,
         now: Duration,
         limit: usize,
@@ -269,13 +269,7 @@ impl Sender {
     }
 
     /// Whether the acknowledgement fits into the packet.
-    pub(in crate::cluster) fn fits(
-        &self,
-        now: Duration,
-        limit: usize,
-        packet: &Packet,
-        ack: &Ack,
-    ) -> bool {
+    pub(crate) fn fits(&self, now: Duration, limit: usize, packet: &Packet, ack: &Ack) -> bool {
         let length = packet.data.as_ref().map_or(0, |data| data.chunk.bytes.len());
         length + ack.size() <= self.chunk_limit(now, limit)
     }
@@ -304,7 +298,7 @@ impl Sender {
     }
 
     /// Returns the sample of the round-trip time, if there is one.
-    pub(in crate::cluster) fn on_ack(&mut self, now: Duration, ack: &Ack) -> Option<Duration> {
+    pub(crate) fn on_ack(&mut self, now: Duration, ack: &Ack) -> Option<Duration> {
         if ack.next > self.next_number() {
             // The peer has had later chunks under this node's name, and would ignore these.
             self.abandon();
@@ -378,7 +372,7 @@ impl Sender {
 
     /// If the path has turned out to drop large datagrams, switches to smaller ones. Returns the
     /// length of the chunk that does not arrive.
-    pub(in crate::cluster) fn reduce(&mut self, now: Duration) -> Option<usize> {
+    pub(crate) fn reduce(&mut self, now: Duration) -> Option<usize> {
         if self.large_losses < BLACK_HOLE {
             return None;
         }

@@ -92,14 +92,14 @@ impl Translation {
 
 impl Sessions {
     /// The envelope of a reply, which must not be longer than what has caused it.
-    pub(in crate::endpoint) fn reply_envelope(&self, to: &Arrival) -> Option<Envelope> {
+    pub(in crate::driver) fn reply_envelope(&self, to: &Arrival) -> Option<Envelope> {
         let fits = |ours: &Envelope| to.envelope.is_some_and(|theirs| ours.len() <= theirs.len());
         to.is_translated().then(|| self.translation.envelope(true)).filter(fits)
     }
 
     /// The envelope of at most `spare` bytes in which an Unknown is sent once more. The peer has a session with the
     /// advertised address of this node, and ignores an Unknown from any other source.
-    pub(in crate::endpoint) fn unknown_envelope(
+    pub(in crate::driver) fn unknown_envelope(
         &self,
         to: &Arrival,
         spare: usize,
@@ -110,7 +110,7 @@ impl Sessions {
     }
 
     /// The envelope in which a Hello or a retransmission is sent once more.
-    pub(in crate::endpoint) fn probe_envelope(&self, to: SocketPeer) -> Option<Envelope> {
+    pub(in crate::driver) fn probe_envelope(&self, to: SocketPeer) -> Option<Envelope> {
         let it = &self.translation;
         let is_known = it.peers.contains_key(&to)
             || it.attempts.contains_key(&to)
@@ -120,7 +120,7 @@ impl Sessions {
     }
 
     /// The source at which a peer sees this node, if that peer has not reached it at its advertised address.
-    pub(in crate::endpoint) fn take_unreachable(&mut self) -> Option<SocketAddr> {
+    pub(in crate::driver) fn take_unreachable(&mut self) -> Option<SocketAddr> {
         self.translation.unreachable.take()
     }
 
@@ -131,7 +131,7 @@ impl Sessions {
     }
 
     /// Whether a datagram from the advertised address may be that Hello, or the Hint of another node there.
-    pub(in crate::endpoint) fn may_end_own_check(&self, datagram: &[u8]) -> bool {
+    pub(in crate::driver) fn may_end_own_check(&self, datagram: &[u8]) -> bool {
         self.own_check().is_some() && matches!(Kind::of(datagram), Ok(Kind::Hello | Kind::Hint))
     }
 

@@ -22,7 +22,7 @@ impl Sessions {
     }
 
     /// As [`open`](Self::open), for what follows any envelope.
-    pub(in crate::endpoint) fn open_arrived(
+    pub(in crate::driver) fn open_arrived(
         &mut self,
         datagram: &mut [u8],
         arrival: &Arrival,

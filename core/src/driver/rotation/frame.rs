@@ -18,11 +18,11 @@ use crate::protocols::key_rotation::{Change, Command, MemberKeys, Message, Reply
 use crate::wire::{Malformed, Reader, Wire, Writer};
 
 /// The first bytes of a frame of key rotation.
-pub(in crate::endpoint) const KEY_MAGIC: [u8; 2] = *b"rk";
+pub(in crate::driver) const KEY_MAGIC: [u8; 2] = *b"rk";
 
 /// A message, together with the secret key if it hands one over.
 #[derive(Debug)]
-pub(in crate::endpoint) struct KeyFrame {
+pub(in crate::driver) struct KeyFrame {
     pub(super) message: Message,
     pub(super) key: Option<Key>,
 }

@@ -11,11 +11,11 @@ use bytes::Bytes;
 
 use super::packet::{Ack, Data};
 use super::{ACK_DELAY, Chunk};
-use crate::endpoint::MAX_DATAGRAM;
+use crate::driver::MAX_DATAGRAM;
 use crate::wire::DEFAULT_MAX_DATAGRAM;
 
 #[derive(Default)]
-pub(in crate::cluster) struct Receiver {
+pub(crate) struct Receiver {
     next: u64,
     /// The chunks before this number are not waited for.
     floor: u64,
@@ -32,7 +32,7 @@ pub(in crate::cluster) struct Receiver {
 impl Receiver {
     /// Takes a packet that asks for an acknowledgement, and returns the encoded messages that it
     /// completes. Unless `may_wait`, a chunk out of order and a long incomplete message are dropped.
-    pub(in crate::cluster) fn on_packet(
+    pub(crate) fn on_packet(
         &mut self,
         now: Duration,
         serial: u64,
@@ -105,16 +105,16 @@ impl Receiver {
     }
 
     /// The bytes that wait for other chunks.
-    pub(in crate::cluster) fn buffered(&self) -> usize {
+    pub(crate) fn buffered(&self) -> usize {
         self.buffered + self.fragments.len()
     }
 
-    pub(in crate::cluster) fn ack_deadline(&self) -> Option<Duration> {
+    pub(crate) fn ack_deadline(&self) -> Option<Duration> {
         self.ack_deadline
     }
 
     /// The acknowledgement that is owed, if any. It then counts as sent.
-    pub(in crate::cluster) fn take_ack(&mut self, now: Duration) -> Option<Ack> {
+    pub(crate) fn take_ack(&mut self, now: Duration) -> Option<Ack> {
         self.ack_deadline.take()?;
         let mut ranges = ArrayVec::<Range<u64>, _>::new();
         for &number in self.chunks.keys() {

@@ -5,7 +5,7 @@ use core::time::Duration;
 use super::{ACK_DELAY, GRANULARITY};
 
 #[derive(Clone, Copy, Debug)]
-pub(in crate::cluster) struct Rtt {
+pub(crate) struct Rtt {
     smoothed: Duration,
     variation: Duration,
     latest: Duration,
@@ -29,11 +29,11 @@ impl Default for Rtt {
 
 impl Rtt {
     /// The same values as a guess for another path, which its first sample replaces.
-    pub(in crate::cluster) fn as_guess(self) -> Self {
+    pub(crate) fn as_guess(self) -> Self {
         Self { is_measured: false, ..self }
     }
 
-    pub(in crate::cluster) fn update(&mut self, sample: Duration) {
+    pub(crate) fn update(&mut self, sample: Duration) {
         self.latest = sample;
         if core::mem::replace(&mut self.is_measured, true) {
             self.variation = (3 * self.variation + self.smoothed.abs_diff(sample)) / 4;
@@ -44,7 +44,7 @@ impl Rtt {
         }
     }
 
-    pub(in crate::cluster) fn measured(&self) -> Option<Duration> {
+    pub(crate) fn measured(&self) -> Option<Duration> {
         self.is_measured.then_some(self.smoothed)
     }
 

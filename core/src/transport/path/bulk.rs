@@ -15,7 +15,7 @@ use crate::rumor::MAX_PAYLOAD;
 use crate::wire::{Malformed, Reader, Wire, encode_message};
 
 /// Begins a fragment within a chunk. No message of the broadcast begins with it.
-pub(in crate::cluster) const FRAGMENT: u8 = 0x40;
+pub(crate) const FRAGMENT: u8 = 0x40;
 
 /// The longest frame. Our choice: the longest value of the map, behind a batch of others.
 const MAX_FRAME: usize = 2 << 20;
@@ -25,7 +25,7 @@ const OVERHEAD: usize = 1 + 1 + 10 + 3;
 
 /// An encoded frame. It may end with a payload that it shares with other frames.
 #[derive(Clone)]
-pub(in crate::cluster) struct Bulk {
+pub(crate) struct Bulk {
     head: Bytes,
     tail: Bytes,
     source: Source,
@@ -43,7 +43,7 @@ enum Source {
 }
 
 impl Bulk {
-    pub(in crate::cluster) fn new(frame: &impl Wire) -> Self {
+    pub(crate) fn new(frame: &impl Wire) -> Self {
         let mut bytes = Vec::new();
         encode_message(frame, &mut bytes);
         Self::of(bytes.into(), Bytes::new())
@@ -53,19 +53,19 @@ impl Bulk {
         Self { head, tail, source: Source::Any }
     }
 
-    pub(in crate::cluster) fn paced(self) -> Self {
+    pub(crate) fn paced(self) -> Self {
         Self { source: Source::Paced, ..self }
     }
 
-    pub(in crate::cluster) fn windowed(self) -> Self {
+    pub(crate) fn windowed(self) -> Self {
         Self { source: Source::Windowed, ..self }
     }
 
-    pub(in crate::cluster) fn is_windowed(&self) -> bool {
+    pub(crate) fn is_windowed(&self) -> bool {
         self.source == Source::Windowed
     }
 
-    pub(in crate::cluster) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.head.len() + self.tail.len()
     }
 
@@ -89,7 +89,7 @@ struct Header(u8, u8, u64, u64);
 
 crate::wire_by_serde!(Header);
 
-pub(in crate::cluster) struct Fragment {
+pub(crate) struct Fragment {
     position: u64,
     is_first: bool,
     is_last: bool,
@@ -98,7 +98,7 @@ pub(in crate::cluster) struct Fragment {
 
 /// The frames that wait for the congestion window.
 #[derive(Default)]
-pub(in crate::cluster) struct Outgoing {
+pub(crate) struct Outgoing {
     frames: VecDeque<Bulk>,
     /// How much of the first has been sent.
     offset: usize,
@@ -114,15 +114,15 @@ impl Outgoing {
         Self { position, ..Self::default() }
     }
 
-    pub(in crate::cluster) fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
 
-    pub(in crate::cluster) fn paced_bytes(&self) -> usize {
+    pub(crate) fn paced_bytes(&self) -> usize {
         self.paced
     }
 
-    pub(in crate::cluster) fn push(&mut self, frame: Bulk) {
+    pub(crate) fn push(&mut self, frame: Bulk) {
         (self.bytes, self.paced) = (self.bytes + frame.len(), self.paced + frame.paced_len());
         self.frames.push_back(frame);
     }
@@ -154,19 +154,19 @@ impl Outgoing {
 
 /// The beginning of a frame.
 #[derive(Default)]
-pub(in crate::cluster) struct Incoming {
+pub(crate) struct Incoming {
     bytes: Vec<u8>,
     /// The position of the fragment that continues it.
     next: u64,
 }
 
 impl Incoming {
-    pub(in crate::cluster) fn buffered(&self) -> usize {
+    pub(crate) fn buffered(&self) -> usize {
         self.bytes.len()
     }
 
     /// Returns the frame that a fragment completes. Unless `may_wait`, an incomplete one is dropped.
-    pub(in crate::cluster) fn join(&mut self, fragment: Fragment, may_wait: bool) -> Option<Bytes> {
+    pub(crate) fn join(&mut self, fragment: Fragment, may_wait: bool) -> Option<Bytes> {
         let Fragment { position, is_first, is_last, bytes } = fragment;
         let mut frame = mem::take(&mut self.bytes);
         if is_first && is_last {
@@ -189,7 +189,7 @@ impl Incoming {
 
 impl Fragment {
     /// Begins after the tag.
-    pub(in crate::cluster) fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
+    pub(crate) fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
         let flags = Some(frame.byte()?).filter(|flags| *flags < 4).ok_or(Malformed::Garbled)?;
         let (position, bytes) = (frame.number()?, frame.payload(MAX_PAYLOAD)?);
         Ok(Self { position, is_first: flags & 1 != 0, is_last: flags & 2 != 0, bytes })

@@ -82,7 +82,7 @@ impl Sessions {
         self.use_ring();
     }
 
-    pub(in crate::endpoint) fn set_stage(&mut self, stage: Encryption) {
+    pub(in crate::driver) fn set_stage(&mut self, stage: Encryption) {
         if core::mem::replace(&mut self.stage, stage) != stage && self.can_decrypt() {
             self.use_ring();
         }

@@ -1,0 +1,3 @@
+//! Carries the frames of a node to its peers.
+
+pub(crate) mod path;
