@@ -110,3 +110,11 @@ pub use randomness::{
 };
 pub use set::{SET, as_set};
 pub use stack::{MAX_REQUESTS, Pending, Route, RouteIn, Wiring};
+
+/// Machines that only the suites need. They are not part of the public API, and change in any release.
+#[doc(hidden)]
+pub mod unstable {
+    pub mod lifecycle {
+        pub use crate::protocols::lifecycle::*;
+    }
+}

@@ -23,6 +23,7 @@ pub mod cyclon;
 pub mod fixed_size;
 pub mod gauges;
 pub mod key_rotation;
+pub(crate) mod lifecycle;
 pub mod map;
 pub mod membership;
 pub mod neighbor_management;

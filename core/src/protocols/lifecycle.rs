@@ -1,0 +1,326 @@
+//! The life cycle of a node: it finds its cluster or founds one, joins, and leaves.
+//!
+//! ```text
+//! start: give the member list the seeds, and the members from before a restart   ▷ seeds, remembered
+//! when the list is complete and has another member: announce this node to all    ▷ joining
+//! function Announce(q)
+//!   send(STATUS, stage, digest) to q
+//! function Recall(q)                    ▷ q looks for an earlier process at this address
+//!   let the list answer only on evidence that both are of one cluster            ▷ reuse
+//! function Leave()
+//!   finish joining if there is something to flush; flush; announce the departure ▷ leaving
+//! ```
+//!
+//! The machine runs beside a member list, whose live members are its neighbourhood. It does not
+//! change the list: it learns of it by [requests](Request), and directs it by [notices](Notice).
+//! Messages and timers only record what has happened. The machine acts on [`Request::Continue`],
+//! which follows each input once the list has handled that, too.
+//!
+//! The first [`Synchronization`] of the map begins when the node has joined.
+
+use alloc::collections::BTreeSet;
+use alloc::string::String;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Context, Neighborhood, Peer, Protocol};
+
+mod interface;
+mod joining;
+mod leaving;
+mod remembered;
+mod reuse;
+mod seeds;
+pub mod synchronization;
+
+pub use crate::protocols::lifecycle::interface::{
+    Flush, List, Message, Notice, Request, Role, Settings, Stage, Status, Timer, Trust, Work,
+};
+pub use crate::protocols::lifecycle::joining::Joining;
+pub use crate::protocols::lifecycle::leaving::Leaving;
+pub use crate::protocols::lifecycle::remembered::{REMEMBERED_SEEDS, Remembered};
+pub use crate::protocols::lifecycle::reuse::Recall;
+use crate::protocols::lifecycle::reuse::{Evidence, Process};
+pub use crate::protocols::lifecycle::seeds::Seeds;
+pub use crate::protocols::lifecycle::synchronization::Synchronization;
+
+/// The most seeds in an inquiry. Our choice: a cluster that knows none of these knows no other.
+const INQUIRED: usize = 8;
+
+/// The life cycle; see the [module documentation](self).
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub struct Lifecycle<P: Peer> {
+    settings: Settings,
+    /// The latest observation of the member list, and its members that have failed or left.
+    pub list: List,
+    departed: BTreeSet<P>,
+    /// The configured seeds.
+    pub seeds: Seeds<P>,
+    /// The members from before a restart.
+    pub remembered: Remembered<P>,
+    /// The progress of joining.
+    pub joining: Joining<P>,
+    /// The progress of leaving.
+    pub leaving: Leaving<P>,
+}
+
+impl<P: Peer> Lifecycle<P> {
+    /// A node that waits for [`Request::Start`].
+    #[must_use]
+    pub fn new(settings: Settings) -> Self {
+        let (list, departed, seeds, remembered, joining, leaving) = Default::default();
+        Self { settings, list, departed, seeds, remembered, joining, leaving }
+    }
+
+    /// Whether the node has the whole member list. A node with seeds is not a cluster on its own.
+    #[must_use]
+    pub fn has_member_list(&self, view: &Neighborhood<P>) -> bool {
+        let is_complete =
+            if is_alone(view) { self.seeds.is_founder() } else { self.list.is_complete };
+        is_complete && self.settings.role != Role::Overlay
+    }
+
+    /// Whether the node has the member list, and its members know the node.
+    #[must_use]
+    pub fn has_joined(&self, view: &Neighborhood<P>) -> bool {
+        self.has_member_list(view) && (self.joining.is_done() || is_alone(view))
+    }
+
+    /// Whether the node has never joined, so that the nodes that it has found may not be its cluster.
+    #[must_use]
+    pub fn is_unjoined(&self, view: &Neighborhood<P>) -> bool {
+        !self.joining.is_done() && !self.has_joined(view)
+    }
+
+    /// Whether the node may be a restarted member without seeds that the others have yet to find. An
+    /// expected size tells whether there are others, but not who they are.
+    #[must_use]
+    pub fn awaits_former_members(&self) -> bool {
+        self.is_starting() && self.settings.expected_size != Some(1)
+    }
+
+    /// With an expected size, the node need not wait for former members to find it.
+    #[must_use]
+    pub fn may_be_restarting(&self) -> bool {
+        self.is_starting() && self.settings.expected_size.is_none()
+    }
+
+    /// Whether the node has sent messages, and is leaving without having joined.
+    #[must_use]
+    pub fn has_sent_unjoined(&self, view: &Neighborhood<P>) -> bool {
+        self.leaving.flush.messages > 0 && self.is_unjoined(view)
+    }
+
+    /// Whether [`Request::Continue`] can have an effect.
+    #[must_use]
+    pub fn is_in_transition(&self) -> bool {
+        !self.joining.is_done() || self.leaving.has_begun()
+    }
+
+    fn is_starting(&self) -> bool {
+        !self.joining.is_done() && self.seeds.has_just_started()
+    }
+
+    fn status(&self, view: &Neighborhood<P>) -> Status {
+        let stage = if self.has_joined(view) && !(is_alone(view) && self.may_be_restarting()) {
+            Stage::Joined
+        } else if self.joining.is_done() {
+            Stage::Announcing
+        } else if self.seeds.is_founder() || self.joining.is_cofounder() {
+            Stage::Founding
+        } else if self.joining.has_source() {
+            Stage::Announcing
+        } else if self.may_cofound(view) {
+            Stage::Waiting
+        } else {
+            Stage::Stranded
+        };
+        let Settings { expected_size, started, .. } = self.settings;
+        Status { stage, digest: self.list.digest, expected_size, started }
+    }
+
+    /// If a seed is silent, a node waits for the time in which it would have answered. So do those that
+    /// have this node as their seed.
+    fn may_cofound(&self, view: &Neighborhood<P>) -> bool {
+        let has_reached_one = self.seeds.has_reached_one(view) || self.remembered.has_met_one();
+        has_reached_one && (self.seeds.has_reached_all(view) || !self.seeds.has_just_started())
+    }
+
+    fn continue_joining(&mut self, context: &mut Context<'_, P, Self>) {
+        let view = context.neighborhood();
+        let has_list = self.has_member_list(view) && self.list.is_compatible;
+        if !is_alone(view) && (has_list || self.settings.role == Role::Overlay) {
+            self.joining.begin(self.settings.role);
+        }
+        if !self.list.is_ahead {
+            let is_founder = self.seeds.is_founder();
+            let shared = (!is_founder && self.may_cofound(view)).then_some(self.list.digest);
+            self.joining.attempt(context, &self.settings, is_founder, shared);
+        }
+    }
+
+    fn review(&mut self, context: &mut Context<'_, P, Self>, members: &[(P, String)]) {
+        self.retry_seeds(context);
+        let is_overlay = self.settings.role == Role::Overlay;
+        if self.remembered.review(context, members, self.joining.is_done(), is_overlay) {
+            self.update_contacts(context);
+        }
+        let view = context.neighborhood();
+        self.leaving.retain_newcomers(|it| view.contains(it) || self.departed.contains(it));
+    }
+
+    /// Lifeguard slows the list of a node whose probes fail, and with it the retries of its seeds. A
+    /// restarted seed waits for them only as long as they usually take. And a list that has started
+    /// before its seeds were resolved tries only one in each period.
+    fn retry_seeds(&mut self, context: &mut Context<'_, P, Self>) {
+        let is_slowed =
+            self.list.is_slowed || self.list.is_complete && is_alone(context.neighborhood());
+        if is_slowed && self.settings.role == Role::Member && !self.leaving.has_begun() {
+            self.seeds.retry(context, &self.settings);
+        }
+    }
+
+    fn update_contacts(&self, context: &mut Context<'_, P, Self>) {
+        let remembered = self.remembered.seeds().filter(|it| !self.seeds.contains(it));
+        context.notify(Notice::Contacts(self.seeds.configured().chain(remembered).collect()));
+    }
+
+    fn on_recall(&self, context: &mut Context<'_, P, Self>, from: P, recall: &Recall) {
+        let is_listed = context.neighborhood().contains(&from) || self.departed.contains(&from);
+        let process = Process {
+            name: &self.settings.name,
+            is_founder: self.seeds.is_founder(),
+            has_joined: self.joining.is_done(),
+            awaits_members: !self.remembered.is_empty(),
+            knows_sender: is_listed || self.seeds.contains(&from),
+            remembers_sender: self.remembered.at(&from).is_some(),
+        };
+        match process.weigh(recall) {
+            Evidence::Enough => context.notify(Notice::Accepted { as_complete: false }),
+            Evidence::Against => context.notify(Notice::OtherCluster(from)),
+            // Release f6fc386 sends no name, and answers no inquiry.
+            Evidence::Open if recall.name.is_none() && self.seeds.has_just_started() => {}
+            Evidence::Open if recall.name.is_none() => {
+                context.notify(Notice::Accepted { as_complete: false });
+            }
+            Evidence::Open => {
+                for seed in self.seeds.others().take(INQUIRED) {
+                    context.send(Message::Inquiry { seed }, &[from]);
+                }
+            }
+        }
+    }
+
+    fn knows_address(&self, view: &Neighborhood<P>, seed: &P) -> bool {
+        let is_departed = self.departed.iter().any(|it| it.shares_place_with(seed));
+        let is_listed = view.is_oneself(seed) || view.knows(seed) || is_departed;
+        is_listed || self.seeds.contains(seed) || self.remembered.at(seed).is_some()
+    }
+}
+
+/// The view, without seeds that have not answered.
+pub fn members<P: Peer>(view: &Neighborhood<P>) -> impl Iterator<Item = P> {
+    view.peers().iter().copied().filter(|peer| !peer.is_contact())
+}
+
+fn is_alone<P: Peer>(view: &Neighborhood<P>) -> bool {
+    members(view).next().is_none()
+}
+
+impl<P: Peer> Protocol<P> for Lifecycle<P> {
+    type Message = Message<P>;
+    type Timer = Timer;
+    type Request = Request<P>;
+    type Notice = Notice<P>;
+
+    fn on_message(&mut self, context: &mut Context<'_, P, Self>, from: P, message: Message<P>) {
+        let view = context.neighborhood();
+        match message {
+            Message::Announce => context.send(Message::Status(self.status(view)), &[from]),
+            Message::Status(status) => {
+                self.joining.on_status(context, self.settings.role, from, status)
+            }
+            Message::Inquiry { seed } if self.knows_address(view, &seed) => {
+                context.send(Message::Vouch { seed }, &[from]);
+            }
+            Message::Vouch { seed } if self.seeds.contains(&seed) && !self.leaving.has_begun() => {
+                context.send(Message::Fetch, &[from]);
+            }
+            Message::Flushed { next } => self.leaving.acknowledge(from, next),
+            Message::Inquiry { .. } | Message::Vouch { .. } => {}
+            // The member list and the broadcast answer these.
+            Message::Fetch | Message::Flush { .. } => {}
+        }
+    }
+
+    fn on_timer(&mut self, context: &mut Context<'_, P, Self>, timer: Timer) {
+        match timer {
+            Timer::Startup | Timer::SeedRetry => self.seeds.on_timer(timer),
+            Timer::Search => self.remembered.end_search(),
+            Timer::Retention if self.remembered.expire() => self.update_contacts(context),
+            Timer::Retention => {}
+            Timer::Attempt => self.joining.on_timer(),
+            Timer::FlushRetry | Timer::Timeout => self.leaving.on_timer(timer),
+        }
+    }
+
+    fn on_request(&mut self, context: &mut Context<'_, P, Self>, request: Request<P>) {
+        let view = context.neighborhood();
+        match request {
+            Request::Start { seeds, remembered } => {
+                self.seeds.replace(view, seeds);
+                self.seeds.restart(context, &self.settings);
+                self.remembered.start(context, &self.settings, remembered);
+                if !self.remembered.is_empty() {
+                    self.update_contacts(context);
+                }
+            }
+            Request::Seeds(seeds) => {
+                if self.seeds.replace(view, seeds) {
+                    self.seeds.restart(context, &self.settings);
+                }
+                self.update_contacts(context);
+                self.retry_seeds(context);
+            }
+            Request::ExpectSeeds => self.seeds.expect(),
+            Request::Rename(name) => self.settings.name = name,
+            Request::Sought { is_certain } if is_certain || self.seeds.has_just_started() => {
+                self.seeds.restart(context, &self.settings);
+            }
+            Request::Sought { .. } => {}
+
+            Request::Observe(list) => self.list = list,
+            Request::Joined(peer) if self.has_joined(view) => self.leaving.add_newcomer(peer),
+            Request::Joined(_) => {}
+            Request::Departed(peer) => _ = self.departed.insert(peer),
+            Request::Forget(peer) => self.remembered.forget(&peer),
+            Request::Review { departed, members } => {
+                self.departed = departed;
+                self.review(context, &members);
+            }
+            Request::Page { from, is_last, is_complete } => {
+                self.joining.on_page(context, &self.settings, from, is_last, is_complete);
+            }
+            Request::Recall(from, recall) => self.on_recall(context, from, &recall),
+
+            Request::Sent => self.leaving.retain_newcomers(|_| false),
+            Request::Leave { flush, timeout } => {
+                self.leaving.begin(context, &self.settings, flush, timeout);
+            }
+            Request::Continue(work) => {
+                if !self.joining.is_done() && self.leaving.allows_joining() {
+                    self.continue_joining(context);
+                    if self.joining.is_done() {
+                        // A flush begins anew, so `work` is out of date.
+                        self.leaving.await_members(context);
+                        return context.notify(Notice::Joined);
+                    }
+                }
+                let is_flushed = work.is_flushed && !self.has_sent_unjoined(context.neighborhood());
+                self.leaving.advance(context, &self.settings, Work { is_flushed, ..work });
+            }
+            Request::Close => self.leaving.close(),
+        }
+    }
+}

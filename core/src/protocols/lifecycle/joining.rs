@@ -1,0 +1,262 @@
+//! Joining: from the first copy of the member list until every member counts this node.
+//!
+//! ```text
+//! copy the list of a seed
+//! repeat at most twice
+//!   announce this node to each live member, until it replies with its status
+//!   wait until one of them has joined; or until all have the same list, and have a seed on it
+//!   copy the list of the oldest that has joined; stop if no member is new
+//! announce this node to the new members
+//! ```
+//!
+//! A node announces itself to all that have joined before it takes its last copy. So of two nodes
+//! that join at the same time, at least one finds the other. Members that stay silent are skipped,
+//! since they may have crashed; they learn of the node by gossip.
+//!
+//! A client asks for the status of a seed before it accepts its list.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::mem;
+
+use serde::{Deserialize, Serialize};
+
+use crate::protocols::lifecycle::{
+    Lifecycle, Message, Notice, Role, Settings, Stage, Status, Timer, Trust,
+};
+use crate::{Context, Peer, Ticks};
+
+/// The most announcements in an attempt. Our choice: their replies fit into a socket's buffer.
+const BURST: usize = 512;
+
+/// The progress of joining.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub struct Joining<P: Peer> {
+    step: Step<P>,
+    asked: BTreeMap<P, Asked>,
+    /// Whether an attempt is due.
+    is_due: bool,
+    /// How many lists of nodes that have joined were copied.
+    copies: u8,
+    /// Whether no member was new since the latest of them.
+    is_current: bool,
+    is_cofounder: bool,
+    /// For a client: the best status of a seed.
+    seed: Option<Status>,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+struct Asked {
+    /// The attempts that are left for a silent member.
+    attempts: u8,
+    reply: Option<Status>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+enum Step<P: Peer> {
+    Seeking,
+    Announcing,
+    Copying { from: P, attempts: u8 },
+    Done,
+}
+
+impl<P: Peer> Default for Joining<P> {
+    fn default() -> Self {
+        let (asked, is_due, copies, is_current, is_cofounder, seed) = Default::default();
+        Self { step: Step::Seeking, asked, is_due, copies, is_current, is_cofounder, seed }
+    }
+}
+
+impl<P: Peer> Joining<P> {
+    /// Whether the node has found no other member yet.
+    #[must_use]
+    pub fn is_seeking(&self) -> bool {
+        self.step == Step::Seeking
+    }
+
+    /// Whether the node has joined another one.
+    #[must_use]
+    pub fn is_done(&self) -> bool {
+        self.step == Step::Done
+    }
+
+    /// For a client: the best status of a seed.
+    #[must_use]
+    pub fn seed(&self) -> Option<Status> {
+        self.seed
+    }
+
+    /// The stage of the furthest node that has replied.
+    #[must_use]
+    pub fn best_stage(&self) -> Option<Stage> {
+        self.replies().map(|(_, status)| status.stage).max()
+    }
+
+    /// Whether the node founds a cluster together with its seeds.
+    pub(super) fn is_cofounder(&self) -> bool {
+        self.is_cofounder
+    }
+
+    /// Whether a member has the list of a cluster.
+    pub(super) fn has_source(&self) -> bool {
+        self.best_stage() >= Some(Stage::Founding)
+    }
+
+    /// The node has found another one. Only a member has to announce itself.
+    pub(super) fn begin(&mut self, role: Role) {
+        match role {
+            _ if !self.is_seeking() => {}
+            Role::Member => (self.step, self.is_due) = (Step::Announcing, true),
+            Role::Client(_) | Role::Overlay => self.finish(),
+        }
+    }
+
+    /// Takes the next step, if one is due. `shared` is the digest of the node's list, if it may found a
+    /// cluster with those that have the same.
+    pub(super) fn attempt(
+        &mut self,
+        context: &mut Context<'_, P, Lifecycle<P>>,
+        settings: &Settings,
+        is_founder: bool,
+        shared: Option<u32>,
+    ) {
+        if !mem::take(&mut self.is_due) || self.is_seeking() || self.is_done() {
+            return;
+        }
+        context.set_timer(settings.retry, Timer::Attempt);
+        if let Step::Copying { from, attempts } = self.step {
+            if attempts > 0 {
+                return context.send(Message::Fetch, &[from]);
+            }
+            self.asked.insert(from, Asked { attempts: 0, reply: None });
+            self.step = Step::Announcing;
+        }
+        let view = context.neighborhood();
+        self.asked.retain(|member, _| view.contains(member));
+        let is_pending = |it: &Asked| it.reply.is_none() && it.attempts > 0;
+        let pending = view.peers().iter().filter(|it| self.asked.get(it).is_none_or(is_pending));
+        let pending = Vec::from_iter(pending.copied().take(BURST));
+        if !pending.is_empty() {
+            self.is_current = false;
+            return self.announce(context, settings, &pending);
+        }
+
+        self.is_cofounder |= shared.is_some_and(|digest| self.all_wait_with(digest));
+        let is_founding = is_founder || self.is_cofounder;
+        if self.is_current || self.copies >= 2 || is_founding && !self.has_source() {
+            context.cancel_timer(Timer::Attempt);
+            self.finish();
+        } else if let Some(from) = self.source(context) {
+            self.step = Step::Copying { from, attempts: settings.attempts };
+            context.send(Message::Fetch, &[from]);
+        } else {
+            // They may join meanwhile.
+            context.set_timer(Ticks(settings.retry.0.saturating_mul(3)), Timer::Attempt);
+            let members =
+                Vec::from_iter(context.neighborhood().peers().iter().copied().take(BURST));
+            self.announce(context, settings, &members);
+        }
+    }
+
+    pub(super) fn on_timer(&mut self) {
+        self.is_due = true;
+        self.asked.values_mut().for_each(|it| it.attempts = it.attempts.saturating_sub(1));
+        if let Step::Copying { attempts, .. } = &mut self.step {
+            *attempts = attempts.saturating_sub(1);
+        }
+    }
+
+    pub(super) fn on_status(
+        &mut self,
+        context: &mut Context<'_, P, Lifecycle<P>>,
+        role: Role,
+        from: P,
+        status: Status,
+    ) {
+        let Some(Asked { reply, attempts }) = self.asked.get_mut(&from) else { return };
+        let is_progress = reply.is_none_or(|known| known.stage < status.stage);
+        if is_progress || reply.is_some_and(|known| known.stage < Stage::Founding) {
+            (*reply, *attempts) = (Some(status), 0);
+        }
+        if role == Role::Member {
+            self.is_due |= is_progress && self.asked.values().all(|it| it.reply.is_some());
+            return;
+        }
+        self.seed = self.seed.filter(|known| known.stage > status.stage).or(Some(status));
+        if is_progress && status.stage == Stage::Joined {
+            context.send(Message::Fetch, &[from]);
+        }
+    }
+
+    pub(super) fn on_page(
+        &mut self,
+        context: &mut Context<'_, P, Lifecycle<P>>,
+        settings: &Settings,
+        sender: P,
+        is_last: bool,
+        is_complete: bool,
+    ) {
+        if let Role::Client(trust) = settings.role
+            && !self.trusts(trust, sender, is_complete)
+        {
+            if self.asked.len() < BURST {
+                self.announce(context, settings, &[sender]);
+            }
+            return;
+        }
+        context.notify(Notice::Accepted { as_complete: settings.role == Role::Client(Trust::Any) });
+        if !matches!(self.step, Step::Copying { from, .. } if from == sender) {
+            return;
+        }
+        if is_last {
+            (self.step, self.is_due, self.is_current) = (Step::Announcing, true, true);
+            self.copies += 1;
+        } else {
+            self.step = Step::Copying { from: sender, attempts: settings.attempts };
+            context.set_timer(settings.retry, Timer::Attempt);
+        }
+    }
+
+    fn finish(&mut self) {
+        *self = Self { step: Step::Done, seed: self.seed, ..Self::default() };
+    }
+
+    fn announce(
+        &mut self,
+        context: &mut Context<'_, P, Lifecycle<P>>,
+        settings: &Settings,
+        to: &[P],
+    ) {
+        for member in to {
+            self.asked.entry(*member).or_insert(Asked { attempts: settings.attempts, reply: None });
+        }
+        context.send(Message::Announce, to);
+    }
+
+    fn replies(&self) -> impl Iterator<Item = (P, Status)> {
+        self.asked.iter().filter_map(|(member, asked)| Some((*member, asked.reply?)))
+    }
+
+    /// The oldest member whose list is that of a cluster.
+    fn source(&self, context: &mut Context<'_, P, Lifecycle<P>>) -> Option<P> {
+        let joined = || self.replies().filter(|(_, status)| status.stage >= Stage::Founding);
+        let first = joined().map(|(_, status)| status.started).min()?;
+        let oldest =
+            joined().filter(|(_, status)| status.started == first).map(|(member, _)| member);
+        context.choose(&Vec::from_iter(oldest), 1).pop()
+    }
+
+    /// Nodes that are each other's seeds have no founder.
+    fn all_wait_with(&self, digest: u32) -> bool {
+        let agrees = |it: Status| (it.stage, it.digest) == (Stage::Waiting, digest);
+        !self.asked.is_empty() && self.asked.values().all(|it| it.reply.is_some_and(agrees))
+    }
+
+    fn trusts(&self, trust: Trust, seed: P, is_complete: bool) -> bool {
+        let stage = self.asked.get(&seed).and_then(|it| it.reply).map(|status| status.stage);
+        let is_trusted = trust == Trust::Any || trust == Trust::Complete && is_complete;
+        is_trusted || self.is_done() || stage == Some(Stage::Joined)
+    }
+}

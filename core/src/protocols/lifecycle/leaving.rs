@@ -1,0 +1,189 @@
+//! Graceful departure.
+//!
+//! ```text
+//! finish joining, if the node has sent messages or writes before it had joined
+//! wait until delayed acknowledgements have left, and all confirmations have an outcome
+//! ask the live members until each has all messages of this node; or until the timeout
+//! wait until the other services are flushed; or until the timeout
+//! announce the departure
+//! wait for the handshakes that the announcement needs
+//! ```
+//!
+//! A copy at one member is not enough: that member may leave, too, before the others have read it.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use core::mem;
+
+use serde::{Deserialize, Serialize};
+
+use crate::protocols::lifecycle::{
+    Flush, Lifecycle, Message, Notice, Settings, Timer, Work, is_alone,
+};
+use crate::{Context, Peer, Ticks};
+
+/// The progress of leaving.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub struct Leaving<P: Peer> {
+    phase: Phase,
+    /// What the node had sent when it began to leave.
+    pub flush: Flush,
+    /// The members that have joined since the latest message. A flush does not wait for them.
+    newcomers: BTreeSet<P>,
+    /// The members for which the flush waits, each with the first message that it may lack.
+    pub lagging: BTreeMap<P, u64>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+enum Phase {
+    #[default]
+    Running,
+    Flushing(Flushing),
+    Announcing,
+    Closed,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+struct Flushing {
+    /// Whether acknowledgement requests are due, and whether they have been before.
+    is_due: bool,
+    has_asked: bool,
+    /// The requests that are left until a member is overdue.
+    attempts: u8,
+    has_timed_out: bool,
+}
+
+impl<P: Peer> Default for Leaving<P> {
+    fn default() -> Self {
+        let (phase, flush, newcomers, lagging) = Default::default();
+        Self { phase, flush, newcomers, lagging }
+    }
+}
+
+impl<P: Peer> Leaving<P> {
+    /// Whether the node is leaving, or has stopped.
+    #[must_use]
+    pub fn has_begun(&self) -> bool {
+        self.phase != Phase::Running
+    }
+
+    /// Whether the flush is under way.
+    #[must_use]
+    pub fn is_flushing(&self) -> bool {
+        matches!(self.phase, Phase::Flushing(_))
+    }
+
+    /// Whether the node has announced its departure, and waits for that to leave.
+    #[must_use]
+    pub fn is_announcing(&self) -> bool {
+        self.phase == Phase::Announcing
+    }
+
+    /// Whether the node has stopped.
+    #[must_use]
+    pub fn is_closed(&self) -> bool {
+        self.phase == Phase::Closed
+    }
+
+    /// Whether a member has joined since the latest message.
+    #[must_use]
+    pub fn has_newcomers(&self) -> bool {
+        !self.newcomers.is_empty()
+    }
+
+    /// The lagging members, once the flush has waited longer than a round trip should take.
+    pub fn overdue(&self) -> impl Iterator<Item = (P, u64)> {
+        let is_late = matches!(self.phase, Phase::Flushing(Flushing { attempts: 0, .. }));
+        self.lagging.iter().filter(move |_| is_late).map(|(member, next)| (*member, *next))
+    }
+
+    /// A node that leaves stops joining, unless its messages or writes have to reach the cluster.
+    pub(super) fn allows_joining(&self) -> bool {
+        !self.has_begun()
+            || self.is_flushing() && (self.flush.messages > 0 || self.flush.has_written)
+    }
+
+    pub(super) fn add_newcomer(&mut self, member: P) {
+        self.newcomers.insert(member);
+    }
+
+    pub(super) fn retain_newcomers(&mut self, keep: impl FnMut(&P) -> bool) {
+        self.newcomers.retain(keep);
+    }
+
+    pub(super) fn begin(
+        &mut self,
+        context: &mut Context<'_, P, Lifecycle<P>>,
+        settings: &Settings,
+        flush: Flush,
+        timeout: Ticks,
+    ) {
+        if !self.has_begun() {
+            let flushing = Flushing { attempts: settings.flush_attempts, ..Flushing::default() };
+            (self.phase, self.flush) = (Phase::Flushing(flushing), flush);
+            context.set_timer(settings.flush_delay, Timer::FlushRetry);
+            context.set_timer(timeout, Timer::Timeout);
+            self.await_members(context);
+        }
+    }
+
+    /// Makes the flush wait for the members that are on the list now.
+    pub(super) fn await_members(&mut self, context: &mut Context<'_, P, Lifecycle<P>>) {
+        if !self.is_flushing() {
+            return;
+        }
+        context.notify(Notice::Flush);
+        if self.flush.is_offered {
+            let members = context.neighborhood().peers().iter();
+            self.lagging
+                .extend(members.filter(|id| !self.newcomers.contains(id)).map(|id| (*id, 0)));
+        }
+    }
+
+    pub(super) fn acknowledge(&mut self, member: P, next: u64) {
+        if next >= self.flush.messages {
+            self.lagging.remove(&member);
+        } else {
+            self.lagging.entry(member).and_modify(|known| *known = next.max(*known));
+        }
+    }
+
+    pub(super) fn on_timer(&mut self, timer: Timer) {
+        match (&mut self.phase, timer) {
+            (Phase::Flushing(flushing), Timer::Timeout) => flushing.has_timed_out = true,
+            (Phase::Flushing(flushing), _) => flushing.is_due = true,
+            (Phase::Announcing, Timer::Timeout) => self.close(),
+            _ => {}
+        }
+    }
+
+    pub(super) fn advance(
+        &mut self,
+        context: &mut Context<'_, P, Lifecycle<P>>,
+        settings: &Settings,
+        work: Work,
+    ) {
+        let Phase::Flushing(flushing) = &mut self.phase else { return };
+        if mem::take(&mut flushing.is_due) {
+            (flushing.has_asked, flushing.attempts) = (true, flushing.attempts.saturating_sub(1));
+            context.set_timer(settings.flush_retry, Timer::FlushRetry);
+            self.lagging.retain(|id, _| context.neighborhood().contains(id));
+            // A member remembers one request per node, so those of confirmations come first.
+            for (&member, &next) in self.lagging.iter().filter(|_| !work.is_confirming) {
+                context.send(Message::Flush { next }, &[member]);
+            }
+        }
+        let is_idle =
+            work.is_flushed && self.lagging.is_empty() || is_alone(context.neighborhood());
+        if flushing.has_timed_out || flushing.has_asked && is_idle {
+            self.phase = Phase::Announcing;
+            context.cancel_timer(Timer::FlushRetry);
+            context.set_timer(settings.linger, Timer::Timeout);
+            context.notify(Notice::Leave);
+        }
+    }
+
+    pub(super) fn close(&mut self) {
+        self.phase = Phase::Closed;
+    }
+}

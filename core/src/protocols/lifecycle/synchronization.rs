@@ -1,0 +1,188 @@
+//! The first synchronisation of the [map](crate::protocols::map).
+//!
+//! ```text
+//! from the moment at which the node is ready, until its replica is synchronised:
+//!   compare it with those of a few neighbours, ten times in a probe interval
+//!   if it has all of a synchronised replica, it is synchronised      ▷ The map notices this
+//!   if it has all of every neighbour's replica, it is synchronised   ▷ They have started together
+//!   if no neighbour was synchronised for the stall timeout, so it is ▷ They are many, or have no map
+//! ```
+//!
+//! The last two need a member list that would do for a confirmation by the live members.
+
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+use core::mem;
+
+use serde::{Deserialize, Serialize};
+
+use crate::protocols::lifecycle::members;
+use crate::{Context, Never, Peer, Protocol, Ticks};
+
+/// The neighbours of an attempt.
+const ASKED: usize = 3;
+
+/// The first synchronisation; see the [module documentation](self).
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub struct Synchronization<P: Peer> {
+    settings: Settings,
+    /// Whether the node is ready, and its replica is not synchronised.
+    is_running: bool,
+    armed: BTreeSet<Timer>,
+    agreeing: BTreeSet<P>,
+}
+
+/// The settings.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct Settings {
+    /// The time between two attempts.
+    pub retry: Ticks,
+    /// The probe interval.
+    pub period: Ticks,
+    /// The stall timeout.
+    pub timeout: Ticks,
+}
+
+/// The state of the replica, and of the node around it.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub struct Replica<P: Peer> {
+    /// The node from which it pulls differences.
+    pub source: Option<P>,
+    /// Whether it lacks entries for want of capacity.
+    pub is_full: bool,
+    /// Whether the neighbours are most of the cluster, as far as the node can know.
+    pub sees_the_cluster: bool,
+    /// Whether former members may still find the node.
+    pub may_be_found: bool,
+}
+
+/// The requests.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub enum Request<P: Peer> {
+    /// The node is ready, and an attempt [is due](Synchronization::is_due).
+    Attempt(Replica<P>),
+    /// The node is no longer ready, or the replica is synchronised.
+    Stop,
+    /// The digest of a synchronised replica has arrived.
+    Digest,
+    /// The replica has all that this neighbour's had.
+    Agreed(P),
+}
+
+/// What the map has to do.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub enum Notice<P: Peer> {
+    /// It shall compare its replica with that of this neighbour.
+    Compare(P),
+    /// Its replica counts as synchronised.
+    Synchronized,
+}
+
+/// The timers. Each says something while it is armed.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub enum Timer {
+    /// No attempt is due.
+    Attempt,
+    /// Something has recently shown that there is more to wait for.
+    Quiet,
+    /// A member may have more than this node.
+    Uncertain,
+    /// A member has more.
+    Behind,
+}
+
+impl<P: Peer> Synchronization<P> {
+    /// The state of a node that is not ready.
+    #[must_use]
+    pub fn new(settings: Settings) -> Self {
+        Self { settings, is_running: false, armed: BTreeSet::new(), agreeing: BTreeSet::new() }
+    }
+
+    /// Whether [`Request::Stop`] would have an effect.
+    #[must_use]
+    pub fn is_running(&self) -> bool {
+        self.is_running
+    }
+
+    /// Whether an attempt is due, if the node is ready.
+    #[must_use]
+    pub fn is_due(&self) -> bool {
+        !self.armed.contains(&Timer::Attempt)
+    }
+
+    /// Whether a member has, or may have, more than this node.
+    #[must_use]
+    pub fn is_behind(&self) -> bool {
+        self.armed.contains(&Timer::Uncertain) || self.armed.contains(&Timer::Behind)
+    }
+
+    fn attempt(&mut self, context: &mut Context<'_, P, Self>, replica: Replica<P>) {
+        let is_first = !mem::replace(&mut self.is_running, true);
+        let others = members(context.neighborhood()).filter(|it| !self.agreeing.contains(it));
+        let others = Vec::from_iter(others);
+        let is_pulling = replica.source.is_some_and(|peer| !self.agreeing.contains(&peer));
+        self.arm(context, Timer::Attempt);
+        if is_pulling || is_first && !others.is_empty() || replica.may_be_found {
+            self.arm(context, Timer::Uncertain);
+        }
+        if is_first || is_pulling || replica.is_full || !replica.sees_the_cluster {
+            self.arm(context, Timer::Quiet);
+        }
+        if others.is_empty() && replica.sees_the_cluster || !self.armed.contains(&Timer::Quiet) {
+            return context.notify(Notice::Synchronized);
+        }
+        for peer in context.choose(&others, ASKED) {
+            context.notify(Notice::Compare(peer));
+        }
+    }
+
+    fn arm(&mut self, context: &mut Context<'_, P, Self>, timer: Timer) {
+        let Settings { retry, period, timeout } = self.settings;
+        let delay = match timer {
+            Timer::Attempt => retry,
+            Timer::Quiet => timeout.max(period),
+            Timer::Uncertain => period,
+            Timer::Behind => timeout,
+        };
+        self.armed.insert(timer);
+        context.set_timer(delay, timer);
+    }
+}
+
+impl<P: Peer> Protocol<P> for Synchronization<P> {
+    type Message = Never;
+    type Timer = Timer;
+    type Request = Request<P>;
+    type Notice = Notice<P>;
+
+    fn on_message(&mut self, _: &mut Context<'_, P, Self>, _: P, message: Never) {
+        match message {}
+    }
+
+    fn on_timer(&mut self, _: &mut Context<'_, P, Self>, timer: Timer) {
+        self.armed.remove(&timer);
+    }
+
+    fn on_request(&mut self, context: &mut Context<'_, P, Self>, request: Request<P>) {
+        match request {
+            Request::Attempt(replica) => self.attempt(context, replica),
+            _ if !self.is_running => {}
+            Request::Stop => {
+                let stopped = mem::replace(self, Self::new(self.settings));
+                stopped.armed.into_iter().for_each(|timer| context.cancel_timer(timer));
+            }
+            Request::Digest => {
+                self.arm(context, Timer::Quiet);
+                self.arm(context, Timer::Behind);
+            }
+            Request::Agreed(peer) if self.agreeing.insert(peer) => {
+                context.set_timer(Ticks(0), Timer::Attempt);
+            }
+            Request::Agreed(_) => {}
+        }
+    }
+}
