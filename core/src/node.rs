@@ -4,7 +4,7 @@ use core::cell::Cell;
 
 use serde::{Deserialize, Serialize};
 
-use crate::protocol::Changes;
+use crate::protocol::{Access, Changes};
 use crate::{Change, Context, Effects, Event, Neighborhood, Peer, Protocol, Randomness};
 
 /// The state machine of one node: its view and its protocol. It is a plain value that changes only
@@ -58,7 +58,8 @@ impl<P: Peer, X: Protocol<P>> Node<P, X> {
         }
         let renewed = changes.len();
         let Self { neighborhood, protocol } = self;
-        let (changes, requests) = (&mut changes, &Cell::new(0));
+        let (neighborhood, changes, requests) =
+            (Access::Exclusive(neighborhood), &mut changes, &Cell::new(0));
         let context = &mut Context { neighborhood, changes, requests, random, out: effects };
         event.dispatch(protocol, context);
         let handled = context.changes.len();

@@ -4,6 +4,7 @@ use alloc::vec::Vec;
 use core::cell::Cell;
 use core::fmt::Debug;
 use core::hash::Hash;
+use core::ops::Deref;
 
 use arrayvec::ArrayVec;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -173,12 +174,38 @@ pub trait Outbox<P: Peer, X: Protocol<P>> {
 /// These are the paper's Interfaces 1 to 3. A method that the paper defines begins with the paper's
 /// name for it.
 pub struct Context<'a, P: Peer, X: Protocol<P>> {
-    pub(crate) neighborhood: &'a mut Neighborhood<P>,
+    pub(crate) neighborhood: Access<'a, P>,
     pub(crate) changes: &'a mut Changes<P>,
     /// How many requests layers have made in this step, at all depths of nested stacks.
     pub(crate) requests: &'a Cell<usize>,
     pub(crate) random: &'a mut dyn Randomness,
     pub(crate) out: &'a mut dyn Outbox<P, X>,
+}
+
+/// The view of a step. A machine that runs beside its owner may change it zero times.
+pub(crate) enum Access<'a, P: Peer> {
+    Exclusive(&'a mut Neighborhood<P>),
+    Shared(&'a Neighborhood<P>),
+}
+
+impl<P: Peer> Access<'_, P> {
+    pub(crate) fn reborrow(&mut self) -> Access<'_, P> {
+        match self {
+            Self::Exclusive(view) => Access::Exclusive(view),
+            Self::Shared(view) => Access::Shared(view),
+        }
+    }
+}
+
+impl<P: Peer> Deref for Access<'_, P> {
+    type Target = Neighborhood<P>;
+
+    fn deref(&self) -> &Neighborhood<P> {
+        match self {
+            Self::Exclusive(view) => view,
+            Self::Shared(view) => view,
+        }
+    }
 }
 
 impl<P: Peer, X: Protocol<P>> Context<'_, P, X> {
@@ -229,7 +256,7 @@ impl<P: Peer, X: Protocol<P>> Context<'_, P, X> {
     /// `getNeighbors()`: the whole view.
     #[must_use]
     pub fn neighborhood(&self) -> &Neighborhood<P> {
-        self.neighborhood
+        &self.neighborhood
     }
 
     /// `addNeighbor(peer)`. All layers are notified within this step.
@@ -238,12 +265,9 @@ impl<P: Peer, X: Protocol<P>> Context<'_, P, X> {
     /// If the view refuses the peer ([`Neighborhood::add`]), or has changed [`MAX_CHANGES`] times
     /// in this step.
     pub fn add_neighbor(&mut self, peer: P) -> Result<(), NotAdded> {
-        if self.changes.len() >= MAX_CHANGES {
-            self.out.overflowed();
-            return Err(NotAdded::TooManyChanges);
-        }
-        self.neighborhood.add(peer)?;
-        self.changes.push(Change::Up(peer));
+        let (view, changes) = self.changeable().ok_or(NotAdded::TooManyChanges)?;
+        view.add(peer)?;
+        changes.push(Change::Up(peer));
         Ok(())
     }
 
@@ -251,26 +275,33 @@ impl<P: Peer, X: Protocol<P>> Context<'_, P, X> {
     /// was removed: it was a neighbour, and the view has changed fewer than [`MAX_CHANGES`] times
     /// in this step.
     pub fn remove_neighbor(&mut self, peer: P) -> bool {
-        self.may_remove(peer) && self.neighborhood.remove(&peer)
+        self.begin_removal(peer).is_some_and(|(view, _)| view.remove(&peer))
     }
 
     /// Like [`remove_neighbor`](Self::remove_neighbor), for a peer that has failed. It cannot be
     /// added again before a message from it arrives ([`Neighborhood::remove_failed`]).
     pub fn remove_failed(&mut self, peer: P) -> bool {
-        self.may_remove(peer) && self.neighborhood.remove_failed_in_step(&peer, self.changes)
+        self.begin_removal(peer).is_some_and(|(view, step)| view.remove_failed_in_step(&peer, step))
     }
 
-    /// Whether the peer is a neighbour and can be removed; if so, records the change.
-    fn may_remove(&mut self, peer: P) -> bool {
-        if !self.neighborhood.contains(&peer) {
-            return false;
+    /// Records the change, if the peer is a neighbour and can be removed.
+    fn begin_removal(&mut self, peer: P) -> Option<(&mut Neighborhood<P>, &mut Changes<P>)> {
+        let (view, changes) = self.neighborhood.contains(&peer).then(|| self.changeable())??;
+        changes.push(Change::Down(peer));
+        Some((view, changes))
+    }
+
+    /// The view and its changes so far, if this step can change it once more.
+    fn changeable(&mut self) -> Option<(&mut Neighborhood<P>, &mut Changes<P>)> {
+        match &mut self.neighborhood {
+            Access::Exclusive(view) if self.changes.len() < MAX_CHANGES => {
+                Some((view, self.changes))
+            }
+            _ => {
+                self.out.overflowed();
+                None
+            }
         }
-        if self.changes.len() >= MAX_CHANGES {
-            self.out.overflowed();
-            return false;
-        }
-        self.changes.push(Change::Down(peer));
-        true
     }
 
     /// `send(msg) to dest`: sends one message to each peer in `to`. `to` must not contain

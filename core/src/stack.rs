@@ -143,7 +143,7 @@ impl<P: Peer, S: Protocol<P>> Context<'_, P, S> {
         let requests = self.requests;
         let out = &mut Layer { out: &mut *self.out, pending, requests, wiring };
         act(&mut Context {
-            neighborhood: &mut *self.neighborhood,
+            neighborhood: self.neighborhood.reborrow(),
             changes: &mut *self.changes,
             requests,
             random: &mut *self.random,

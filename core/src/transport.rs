@@ -1,3 +1,238 @@
-//! Carries the frames of a node to its peers.
+//! Carries the [frames](frame) of a node to its peers, and counts what it drops.
+//!
+//! | frame | travels |
+//! |---|---|
+//! | of the broadcast trees | on the [path] to the peer |
+//! | of the map, topics, queries and gauges | on that path as a bulk frame, of any length |
+//! | probes, confirmations, polls, digests, the life cycle | in a datagram of its own, which never waits |
+//!
+//! Release f6fc386 and the low-level API have no paths. So a peer gets the messages of the trees in
+//! datagrams, paced only by its credit, until it has shown that it has paths: by joining, or by its
+//! answer to a [`hello`].
 
+pub(crate) mod frame;
 pub(crate) mod path;
+mod table;
+
+use alloc::collections::VecDeque;
+use core::mem;
+use core::net::{Ipv4Addr, SocketAddr};
+use core::time::Duration;
+
+use bytes::Bytes;
+
+use self::frame::{ANNOUNCEMENT, Extension, Frame};
+use self::path::{Bulk, FRAGMENT, Fragment, Packet};
+use self::table::Paths;
+use crate::SocketPeer;
+use crate::driver::Datagrams;
+use crate::protocols::membership::Kind;
+use crate::protocols::streams::{self, ANY};
+use crate::protocols::{map, queries, topics};
+use crate::stacks::{delivery, provider, standard};
+use crate::wire::{MAX_LABEL, MAX_OVERHEAD, Reader, Wire};
+
+/// The messages that may be queued between two flushes. Our choice: that many fill the transmit queue.
+const HIGH_WATER: usize = 256;
+
+pub(crate) struct Transport {
+    pub(crate) datagrams: Datagrams,
+    pub(crate) paths: Paths,
+    /// The frames that the latest datagram has completed.
+    arrived: VecDeque<Frame>,
+    /// The messages that were queued since the latest flush.
+    unflushed: usize,
+    /// The target, the number and the time of the latest probe.
+    probe: Option<(SocketPeer, u16, Duration)>,
+    /// The chunks and bulk frames that could not be decoded.
+    pub(crate) garbled: u64,
+    /// The bytes of the map's anti-entropy that were sent.
+    pub(crate) repair_bytes: u64,
+}
+
+impl Transport {
+    pub(crate) fn new(datagrams: Datagrams, max_datagram: usize, label: &str) -> Self {
+        let paths =
+            Paths::new(max_datagram, max_datagram - (MAX_OVERHEAD - MAX_LABEL + label.len()));
+        Self {
+            datagrams,
+            paths,
+            arrived: VecDeque::new(),
+            unflushed: 0,
+            probe: None,
+            garbled: 0,
+            repair_bytes: 0,
+        }
+    }
+
+    /// Sends a frame. A bulk frame is lost if the peer has no paths, stops answering, or is far behind.
+    pub(crate) fn send(&mut self, now: Duration, to: &[SocketPeer], mut frame: Frame) {
+        let bulk = match &mut frame {
+            Frame::Machine(standard::Message::Delivery(delivery::Message::Streams(message)))
+                if message.is_of_tree() =>
+            {
+                to.iter().for_each(|peer| self.enqueue(now, *peer, message.clone()));
+                return;
+            }
+            // A digest needs no retransmission, so it costs one datagram.
+            Frame::Map(map::Message::Digest(_)) if to.iter().all(|it| self.paths.is_open(*it)) => {
+                None
+            }
+            Frame::Map(map::Message::Writes { .. }) => Some(Bulk::new(&frame).paced()),
+            Frame::Map(map::Message::Query(_) | map::Message::Answer(_)) => {
+                Some(Bulk::new(&frame)).inspect(|bulk| self.repair_bytes += bulk.len() as u64)
+            }
+            Frame::Map(_) | Frame::Extension(Extension::Receipt(_)) => Some(Bulk::new(&frame)),
+            // All destinations share one copy of a payload, until it is cut into chunks.
+            Frame::Topics(topics::Message::Publication(publication)) => {
+                let payload = mem::take(&mut publication.payload);
+                Some(self.paths.encode(&frame, payload).windowed())
+            }
+            Frame::Queries(
+                queries::Message::Query { payload, .. }
+                | queries::Message::Answer { answer: queries::Answer::Value(payload), .. },
+            ) => {
+                let payload = mem::take(payload);
+                Some(self.paths.encode(&frame, payload))
+            }
+            Frame::Topics(_) | Frame::Queries(_) | Frame::Gauges(_) => {
+                Some(self.paths.encode(&frame, Bytes::new()))
+            }
+            Frame::Machine(_) | Frame::Extension(_) | Frame::Path(_) => None,
+        };
+        let Some(bulk) = bulk else {
+            if let (Some(Kind::Ping { number, prober: None }), &[to]) = (probe(&frame), to)
+                && number != ANNOUNCEMENT
+            {
+                self.probe = Some((to, number, now));
+            }
+            self.datagrams.send(now, to, &frame);
+            return;
+        };
+        for &peer in to {
+            self.say_hello(now, peer);
+            self.paths.push_bulk(now, peer, &bulk);
+        }
+    }
+
+    /// Returns the sender of a datagram with a valid frame. [`poll_frame`](Self::poll_frame) then yields
+    /// what it has completed. Unless the node `accepts_chunks`, a chunk is ignored, which slows its sender.
+    pub(crate) fn receive(
+        &mut self,
+        now: Duration,
+        neighbors: &[SocketPeer],
+        (source, datagram): (SocketAddr, &mut [u8]),
+        accepts_chunks: bool,
+    ) -> Option<SocketPeer> {
+        let (from, frame) = self.datagrams.receive(now, neighbors, source, datagram)?;
+        if let Frame::Path(mut packet) = frame {
+            packet.serial = packet.serial.filter(|_| accepts_chunks);
+            for chunk in self.paths.on_packet(now, from, packet) {
+                self.garbled += u64::from(self.unpack(now, from, &chunk).is_none());
+            }
+        } else {
+            self.arrive(now, from, frame);
+        }
+        Some(from)
+    }
+
+    pub(crate) fn poll_frame(&mut self) -> Option<Frame> {
+        self.arrived.pop_front()
+    }
+
+    pub(crate) fn deadline(&self) -> Option<Duration> {
+        self.datagrams.deadline().into_iter().chain(self.paths.deadline()).min()
+    }
+
+    /// Whether enough is queued that it should be flushed and transmitted before the next input.
+    pub(crate) fn should_transmit(&self) -> bool {
+        self.datagrams.should_transmit() || self.unflushed >= HIGH_WATER
+    }
+
+    /// Transmits what the paths allow. Reports each path that has turned out to drop datagrams of some length.
+    pub(crate) fn flush(&mut self, now: Duration, on_black_hole: impl FnMut(SocketPeer, usize)) {
+        self.unflushed = 0;
+        let send = |to, packet| self.datagrams.send(now, &[to], &Frame::Path(packet));
+        self.paths.flush(now, send, on_black_hole);
+    }
+
+    /// Frees idle memory, and forgets the paths to former neighbours.
+    pub(crate) fn review(&mut self, now: Duration, is_neighbor: impl Fn(&SocketPeer) -> bool) {
+        self.arrived.shrink_to(HIGH_WATER);
+        self.paths.review(now, is_neighbor);
+    }
+
+    fn enqueue(&mut self, now: Duration, to: SocketPeer, message: path::Message) {
+        self.unflushed += 1;
+        if let Err(message) = self.paths.push(now, to, message) {
+            self.say_hello(now, to);
+            self.datagrams.send(now, &[to], &wrap(message));
+        }
+    }
+
+    fn say_hello(&mut self, now: Duration, to: SocketPeer) {
+        if self.paths.take_hello(now, to) {
+            self.datagrams.send(now, &[to], &wrap(hello()));
+        }
+    }
+
+    /// Returns `None` if the rest of the chunk is garbled.
+    fn unpack(&mut self, now: Duration, from: SocketPeer, chunk: &Bytes) -> Option<()> {
+        let reader = &mut Reader::new(chunk);
+        while reader.remaining() > 0 {
+            if !reader.take_if(FRAGMENT) {
+                self.arrive(now, from, wrap(path::Message::decode(reader).ok()?));
+            } else if let Some(frame) = self.paths.join(from, Fragment::decode(reader).ok()?) {
+                match Frame::decode(&mut Reader::new(&frame)) {
+                    Ok(Frame::Path(_)) | Err(_) => self.garbled += 1,
+                    Ok(frame) => self.arrive(now, from, frame),
+                }
+            }
+        }
+        Some(())
+    }
+
+    /// Learns from a frame, and queues it unless it is a hello.
+    fn arrive(&mut self, now: Duration, from: SocketPeer, frame: Frame) {
+        if let Frame::Machine(standard::Message::Delivery(delivery::Message::Streams(message))) =
+            &frame
+        {
+            match *message {
+                streams::Message::Stop { .. } if *message == hello() => {
+                    self.paths.open(now, from);
+                    return self.datagrams.send(now, &[from], &Frame::Path(Packet::default()));
+                }
+                streams::Message::Stop { origin } => self.paths.cancel(now, from, origin, ANY),
+                streams::Message::Want { origin, next, .. }
+                    if next != ANY && message.is_of_tree() =>
+                {
+                    self.paths.cancel(now, from, origin, next);
+                }
+                _ => {}
+            }
+        } else if let Some(Kind::Ack { number, prober: None }) = probe(&frame)
+            && let Some((.., sent)) = self.probe.take_if(|it| (it.0, it.1) == (from, number))
+        {
+            self.paths.measure(now, from, now - sent);
+        }
+        self.arrived.push_back(frame);
+    }
+}
+
+/// Asks whether the receiver supports paths. A node that does not reads it as unsubscribing from an
+/// unknown stream.
+fn hello() -> path::Message {
+    let unspecified = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0));
+    streams::Message::Stop { origin: SocketPeer::contact(unspecified) }
+}
+
+fn wrap(message: path::Message) -> Frame {
+    Frame::Machine(standard::Message::Delivery(delivery::Message::Streams(message)))
+}
+
+fn probe(frame: &Frame) -> Option<Kind<SocketPeer>> {
+    match frame {
+        Frame::Machine(standard::Message::Neighbors(provider::Message::List(it))) => Some(it.kind),
+        _ => None,
+    }
+}

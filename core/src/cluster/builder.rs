@@ -14,9 +14,10 @@ use super::remembered::Remembered;
 use super::succession::Inheritance;
 use super::{Config, ConfigError, Endpoint, MACHINE};
 use crate::driver::session::Parameters;
-use crate::driver::{Driver, DriverConfig, DriverError, Loss, Recording};
+use crate::driver::{Datagrams, DriverConfig, DriverError, Host, Loss, Recording};
 use crate::keys::KeyRing;
 use crate::trace::Title;
+use crate::transport::Transport;
 use crate::wire::Label;
 use crate::{Bias, Peer, SocketPeer};
 
@@ -165,7 +166,13 @@ impl EndpointBuilder {
             encryption: config.encryption,
             ..driver
         };
-        let driver = Driver::new(&driver, node, entropy, now)?;
+        let transport = Transport::new(
+            Datagrams::new(&driver, id, entropy)?,
+            config.max_datagram,
+            &config.label,
+        );
+        let mut host = Host::new(TICK, rng_seed);
+        host.record(driver.recording.as_ref(), &node);
         let members =
             inheritance.as_ref().map(|it| &it.members).or(snapshot.as_ref().map(|it| &it.members));
         let members = members.cloned().unwrap_or_default();
@@ -173,8 +180,14 @@ impl EndpointBuilder {
             Replication::new(&config, writer(id, entropy), snapshot),
             Remembered::new(members, id, now),
         );
-        let mut endpoint =
-            Endpoint::new(config, driver, &seeds, stored, rng_seed.rotate_left(16), now);
+        let mut endpoint = Endpoint::new(
+            config,
+            (node, host, transport),
+            &seeds,
+            stored,
+            rng_seed.rotate_left(16),
+            now,
+        );
         endpoint.joining.trust = trust;
         if let Some(Inheritance { id, duplicates, .. }) = inheritance {
             (endpoint.forerunner, endpoint.duplicates) = (Some(id), duplicates);

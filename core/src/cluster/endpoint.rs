@@ -10,13 +10,11 @@ use core::time::Duration;
 use super::backpressure::Backpressure;
 use super::config::millionths;
 use super::duplicates::Duplicates;
-use super::frame::{Extension, Frame};
 use super::inbound::Inbound;
 use super::joining::Joining;
 use super::keys::KeyJobs;
 use super::leaving::Departure;
 use super::map::Replication;
-use super::paths::{self, Paths};
 use super::processing::Processing;
 use super::readiness::Connectivity;
 use super::recent::Recent;
@@ -29,10 +27,15 @@ use super::{
     Aggregate, Config, ConfigError, Encryption, EndpointBuilder, Event, EventQueue, Links, Machine,
     Member, Metrics, Notice, Request, Size, Warning,
 };
+use crate::Protocol;
 use crate::SocketPeer;
-use crate::driver::{Driver, Dropped, SendFailure, Transmit};
+use crate::driver::Mismatch;
+use crate::driver::{Dropped, Host, MAX_TIMERS, SendFailure, Transmit};
 use crate::protocols::key_rotation::Storage;
-use crate::stacks::standard::Standard;
+use crate::stacks::provider::Message::List;
+use crate::stacks::standard::{Message, Standard};
+use crate::transport::Transport;
+use crate::transport::frame::{Extension, Frame};
 
 /// A cluster node without I/O: datagrams, the time and requests go in; datagrams, a deadline and
 /// events come out.
@@ -76,7 +79,9 @@ use crate::stacks::standard::Standard;
 /// ```
 pub struct Endpoint {
     pub(super) config: Config,
-    pub(super) driver: Driver<Standard<SocketPeer>>,
+    pub(super) node: Machine,
+    pub(super) host: Host<Standard<SocketPeer>>,
+    pub(super) transport: Transport,
     pub(super) departure: Departure,
     /// The latest time that the caller has passed.
     pub(super) now: Duration,
@@ -84,7 +89,6 @@ pub struct Endpoint {
     pub(super) system_time: Duration,
     next_review: Duration,
 
-    pub(super) paths: Paths,
     pub(super) inbound: Inbound,
     pub(super) events: EventQueue,
     pub(super) backpressure: Backpressure,
@@ -120,20 +124,21 @@ impl Endpoint {
 
     pub(super) fn new(
         config: Config,
-        driver: Driver<Standard<SocketPeer>>,
+        (node, host, transport): (Machine, Host<Standard<SocketPeer>>, Transport),
         seeds: &[SocketAddr],
         (map, remembered): (Replication, Remembered),
         rng_seed: u64,
         now: Duration,
     ) -> Self {
-        let id = driver.node().me();
+        let id = node.me();
         let mut endpoint = Self {
-            driver,
+            node,
+            host,
+            transport,
             departure: Departure::default(),
             now,
             system_time: Duration::from_millis(id.epoch().0),
             next_review: now,
-            paths: Paths::new(&config),
             inbound: Inbound::default(),
             events: EventQueue::default(),
             backpressure: Backpressure::default(),
@@ -155,7 +160,7 @@ impl Endpoint {
             metrics: Metrics::default(),
             config,
         };
-        endpoint.driver.divert(paths::is_diverted);
+        endpoint.step_machine(crate::Event::Start);
         endpoint.set_key_storage(Storage::Application);
         endpoint.start_map();
         if !endpoint.remembered.is_empty() {
@@ -172,9 +177,16 @@ impl Endpoint {
         }
         self.advance(now);
         self.adjust_flow();
-        if let Some((from, frame)) = self.driver.receive_as(self.now, source, datagram) {
+        let (neighbors, accepts_chunks) = (self.node.neighborhood.peers(), !self.inbound.is_full());
+        if let Some(from) =
+            self.transport.receive(self.now, neighbors, (source, datagram), accepts_chunks)
+        {
             (self.connectivity.heard, self.connectivity.is_unreachable) = (self.now, false);
-            self.receive(from, frame);
+            while let Some(frame) = self.transport.poll_frame() {
+                self.adjust_flow();
+                self.receive(from, frame);
+                self.drain();
+            }
         } else if let Some(reason) = self.last_dropped() {
             self.on_dropped(reason);
         }
@@ -191,17 +203,21 @@ impl Endpoint {
         self.advance(now);
         self.adjust_flow();
         self.begin_turn();
-        self.driver.handle_timeout(self.now);
-        self.driver.poll_unreachable().into_iter().for_each(|source| self.on_unreachable(source));
+        self.transport.datagrams.handle_timeout(self.now, self.node.neighborhood.peers());
+        for _ in 0..MAX_TIMERS {
+            let Some(timer) = self.host.pop_due(self.now) else { break };
+            self.step_machine(timer);
+        }
+        self.transport
+            .datagrams
+            .poll_unreachable()
+            .into_iter()
+            .for_each(|source| self.on_unreachable(source));
         self.drain();
         self.handle_processing_timeout();
         self.handle_map_timeout();
         self.handle_service_timeouts();
-        self.handle_path_timeouts();
-        // What the machine has sent is bounded only in the queues.
-        if self.should_transmit() {
-            self.flush_paths();
-        }
+        self.transport.paths.handle_timeout(self.now);
         // Timers of the machine wake the node at least this often.
         if self.next_query <= self.now {
             self.next_query = self.now + self.config.gossip_interval * 3 / 4;
@@ -220,13 +236,13 @@ impl Endpoint {
     pub fn poll_timeout(&self) -> Option<Duration> {
         let deadlines = [
             (self.must_adjust_flow() || !self.inbound.is_empty()).then_some(self.now),
-            self.driver.poll_timeout(),
+            self.host.deadline(),
             self.departure.deadline(),
             self.joining.deadline().filter(|_| !self.has_stopped_joining()),
-            self.processing.deadline,
+            self.processing.host.deadline(),
             self.map.deadline(self.now),
             self.services.deadline(),
-            self.paths.deadline(),
+            self.transport.deadline(),
             Some(self.next_review),
         ];
         deadlines.into_iter().flatten().min().filter(|_| !self.is_closed())
@@ -237,29 +253,29 @@ impl Endpoint {
         if !self.is_closed() {
             self.flush_paths();
         }
-        self.driver.poll_transmit(max_datagrams)
+        self.transport.datagrams.poll_transmit(max_datagrams)
     }
 
     /// Whether enough output is queued that a batch of input should be interrupted.
     #[must_use]
     pub fn should_transmit(&self) -> bool {
-        self.driver.should_transmit()
+        self.transport.should_transmit()
     }
 
     /// Why the last datagram was dropped, for a debug log.
     #[must_use]
     pub fn last_dropped(&self) -> Option<Dropped> {
-        self.driver.last_dropped()
+        self.transport.datagrams.dropped
     }
 
     /// Counts the last [`Transmit`] as failed. To the protocols it is a lost datagram.
     pub fn transmit_failed(&mut self, failure: SendFailure) {
-        self.driver.transmit_failed(failure);
+        self.transport.datagrams.transmit_failed(failure);
     }
 
     /// Counts an error of the socket while receiving.
     pub fn receive_failed(&mut self) {
-        self.driver.receive_failed();
+        self.transport.datagrams.receive_failed();
     }
 
     /// The next event. A backlog of 1 MiB slows the senders.
@@ -291,14 +307,14 @@ impl Endpoint {
     /// still answers a peer without a key in plaintext.
     #[must_use]
     pub fn is_encrypted(&self) -> bool {
-        self.driver.is_encrypted()
+        self.transport.datagrams.is_encrypted()
     }
 
     /// Moves on to another stage of [encryption](Config::encryption).
     pub fn set_encryption(&mut self, now: Duration, stage: Encryption) {
         self.advance(now);
         self.config.encryption = stage;
-        self.driver.set_encryption(self.now, stage);
+        self.transport.datagrams.set_encryption(self.now, stage);
     }
 
     /// The member list, with this node and with those that have recently failed or left; see
@@ -345,11 +361,11 @@ impl Endpoint {
     /// Ends the [recording](EndpointBuilder::record), and returns a trace for `rumormill replay`. It
     /// contains the messages in plain text.
     pub fn take_trace(&mut self) -> Option<Vec<u8>> {
-        self.driver.take_trace()
+        self.host.take_trace(&self.node)
     }
 
     pub(super) fn node(&self) -> &Machine {
-        self.driver.node()
+        &self.node
     }
 
     pub(super) fn describe(&self, id: SocketPeer) -> Member {
@@ -371,7 +387,48 @@ impl Endpoint {
     }
 
     pub(super) fn send_extension(&mut self, to: &[SocketPeer], extension: Extension) {
-        self.driver.send(self.now, to, &Frame::Extension(extension));
+        self.transport.send(self.now, to, Frame::Extension(extension));
+    }
+
+    /// The smoothed round-trip time to a peer, from acknowledgements and probes. `None` before the first.
+    #[must_use]
+    pub fn rtt(&self, id: SocketPeer) -> Option<Duration> {
+        self.transport.paths.rtt(id)
+    }
+
+    pub(super) fn flush_paths(&mut self) {
+        self.transport.flush(self.now, |peer, bytes| {
+            let to = self.roster.describe(&self.node, peer, self.system_time);
+            self.events
+                .push(Event::Warning(Warning::LargeDatagramsLost { to, bytes }), EventQueue::LIMIT);
+        });
+    }
+
+    pub(super) fn pass_message(&mut self, from: SocketPeer, message: Message<SocketPeer>) {
+        if let Some(setting) = self.node.protocol.exceeded_limit(&message) {
+            self.transport.datagrams.mismatches.report(
+                self.now,
+                from.address(),
+                Mismatch::Limit { setting },
+            );
+        }
+        self.step_machine(crate::Event::Message { from, message });
+    }
+
+    fn step_machine(&mut self, event: crate::Event<SocketPeer, Standard<SocketPeer>>) {
+        let mut recalls = Vec::new();
+        for (to, message) in self.host.step(self.now, &mut self.node, event) {
+            match message {
+                Message::Neighbors(List(it)) if super::predecessor::may_be_recall(&it) => {
+                    recalls.extend(to.iter().map(|to| (*to, it.clone())))
+                }
+                _ => _ = self.transport.send(self.now, &to, Frame::Machine(message)),
+            }
+        }
+        for (to, mut recall) in recalls {
+            self.name_sought(to, &mut recall);
+            self.transport.send(self.now, &[to], Frame::Machine(Message::Neighbors(List(recall))));
+        }
     }
 
     pub(super) fn request(&mut self, request: Request) {
@@ -384,9 +441,9 @@ impl Endpoint {
         request: Request,
         pick: impl Fn(&Notice) -> Option<T>,
     ) -> Option<T> {
-        self.driver.handle_request(self.now, request);
+        self.step_machine(crate::Event::Request(request));
         let mut reply = None;
-        while let Some(notice) = self.driver.poll_notice() {
+        while let Some(notice) = self.host.poll_notice() {
             reply = reply.or_else(|| pick(&notice));
             self.on_notice(notice);
         }
@@ -395,13 +452,13 @@ impl Endpoint {
 
     /// Turns what the driver reports into events.
     pub(super) fn drain(&mut self) {
-        while let Some(notice) = self.driver.poll_notice() {
+        while let Some(notice) = self.host.poll_notice() {
             self.on_notice(notice);
         }
-        while let Some(notice) = self.driver.poll_key_notice() {
+        while let Some(notice) = self.transport.datagrams.poll_key_notice() {
             self.on_key_notice(notice);
         }
-        while let Some((peer, mismatch)) = self.driver.poll_mismatch() {
+        while let Some((peer, mismatch)) = self.transport.datagrams.mismatches.poll() {
             self.on_mismatch(peer, mismatch);
         }
     }
@@ -437,9 +494,9 @@ impl Endpoint {
         self.review_owners();
         self.review_services();
         self.note_member_change();
-        self.paths.review(self.now, |id| self.driver.node().neighborhood.contains(id));
+        self.transport.review(self.now, |id| self.node.neighborhood.contains(id));
         self.departure.newcomers.retain(|id| self.roster.get(*id).is_some());
-        let streams = &self.driver.node().protocol.delivery.streams;
+        let streams = &self.node.protocol.delivery.streams;
         self.duplicates.forget(|id| self.roster.get(id).is_some() || streams.stream(id).is_some());
     }
 }

@@ -10,6 +10,7 @@ use super::roster::neighbors;
 use super::{Endpoint, Member, MemberState, list_message};
 use crate::SocketPeer;
 use crate::protocols::membership::{Kind, Record, State};
+use crate::transport::frame::Frame;
 
 /// Why no member was forgotten.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
@@ -68,8 +69,8 @@ impl Endpoint {
         let others: Vec<_> = neighbors(self.node()).collect();
         let record = Record::new(member.id, member.incarnation.unwrap_or_default(), State::Left);
         let news = list_message(Kind::News, [record].into());
-        self.driver.send(self.now, &others, &news);
-        self.driver.handle_message(self.now, member.id, news);
+        self.transport.send(self.now, &others, Frame::Machine(news.clone()));
+        self.pass_message(member.id, news);
         self.remembered.forget(member.id);
     }
 }

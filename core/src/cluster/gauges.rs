@@ -26,13 +26,13 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::config::ticks;
-use super::frame::Frame;
 use super::hosting::{Host, Hosted, Parts};
 use super::{Capability, Config, Endpoint, Event, Member, Recipients, ServiceError};
 use crate::SocketPeer;
 use crate::protocols::gauges::{self, Gauges, Group, Message, Notice, Report, Request, Value};
 pub use crate::protocols::gauges::{CollectionId, MAX_GAUGES};
 use crate::subject::Subject;
+use crate::transport::frame::Frame;
 
 type Machine = Gauges<SocketPeer>;
 
@@ -167,12 +167,11 @@ impl Collecting {
 impl Hosted for Machine {
     fn parts(node: &mut Endpoint) -> Parts<'_, Self> {
         let Monitoring { machine, host, .. } = &mut node.services.gauges;
-        (&mut node.driver, machine, host)
+        (&node.node.neighborhood, &mut node.transport, machine, host)
     }
 
-    fn send(node: &mut Endpoint, to: &[SocketPeer], message: Message<SocketPeer>) {
-        let bulk = node.paths.encode(&Frame::Gauges(message), Default::default());
-        node.send_bulk(to, bulk);
+    fn frame(message: Message<SocketPeer>) -> Frame {
+        Frame::Gauges(message)
     }
 
     fn on_notice(node: &mut Endpoint, notice: Self::Notice) -> Option<Self::Notice> {

@@ -7,11 +7,11 @@
 use alloc::collections::VecDeque;
 
 use super::Endpoint;
-use super::frame::{Extension, Frame, Receipt};
 use crate::protocols::reach;
 use crate::stacks::delivery::Message::Reach;
 use crate::stacks::provider::Message::List;
 use crate::stacks::standard::{Message, Standard};
+use crate::transport::frame::{Extension, Frame, Receipt};
 use crate::{Event, Protocol, SocketPeer};
 
 /// The messages after which a turn ends. Our choice: they take less than a millisecond.
@@ -42,13 +42,14 @@ impl Endpoint {
     pub(super) fn receive(&mut self, from: SocketPeer, frame: Frame) {
         match frame {
             Frame::Machine(message) => self.receive_message(from, message),
-            Frame::Path(packet) => self.on_packet(from, packet),
+            // The transport has unpacked it.
+            Frame::Path(_) => {}
             Frame::Map(message) => self.on_map_message(from, message),
             Frame::Topics(message) => self.on_topics_message(from, message),
             Frame::Queries(message) => self.on_queries_message(from, message),
             Frame::Gauges(message) => self.on_gauges_message(from, message),
             Frame::Extension(Extension::Status(status)) => {
-                self.paths.open(self.now, from);
+                self.transport.paths.open(self.now, from);
                 self.on_status(from, status);
             }
             Frame::Extension(Extension::Processing(message)) => {
@@ -69,9 +70,6 @@ impl Endpoint {
     }
 
     pub(super) fn receive_message(&mut self, from: SocketPeer, mut message: Message<SocketPeer>) {
-        if !self.observe(from, &message) {
-            return;
-        }
         if let Message::Neighbors(List(message)) = &mut message
             && !(self.may_answer(from, message) && self.on_list_message(from, message))
         {
@@ -84,7 +82,7 @@ impl Endpoint {
             self.on_flush_progress(from, next);
         }
         if !Standard::is_reliable(&message) {
-            self.driver.handle_message(self.now, from, message);
+            self.pass_message(from, message);
         } else if self.inbound.is_empty() && !self.is_turn_over() {
             self.receive_segment(from, message);
         } else if self.inbound.waiting.len() < CAPACITY {
@@ -113,7 +111,7 @@ impl Endpoint {
         if self.must_discard() {
             self.metrics.discarded_segments += 1;
         } else {
-            self.driver.handle_message(self.now, from, segment);
+            self.pass_message(from, segment);
         }
     }
 }

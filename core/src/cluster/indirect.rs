@@ -18,9 +18,9 @@ use alloc::vec::Vec;
 
 use rand::RngExt;
 
-use super::frame::{Extension, Receipt};
 use super::{Endpoint, reach_message};
 use crate::protocols::reach::{self, Prover};
+use crate::transport::frame::{Extension, Receipt};
 use crate::{Event, SocketPeer};
 
 /// Our choice: with the repetitions, a failed helper costs little time.
@@ -107,8 +107,7 @@ impl Endpoint {
 
     /// The silent member may be one of them: it answers a client behind NAT itself.
     fn helpers(&mut self) -> Vec<SocketPeer> {
-        let (members, random) =
-            (self.driver.node().neighborhood.peers(), &mut self.processing.random);
+        let (members, random) = (self.node.neighborhood.peers(), &mut self.processing.random);
         let mut draw = || members.get(random.0.random_range(0..members.len().max(1))).copied();
         let mut helpers: Vec<_> = (0..HELPERS).filter_map(|_| draw()).collect();
         helpers.dedup();

@@ -22,13 +22,12 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::frame::{Extension, Stage, Status};
 use super::{Endpoint, NotReady, list_message};
 use crate::SocketPeer;
 use crate::protocols::membership::{Kind, Membership, Message, State};
 use crate::stacks::provider::Provider;
-
-const ANNOUNCEMENT: u16 = u16::MAX;
+use crate::transport::frame::Frame;
+use crate::transport::frame::{ANNOUNCEMENT, Extension, Stage, Status};
 
 /// How long a step waits for silent members, in probe intervals. Our choice: twenty attempts, and
 /// time for a handshake at the longest round trip of a preset.
@@ -127,7 +126,7 @@ impl Endpoint {
         match message.kind {
             Kind::Ping { number: ANNOUNCEMENT, prober: None } if self.list().is_some() => {
                 message.kind = Kind::News;
-                self.paths.open(self.now, from);
+                self.transport.paths.open(self.now, from);
                 self.send_extension(&[from], Extension::Status(self.status()));
             }
             Kind::Ack { number: ANNOUNCEMENT, prober: None } => {
@@ -323,7 +322,7 @@ impl Endpoint {
     fn introduce(&mut self, kind: Kind<SocketPeer>, to: &[SocketPeer]) {
         let own = self.list().and_then(|list| list.member(&self.id()));
         let message = list_message(kind, own.map(|own| own.record(true)).into_iter().collect());
-        self.driver.send(self.now, to, &message);
+        self.transport.send(self.now, to, Frame::Machine(message));
     }
 
     /// The membership protocol. A client and an overlay have none.

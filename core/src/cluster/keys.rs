@@ -110,7 +110,7 @@ impl Endpoint {
     /// The keys of this node, if it has any.
     #[must_use]
     pub fn key_ring(&self) -> Option<&KeyRing> {
-        self.driver.key_ring()
+        self.transport.datagrams.key_ring()
     }
 
     /// Answers [`Event::StoreKeys`]: the node would have these keys after a restart.
@@ -127,13 +127,17 @@ impl Endpoint {
     /// ```
     pub fn keys_stored(&mut self, now: Duration, keys: Vec<KeyId>) {
         self.advance(now);
-        self.driver.with_keys(self.now, |own| own.stored(keys));
+        self.transport
+            .datagrams
+            .with_keys(self.now, self.node.neighborhood.peers(), |own| own.stored(keys));
         self.drain();
     }
 
     /// Sets when the node emits [`Event::StoreKeys`]. The default is [`Storage::Application`].
     pub fn set_key_storage(&mut self, storage: Storage) {
-        self.driver.with_keys(self.now, |keys| keys.set_storage(storage));
+        self.transport
+            .datagrams
+            .with_keys(self.now, self.node.neighborhood.peers(), |keys| keys.set_storage(storage));
         self.drain();
     }
 
@@ -201,7 +205,9 @@ impl Endpoint {
     pub fn cancel_key_operation(&mut self, id: OperationId) {
         self.key_jobs.listings.retain(|(listing, _)| *listing != id);
         let rotation = self.key_jobs.rotations.extract_if(.., |it| it.id == id).next();
-        self.driver.with_keys(self.now, |keys| keys.cancel(rotation.map_or(id, |it| it.current)));
+        self.transport.datagrams.with_keys(self.now, self.node.neighborhood.peers(), |keys| {
+            keys.cancel(rotation.map_or(id, |it| it.current))
+        });
     }
 
     pub(super) fn on_key_notice(&mut self, notice: Notice<SocketPeer>) {
@@ -347,7 +353,10 @@ impl Endpoint {
     }
 
     fn with_keys<T>(&mut self, act: impl FnOnce(&mut Keys<'_>) -> T) -> Result<T, RotationError> {
-        self.driver.with_keys(self.now, act).ok_or(RotationError::Unencrypted)
+        self.transport
+            .datagrams
+            .with_keys(self.now, self.node.neighborhood.peers(), act)
+            .ok_or(RotationError::Unencrypted)
     }
 }
 

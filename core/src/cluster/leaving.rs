@@ -22,6 +22,7 @@ use super::{Endpoint, Member, Request, reach_message};
 use crate::driver::SendFailure;
 use crate::protocols::reach;
 use crate::protocols::streams::Stream;
+use crate::transport::frame::Frame;
 use crate::{Protocol, SocketPeer};
 
 /// How long the announcement waits for handshakes. Our choice: a distant node answers in this time,
@@ -108,7 +109,7 @@ impl Endpoint {
             || self.first_uncopied() < self.metrics.sent;
         if is_offered && self.config.overlay.is_none() {
             let Departure { newcomers, lagging, .. } = &mut self.departure;
-            let members = self.driver.node().neighborhood.peers().iter();
+            let members = self.node.neighborhood.peers().iter();
             lagging.extend(members.filter(|id| !newcomers.contains(id)).map(|id| (*id, 0)));
         }
     }
@@ -118,8 +119,8 @@ impl Endpoint {
         self.departure.phase = Phase::Closed;
         self.end_pending_writes();
         self.end_services();
-        while self.driver.poll_transmit(1).is_some() {
-            self.driver.transmit_failed(SendFailure::OTHER);
+        while self.transport.datagrams.poll_transmit(1).is_some() {
+            self.transport.datagrams.transmit_failed(SendFailure::OTHER);
         }
     }
 
@@ -206,7 +207,7 @@ impl Endpoint {
             }
         }
         if let Phase::Announcing { latest } = self.departure.phase
-            && (latest <= self.now || !self.driver.is_handshaking())
+            && (latest <= self.now || self.transport.datagrams.waiting() == 0)
         {
             self.departure.phase = Phase::Closed;
         }
@@ -215,13 +216,13 @@ impl Endpoint {
     /// A member remembers one acknowledgement request per node, so those of confirmations come
     /// first.
     fn ask_lagging(&mut self) {
-        let view = &self.driver.node().neighborhood;
+        let view = &self.node.neighborhood;
         self.departure.lagging.retain(|id, _| view.contains(id));
         if self.confirming.is_empty() {
             let key = self.prover(false).key();
             for (&member, &number) in &self.departure.lagging {
                 let request = reach_message(reach::Message::Ask { key, number });
-                self.driver.send(self.now, &[member], &request);
+                self.transport.send(self.now, &[member], Frame::Machine(request));
             }
         }
     }

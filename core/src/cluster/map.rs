@@ -33,9 +33,6 @@ mod writing;
 
 use core::time::Duration;
 
-use rand::RngExt;
-
-pub(super) use acknowledging::{WritesAck, WritesAsk};
 pub use format::{FORMAT, LoadError, Snapshot};
 pub use reading::{Item, MapStatus};
 pub use storage::Commit;
@@ -48,12 +45,11 @@ use self::owners::Owners;
 use self::starting::Starting;
 use self::storage::Storage;
 use self::watch::Watches;
-use super::frame::Frame;
 use super::hosting::{Host, Hosted, Parts};
 use super::{Config, Endpoint, Warning};
 use crate::protocols::map::{Comparison, Entry, Map, Message, Notice, Request};
 pub use crate::protocols::map::{InvalidEntry, MAX_KEY, MAX_VALUE, Refusal};
-use crate::transport::path::Bulk;
+use crate::transport::frame::Frame;
 use crate::{Event, SocketPeer};
 
 type Machine = Map<SocketPeer>;
@@ -74,7 +70,6 @@ pub(super) struct Replication {
     changes: u64,
     repairs: u64,
     incomplete_repairs: u64,
-    repair_bytes: u64,
     compared: Option<Duration>,
 }
 
@@ -95,7 +90,6 @@ impl Replication {
             changes: 0,
             repairs: 0,
             incomplete_repairs: 0,
-            repair_bytes: 0,
             compared: None,
         }
     }
@@ -114,11 +108,11 @@ impl Replication {
 
 impl Hosted for Machine {
     fn parts(node: &mut Endpoint) -> Parts<'_, Self> {
-        (&mut node.driver, &mut node.map.machine, &mut node.map.host)
+        (&node.node.neighborhood, &mut node.transport, &mut node.map.machine, &mut node.map.host)
     }
 
-    fn send(node: &mut Endpoint, to: &[SocketPeer], message: Message<SocketPeer>) {
-        node.send_map_message(to, message);
+    fn frame(message: Message<SocketPeer>) -> Frame {
+        Frame::Map(message)
     }
 
     fn on_notice(node: &mut Endpoint, notice: Self::Notice) -> Option<Self::Notice> {
@@ -137,10 +131,6 @@ impl Endpoint {
     pub(super) fn start_map(&mut self) {
         if !self.config.client {
             self.step_map(Event::Start);
-            for at in self.map.host.timers.values_mut() {
-                let delay = (*at - self.now).as_micros() as u64;
-                *at -= Duration::from_micros(self.map.host.random.0.random_range(0..delay));
-            }
         }
     }
 
@@ -150,13 +140,13 @@ impl Endpoint {
         }
         let message = match message {
             Message::Digest(digest) => {
-                self.paths.open(self.now, from);
+                self.transport.paths.open(self.now, from);
                 self.map.starting.on_digest(self.now, &digest, self.config.stall_timeout);
                 Some(message)
             }
             Message::Query(_) => {
                 self.map.serves_until = self.now + self.config.gossip_interval;
-                Some(message).filter(|_| self.paths.has_room_for_reply())
+                Some(message).filter(|_| self.transport.paths.has_capacity_for_reply())
             }
             Message::Answer(_) => self.defer_answer(from, message),
             Message::Writes { .. } => Some(message),
@@ -165,8 +155,8 @@ impl Endpoint {
     }
 
     pub(super) fn handle_map_timeout(&mut self) {
-        while let Some(timer) = self.map.host.pop_due(self.now) {
-            self.step_map(Event::Timer(timer));
+        while let Some(timer) = self.map.host.host.pop_due(self.now) {
+            self.step_map(timer);
         }
         self.resume_pass();
         self.continue_first_synchronization();
@@ -186,22 +176,6 @@ impl Endpoint {
             self.warn(Warning::MapFull);
         }
         self.restore_own_entries();
-    }
-
-    /// A digest needs no retransmission, so it costs one datagram.
-    fn send_map_message(&mut self, to: &[SocketPeer], message: Message<SocketPeer>) {
-        match message {
-            Message::Digest(_) if to.iter().all(|peer| self.paths.is_open(*peer)) => {
-                self.driver.send(self.now, to, &Frame::Map(message));
-            }
-            Message::Digest(_) => self.send_bulk(to, Bulk::new(&Frame::Map(message))),
-            Message::Writes { .. } => self.send_bulk(to, Bulk::new(&Frame::Map(message)).paced()),
-            Message::Query(_) | Message::Answer(_) => {
-                let bulk = Bulk::new(&Frame::Map(message));
-                self.map.repair_bytes += bulk.len() as u64;
-                self.send_bulk(to, bulk);
-            }
-        }
     }
 
     fn on_entry_changed(&mut self, old: Option<Entry>, new: Option<Entry>) {

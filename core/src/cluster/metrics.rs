@@ -28,6 +28,9 @@ pub struct Metrics {
     pub origins: u64,
     /// Segments that were discarded under backpressure. They are requested again.
     pub discarded_segments: u64,
+    /// Frames and chunks that a path has dropped, because its peer was far behind or had stopped answering.
+    /// The services repeat them, or report the loss.
+    pub dropped_frames: u64,
     /// Segments that were too long, or whose sender found no free slot.
     pub rejected_segments: u64,
     /// Acknowledgements that came through another member, because the direct path had failed.
@@ -71,14 +74,20 @@ impl Endpoint {
     #[must_use]
     pub fn metrics(&self) -> Metrics {
         let streams = self.node().protocol.delivery.streams.streams();
+        let mut refused = self.metrics.refused.clone();
+        let garbled = Some(self.transport.garbled).filter(|count| *count > 0);
+        refused.extend(garbled.map(|count| ("a path has carried a garbled message".into(), count)));
         Metrics {
+            refused,
+            discarded_segments: self.metrics.discarded_segments + self.transport.paths.discarded,
+            dropped_frames: self.transport.paths.dropped,
             stored_segments: streams.iter().map(|stream| stream.stored() as u64).sum(),
             origins: streams.len() as u64,
             unconfirmed: self.metrics.sent - self.first_uncopied(),
             separations: self.separations.count,
             subscriptions: self.services.topics.subscriptions() as u64,
-            plaintext_frames: self.driver.plaintext_frames(),
-            counters: self.driver.counters(),
+            plaintext_frames: self.transport.datagrams.plaintext_frames(),
+            counters: self.transport.datagrams.counters(self.host.work),
             ..self.metrics.clone()
         }
     }

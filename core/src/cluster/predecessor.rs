@@ -23,10 +23,10 @@
 
 use alloc::vec::Vec;
 
-use super::frame::Extension;
 use super::readiness::Subject;
 use super::{Endpoint, Warning};
 use crate::protocols::membership::{Kind, Message, Profile, Record, State, Versioned};
+use crate::transport::frame::Extension;
 use crate::{Epoch, Peer, SocketPeer};
 
 /// The most seeds in an inquiry. Our choice: a cluster that knows none of these knows no other.

@@ -11,26 +11,27 @@ use rand::SeedableRng;
 use rand::rngs::Xoshiro256PlusPlus;
 
 use super::config::TICK;
-use super::frame::{Extension, Frame};
 use super::{Endpoint, Request};
-use crate::protocols::reach::{self, Notice, Prover, Tick};
-use crate::{Effect, Effects, Event, FromRng, Neighborhood, Node, SocketPeer};
+use crate::driver::Host;
+use crate::protocols::reach::{self, Notice, Prover};
+use crate::transport::frame::{Extension, Frame};
+use crate::{Event, FromRng, Neighborhood, Node, SocketPeer};
 
 type Input = Event<SocketPeer, Prover<SocketPeer>>;
 
 pub(super) struct Processing {
     node: Node<SocketPeer, Prover<SocketPeer>>,
-    effects: Effects<SocketPeer, Prover<SocketPeer>>,
+    pub(super) host: Host<Prover<SocketPeer>>,
     pub(super) random: FromRng<Xoshiro256PlusPlus>,
-    pub(super) deadline: Option<Duration>,
 }
 
 impl Processing {
     pub(super) fn new(me: SocketPeer, settings: reach::Settings, seed: u64) -> Self {
-        let mut node = Node::new(Neighborhood::new(me, 0), Prover::new(settings));
-        let (mut effects, mut random) = (Effects::new(), FromRng(SeedableRng::seed_from_u64(seed)));
-        node.handle(Event::Start, &mut random, &mut effects);
-        Self { node, effects, random, deadline: None }
+        let (mut node, mut host) =
+            (Node::new(Neighborhood::new(me, 0), Prover::new(settings)), Host::new(TICK, seed));
+        // It only draws its key.
+        host.step(Duration::ZERO, &mut node, Event::Start).for_each(drop);
+        Self { node, host, random: FromRng(SeedableRng::seed_from_u64(seed.rotate_left(16))) }
     }
 
     pub(super) fn prover(&self) -> &Prover<SocketPeer> {
@@ -63,34 +64,18 @@ impl Endpoint {
     }
 
     pub(super) fn handle_processing_timeout(&mut self) {
-        if let Some(deadline) = self.processing.deadline.take_if(|at| *at <= self.now) {
-            self.process(Event::Timer(Tick));
-            // The protocol counts its timeouts in ticks, so they must not drift.
-            let late = self.now - deadline;
-            self.processing.deadline =
-                self.processing.deadline.map(|at| (at - late).max(self.now + TICK));
+        if let Some(timer) = self.processing.host.pop_due(self.now) {
+            self.process(timer);
         }
     }
 
     /// Takes a step of the protocol. Returns its notices, which are handled already.
     pub(super) fn process(&mut self, input: Input) -> Vec<Notice<SocketPeer>> {
-        let Processing { node, effects, random, deadline } = &mut self.processing;
-        let mut notices = Vec::new();
-        node.handle(input, random, effects);
-        for effect in effects.drain() {
-            match effect {
-                Effect::Send { to, message } => {
-                    self.driver.send(
-                        self.now,
-                        &to,
-                        &Frame::Extension(Extension::Processing(message)),
-                    );
-                }
-                Effect::Arm { after, .. } => *deadline = Some(self.now + TICK * after.0),
-                Effect::Disarm { .. } => *deadline = None,
-                Effect::Notify(notice) => notices.push(notice),
-            }
+        let Processing { node, host, .. } = &mut self.processing;
+        for (to, message) in host.step(self.now, node, input) {
+            self.transport.send(self.now, &to, Frame::Extension(Extension::Processing(message)));
         }
+        let notices = Vec::from_iter(core::iter::from_fn(|| host.poll_notice()));
         if let [Notice::Broadcast { payload, .. }] = &notices[..] {
             self.request(Request::broadcast(payload.clone()));
             let (origin, next) = (self.id(), self.metrics.sent + 1);

@@ -27,19 +27,18 @@
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::mem;
 use core::time::Duration;
 
 use bytes::Bytes;
 
 use super::config::{TICK, ticks};
-use super::frame::Frame;
 use super::hosting::{Host, Hosted, Parts};
 use super::{Capability, Config, Endpoint, Member, Recipients, ServiceError};
 pub use crate::protocols::queries::{Answer, QueryId};
 use crate::protocols::queries::{MAX_PAYLOAD, Message, Notice, Queries, Request};
 use crate::rumor::PayloadTooLong;
 use crate::subject::Subject;
+use crate::transport::frame::Frame;
 use crate::{Event, SocketPeer};
 
 type Machine = Queries<SocketPeer>;
@@ -99,18 +98,11 @@ impl Querying {
 impl Hosted for Machine {
     fn parts(node: &mut Endpoint) -> Parts<'_, Self> {
         let Querying { machine, host, .. } = &mut node.services.queries;
-        (&mut node.driver, machine, host)
+        (&node.node.neighborhood, &mut node.transport, machine, host)
     }
 
-    /// A payload is not copied until it is cut into chunks.
-    fn send(node: &mut Endpoint, to: &[SocketPeer], mut message: Message) {
-        let tail = match &mut message {
-            Message::Query { payload, .. }
-            | Message::Answer { answer: Answer::Value(payload), .. } => mem::take(payload),
-            _ => Bytes::new(),
-        };
-        let bulk = node.paths.encode(&Frame::Queries(message), tail);
-        node.send_bulk(to, bulk);
+    fn frame(message: Message) -> Frame {
+        Frame::Queries(message)
     }
 
     fn on_notice(node: &mut Endpoint, notice: Self::Notice) -> Option<Self::Notice> {

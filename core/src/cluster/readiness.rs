@@ -178,7 +178,7 @@ impl Endpoint {
     pub fn check_address(&mut self, now: Duration) {
         self.advance(now);
         if !self.config.client {
-            self.driver.connect(self.now, self.id());
+            self.transport.datagrams.connect(self.now, self.id());
         }
     }
 

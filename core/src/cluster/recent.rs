@@ -127,7 +127,7 @@ impl Endpoint {
     pub(super) fn review_recent(&mut self, members: &[Member]) {
         let live = members.iter().filter(|member| member.is_live()).map(Member::id);
         let live = self.config.overlay.is_none().then(|| live.collect());
-        let node = self.driver.node();
+        let node = &self.node;
         for message in &mut self.recent.0 {
             let Id { origin, sequence } = message.id;
             let stream = node.protocol.delivery.streams.stream(origin);

@@ -15,6 +15,7 @@ use super::{Endpoint, list_message};
 use crate::protocols::membership::{Kind, Record, State};
 use crate::stacks::provider::Message::List;
 use crate::stacks::standard::Message;
+use crate::transport::frame::Frame;
 use crate::{Peer as _, SocketPeer};
 
 impl Endpoint {
@@ -39,7 +40,7 @@ impl Endpoint {
             _ => return Some(from),
         };
         let unknown = list_message(Kind::News, [Record::new(from, 0, State::Failed)].into());
-        self.driver.send(self.now, &[from], &unknown);
+        self.transport.send(self.now, &[from], Frame::Machine(unknown));
         sender
     }
 }

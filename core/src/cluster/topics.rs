@@ -32,12 +32,12 @@ use core::time::Duration;
 pub use publishing::PublicationId;
 
 use super::countdown::Countdown;
-use super::frame::Frame;
 use super::hosting::{Host, Hosted, Parts};
 use super::{Capability, Config, Endpoint, Member, MemberState, Recipients, ServiceError};
 use crate::protocols::topics::{self, Message, Notice, Request, Topics};
 pub use crate::protocols::topics::{MAX_PATTERNS, MAX_SUBSCRIPTIONS, SubscriptionId};
 use crate::subject::Pattern;
+use crate::transport::frame::Frame;
 use crate::{Change, Event, SocketPeer};
 
 /// What a subscription yields: a message, or a gap.
@@ -75,19 +75,11 @@ impl Messaging {
 impl Hosted for Machine {
     fn parts(node: &mut Endpoint) -> Parts<'_, Self> {
         let Messaging { machine, host, .. } = &mut node.services.topics;
-        (&mut node.driver, machine, host)
+        (&node.node.neighborhood, &mut node.transport, machine, host)
     }
 
-    /// All subscribers share one copy of a payload.
-    fn send(node: &mut Endpoint, to: &[SocketPeer], mut message: Message) {
-        let bulk = match &mut message {
-            Message::Publication(publication) => {
-                let payload = mem::take(&mut publication.payload);
-                node.paths.encode(&Frame::Topics(message), payload).windowed()
-            }
-            _ => node.paths.encode(&Frame::Topics(message), Default::default()),
-        };
-        node.send_bulk(to, bulk);
+    fn frame(message: Message) -> Frame {
+        Frame::Topics(message)
     }
 
     fn on_notice(node: &mut Endpoint, notice: Self::Notice) -> Option<Self::Notice> {
@@ -211,7 +203,9 @@ impl Endpoint {
     pub(super) fn handle_topic_timeouts(&mut self) {
         if self.services.topics.host.deadline().is_some_and(|at| at <= self.now) {
             let lagging = self.services.topics.machine.lagging();
-            for peer in Vec::from_iter(lagging.filter(|peer| self.paths.is_draining(*peer))) {
+            for peer in
+                Vec::from_iter(lagging.filter(|peer| self.transport.paths.is_draining(*peer)))
+            {
                 self.request_topics(Request::Progress(peer));
             }
             self.fire_timers::<Machine>();

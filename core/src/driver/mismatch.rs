@@ -169,7 +169,7 @@ impl Mismatch {
 
 /// The reports of the last [`INTERVAL`]: at most [`MAX_PEERS`] of each kind.
 #[derive(Default)]
-pub(super) struct Mismatches(Vec<Report>);
+pub(crate) struct Mismatches(Vec<Report>);
 
 struct Report {
     peer: SocketAddr,
@@ -179,7 +179,7 @@ struct Report {
 }
 
 impl Mismatches {
-    pub(super) fn report(&mut self, now: Duration, peer: SocketAddr, mismatch: Mismatch) {
+    pub(crate) fn report(&mut self, now: Duration, peer: SocketAddr, mismatch: Mismatch) {
         self.0.retain(|report| now.saturating_sub(report.at) < INTERVAL);
         let kind = discriminant(&mismatch);
         let mut same = self.0.iter().filter(|report| discriminant(&report.mismatch) == kind);
@@ -188,7 +188,7 @@ impl Mismatches {
         }
     }
 
-    pub(super) fn poll(&mut self) -> Option<(SocketAddr, Mismatch)> {
+    pub(crate) fn poll(&mut self) -> Option<(SocketAddr, Mismatch)> {
         let report = self.0.iter_mut().find(|report| !report.polled)?;
         report.polled = true;
         Some((report.peer, report.mismatch))

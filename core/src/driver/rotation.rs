@@ -8,18 +8,14 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
 
-use rand::SeedableRng;
-use rand::rngs::Xoshiro256PlusPlus;
-
-use super::Counters;
 use super::outbound::Outbound;
 use super::session::{KeyState, Sessions};
-use super::timers::{Step, Timers};
+use super::{Counters, Host};
 use crate::keys::{Key, KeyId, KeyRefused, KeyRing};
 use crate::protocols::key_rotation::{
-    Change, KeyRotation, Message, Notice, OperationId, Reply, Request, Storage, Task, Timer,
+    Change, KeyRotation, Message, Notice, OperationId, Reply, Request, Storage, Task,
 };
-use crate::{Effect, Effects, Event, FromRng, Neighborhood, Node, SocketPeer, Ticks};
+use crate::{Event, Neighborhood, Node, SocketPeer, Ticks};
 use frame::{KEY_MAGIC, KeyFrame};
 
 /// The capacity of the notice queue. On overflow the oldest notice is dropped, and counted.
@@ -30,7 +26,7 @@ type Machine = KeyRotation<SocketPeer>;
 /// The state of key rotation in a driver.
 pub(super) struct RotationHost {
     node: Node<SocketPeer, Machine>,
-    pub(super) timers: Timers<Timer>,
+    host: Host<Machine>,
     pub(super) notices: VecDeque<Notice<SocketPeer>>,
     operations: u64,
 }
@@ -40,17 +36,22 @@ impl RotationHost {
         let machine = Machine::new(keys.map(KeyRing::ids).unwrap_or_default(), Storage::None);
         Self {
             node: Node::new(Neighborhood::new(me, 0), machine),
-            timers: Timers::new(Duration::from_millis(1), 0),
+            // The protocol makes no draws.
+            host: Host::new(Duration::from_millis(1), 0),
             notices: VecDeque::new(),
             operations: 0,
         }
+    }
+
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.host.deadline()
     }
 }
 
 /// Access to the keys of a running node ([`Driver::with_keys`](super::Driver::with_keys)).
 pub struct Keys<'a> {
     pub(super) now: Duration,
-    pub(super) host: &'a mut RotationHost,
+    pub(super) rotation: &'a mut RotationHost,
     pub(super) sessions: &'a mut Sessions,
     pub(super) outbound: &'a mut Outbound,
     pub(super) counters: &'a mut Counters,
@@ -112,8 +113,8 @@ impl Keys<'_> {
 
     /// Starts to coordinate an operation after `delay`. A notice with the returned id reports its end.
     pub fn start(&mut self, task: Task, members: Vec<SocketPeer>, delay: Duration) -> OperationId {
-        self.host.operations += 1;
-        let id = OperationId(self.host.operations);
+        self.rotation.operations += 1;
+        let id = OperationId(self.rotation.operations);
         let delay = Ticks(delay.as_millis().try_into().unwrap_or(u32::MAX));
         self.request(Request::Start { id, task, members, delay });
         id
@@ -129,8 +130,8 @@ impl Keys<'_> {
     }
 
     pub(super) fn handle_timeout(&mut self) {
-        while let Some(fired) = self.host.timers.fire(self.now) {
-            self.run(Event::Timer(fired.timer), None);
+        while let Some(timer) = self.rotation.host.pop_due(self.now) {
+            self.run(timer, None);
         }
     }
 
@@ -154,7 +155,7 @@ impl Keys<'_> {
 
     /// Handles an event, with the key that came with it, and then the frames that the node sends to itself.
     fn run(&mut self, event: Event<SocketPeer, Machine>, key: Option<&Key>) {
-        let (from, mut loopback) = (self.host.node.me(), VecDeque::new());
+        let (from, mut loopback) = (self.rotation.node.me(), VecDeque::new());
         self.step(event, key, &mut loopback);
         while let Some(KeyFrame { message, key }) = loopback.pop_front() {
             self.step(Event::Message { from, message }, key.as_ref(), &mut loopback);
@@ -167,21 +168,15 @@ impl Keys<'_> {
         key: Option<&Key>,
         loopback: &mut VecDeque<KeyFrame>,
     ) {
-        let mut effects = Effects::new();
-        // The protocol makes no draws.
-        let mut random = FromRng(Xoshiro256PlusPlus::seed_from_u64(0));
-        self.host.node.handle(event, &mut random, &mut effects);
-        for effect in effects.drain() {
-            match effect {
-                Effect::Send { to, message } => self.send(&to, message, loopback),
-                Effect::Arm { timer, after } => {
-                    self.host.timers.arm(timer, after, self.now, Step::Other);
-                }
-                Effect::Disarm { timer } => self.host.timers.disarm(timer),
-                Effect::Notify(notice) => self.notify(notice, key),
-            }
+        let RotationHost { node, host, .. } = self.rotation;
+        let sent =
+            Vec::from_iter(host.step(self.now, node, event).map(|(to, it)| (to.to_vec(), it)));
+        // A reply reports the sessions after the change.
+        while let Some(notice) = self.rotation.host.poll_notice() {
+            self.notify(notice, key);
         }
-        debug_assert_eq!(self.ring().ids(), self.host.node.protocol.keys().accepted);
+        sent.into_iter().for_each(|(to, message)| self.send(&to, message, loopback));
+        debug_assert_eq!(self.ring().ids(), self.rotation.node.protocol.keys().accepted);
     }
 
     fn send(&mut self, to: &[SocketPeer], mut message: Message, loopback: &mut VecDeque<KeyFrame>) {
@@ -189,7 +184,7 @@ impl Keys<'_> {
             keys.outdated = self.sessions.outdated(self.neighbors);
         }
         let Some(frame) = KeyFrame::new(message, self.ring()) else { return };
-        if to == [self.host.node.me()] {
+        if to == [self.rotation.node.me()] {
             loopback.push_back(frame);
         } else {
             self.outbound.send(self.sessions, KEY_MAGIC, to, &frame, &mut self.counters.outgoing);
@@ -201,11 +196,11 @@ impl Keys<'_> {
             // It fails only for a local change, which the sessions have made first.
             let _already_made = self.change_sessions(change, key);
         }
-        if self.host.notices.len() == MAX_NOTICES {
-            self.host.notices.pop_front();
+        if self.rotation.notices.len() == MAX_NOTICES {
+            self.rotation.notices.pop_front();
             self.counters.work.missed += 1;
         }
-        self.host.notices.push_back(notice);
+        self.rotation.notices.push_back(notice);
     }
 }
 

@@ -8,32 +8,10 @@ use alloc::vec::Vec;
 use core::mem;
 use core::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
 use crate::SocketPeer;
-use crate::cluster::frame::{Extension, Frame, Receipt};
 use crate::cluster::{Endpoint, MAX_MEMBERS};
 use crate::protocols::map::Request;
-use crate::transport::path::Bulk;
-
-/// Asks for acknowledgements until the receiver has the first `have` writes of a writer, and has
-/// stored the first `stored`.
-#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
-pub(in crate::cluster) struct WritesAsk {
-    pub(super) writer: u128,
-    pub(super) have: u64,
-    pub(super) stored: u64,
-    /// Whether the writes should have arrived by now.
-    pub(super) is_retry: bool,
-}
-
-/// The sender has the first `have` writes of a writer. With a store, it has stored the first `stored`.
-#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
-pub(in crate::cluster) struct WritesAck {
-    pub(super) writer: u128,
-    pub(super) have: u64,
-    pub(super) stored: Option<u64>,
-}
+use crate::transport::frame::{Extension, Frame, Receipt, WritesAck, WritesAsk};
 
 #[derive(Default)]
 pub(super) struct Askers {
@@ -110,6 +88,6 @@ impl Endpoint {
 
     /// It follows the writes on their path, and is retransmitted as they are.
     pub(super) fn send_receipt(&mut self, to: &[SocketPeer], receipt: Receipt) {
-        self.send_bulk(to, Bulk::new(&Frame::Extension(Extension::Receipt(receipt))));
+        self.transport.send(self.now, to, Frame::Extension(Extension::Receipt(receipt)));
     }
 }

@@ -11,14 +11,14 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::{WriteId, WritesAck, WritesAsk};
+use super::WriteId;
 use crate::SocketPeer;
 use crate::cluster::certainty::Audience;
 use crate::cluster::countdown::Countdown;
-use crate::cluster::frame::Receipt;
 use crate::cluster::roster::neighbors;
 use crate::cluster::{Capability, Endpoint, Event, Requirement, SendError, Warning};
 use crate::reach::Millionths;
+use crate::transport::frame::{Receipt, WritesAck, WritesAsk};
 
 #[derive(Default)]
 pub(super) struct Confirmations {
@@ -74,8 +74,8 @@ impl Endpoint {
     /// neighbour is enough.
     pub(in crate::cluster) fn flush_writes(&mut self, timeout: Duration) {
         let mut members: Vec<_> = neighbors(self.node()).collect();
-        if members.iter().any(|member| self.paths.is_open(*member)) {
-            members.retain(|member| self.paths.is_open(*member));
+        if members.iter().any(|member| self.transport.paths.is_open(*member)) {
+            members.retain(|member| self.transport.paths.is_open(*member));
         }
         if self.has_written() && !members.is_empty() {
             let share = if self.config.overlay.is_some() { Millionths(1) } else { Millionths::ONE };

@@ -176,7 +176,7 @@ impl Endpoint {
             changes: self.map.changes,
             repairs: self.map.repairs,
             incomplete_repairs: self.map.incomplete_repairs,
-            repair_bytes: self.map.repair_bytes,
+            repair_bytes: self.transport.repair_bytes,
         }
     }
 }

@@ -82,13 +82,13 @@ impl Endpoint {
             *quiet_since = self.now;
         }
         let mut others: Vec<_> =
-            neighbors(self.driver.node()).filter(|it| !agreeing.contains(it)).collect();
+            neighbors(&self.node).filter(|it| !agreeing.contains(it)).collect();
         let is_quiet = self.now - *quiet_since >= self.config.stall_timeout.max(interval);
         if others.is_empty() && sees_the_cluster || is_quiet {
             return self.request_map(Request::Synchronized);
         }
         for _ in 0..ASKED.min(others.len()) {
-            let peer = others.swap_remove(self.map.host.random.0.random_range(0..others.len()));
+            let peer = others.swap_remove(self.processing.random.0.random_range(0..others.len()));
             self.request_map(Request::Compare(peer));
         }
     }

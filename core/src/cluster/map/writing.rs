@@ -152,7 +152,8 @@ impl Endpoint {
         }
         let write = self.stamped(write);
         self.map.machine.check(&write)?;
-        let is_blocked = self.paths.is_congested() || storage.is_some_and(|it| it.is_behind());
+        let is_blocked =
+            self.transport.paths.is_congested() || storage.is_some_and(|it| it.is_behind());
         if is_blocked { Err(WriteError::Blocked) } else { Ok(write) }
     }
 

@@ -5,12 +5,14 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::map::{WritesAck, WritesAsk};
+use super::path::Packet;
 use crate::SocketPeer;
 use crate::protocols::{gauges, map, queries, reach, topics};
 use crate::stacks::standard::Message;
-use crate::transport::path::Packet;
 use crate::wire::{Malformed, Reader, Wire, Writer};
+
+/// The number of the ping that announces a node which joins. No probe has it.
+pub(crate) const ANNOUNCEMENT: u16 = u16::MAX;
 
 /// The tags after those of the machine's layers.
 const EXTENSION: u8 = 3;
@@ -21,7 +23,7 @@ const QUERIES: u8 = 7;
 const GAUGES: u8 = 8;
 
 #[derive(Clone, PartialEq, Debug)]
-pub(super) enum Frame {
+pub(crate) enum Frame {
     Machine(Message<SocketPeer>),
     Extension(Extension),
     Path(Packet),
@@ -33,7 +35,7 @@ pub(super) enum Frame {
 
 /// New variants go to the end.
 #[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
-pub(super) enum Extension {
+pub(crate) enum Extension {
     /// Answers the announcement of a node that joins.
     Status(Status),
     /// Confirms what applications have processed.
@@ -44,7 +46,7 @@ pub(super) enum Extension {
     Relayed { from: SocketPeer, receipt: Receipt },
     /// A receipt of the sender.
     Receipt(Receipt),
-    /// Asks a node that looks for the sender's [predecessor](super::predecessor) whether it knows this seed.
+    /// Asks a node that looks for an earlier process at the sender's address whether it knows this seed.
     Inquiry { seed: SocketPeer },
     /// It does.
     Vouch { seed: SocketPeer },
@@ -52,16 +54,16 @@ pub(super) enum Extension {
 
 /// A node's reply to an announcement.
 #[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
-pub(super) struct Status {
-    pub(super) stage: Stage,
+pub(crate) struct Status {
+    pub(crate) stage: Stage,
     /// The digest of its member list.
-    pub(super) digest: u32,
-    pub(super) expected_size: Option<u32>,
+    pub(crate) digest: u32,
+    pub(crate) expected_size: Option<u32>,
 }
 
 /// How far a node has joined, in order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-pub(super) enum Stage {
+pub(crate) enum Stage {
     /// It has reached none of its seeds, or still waits for one.
     Stranded,
     /// It has reached a seed, but no node that has joined.
@@ -75,11 +77,30 @@ pub(super) enum Stage {
 
 /// An acknowledgement request or an acknowledgement that can travel through another member.
 #[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
-pub(super) enum Receipt {
+pub(crate) enum Receipt {
     Query { origin: SocketPeer, processed: bool, key: u64, number: u64 },
     Answer { processed: bool, key: u64, first: u64, next: u64 },
     WritesAsk(WritesAsk),
     WritesAck(WritesAck),
+}
+
+/// Asks for acknowledgements until the receiver has the first `have` writes of a writer, and has
+/// stored the first `stored`.
+#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
+pub(crate) struct WritesAsk {
+    pub(crate) writer: u128,
+    pub(crate) have: u64,
+    pub(crate) stored: u64,
+    /// Whether the writes should have arrived by now.
+    pub(crate) is_retry: bool,
+}
+
+/// The sender has the first `have` writes of a writer. With a store, it has stored the first `stored`.
+#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
+pub(crate) struct WritesAck {
+    pub(crate) writer: u128,
+    pub(crate) have: u64,
+    pub(crate) stored: Option<u64>,
 }
 
 impl Wire for Frame {

@@ -1,0 +1,297 @@
+//! Turns frames into datagrams and back: the handshake, encryption, and the keys.
+
+use core::net::SocketAddr;
+use core::ops::Range;
+use core::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+
+use super::mismatch::Mismatches;
+use super::outbound::Outbound;
+use super::rotation::frame::KEY_MAGIC;
+use super::rotation::{Keys, RotationHost};
+use super::session::{Arrival, Encryption, OpenError, Opened, Sessions};
+use super::{
+    Counters, DriverConfig, DriverError, Gate, Mismatch, Refused, SendFailure, Transmit, Work,
+};
+use crate::keys::KeyRing;
+use crate::protocols::key_rotation;
+use crate::wire::{DEFAULT_MAX_DATAGRAM, MAGIC, Wire};
+use crate::{Peer, SocketPeer};
+
+/// The time between two calls of [`Sessions::tick`].
+const HANDSHAKE_TICK: Duration = Duration::from_millis(100);
+
+/// Frames share an allocation of this size, in bytes; a longer frame has its own. So a payload that the
+/// application keeps holds no more memory than its frame, or than one of default length.
+const SHARED: usize = DEFAULT_MAX_DATAGRAM;
+
+/// Why a datagram did not reach the state machine.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Dropped {
+    /// The session layer rejected it.
+    #[error(transparent)]
+    Session(OpenError),
+    /// It contains no valid frame for this node.
+    #[error(transparent)]
+    Frame(Refused),
+}
+
+/// The part of a node below its state machines. `neighbors` are those of the node, of which key
+/// rotation reports the sessions.
+pub(crate) struct Datagrams {
+    me: SocketPeer,
+    sessions: Sessions,
+    /// When handshakes are retransmitted, if any are under way.
+    handshake_deadline: Option<Duration>,
+    gate: Gate,
+    /// The memory that the payloads of received frames share.
+    frames: BytesMut,
+    outbound: Outbound,
+    pub(crate) mismatches: Mismatches,
+    /// Why the latest datagram was dropped, if it was.
+    pub(crate) dropped: Option<Dropped>,
+    counters: Counters,
+    rotation: RotationHost,
+}
+
+impl Datagrams {
+    pub(crate) fn new(
+        config: &DriverConfig,
+        me: SocketPeer,
+        secret: &[u8; 32],
+    ) -> Result<Self, DriverError> {
+        let (DriverConfig { label, max_datagram, .. }, epoch) = (config, me.epoch());
+        config.validate(epoch)?;
+        let gate = Gate { label: *label, epoch, max_datagram: *max_datagram };
+        Ok(Self {
+            me,
+            sessions: Sessions::from_config(config, gate, secret)?,
+            handshake_deadline: None,
+            gate,
+            frames: BytesMut::new(),
+            outbound: Outbound::new(config, epoch),
+            mismatches: Mismatches::default(),
+            dropped: None,
+            counters: Counters::default(),
+            rotation: RotationHost::new(me, config.keys.as_ref()),
+        })
+    }
+
+    /// Begins a handshake without a message.
+    pub(crate) fn connect(&mut self, now: Duration, to: SocketPeer) {
+        self.outbound.connect(&mut self.sessions, to);
+        self.arm_handshake_timer(now);
+    }
+
+    pub(crate) fn send(&mut self, now: Duration, to: &[SocketPeer], message: &impl Wire) {
+        self.outbound.send(&mut self.sessions, MAGIC, to, message, &mut self.counters.outgoing);
+        self.arm_handshake_timer(now);
+    }
+
+    pub(crate) fn handle_timeout(&mut self, now: Duration, neighbors: &[SocketPeer]) {
+        if self.handshake_deadline.take_if(|deadline| *deadline <= now).is_some() {
+            self.outbound.retransmit_handshakes(&mut self.sessions, &mut self.counters.outgoing);
+            self.arm_handshake_timer(now);
+        }
+        self.with_keys(now, neighbors, |keys| keys.handle_timeout());
+    }
+
+    pub(crate) fn deadline(&self) -> Option<Duration> {
+        self.rotation.deadline().into_iter().chain(self.handshake_deadline).min()
+    }
+
+    pub(crate) fn poll_transmit(&mut self, max_datagrams: usize) -> Option<Transmit<'_>> {
+        self.outbound.queue.pop(max_datagrams, &mut self.counters.outgoing)
+    }
+
+    pub(crate) fn should_transmit(&self) -> bool {
+        self.outbound.queue.is_above_high_water()
+    }
+
+    pub(crate) fn transmit_failed(&mut self, failure: SendFailure) {
+        self.outbound.queue.fail(failure, &mut self.counters.outgoing);
+    }
+
+    pub(crate) fn receive_failed(&mut self) {
+        self.counters.incoming.failures += 1;
+    }
+
+    /// The number of frames that wait for a session.
+    pub(crate) fn waiting(&self) -> usize {
+        self.sessions.waiting()
+    }
+
+    pub(crate) fn is_encrypted(&self) -> bool {
+        self.sessions.has_key()
+    }
+
+    pub(crate) fn key_ring(&self) -> Option<&KeyRing> {
+        self.sessions.can_decrypt().then(|| self.sessions.key_ring())
+    }
+
+    pub(crate) fn set_encryption(&mut self, now: Duration, stage: Encryption) {
+        self.sessions.set_stage(stage);
+        self.arm_handshake_timer(now);
+    }
+
+    /// The frames that were accepted in plaintext although the node has a key.
+    pub(crate) fn plaintext_frames(&self) -> u64 {
+        self.sessions.plaintext_frames
+    }
+
+    /// The source address of this node, if a peer that sees it there has not reached it at its own.
+    pub(crate) fn poll_unreachable(&mut self) -> Option<SocketAddr> {
+        self.sessions.take_unreachable()
+    }
+
+    pub(crate) fn with_keys<T>(
+        &mut self,
+        now: Duration,
+        neighbors: &[SocketPeer],
+        act: impl FnOnce(&mut Keys<'_>) -> T,
+    ) -> Option<T> {
+        let Self { rotation, sessions, outbound, counters, .. } = self;
+        let result = sessions
+            .can_decrypt()
+            .then(|| act(&mut Keys { now, rotation, sessions, outbound, counters, neighbors }));
+        self.arm_handshake_timer(now);
+        result
+    }
+
+    pub(crate) fn poll_key_notice(&mut self) -> Option<key_rotation::Notice<SocketPeer>> {
+        self.rotation.notices.pop_front()
+    }
+
+    /// The counters, with those of a state machine.
+    pub(crate) fn counters(&self, work: Work) -> Counters {
+        Counters {
+            work: Work { missed: work.missed + self.counters.work.missed, ..work },
+            ..self.counters
+        }
+    }
+
+    /// Returns the message in a datagram, which is decrypted in place, and its sender.
+    pub(crate) fn receive<M: Wire>(
+        &mut self,
+        now: Duration,
+        neighbors: &[SocketPeer],
+        source: SocketAddr,
+        datagram: &mut [u8],
+    ) -> Option<(SocketPeer, M)> {
+        self.dropped = None;
+        let (source, opened) = match Arrival::read(source, datagram) {
+            Ok((arrival, start)) => {
+                let opened = self.open(now, &arrival, &mut datagram[start..]);
+                let shift = |frame: Range<usize>| start + frame.start..start + frame.end;
+                // Only an accepted datagram is known to come from the address in its envelope.
+                let sender = if opened.is_ok() { arrival.sender().address() } else { source };
+                (sender, opened.map(|frame| frame.map(shift)))
+            }
+            Err(error) => (source, Err(error.into())),
+        };
+        let Some(opened) = opened.transpose() else {
+            self.counters.incoming.greetings += 1;
+            return None;
+        };
+        self.counters.incoming.datagrams += 1;
+        self.counters.incoming.bytes += datagram.len() as u64;
+        let frame = opened.map_err(|why| self.reject(now, source, Dropped::Session(why))).ok()?;
+        let frame = &mut datagram[frame];
+        if self.is_encrypted() && frame.starts_with(&KEY_MAGIC) {
+            frame[..MAGIC.len()].copy_from_slice(&MAGIC);
+            let (from, frame) = self.admit(now, source, &Bytes::copy_from_slice(frame))?;
+            self.with_keys(now, neighbors, |keys| keys.handle_frame(from, frame));
+            return None;
+        }
+        let frame = copy(frame, &mut self.frames);
+        let (from, message) = self.admit(now, source, &frame)?;
+        if self.sessions.credit(from, &frame) {
+            self.outbound.send_waiting(&mut self.sessions, from);
+        }
+        Some((from, message))
+    }
+
+    /// Returns the position of the frame in a datagram, or `None` for a handshake datagram.
+    fn open(
+        &mut self,
+        now: Duration,
+        arrival: &Arrival,
+        datagram: &mut [u8],
+    ) -> Result<Option<Range<usize>>, OpenError> {
+        let from = arrival.sender();
+        let is_own = from == self.me.to_contact();
+        if from.is_nowhere() || is_own && !self.sessions.may_end_own_check(datagram) {
+            return Err(OpenError::Source);
+        }
+        let (reply, opened) = match self.sessions.open_arrived(datagram, arrival) {
+            Ok(Opened::Frame(frame)) => return Ok(Some(frame)),
+            Ok(Opened::Greeting { reply }) => (reply, Ok(None)),
+            Err(error) => (Sessions::error_reply(datagram, error), Err(error)),
+        };
+        if let Some((peer, mismatch)) = self.sessions.take_mismatch() {
+            self.mismatches.report(now, peer.address(), mismatch);
+        }
+        // An envelope of any host must not direct a reply to a third one.
+        let to = if opened.is_ok() { from } else { arrival.source };
+        if let Some(reply) = reply.filter(|_| !to.is_nowhere()) {
+            let envelope = self.sessions.reply_envelope(arrival);
+            self.outbound.queue.push_handshake(to, envelope, &reply);
+            if opened == Err(OpenError::NoSession) {
+                let spare = datagram.len().saturating_sub(2 * reply.len());
+                if let Some(envelope) = self.sessions.unknown_envelope(arrival, spare) {
+                    self.outbound.queue.push_handshake(to, Some(envelope), &reply);
+                }
+            }
+        }
+        self.outbound.send_waiting(&mut self.sessions, from);
+        self.arm_handshake_timer(now);
+        opened
+    }
+
+    /// Decodes a frame, unless the gate refuses it.
+    fn admit<M: Wire>(
+        &mut self,
+        now: Duration,
+        source: SocketAddr,
+        frame: &Bytes,
+    ) -> Option<(SocketPeer, M)> {
+        let admitted = self.gate.admit(frame, source);
+        match &admitted {
+            Ok(_) => self.counters.incoming.accepted += 1,
+            Err(reason) => self.reject(now, source, Dropped::Frame(*reason)),
+        }
+        admitted.ok()
+    }
+
+    fn reject(&mut self, now: Duration, source: SocketAddr, reason: Dropped) {
+        let refused = &mut self.counters.incoming.refused;
+        match &reason {
+            Dropped::Session(reason) => refused.count_unopened(reason),
+            Dropped::Frame(reason) => refused.count(reason),
+        }
+        if let Some(mismatch) = Mismatch::of(reason) {
+            self.mismatches.report(now, source, mismatch);
+        }
+        self.dropped = Some(reason);
+    }
+
+    fn arm_handshake_timer(&mut self, now: Duration) {
+        if self.handshake_deadline.is_none() && self.sessions.is_handshaking() {
+            self.handshake_deadline = Some(now.saturating_add(HANDSHAKE_TICK));
+        }
+    }
+}
+
+/// Copies a frame out of the caller's buffer. The memory is used again if nothing of it was kept.
+fn copy(frame: &[u8], memory: &mut BytesMut) -> Bytes {
+    if frame.len() > SHARED {
+        return Bytes::copy_from_slice(frame);
+    }
+    if !memory.try_reclaim(frame.len()) {
+        *memory = BytesMut::with_capacity(SHARED);
+    }
+    memory.extend_from_slice(frame);
+    memory.split().freeze()
+}

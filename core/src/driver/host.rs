@@ -1,0 +1,166 @@
+//! The interpreter of effects. Every state machine of a node runs in a [`Host`].
+
+use alloc::borrow::Cow;
+use alloc::collections::VecDeque;
+use alloc::vec::Vec;
+use core::cell::Cell;
+use core::mem;
+use core::time::Duration;
+
+use rand::SeedableRng;
+use rand::rngs::Xoshiro256PlusPlus;
+
+use super::recording::TraceRecorder;
+use super::timers::{Step, Timers};
+use super::{Recording, Work};
+use crate::protocol::{Access, Changes};
+use crate::{
+    Change, Context, Effect, Effects, Event, FromRng, Neighborhood, Node, Protocol, SocketPeer,
+};
+
+/// The maximum number of timers that fire in one call, so that a timer without a delay cannot starve other events.
+pub(crate) const MAX_TIMERS: usize = 64;
+
+/// The capacity of the notice queue. Our choice: far more than one step reports.
+const MAX_NOTICES: usize = 1 << 20;
+
+/// A message with its destinations.
+type Sent<'a, X> = (Cow<'a, [SocketPeer]>, <X as Protocol<SocketPeer>>::Message);
+
+/// What a state machine needs to run: random draws, timers, and a queue for its notices.
+///
+/// A step returns the messages to send. The other effects are carried out while those are read.
+pub(crate) struct Host<X: Protocol<SocketPeer>> {
+    random: FromRng<Xoshiro256PlusPlus>,
+    effects: Effects<SocketPeer, X>,
+    timers: Timers<X::Timer>,
+    /// The cause of the next step, as far as timers depend on it.
+    cause: Step<X::Timer>,
+    notices: VecDeque<X::Notice>,
+    recorder: Option<TraceRecorder>,
+    pub(crate) work: Work,
+}
+
+impl<X: Protocol<SocketPeer>> Host<X> {
+    pub(crate) fn new(tick: Duration, seed: u64) -> Self {
+        Self {
+            random: FromRng(Xoshiro256PlusPlus::seed_from_u64(seed)),
+            effects: Effects::new(),
+            // Another stream than the state machine's, so that its draws do not depend on its timers.
+            timers: Timers::new(tick, !seed),
+            cause: Step::Other,
+            notices: VecDeque::new(),
+            recorder: None,
+            work: Work::default(),
+        }
+    }
+
+    /// Records the further [steps](Self::step), if there is a recording.
+    pub(crate) fn record(&mut self, recording: Option<&Recording>, node: &Node<SocketPeer, X>) {
+        self.recorder = recording.map(|recording| TraceRecorder::new(recording, node));
+    }
+
+    pub(crate) fn take_trace(&mut self, node: &Node<SocketPeer, X>) -> Option<Vec<u8>> {
+        self.recorder.take().map(|recorder| recorder.finish(node))
+    }
+
+    /// Passes an event to a machine that owns its view.
+    pub(crate) fn step<'a>(
+        &'a mut self,
+        now: Duration,
+        node: &mut Node<SocketPeer, X>,
+        event: Event<SocketPeer, X>,
+    ) -> impl Iterator<Item = Sent<'a, X>> + use<'a, X> {
+        self.note(&event);
+        let Self { random, effects, work, .. } = self;
+        match &mut self.recorder {
+            None => node.handle(event, random, effects),
+            Some(recorder) => {
+                work.unrecorded += u64::from(!recorder.step(node, event, random, effects))
+            }
+        }
+        self.carry_out(now)
+    }
+
+    /// Passes an event to a machine that reads the view of another one.
+    pub(crate) fn step_beside<'a>(
+        &'a mut self,
+        now: Duration,
+        machine: &mut X,
+        view: &Neighborhood<SocketPeer>,
+        input: Input<X>,
+    ) -> impl Iterator<Item = Sent<'a, X>> + use<'a, X> {
+        if let Input::Event(event) = &input {
+            self.note(event);
+        }
+        self.effects.clear();
+        let context = &mut Context {
+            neighborhood: Access::Shared(view),
+            changes: &mut Changes::new(),
+            requests: &Cell::new(0),
+            random: &mut self.random,
+            out: &mut self.effects,
+        };
+        match input {
+            Input::Event(event) => event.dispatch(machine, context),
+            Input::Change(change) => machine.on_neighbor(context, change),
+        }
+        self.carry_out(now)
+    }
+
+    /// The earliest deadline of a timer.
+    pub(crate) fn deadline(&self) -> Option<Duration> {
+        self.timers.next_deadline()
+    }
+
+    /// Removes the earliest timer that has expired. Its event must be that of the next step.
+    pub(crate) fn pop_due(&mut self, now: Duration) -> Option<Event<SocketPeer, X>> {
+        let fired = self.timers.fire(now)?;
+        self.cause = Step::Timer(fired);
+        Some(Event::Timer(fired.timer))
+    }
+
+    pub(crate) fn poll_notice(&mut self) -> Option<X::Notice> {
+        self.notices.pop_front()
+    }
+
+    fn note(&mut self, event: &Event<SocketPeer, X>) {
+        match event {
+            Event::Start => self.cause = Step::Start,
+            Event::Timer(_) => self.work.timers += 1,
+            Event::Request(_) => self.work.requests += 1,
+            Event::Message { .. } => {}
+        }
+    }
+
+    fn carry_out(&mut self, now: Duration) -> impl Iterator<Item = Sent<'_, X>> {
+        let Self { effects, timers, cause, notices, work, .. } = self;
+        let cause = mem::replace(cause, Step::Other);
+        work.overflows += u64::from(effects.overflow());
+        work.undone_changes += u64::from(effects.undone_changes());
+        effects.drain().filter_map(move |effect| {
+            match effect {
+                Effect::Send { to, message } => return Some((to, message)),
+                Effect::Arm { timer, after } => {
+                    work.skipped_periods += timers.arm(timer, after, now, cause)
+                }
+                Effect::Disarm { timer } => timers.disarm(timer),
+                Effect::Notify(notice) => {
+                    work.notices += 1;
+                    if notices.len() < MAX_NOTICES {
+                        notices.push_back(notice);
+                    } else {
+                        work.missed += 1;
+                    }
+                }
+            }
+            None
+        })
+    }
+}
+
+/// The input of a machine that does not own its view.
+pub(crate) enum Input<X: Protocol<SocketPeer>> {
+    Event(Event<SocketPeer, X>),
+    Change(Change<SocketPeer>),
+}

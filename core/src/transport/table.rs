@@ -1,0 +1,341 @@
+//! The [paths](super::path) to all peers: their deadlines, and the bounds on what they take together.
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+use core::mem;
+use core::time::Duration;
+
+use bytes::Bytes;
+use hashbrown::hash_map::{Entry, HashMap};
+
+use super::frame::Frame;
+use super::path::{Bulk, Fragment, Incoming, Message, Packet, Receiver, Rtt, Scratch, Sender};
+use crate::SocketPeer;
+
+/// The most paths. Our choice: twice the longest member list, for all members and for clients.
+const CAPACITY: usize = 10_000;
+
+/// The most messages that wait in one path, and in all. Our choices: the credit of 32 streams, and 10 MB.
+/// A path with a short queue is not held to the second limit.
+const QUEUE: usize = 8192;
+const ALL_QUEUES: usize = 65_536;
+const SHORT_QUEUE: usize = 16;
+
+/// The most bytes of bulk frames that wait in a path. The paths share most of them.
+const BULK_QUEUE: usize = 4 << 20;
+
+/// With this many of them, a path is backlogged. Our choice: a millisecond of a fast link.
+const BACKLOG: usize = 128 << 10;
+
+/// The most backlogged paths with which a node still sends long replies.
+const BACKLOGGED: usize = 64;
+
+/// The most bytes that wait for earlier chunks, in all paths. Our choice: four windows.
+const REORDERED: usize = 4 << 20;
+
+/// The most bytes of incomplete frames, in all paths. Our choice: the longest values of 32 writers.
+const REASSEMBLY: usize = 32 << 20;
+
+const HELLO_INTERVAL: Duration = Duration::from_secs(1);
+
+/// After this idle time, the path to a node that is not a neighbour is dropped.
+const IDLE: Duration = Duration::from_secs(30);
+
+#[derive(Default)]
+pub(crate) struct Paths {
+    /// Its order has no effect.
+    table: HashMap<SocketPeer, Box<Path>>,
+    /// The paths that may have something to send.
+    ready: Vec<SocketPeer>,
+    /// When to look at a path again. This may be earlier than necessary.
+    deadlines: BTreeSet<(Duration, SocketPeer)>,
+    /// The most bytes of a packet.
+    limit: usize,
+    max_datagram: usize,
+    /// The round trips of all paths, as a guess for a new one.
+    typical: Rtt,
+    /// No forgotten path has used this number.
+    first_number: u64,
+    /// The sums of what waits in the senders and in the receivers, and of incomplete frames.
+    queued: usize,
+    reordered: usize,
+    reassembling: usize,
+    /// The paths on which many bulk frames may wait.
+    backlogged: BTreeSet<SocketPeer>,
+    scratch: Scratch,
+    /// The messages of the trees that a full queue has refused.
+    pub(crate) discarded: u64,
+    /// Everything else that was dropped.
+    pub(crate) dropped: u64,
+}
+
+struct Path {
+    sender: Sender,
+    receiver: Receiver,
+    incoming: Incoming,
+    /// When the peer may be asked again whether it supports paths.
+    next_hello: Duration,
+    is_ready: bool,
+    deadline: Option<Duration>,
+    used_at: Duration,
+}
+
+impl Paths {
+    pub(super) fn new(max_datagram: usize, limit: usize) -> Self {
+        Self { limit, max_datagram, ..Self::default() }
+    }
+
+    /// Records that the peer supports paths.
+    pub(crate) fn open(&mut self, now: Duration, peer: SocketPeer) {
+        self.with(now, peer, |path| path.sender.is_open = true);
+    }
+
+    /// Whether the peer is known to support paths.
+    pub(crate) fn is_open(&self, peer: SocketPeer) -> bool {
+        self.sender(peer).is_some_and(|it| it.is_open)
+    }
+
+    /// Whether frames wait on the path to a peer that answers.
+    pub(crate) fn is_draining(&self, peer: SocketPeer) -> bool {
+        self.sender(peer).is_some_and(|it| it.bulk.bytes() > 0 && !it.is_stalled())
+    }
+
+    /// Whether paced frames are backlogged on a path whose peer answers.
+    pub(crate) fn is_congested(&self) -> bool {
+        self.backlogged().any(|it| it.bulk.paced_bytes() >= BACKLOG && !it.is_stalled())
+    }
+
+    pub(crate) fn has_capacity_for_reply(&self) -> bool {
+        self.backlogged().count() < BACKLOGGED
+    }
+
+    pub(crate) fn rtt(&self, peer: SocketPeer) -> Option<Duration> {
+        self.sender(peer)?.rtt.measured()
+    }
+
+    pub(crate) fn handle_timeout(&mut self, now: Duration) {
+        while let Some(&(at, peer)) = self.deadlines.first().filter(|it| it.0 <= now) {
+            self.deadlines.remove(&(at, peer));
+            self.with(now, peer, |path| {
+                path.deadline = None;
+                path.sender.handle_timeout(now);
+            });
+        }
+    }
+
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.deadlines.first().map(|(at, _)| *at)
+    }
+
+    /// A frame whose last payload was taken out, followed by that payload.
+    pub(super) fn encode(&mut self, frame: &Frame, tail: Bytes) -> Bulk {
+        self.scratch.encode(frame, tail)
+    }
+
+    /// Queues a message of the trees, or returns it if the path is not open.
+    pub(super) fn push(
+        &mut self,
+        now: Duration,
+        to: SocketPeer,
+        message: Message,
+    ) -> Result<(), Message> {
+        let most = if self.queued < ALL_QUEUES { QUEUE } else { SHORT_QUEUE };
+        match self.sender(to).filter(|it| it.is_open) {
+            Some(sender) if sender.queued() >= most => self.discarded += 1,
+            Some(_) => _ = self.with(now, to, |path| path.sender.push(message)),
+            None => return Err(message),
+        }
+        Ok(())
+    }
+
+    pub(super) fn push_bulk(&mut self, now: Duration, to: SocketPeer, bulk: &Bulk) {
+        let backlog = self.with(now, to, |Path { sender, .. }| {
+            (sender.bulk.bytes() < BULK_QUEUE || bulk.is_windowed()).then(|| {
+                sender.bulk.push(bulk.clone());
+                sender.bulk.bytes()
+            })
+        });
+        match backlog.flatten() {
+            Some(bytes) => self.note_backlog(to, bytes),
+            None => self.dropped += 1,
+        }
+    }
+
+    /// Whether to ask the peer now whether it supports paths.
+    pub(super) fn take_hello(&mut self, now: Duration, to: SocketPeer) -> bool {
+        let take = |path: &mut Path| {
+            let is_due = path.next_hello <= now;
+            path.next_hello = if is_due { now + HELLO_INTERVAL } else { path.next_hello };
+            is_due
+        };
+        !self.is_open(to) && self.with(now, to, take) == Some(true)
+    }
+
+    /// The peer needs no segment of this origin before `next`.
+    pub(super) fn cancel(
+        &mut self,
+        now: Duration,
+        peer: SocketPeer,
+        origin: SocketPeer,
+        next: u64,
+    ) {
+        if self.queued > 0 && self.table.contains_key(&peer) {
+            self.with(now, peer, |path| path.sender.cancel(origin, next));
+        }
+    }
+
+    /// Takes a round-trip time that a probe has measured.
+    pub(super) fn measure(&mut self, now: Duration, peer: SocketPeer, sample: Duration) {
+        self.typical.update(sample);
+        self.with(now, peer, |path| path.sender.rtt.update(sample));
+    }
+
+    /// Returns the chunks that a packet completes.
+    pub(super) fn on_packet(
+        &mut self,
+        now: Duration,
+        from: SocketPeer,
+        Packet { ack, serial, data }: Packet,
+    ) -> impl Iterator<Item = Bytes> + use<> {
+        let may_wait = self.reordered < REORDERED;
+        let received = self.with(now, from, |Path { sender, receiver, .. }| {
+            sender.is_open = true;
+            let sample = ack.and_then(|ack| sender.on_ack(now, &ack));
+            (sample, serial.map(|serial| receiver.on_packet(now, serial, data, may_wait)))
+        });
+        self.dropped += u64::from(received.is_none());
+        let (sample, chunks) = received.unwrap_or_default();
+        sample.inspect(|sample| self.typical.update(*sample));
+        chunks.into_iter().flatten()
+    }
+
+    /// Returns the frame that a fragment completes.
+    pub(super) fn join(&mut self, from: SocketPeer, fragment: Fragment) -> Option<Bytes> {
+        let incoming = &mut self.table.get_mut(&from)?.incoming;
+        let before = incoming.buffered();
+        let frame = incoming.join(fragment, self.reassembling < REASSEMBLY);
+        self.reassembling = self.reassembling + incoming.buffered() - before;
+        frame
+    }
+
+    pub(super) fn flush(
+        &mut self,
+        now: Duration,
+        mut send: impl FnMut(SocketPeer, Packet),
+        mut on_black_hole: impl FnMut(SocketPeer, usize),
+    ) {
+        for index in 0..self.ready.len() {
+            let peer = self.ready[index];
+            let lost = self.flush_path(now, peer, |packet| send(peer, packet));
+            lost.into_iter().for_each(|bytes| on_black_hole(peer, bytes));
+        }
+        self.ready.clear();
+    }
+
+    /// Frees the memory of idle paths, and forgets those to former neighbours.
+    pub(super) fn review(&mut self, now: Duration, is_neighbor: impl Fn(&SocketPeer) -> bool) {
+        self.table.retain(|peer, path| {
+            let is_idle = !path.is_ready && path.deadline.is_none();
+            // Bulk frames wait for the answer to one hello.
+            if is_idle && (path.sender.is_open || path.next_hello <= now) {
+                path.sender.clear();
+                self.backlogged.remove(peer);
+            }
+            if now >= path.used_at + IDLE {
+                self.reassembling -= mem::take(&mut path.incoming).buffered();
+            }
+            let is_kept = !is_idle || now < path.used_at + IDLE || is_neighbor(peer);
+            if !is_kept {
+                self.first_number = self.first_number.max(path.sender.next_number());
+                self.reordered -= path.receiver.buffered();
+            }
+            is_kept
+        });
+    }
+
+    /// Returns the length of the datagrams that the path has turned out to drop.
+    fn flush_path(
+        &mut self,
+        now: Duration,
+        peer: SocketPeer,
+        mut send: impl FnMut(Packet),
+    ) -> Option<usize> {
+        let Self { table, deadlines, scratch, queued, limit, .. } = self;
+        let Path { sender, receiver, is_ready, deadline, .. } = &mut **table.get_mut(&peer)?;
+        let (lost, before) = (sender.reduce(now), sender.queued());
+        while let Some(mut packet) = sender.poll(now, *limit, scratch) {
+            match receiver.take_ack(now) {
+                Some(ack) if sender.fits(now, *limit, &packet, &ack) => packet.ack = Some(ack),
+                Some(ack) => send(Packet { ack: Some(ack), ..Packet::default() }),
+                None => {}
+            }
+            send(packet);
+        }
+        if receiver.ack_deadline().is_some_and(|at| at <= now) {
+            send(Packet { ack: receiver.take_ack(now), ..Packet::default() });
+        }
+        (*is_ready, *queued) = (false, *queued + sender.queued() - before);
+
+        let next = sender.deadline().into_iter().chain(receiver.ack_deadline()).min();
+        if let Some(next) = next.filter(|next| deadline.is_none_or(|at| *next < at)) {
+            deadline.replace(next).inspect(|at| _ = deadlines.remove(&(*at, peer)));
+            deadlines.insert((next, peer));
+        }
+        let backlog = sender.bulk.bytes();
+        self.note_backlog(peer, backlog);
+        lost
+    }
+
+    /// Acts on the path to a peer, which is created if there is capacity. The next flush visits it.
+    fn with<T>(
+        &mut self,
+        now: Duration,
+        peer: SocketPeer,
+        act: impl FnOnce(&mut Path) -> T,
+    ) -> Option<T> {
+        let (is_full, guess) = (self.table.len() >= CAPACITY, self.typical.as_guess());
+        let path = match self.table.entry(peer) {
+            Entry::Vacant(_) if is_full => return None,
+            entry => entry.or_insert_with(|| {
+                Box::new(Path {
+                    sender: Sender::new(self.first_number, guess, self.max_datagram),
+                    receiver: Receiver::default(),
+                    incoming: Incoming::default(),
+                    next_hello: now,
+                    is_ready: false,
+                    deadline: None,
+                    used_at: now,
+                })
+            }),
+        };
+        if path.sender.rtt.measured().is_none() {
+            path.sender.rtt = guess;
+        }
+        if !mem::replace(&mut path.is_ready, true) {
+            self.ready.push(peer);
+        }
+        path.used_at = now;
+        let (queued, reordered) = (path.sender.queued(), path.receiver.buffered());
+        let result = act(path);
+        self.queued = self.queued + path.sender.queued() - queued;
+        self.reordered = self.reordered + path.receiver.buffered() - reordered;
+        Some(result)
+    }
+
+    fn sender(&self, peer: SocketPeer) -> Option<&Sender> {
+        self.table.get(&peer).map(|path| &path.sender)
+    }
+
+    fn backlogged(&self) -> impl Iterator<Item = &Sender> {
+        let senders = self.backlogged.iter().filter_map(|peer| self.sender(*peer));
+        senders.filter(|it| it.bulk.bytes() >= BACKLOG)
+    }
+
+    fn note_backlog(&mut self, peer: SocketPeer, bytes: usize) {
+        match bytes >= BACKLOG {
+            true => self.backlogged.insert(peer),
+            false => self.backlogged.remove(&peer),
+        };
+    }
+}
