@@ -11,41 +11,34 @@
 mod backpressure;
 mod builder;
 mod capabilities;
-mod certainty;
 mod config;
+mod confirm;
 mod countdown;
 mod duplicates;
 mod endpoint;
 mod event;
-mod forgetting;
+mod events;
 pub mod gauges;
 mod hosting;
 mod inbound;
 mod indirect;
-mod joining;
 mod keys;
 mod leaving;
+mod lifecycle;
 pub mod map;
 mod member;
 mod metrics;
-mod notices;
-mod predecessor;
 mod processing;
 pub mod queries;
 mod queue;
-mod readiness;
 mod recent;
-mod remembered;
 mod requirement;
-mod restarts;
-mod roster;
 mod search;
 mod sending;
-mod separations;
 mod services;
 mod size;
-mod succession;
 pub mod topics;
+mod view;
 
 pub use crate::driver::session::Encryption;
 pub use crate::reach::{Outcome, Uncertainty};
@@ -56,14 +49,13 @@ pub use config::Limits;
 pub use config::{Config, ConfigError, MAX_MEMBERS, MAX_MESSAGE, OverlayConfig, Preset};
 pub use endpoint::Endpoint;
 pub use event::{Event, Warning};
-pub use forgetting::ForgetError;
 pub use keys::{KeyList, KeyUsage, NextKey, RotateOptions, Rotation, RotationError};
 pub use leaving::Unconfirmed;
+pub use lifecycle::{ForgetError, NotReady};
 pub use member::{Links, Member, MemberState};
 pub use metrics::Metrics;
 #[doc(hidden)]
 pub use queue::EventQueue;
-pub use readiness::NotReady;
 pub use recent::RecentMessage;
 pub use requirement::{All, Recipients, Requirement, tag};
 pub use search::{Hit, SearchId};
@@ -71,11 +63,9 @@ pub use sending::SendError;
 pub use services::ServiceError;
 pub use size::{Aggregate, Size};
 
-use alloc::vec::Vec;
-
-use crate::protocols::{membership, reach};
+use crate::protocols::reach;
+use crate::stacks::delivery;
 use crate::stacks::standard::{self, Standard};
-use crate::stacks::{delivery, provider};
 use crate::{Node, SocketPeer};
 
 /// The name of the node's machine in a [trace](crate::trace::Title).
@@ -85,14 +75,6 @@ type Machine = Node<SocketPeer, Standard<SocketPeer>>;
 type Request = standard::Request<SocketPeer>;
 type Notice = standard::Notice<SocketPeer>;
 type Message = standard::Message<SocketPeer>;
-
-/// A membership message without a digest, so that its receivers copy no list because of it.
-fn list_message(
-    kind: membership::Kind<SocketPeer>,
-    records: Vec<membership::Record<SocketPeer>>,
-) -> Message {
-    Message::Neighbors(provider::Message::List(membership::Message { kind, digest: 0, records }))
-}
 
 fn reach_message(message: reach::Message) -> Message {
     Message::Delivery(delivery::Message::Reach(message))

@@ -54,7 +54,7 @@ impl Endpoint {
 
     /// A deadlock is reported until the node resumes. Otherwise each event would take a stall timeout.
     pub(super) fn on_event_read(&mut self) {
-        self.backpressure.deadlocked_at.take_if(|at| *at > self.now);
+        self.backpressure.deadlocked_at.take_if(|at| *at > self.view.now);
         // An event that is polled may only move to the application's queue.
         self.backpressure.has_read |= self.backpressure.backlog == 0;
     }
@@ -65,20 +65,21 @@ impl Endpoint {
             self.backpressure.deadlocked_at = None;
             return if fits { Ok(()) } else { Err(SendError::Blocked) };
         }
-        let deadline = self.now.saturating_add(self.config.stall_timeout);
-        let is_deadlocked = *self.backpressure.deadlocked_at.get_or_insert(deadline) <= self.now;
+        let deadline = self.view.now.saturating_add(self.view.config.stall_timeout);
+        let is_deadlocked =
+            *self.backpressure.deadlocked_at.get_or_insert(deadline) <= self.view.now;
         Err(if is_deadlocked { SendError::Deadlock } else { SendError::Blocked })
     }
 
     fn total_backlog(&self) -> usize {
-        self.backpressure.backlog.saturating_add(self.events.bytes())
+        self.backpressure.backlog.saturating_add(self.events.queue.bytes())
     }
 
     /// Whether the node has to pause or to resume.
     pub(super) fn must_adjust_flow(&self) -> bool {
         match self.metrics.paused {
-            true => self.total_backlog() < self.config.limits.backlog / 2,
-            false => self.total_backlog() >= self.config.limits.backlog,
+            true => self.total_backlog() < self.view.config.limits.backlog / 2,
+            false => self.total_backlog() >= self.view.config.limits.backlog,
         }
     }
 
@@ -87,18 +88,19 @@ impl Endpoint {
             let paused = !self.metrics.paused;
             self.metrics.paused = paused;
             self.backpressure.stalled_at =
-                paused.then(|| self.now.saturating_add(self.config.stall_timeout));
+                paused.then(|| self.view.now.saturating_add(self.view.config.stall_timeout));
             self.backpressure.deadlocked_at = None;
             self.backpressure.has_read = false;
             self.request(Request::accept(!paused));
         } else if self.is_reading_slowly() {
             self.backpressure.has_read = false;
-            self.backpressure.next_renewal = self.now + self.config.gossip_interval / 2;
-            self.backpressure.stalled_at = Some(self.now.saturating_add(self.config.stall_timeout));
+            self.backpressure.next_renewal = self.view.now + self.view.config.gossip_interval / 2;
+            self.backpressure.stalled_at =
+                Some(self.view.now.saturating_add(self.view.config.stall_timeout));
             self.request(Request::accept(false));
         }
-        if self.backpressure.stalled_at.take_if(|at| *at <= self.now).is_some() {
-            self.warn(Warning::SlowConsumer);
+        if self.backpressure.stalled_at.take_if(|at| *at <= self.view.now).is_some() {
+            self.events.warn(Warning::SlowConsumer);
         }
     }
 
@@ -106,10 +108,13 @@ impl Endpoint {
     /// signal this.
     fn is_reading_slowly(&self) -> bool {
         let Backpressure { has_read, next_renewal, .. } = self.backpressure;
-        self.metrics.paused && has_read && next_renewal <= self.now && self.config.overlay.is_none()
+        self.metrics.paused
+            && has_read
+            && next_renewal <= self.view.now
+            && self.view.config.overlay.is_none()
     }
 
     pub(super) fn must_discard(&self) -> bool {
-        self.total_backlog() >= DISCARD_FACTOR * self.config.limits.backlog
+        self.total_backlog() >= DISCARD_FACTOR * self.view.config.limits.backlog
     }
 }

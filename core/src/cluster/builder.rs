@@ -8,14 +8,15 @@ use core::time::Duration;
 use sha2::{Digest, Sha256};
 
 use super::config::TICK;
-use super::joining::Trust;
+use super::duplicates::Duplicates;
+use super::lifecycle::Lifecycle;
 use super::map::{Replication, Snapshot};
-use super::remembered::Remembered;
-use super::succession::Inheritance;
+use super::view::View;
 use super::{Config, ConfigError, Endpoint, MACHINE};
 use crate::driver::session::Parameters;
 use crate::driver::{Datagrams, DriverConfig, DriverError, Host, Loss, Recording};
 use crate::keys::KeyRing;
+use crate::protocols::lifecycle::{self, Trust};
 use crate::trace::Title;
 use crate::transport::Transport;
 use crate::wire::Label;
@@ -31,7 +32,25 @@ pub struct EndpointBuilder {
     trust: Trust,
     driver: DriverConfig,
     snapshot: Option<Snapshot>,
-    inheritance: Option<Inheritance>,
+    handover: Option<Handover>,
+}
+
+/// What a node takes over from one whose address is gone.
+#[derive(Clone, Debug)]
+pub(super) struct Handover {
+    pub(super) id: SocketPeer,
+    pub(super) members: Vec<(SocketPeer, String)>,
+    pub(super) duplicates: Duplicates,
+}
+
+impl Endpoint {
+    fn handover(&self) -> Handover {
+        let mut duplicates = self.duplicates.clone();
+        if let Some(last) = self.metrics.sent.checked_sub(1) {
+            duplicates.admit(self.id(), 0, last);
+        }
+        Handover { id: self.id(), members: self.standing().members_to_remember(), duplicates }
+    }
 }
 
 /// Why an endpoint was not started.
@@ -98,7 +117,7 @@ impl EndpointBuilder {
     /// Lets the node take the place of one that has stopped because its address is gone. It joins through that
     /// one's members, too, announces its departure, and delivers no message again.
     pub fn succeed(self, forerunner: &Endpoint) -> Self {
-        Self { inheritance: Some(forerunner.inheritance()), ..self }
+        Self { handover: Some(forerunner.handover()), ..self }
     }
 
     /// Records up to 64 MiB of the machine's steps under this description; see
@@ -134,7 +153,7 @@ impl EndpointBuilder {
         entropy: &[u8; 32],
         now: Duration,
     ) -> Result<Endpoint, StartError> {
-        let Self { config, seeds, rng_seed, trust, driver, snapshot, inheritance } = self;
+        let Self { config, seeds, rng_seed, trust, driver, snapshot, handover } = self;
         let contacts = || seeds.iter().copied().map(SocketPeer::contact);
         if id.names_no_process() {
             return Err(StartError::Identity(id));
@@ -174,25 +193,23 @@ impl EndpointBuilder {
         let mut host = Host::new(TICK, rng_seed);
         host.record(driver.recording.as_ref(), &node);
         let members =
-            inheritance.as_ref().map(|it| &it.members).or(snapshot.as_ref().map(|it| &it.members));
-        let members = members.cloned().unwrap_or_default();
-        let stored = (
-            Replication::new(&config, writer(id, entropy), snapshot),
-            Remembered::new(members, id, now),
-        );
-        let mut endpoint = Endpoint::new(
-            config,
-            (node, host, transport),
-            &seeds,
-            stored,
-            rng_seed.rotate_left(16),
-            now,
-        );
-        endpoint.joining.trust = trust;
-        if let Some(Inheritance { id, duplicates, .. }) = inheritance {
-            (endpoint.forerunner, endpoint.duplicates) = (Some(id), duplicates);
-        }
-        Ok(endpoint)
+            handover.as_ref().map(|it| &it.members).or(snapshot.as_ref().map(|it| &it.members));
+        let start = lifecycle::Request::Start {
+            seeds: contacts().collect(),
+            remembered: members.cloned().unwrap_or_default(),
+        };
+        let (former_id, duplicates) = handover.map(|it| (it.id, it.duplicates)).unzip();
+        let map = Replication::new(&config, writer(id, entropy), snapshot);
+        let view = View::new(config, node, now);
+        let lifecycle = Lifecycle::new(&view, trust, former_id, rng_seed.rotate_left(8));
+        Ok(Endpoint::new(
+            view,
+            host,
+            lifecycle,
+            transport,
+            (map, rng_seed.rotate_left(16), duplicates.unwrap_or_default()),
+            start,
+        ))
     }
 }
 

@@ -10,7 +10,7 @@ use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::readiness::Subject;
+use super::events::Subject;
 use super::{Endpoint, Member, Warning};
 use crate::SocketPeer;
 use crate::protocols::membership::Profile;
@@ -108,21 +108,20 @@ impl Member {
 }
 
 impl Endpoint {
-    pub(super) fn lacks(&self, id: SocketPeer, capability: Capability) -> bool {
-        self.roster.get(id).is_some_and(|member| member.lacks(capability))
-    }
-
     /// Returns those of these members that lack a capability, and names one in a warning.
     pub(super) fn report_lacking(
         &mut self,
         members: impl IntoIterator<Item = SocketPeer>,
         capability: Capability,
     ) -> Vec<SocketPeer> {
-        let lacking = Vec::from_iter(members.into_iter().filter(|id| self.lacks(*id, capability)));
-        if let Some(&id) = lacking.first()
-            && self.connectivity.may_warn(self.now, Subject::Capability(capability))
-        {
-            self.warn(Warning::Unsupported(self.describe(id), capability));
+        let lacking =
+            Vec::from_iter(members.into_iter().filter(|id| self.view.lacks(*id, capability)));
+        if let Some(&id) = lacking.first() {
+            self.events.warn_about(
+                self.view.now,
+                Subject::Capability(capability),
+                Warning::Unsupported(self.view.describe(id), capability),
+            );
         }
         lacking
     }

@@ -16,7 +16,7 @@ use crate::driver::MAX_DATAGRAM;
 use crate::protocols::membership::{BadProfile, Profile};
 use crate::wire::{DEFAULT_MAX_DATAGRAM, Label, LabelTooLong};
 
-pub(super) use layers::{BATCHING_DELAY, TICK, ticks};
+pub(super) use layers::{TICK, ticks};
 pub use limits::Limits;
 
 /// The longest message, in bytes.

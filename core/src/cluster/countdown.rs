@@ -3,8 +3,8 @@
 use alloc::collections::BTreeSet;
 use core::time::Duration;
 
-use super::certainty::Audience;
-use super::roster::Roster;
+use super::confirm::Audience;
+use super::view::View;
 use crate::SocketPeer;
 use crate::reach::{Millionths, Outcome, Reach};
 
@@ -56,16 +56,16 @@ impl Countdown {
     }
 
     /// How many recipients may still acknowledge.
-    pub(super) fn expected(&self, roster: &Roster) -> u32 {
-        self.awaited().filter(|id| roster.is_live(*id)).count() as u32
+    pub(super) fn expected(&self, view: &View) -> u32 {
+        self.awaited().filter(|id| view.is_live(*id)).count() as u32
     }
 
-    pub(super) fn outcome(&self, roster: &Roster) -> Outcome<SocketPeer> {
+    pub(super) fn outcome(&self, view: &View) -> Outcome<SocketPeer> {
         let (have, silent) = (self.have(), self.silent.iter().copied().collect());
         let reach = Reach { have, of: self.recipients, doubt: Millionths::ZERO, silent };
         match have {
             _ if have >= self.needed => Outcome::Met(reach),
-            _ if have + self.expected(roster) < self.needed => Outcome::Missed(reach),
+            _ if have + self.expected(view) < self.needed => Outcome::Missed(reach),
             _ => Outcome::Open(reach),
         }
     }

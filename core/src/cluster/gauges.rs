@@ -167,7 +167,7 @@ impl Collecting {
 impl Hosted for Machine {
     fn parts(node: &mut Endpoint) -> Parts<'_, Self> {
         let Monitoring { machine, host, .. } = &mut node.services.gauges;
-        (&node.node.neighborhood, &mut node.transport, machine, host)
+        (&node.view.node.neighborhood, &mut node.transport, machine, host)
     }
 
     fn frame(message: Message<SocketPeer>) -> Frame {
@@ -180,9 +180,9 @@ impl Hosted for Machine {
             Notice::Started(id) => collecting.extend(starting.take().map(|it| (id, it))),
             Notice::Collected(id, report) => {
                 let collecting = collecting.remove(&id)?;
-                let age = node.now - collecting.started;
-                let stats = Box::new(collecting.stats(report, age, node.system_time));
-                node.emit(Event::Stats { id, stats });
+                let age = node.view.now - collecting.started;
+                let stats = Box::new(collecting.stats(report, age, node.view.system_time));
+                node.events.push(Event::Stats { id, stats });
                 return None;
             }
             Notice::Refused => {}
@@ -238,7 +238,7 @@ impl Endpoint {
     ) -> Result<CollectionId, ServiceError> {
         let name = Subject::new(name)?;
         self.admit_service(now)?;
-        let collecting = Collecting::new(self.addressees(of)?, by, self.now);
+        let collecting = Collecting::new(self.addressees(of)?, by, self.view.now);
         self.report_lacking(collecting.members.keys().copied(), Capability::Statistics);
         let able = collecting.members.values().filter(|(it, _)| !it.lacks(Capability::Statistics));
         let members = able.map(|(member, group)| (member.id, *group)).collect();

@@ -51,7 +51,7 @@ impl Endpoint {
     }
 
     pub(super) fn fire_timers<X: Hosted>(&mut self) {
-        let now = self.now;
+        let now = self.view.now;
         for _ in 0..MAX_TIMERS {
             let Some(timer) = X::parts(self).3.host.pop_due(now) else { return };
             self.step::<X>(timer);
@@ -67,7 +67,7 @@ impl Endpoint {
     }
 
     fn run_once<X: Hosted>(&mut self, input: Input<X>) -> Option<X::Notice> {
-        let (me, now, mut reply) = (self.id(), self.now, None);
+        let (me, now, mut reply) = (self.id(), self.view.now, None);
         let (view, transport, machine, Host { host, loopback }) = X::parts(self);
         for (to, message) in host.step_beside(now, machine, view, input) {
             if *to == [me] {

@@ -7,9 +7,6 @@
 use alloc::collections::VecDeque;
 
 use super::Endpoint;
-use crate::protocols::reach;
-use crate::stacks::delivery::Message::Reach;
-use crate::stacks::provider::Message::List;
 use crate::stacks::standard::{Message, Standard};
 use crate::transport::frame::{Extension, Frame, Receipt};
 use crate::{Event, Protocol, SocketPeer};
@@ -48,10 +45,11 @@ impl Endpoint {
             Frame::Topics(message) => self.on_topics_message(from, message),
             Frame::Queries(message) => self.on_queries_message(from, message),
             Frame::Gauges(message) => self.on_gauges_message(from, message),
-            Frame::Extension(Extension::Status(status)) => {
-                self.transport.paths.open(self.now, from);
-                self.on_status(from, status);
-            }
+            Frame::Extension(
+                it @ (Extension::Status { .. }
+                | Extension::Inquiry { .. }
+                | Extension::Vouch { .. }),
+            ) => self.lifecycle.on_extension(&self.view, &mut self.transport, from, it),
             Frame::Extension(Extension::Processing(message)) => {
                 self.process(Event::Message { from, message });
             }
@@ -59,8 +57,6 @@ impl Endpoint {
             Frame::Extension(Extension::Relayed { from: origin, receipt }) => {
                 self.on_relayed(from, origin, receipt);
             }
-            Frame::Extension(Extension::Inquiry { seed }) => self.on_inquiry(from, seed),
-            Frame::Extension(Extension::Vouch { seed }) => self.on_vouch(from, seed),
             Frame::Extension(Extension::Receipt(receipt)) => match receipt {
                 Receipt::WritesAsk(ask) => self.on_writes_ask(from, ask),
                 Receipt::WritesAck(ack) => self.on_writes_ack(from, ack),
@@ -70,17 +66,15 @@ impl Endpoint {
     }
 
     pub(super) fn receive_message(&mut self, from: SocketPeer, mut message: Message<SocketPeer>) {
-        if let Message::Neighbors(List(message)) = &mut message
-            && !(self.may_answer(from, message) && self.on_list_message(from, message))
-        {
+        let Some(from) = self.lifecycle.on_message(
+            &self.view,
+            &mut self.transport,
+            (&mut self.events, &mut self.metrics),
+            from,
+            &mut message,
+        ) else {
             return;
-        }
-        let Some(from) = self.identify(from, &message) else { return };
-        if let Message::Delivery(Reach(reach::Message::Have { key, next, .. })) = message
-            && key == self.prover(false).key()
-        {
-            self.on_flush_progress(from, next);
-        }
+        };
         if !Standard::is_reliable(&message) {
             self.pass_message(from, message);
         } else if self.inbound.is_empty() && !self.is_turn_over() {

@@ -37,7 +37,12 @@ impl Endpoint {
             let members = self.prover(processed).overdue();
             members.map(move |(member, number)| ((member, processed), number))
         };
-        let flush = self.departure.lagging().map(|(member, number)| ((member, false), number));
+        let flush = self
+            .standing()
+            .machine
+            .leaving
+            .overdue()
+            .map(|(member, number)| ((member, false), number));
         let mut silent = BTreeMap::new();
         for (query, number) in overdue(false).chain(overdue(true)).chain(flush) {
             silent.entry(query).and_modify(|it: &mut u64| *it = number.min(*it)).or_insert(number);
@@ -59,7 +64,7 @@ impl Endpoint {
     }
 
     pub(super) fn on_relay(&mut self, from: SocketPeer, to: SocketPeer, receipt: Receipt) {
-        let view = &self.node().neighborhood;
+        let view = &self.view.node.neighborhood;
         if to == self.id() {
             if let Some(receipt) = self.on_receipt(from, from, receipt) {
                 self.send_extension(&[from], Extension::Relayed { from: to, receipt });
@@ -107,14 +112,22 @@ impl Endpoint {
 
     /// The silent member may be one of them: it answers a client behind NAT itself.
     fn helpers(&mut self) -> Vec<SocketPeer> {
-        let (members, random) = (self.node.neighborhood.peers(), &mut self.processing.random);
+        let (members, random) = (self.view.node.neighborhood.peers(), &mut self.processing.random);
         let mut draw = || members.get(random.0.random_range(0..members.len().max(1))).copied();
         let mut helpers: Vec<_> = (0..HELPERS).filter_map(|_| draw()).collect();
         helpers.dedup();
         helpers
     }
 
+    fn send_extension(&mut self, to: &[SocketPeer], extension: Extension) {
+        self.transport.send(
+            self.view.now,
+            to,
+            crate::transport::frame::Frame::Extension(extension),
+        );
+    }
+
     pub(super) fn prover(&self, processed: bool) -> &Prover<SocketPeer> {
-        if processed { self.processing.prover() } else { &self.node().protocol.delivery.reach }
+        if processed { self.processing.prover() } else { &self.view.node.protocol.delivery.reach }
     }
 }

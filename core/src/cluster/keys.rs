@@ -126,19 +126,23 @@ impl Endpoint {
     /// # Ok(()) }
     /// ```
     pub fn keys_stored(&mut self, now: Duration, keys: Vec<KeyId>) {
-        self.advance(now);
-        self.transport
-            .datagrams
-            .with_keys(self.now, self.node.neighborhood.peers(), |own| own.stored(keys));
-        self.drain();
+        self.view.advance(now);
+        self.transport.datagrams.with_keys(
+            self.view.now,
+            self.view.node.neighborhood.peers(),
+            |own| own.stored(keys),
+        );
+        self.drain_transport();
     }
 
     /// Sets when the node emits [`Event::StoreKeys`]. The default is [`Storage::Application`].
     pub fn set_key_storage(&mut self, storage: Storage) {
-        self.transport
-            .datagrams
-            .with_keys(self.now, self.node.neighborhood.peers(), |keys| keys.set_storage(storage));
-        self.drain();
+        self.transport.datagrams.with_keys(
+            self.view.now,
+            self.view.node.neighborhood.peers(),
+            |keys| keys.set_storage(storage),
+        );
+        self.drain_transport();
     }
 
     /// Replaces the keys of this node only, as a restart would; they count as stored. Returns
@@ -147,13 +151,13 @@ impl Endpoint {
     /// # Errors
     /// If the node was started without a key.
     pub fn replace_keys(&mut self, now: Duration, keys: &KeyRing) -> Result<bool, RotationError> {
-        self.advance(now);
+        self.view.advance(now);
         let differ = self.with_keys(|own| {
             let differ = own.ring().ids() != keys.ids();
             own.replace(keys);
             differ
         })?;
-        self.drain();
+        self.drain_transport();
         Ok(differ)
     }
 
@@ -162,13 +166,13 @@ impl Endpoint {
     /// # Errors
     /// If the node has no key or no member list, or is busy.
     pub fn list_keys(&mut self, now: Duration) -> Result<OperationId, RotationError> {
-        self.advance(now);
+        self.view.advance(now);
         let mut members = self.key_holders()?;
         members.retain(|member| member.state != MemberState::Left);
         let ids = members.iter().map(Member::id).collect();
         let id = self.with_keys(|keys| keys.start(Task::Survey, ids, Duration::ZERO))?;
         self.key_jobs.listings.push((id, members));
-        self.drain();
+        self.drain_transport();
         Ok(id)
     }
 
@@ -185,7 +189,7 @@ impl Endpoint {
         next: NextKey,
         options: RotateOptions,
     ) -> Result<OperationId, RotationError> {
-        self.advance(now);
+        self.view.advance(now);
         let (absent, members) = self.participants(&options)?;
         let conflicts = |key| self.key_jobs.next_key().is_some_and(|other| other != key);
         let stage = match next {
@@ -194,10 +198,10 @@ impl Endpoint {
             NextKey::Installed(key) if !conflicts(key) => Stage::Advancing(key, None),
             _ => return Err(RotationError::Busy),
         };
-        let deadline = self.now.saturating_add(options.timeout);
+        let deadline = self.view.now.saturating_add(options.timeout);
         let job = Job { stage, options, deadline, members, absent, retries: 0 };
         let id = self.start_stage(None, job)?;
-        self.drain();
+        self.drain_transport();
         Ok(id)
     }
 
@@ -205,20 +209,22 @@ impl Endpoint {
     pub fn cancel_key_operation(&mut self, id: OperationId) {
         self.key_jobs.listings.retain(|(listing, _)| *listing != id);
         let rotation = self.key_jobs.rotations.extract_if(.., |it| it.id == id).next();
-        self.transport.datagrams.with_keys(self.now, self.node.neighborhood.peers(), |keys| {
-            keys.cancel(rotation.map_or(id, |it| it.current))
-        });
+        self.transport.datagrams.with_keys(
+            self.view.now,
+            self.view.node.neighborhood.peers(),
+            |keys| keys.cancel(rotation.map_or(id, |it| it.current)),
+        );
     }
 
     pub(super) fn on_key_notice(&mut self, notice: Notice<SocketPeer>) {
         match notice {
-            Notice::Changed { by, change } => self.emit(Event::KeysChanged { by, change }),
-            Notice::Store(change) => self.emit(Event::StoreKeys { change }),
+            Notice::Changed { by, change } => self.events.push(Event::KeysChanged { by, change }),
+            Notice::Store(change) => self.events.push(Event::StoreKeys { change }),
             Notice::Finished(id, survey) => {
                 let listing = self.key_jobs.listings.extract_if(.., |it| it.0 == id).next();
                 match listing {
                     Some((_, members)) => {
-                        self.emit(Event::KeysListed(id, KeyList::new(&members, &survey)))
+                        self.events.push(Event::KeysListed(id, KeyList::new(&members, &survey)))
                     }
                     None => self.end_stage(id, Ok(survey)),
                 }
@@ -251,7 +257,7 @@ impl Endpoint {
         if let Some(result) =
             result.and_then(|survey| self.next_stage(id, job, &survey)).transpose()
         {
-            self.emit(Event::RotationEnded(id, result.map(Box::new)));
+            self.events.push(Event::RotationEnded(id, result.map(Box::new)));
         }
     }
 
@@ -292,7 +298,7 @@ impl Endpoint {
                     if retries > 0 || !self.has_newcomer(&job) {
                         return Ok(Some(rotation));
                     }
-                } else if cannot_store || self.now >= job.deadline {
+                } else if cannot_store || self.view.now >= job.deadline {
                     return Err(RotationError::Incomplete(Box::new(rotation)));
                 }
                 (Stage::Advancing(key, Some(progress)), retries)
@@ -318,11 +324,12 @@ impl Endpoint {
         &self,
         options: &RotateOptions,
     ) -> Result<(Vec<Member>, Vec<Member>), RotationError> {
-        if matches!(self.node().protocol.neighbors, Provider::Guest(_)) {
+        if matches!(self.view.node.protocol.neighbors, Provider::Guest(_)) {
             return Err(RotationError::Client);
         }
         let members = self.key_holders()?;
-        if let Some(why @ Uncertainty::BelowExpectedSize { .. }) = self.uncertainty(false, &members)
+        if let Some(why @ Uncertainty::BelowExpectedSize { .. }) =
+            self.standing().uncertainty(false, &members)
         {
             return Err(RotationError::Uncertain(why));
         }
@@ -337,13 +344,13 @@ impl Endpoint {
 
     /// The whole member list, if the node can start another operation with it.
     fn key_holders(&self) -> Result<Vec<Member>, RotationError> {
-        if self.is_leaving() {
+        if self.standing().is_leaving() {
             Err(RotationError::Stopped)
-        } else if self.config.overlay.is_some() {
+        } else if self.view.config.overlay.is_some() {
             Err(RotationError::Overlay)
         } else if !self.is_encrypted() && self.key_ring().is_some() {
             Err(RotationError::NotEncrypting)
-        } else if !self.has_member_list() {
+        } else if !self.standing().machine.has_member_list(self.view.neighborhood()) {
             Err(RotationError::Joining)
         } else if self.key_jobs.listings.len() + self.key_jobs.rotations.len() >= MAX_OPERATIONS {
             Err(RotationError::Busy)
@@ -355,7 +362,7 @@ impl Endpoint {
     fn with_keys<T>(&mut self, act: impl FnOnce(&mut Keys<'_>) -> T) -> Result<T, RotationError> {
         self.transport
             .datagrams
-            .with_keys(self.now, self.node.neighborhood.peers(), act)
+            .with_keys(self.view.now, self.view.node.neighborhood.peers(), act)
             .ok_or(RotationError::Unencrypted)
     }
 }

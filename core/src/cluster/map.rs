@@ -47,6 +47,7 @@ use self::storage::Storage;
 use self::watch::Watches;
 use super::hosting::{Host, Hosted, Parts};
 use super::{Config, Endpoint, Warning};
+use crate::protocols::lifecycle::synchronization;
 use crate::protocols::map::{Comparison, Entry, Map, Message, Notice, Request};
 pub use crate::protocols::map::{InvalidEntry, MAX_KEY, MAX_VALUE, Refusal};
 use crate::transport::frame::Frame;
@@ -81,7 +82,7 @@ impl Replication {
             owners: Owners::of(&replica),
             machine: Map::new(config.map(), writer, replica),
             host: Host::new(writer as u64),
-            starting: Starting::default(),
+            starting: Starting::new(config, (writer >> 64) as u64),
             watches: Watches::default(),
             confirmations: Confirmations::default(),
             askers: Askers::default(),
@@ -108,7 +109,12 @@ impl Replication {
 
 impl Hosted for Machine {
     fn parts(node: &mut Endpoint) -> Parts<'_, Self> {
-        (&node.node.neighborhood, &mut node.transport, &mut node.map.machine, &mut node.map.host)
+        (
+            &node.view.node.neighborhood,
+            &mut node.transport,
+            &mut node.map.machine,
+            &mut node.map.host,
+        )
     }
 
     fn frame(message: Message<SocketPeer>) -> Frame {
@@ -129,23 +135,25 @@ impl Hosted for Machine {
 impl Endpoint {
     /// A client has no replica.
     pub(super) fn start_map(&mut self) {
-        if !self.config.client {
+        if !self.view.config.client {
             self.step_map(Event::Start);
         }
     }
 
     pub(super) fn on_map_message(&mut self, from: SocketPeer, message: Message<SocketPeer>) {
-        if self.config.client {
+        if self.view.config.client {
             return;
         }
         let message = match message {
             Message::Digest(digest) => {
-                self.transport.paths.open(self.now, from);
-                self.map.starting.on_digest(self.now, &digest, self.config.stall_timeout);
+                self.transport.paths.open(self.view.now, from);
+                if digest.is_synchronized() {
+                    self.map.starting.request(&self.view, synchronization::Request::Digest);
+                }
                 Some(message)
             }
             Message::Query(_) => {
-                self.map.serves_until = self.now + self.config.gossip_interval;
+                self.map.serves_until = self.view.now + self.view.config.gossip_interval;
                 Some(message).filter(|_| self.transport.paths.has_capacity_for_reply())
             }
             Message::Answer(_) => self.defer_answer(from, message),
@@ -155,7 +163,7 @@ impl Endpoint {
     }
 
     pub(super) fn handle_map_timeout(&mut self) {
-        while let Some(timer) = self.map.host.host.pop_due(self.now) {
+        while let Some(timer) = self.map.host.host.pop_due(self.view.now) {
             self.step_map(timer);
         }
         self.resume_pass();
@@ -173,7 +181,7 @@ impl Endpoint {
         self.step(event);
         self.map.askers.note_progress();
         if self.map.machine.is_full() && !was_full {
-            self.warn(Warning::MapFull);
+            self.events.warn(Warning::MapFull);
         }
         self.restore_own_entries();
     }
@@ -195,8 +203,8 @@ impl Endpoint {
             self.map.incomplete_repairs += 1;
         } else {
             self.map.repairs += u64::from(result == Comparison::Repaired);
-            self.map.compared = Some(self.now);
-            self.map.starting.on_agreement(self.now, peer);
+            self.map.compared = Some(self.view.now);
+            self.map.starting.request(&self.view, synchronization::Request::Agreed(peer));
         }
     }
 }

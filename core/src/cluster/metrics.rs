@@ -73,7 +73,7 @@ impl Endpoint {
     /// The current counters.
     #[must_use]
     pub fn metrics(&self) -> Metrics {
-        let streams = self.node().protocol.delivery.streams.streams();
+        let streams = self.view.node.protocol.delivery.streams.streams();
         let mut refused = self.metrics.refused.clone();
         let garbled = Some(self.transport.garbled).filter(|count| *count > 0);
         refused.extend(garbled.map(|count| ("a path has carried a garbled message".into(), count)));
@@ -84,7 +84,7 @@ impl Endpoint {
             stored_segments: streams.iter().map(|stream| stream.stored() as u64).sum(),
             origins: streams.len() as u64,
             unconfirmed: self.metrics.sent - self.first_uncopied(),
-            separations: self.separations.count,
+            separations: self.view.separations.count,
             subscriptions: self.services.topics.subscriptions() as u64,
             plaintext_frames: self.transport.datagrams.plaintext_frames(),
             counters: self.transport.datagrams.counters(self.host.work),

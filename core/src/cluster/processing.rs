@@ -51,7 +51,7 @@ impl Endpoint {
         sender: SocketPeer,
         sequences: RangeInclusive<u64>,
     ) {
-        self.advance(now);
+        self.view.advance(now);
         if !sequences.is_empty() && sender != self.id() && !self.is_closed() {
             let (first, next) = (*sequences.start(), sequences.end().saturating_add(1));
             self.process(Event::Request(reach::Request::Has {
@@ -64,7 +64,7 @@ impl Endpoint {
     }
 
     pub(super) fn handle_processing_timeout(&mut self) {
-        if let Some(timer) = self.processing.host.pop_due(self.now) {
+        if let Some(timer) = self.processing.host.pop_due(self.view.now) {
             self.process(timer);
         }
     }
@@ -72,8 +72,12 @@ impl Endpoint {
     /// Takes a step of the protocol. Returns its notices, which are handled already.
     pub(super) fn process(&mut self, input: Input) -> Vec<Notice<SocketPeer>> {
         let Processing { node, host, .. } = &mut self.processing;
-        for (to, message) in host.step(self.now, node, input) {
-            self.transport.send(self.now, &to, Frame::Extension(Extension::Processing(message)));
+        for (to, message) in host.step(self.view.now, node, input) {
+            self.transport.send(
+                self.view.now,
+                &to,
+                Frame::Extension(Extension::Processing(message)),
+            );
         }
         let notices = Vec::from_iter(core::iter::from_fn(|| host.poll_notice()));
         if let [Notice::Broadcast { payload, .. }] = &notices[..] {

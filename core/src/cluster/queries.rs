@@ -98,7 +98,7 @@ impl Querying {
 impl Hosted for Machine {
     fn parts(node: &mut Endpoint) -> Parts<'_, Self> {
         let Querying { machine, host, .. } = &mut node.services.queries;
-        (&node.node.neighborhood, &mut node.transport, machine, host)
+        (&node.view.node.neighborhood, &mut node.transport, machine, host)
     }
 
     fn frame(message: Message) -> Frame {
@@ -110,7 +110,7 @@ impl Hosted for Machine {
             Notice::Readable(id) => _ = node.services.queries.readable.insert(id),
             Notice::Asked { from, id, name, payload, timeout } => {
                 let (id, from, timeout) =
-                    (RequestId(from, id), node.describe(from), TICK * timeout.0);
+                    (RequestId(from, id), node.view.describe(from), TICK * timeout.0);
                 node.services.queries.received.push_back(Query {
                     id,
                     from,
@@ -147,14 +147,15 @@ impl Endpoint {
         self.admit_service(now)?;
         let addressees = self.addressees(to)?;
         self.report_lacking(addressees.iter().map(Member::id), Capability::Queries);
-        let can_answer = |id: &_| self.roster.is_live(*id) && !self.lacks(*id, Capability::Queries);
+        let can_answer =
+            |id: &_| self.view.is_live(*id) && !self.view.lacks(*id, Capability::Queries);
         let (members, failed) = addressees.iter().map(Member::id).partition(can_answer);
         let request = Request::Ask { name, payload, members, failed, timeout: ticks(timeout) };
         let Some(Notice::Opened(id)) = self.request_queries(request) else {
             return Err(ServiceError::Blocked);
         };
         self.metrics.queries_sent += 1;
-        self.services.queries.deadlines.insert(id, self.now.saturating_add(timeout));
+        self.services.queries.deadlines.insert(id, self.view.now.saturating_add(timeout));
         Ok(id)
     }
 
@@ -166,14 +167,14 @@ impl Endpoint {
     /// The next reply to a query. Long ones are fetched only as fast as they are read, so the node
     /// may have something to transmit afterwards.
     pub fn poll_reply(&mut self, now: Duration, id: QueryId) -> Option<Reply> {
-        self.advance(now);
+        self.view.advance(now);
         let Notice::Read { from, answer, .. } = self.request_queries(Request::Read(id))? else {
             return None;
         };
         if !self.is_query_open(id) {
             self.close_query(now, id);
         }
-        Some(Reply { from: self.describe(from), answer })
+        Some(Reply { from: self.view.describe(from), answer })
     }
 
     /// Whether a query has a reply left to yield, now or later.
@@ -184,7 +185,7 @@ impl Endpoint {
 
     /// Ends a query whose replies are not all read. Its handlers may still run.
     pub fn close_query(&mut self, now: Duration, id: QueryId) {
-        self.advance(now);
+        self.view.advance(now);
         self.request_queries(Request::Close(id));
         self.services.queries.deadlines.remove(&id);
         self.services.queries.readable.remove(&id);
@@ -197,8 +198,8 @@ impl Endpoint {
     /// If the name is invalid, the node has too many handlers, or has no member list.
     pub fn add_handler(&mut self, name: &str) -> Result<(), ServiceError> {
         let name = Subject::new(name)?;
-        self.admit_service(self.now)?;
-        let limit = self.config.queries().queries as usize;
+        self.admit_service(self.view.now)?;
+        let limit = self.view.config.queries().queries as usize;
         let refusal = self.request_queries(Request::Handle(name));
         refusal.map_or(Ok(()), |_| Err(ServiceError::TooMany { what: "handlers", limit }))
     }
@@ -218,7 +219,7 @@ impl Endpoint {
     /// Answers a query with a reply of up to 1 MiB, or with an error, of which 1 KiB is sent. A second
     /// or a late answer is ignored.
     pub fn answer(&mut self, now: Duration, id: RequestId, result: Result<Bytes, String>) {
-        self.advance(now);
+        self.view.advance(now);
         let answer = result.map_or_else(Answer::Error, Answer::Value);
         self.request_queries(Request::Answer { to: id.0, id: id.1, answer });
     }
@@ -245,7 +246,7 @@ impl Endpoint {
     pub(super) fn review_askers(&mut self) {
         let Querying { machine, received, .. } = &mut self.services.queries;
         received.retain(|query| machine.is_running(query.id.0, query.id.1));
-        for id in Vec::from_iter(machine.askers().filter(|id| self.roster.get(*id).is_none())) {
+        for id in Vec::from_iter(machine.askers().filter(|id| self.view.get(*id).is_none())) {
             self.request_queries(Request::Forget(id));
         }
     }

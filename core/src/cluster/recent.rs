@@ -126,8 +126,8 @@ impl Endpoint {
 
     pub(super) fn review_recent(&mut self, members: &[Member]) {
         let live = members.iter().filter(|member| member.is_live()).map(Member::id);
-        let live = self.config.overlay.is_none().then(|| live.collect());
-        let node = &self.node;
+        let live = self.view.config.overlay.is_none().then(|| live.collect());
+        let node = &self.view.node;
         for message in &mut self.recent.0 {
             let Id { origin, sequence } = message.id;
             let stream = node.protocol.delivery.streams.stream(origin);
@@ -135,7 +135,7 @@ impl Endpoint {
                 let children = stream.subscribers.iter().filter(|child| child.peer != origin);
                 children.map(|it| (it.peer, complete_before(stream, it.acknowledged) > sequence))
             });
-            message.review(origin == node.me(), live.as_ref(), children, self.system_time);
+            message.review(origin == node.me(), live.as_ref(), children, self.view.system_time);
         }
     }
 }

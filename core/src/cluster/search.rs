@@ -37,10 +37,10 @@ impl Endpoint {
         query: impl Into<Bytes>,
         mode: Mode,
     ) -> Result<SearchId, Failure> {
-        if self.is_leaving() {
+        if self.standing().is_leaving() {
             return Err(Failure::NoNeighbor);
         }
-        self.advance(now);
+        self.view.advance(now);
         // The machine runs only a few searches at a time, and refuses a tag that is in use.
         let tag = self.metrics.searches as u8;
         self.metrics.searches += 1;
@@ -54,7 +54,7 @@ impl Endpoint {
     /// Answers an [`Event::SearchRequest`]; one without results needs no answer. Returns how many
     /// results were left out because they are too many, too long or too late.
     pub fn answer_search(&mut self, now: Duration, id: Id<SocketPeer>, results: Vec<Bytes>) -> u32 {
-        self.advance(now);
+        self.view.advance(now);
         let left_out = self.call(Request::matches(id, results), |notice| match notice {
             Notice::Search(search::Notice::LeftOut { results, .. }) => Some(*results),
             _ => None,
@@ -65,12 +65,12 @@ impl Endpoint {
     pub(super) fn on_search(&mut self, notice: search::Notice<SocketPeer>) {
         use search::Notice::{Asked, Ended, Failed, LeftOut, Refused};
         match notice {
-            Asked { id, text } => self.emit(Event::SearchRequest { id, query: text }),
+            Asked { id, text } => self.events.push(Event::SearchRequest { id, query: text }),
             search::Notice::Hit { tag, server, hops, results } => {
-                let hit = Hit { from: self.describe(server), hops, results };
-                self.emit(Event::SearchHit(SearchId(tag), hit));
+                let hit = Hit { from: self.view.describe(server), hops, results };
+                self.events.push(Event::SearchHit(SearchId(tag), hit));
             }
-            Ended { tag, .. } => self.emit(Event::SearchEnded(SearchId(tag))),
+            Ended { tag, .. } => self.events.push(Event::SearchEnded(SearchId(tag))),
             Refused { refusal, .. } => self.metrics.refuse(refusal),
             // The calls above return these.
             Failed { .. } | LeftOut { .. } => {}

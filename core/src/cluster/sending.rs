@@ -5,13 +5,14 @@ use core::time::Duration;
 
 use bytes::Bytes;
 
-use super::certainty::Audience;
 use super::config::TICK;
-use super::{Capability, Endpoint, Event, Notice, Request, Requirement, Uncertainty};
+use super::confirm::{Audience, check_list};
+use super::{Capability, Endpoint, Event, Notice, Request, Requirement, Uncertainty, Warning};
 use crate::SocketPeer;
 use crate::protocols::reach::{self, Among, Progress, Refusal};
+use crate::protocols::streams;
 use crate::reach::{Millionths, OutOfRange, Outcome};
-use crate::rumor::{Id, PayloadTooLong};
+use crate::rumor::{Id, PayloadTooLong, Rumor};
 use crate::stacks::delivery;
 
 /// Why a message was not sent. No member gets it.
@@ -122,13 +123,13 @@ impl Endpoint {
             return Err(SendError::Blocked);
         }
         let members = self.members();
-        self.check_list(requirement, &members)?;
+        crate::cluster::confirm::check_list(self.standing(), requirement, &members)?;
         let Audience { members: recipients, share, excluded } =
-            self.audience(requirement, &members)?;
+            Audience::of(self.standing(), requirement, &members)?;
         goal.share = share;
         // The ticket of a message is its sequence number.
         let ticket = self.metrics.sent;
-        self.confirming.insert(ticket, Confirming { share, sent: self.now, excluded });
+        self.confirming.insert(ticket, Confirming { share, sent: self.view.now, excluded });
         let reply = if requirement.processed {
             self.report_lacking(recipients.iter().copied(), Capability::Processing);
             let (payload, among) = (payload.clone(), Among::These(recipients));
@@ -156,45 +157,88 @@ impl Endpoint {
     /// block a [`broadcast`](Self::broadcast).
     #[must_use]
     pub fn has_confirmation_slot(&self) -> bool {
-        self.is_leaving() || self.prover(false).has_room() && self.prover(true).has_room()
+        self.standing().is_leaving()
+            || self.prover(false).has_room() && self.prover(true).has_room()
     }
 
     fn admit(&mut self, now: Duration, payload: &Bytes) -> Result<(), SendError> {
-        self.advance(now);
-        PayloadTooLong::check(payload, self.config.limits.message as u32)?;
-        if self.is_leaving() {
+        self.view.advance(now);
+        PayloadTooLong::check(payload, self.view.config.limits.message as u32)?;
+        if self.standing().is_leaving() {
             return Err(SendError::Closed);
         }
-        self.check_flow(self.node().protocol.delivery.streams.has_room(payload.len()))
+        self.check_flow(self.view.node.protocol.delivery.streams.has_room(payload.len()))
     }
 
     fn count_sent(&mut self, payload: &[u8]) -> u64 {
         let sequence = self.metrics.sent;
         self.metrics.sent += 1;
-        self.departure.newcomers.clear();
-        self.recent.push(Id { origin: self.id(), sequence }, payload, self.system_time);
+        if self.standing().machine.leaving.has_newcomers() {
+            self.request_lifecycle(crate::protocols::lifecycle::Request::Sent);
+        }
+        self.recent.push(Id { origin: self.id(), sequence }, payload, self.view.system_time);
         sequence
     }
 
     /// Messages to the whole view share their acknowledgements.
     fn among(&self, recipients: Vec<SocketPeer>) -> Among<SocketPeer> {
-        let view = &self.node().neighborhood;
+        let view = &self.view.node.neighborhood;
         let is_view = recipients.len() == view.peers().len() + 1
             && recipients.iter().all(|id| *id == view.me() || view.contains(id));
         if is_view { Among::Members } else { Among::These(recipients) }
+    }
+
+    pub(super) fn on_broadcast(&mut self, notice: streams::Notice<SocketPeer>) {
+        use streams::Notice::{Delivered, Has, Missed, NotSent, TurnedAway};
+        match notice {
+            Delivered(Rumor { id, payload }) if id.origin != self.id() => {
+                if let Some(sequence) = self.duplicates.admit(id.origin, id.sequence, id.sequence) {
+                    self.metrics.delivered += 1;
+                    self.recent.push(id, &payload, self.view.system_time);
+                    self.events.push(Event::Message {
+                        from: self.view.describe(id.origin),
+                        sequence,
+                        payload,
+                    });
+                }
+            }
+            Missed { origin, first, last } => {
+                if let Some(first) = self.duplicates.admit(origin, first, last) {
+                    self.metrics.missed = self.metrics.missed.saturating_add(last - first + 1);
+                    let from = self.view.describe(origin);
+                    self.events.push(Event::Missed { from, first, last, lagged: false });
+                }
+            }
+            // A client rejects all messages by design.
+            TurnedAway(origin) if !self.view.config.client => {
+                self.metrics.rejected_segments += 1;
+                if self.metrics.rejected_segments == 1 {
+                    self.events.warn(Warning::Rejected(self.view.describe(origin)));
+                }
+            }
+            Delivered(_) | TurnedAway(_) | Has { .. } | NotSent(_) => {}
+        }
+    }
+
+    /// Checks the member list as [`send`](Self::send) does, without sending.
+    ///
+    /// # Errors
+    /// Why a message with this requirement would be refused now.
+    pub fn check_members(&self, requirement: &Requirement) -> Result<(), SendError> {
+        check_list(self.standing(), requirement, &self.members())
     }
 
     pub(super) fn on_confirmation(&mut self, notice: reach::Notice<SocketPeer>) {
         match notice {
             reach::Notice::Has { ticket: sequence, member } => {
                 self.recent.acknowledge(Id { origin: self.id(), sequence });
-                self.emit(Event::Acknowledged { sequence, by: member });
+                self.events.push(Event::Acknowledged { sequence, by: member });
             }
             reach::Notice::Ended { ticket: sequence, outcome } => {
                 let Confirming { share, sent, excluded } =
                     self.confirming.remove(&sequence).unwrap_or_default();
-                let (outcome, elapsed) = (self.judge(outcome, share), self.now - sent);
-                self.emit(Event::Outcome { sequence, outcome, elapsed, excluded });
+                let (outcome, elapsed) = (self.judge(outcome, share), self.view.now - sent);
+                self.events.push(Event::Outcome { sequence, outcome, elapsed, excluded });
             }
             _ => {}
         }
@@ -203,7 +247,7 @@ impl Endpoint {
     /// An open outcome is missed if too many silent recipients have failed or left.
     fn judge(&self, outcome: Outcome<SocketPeer>, share: Millionths) -> Outcome<SocketPeer> {
         let Outcome::Open(reach) = outcome else { return outcome };
-        let is_gone = |id: &&SocketPeer| !self.roster.is_live(**id);
+        let is_gone = |id: &&SocketPeer| !self.view.is_live(**id);
         let possible = reach.of - reach.silent.iter().filter(is_gone).count() as u32;
         if possible < share.of(reach.of) { Outcome::Missed(reach) } else { Outcome::Open(reach) }
     }

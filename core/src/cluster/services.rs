@@ -115,11 +115,11 @@ impl Services {
 impl Endpoint {
     /// Whether a service can be used at all.
     pub(super) fn admit_service(&mut self, now: Duration) -> Result<(), ServiceError> {
-        self.advance(now);
+        self.view.advance(now);
         match () {
-            () if self.is_leaving() => Err(ServiceError::Closed),
-            () if self.config.overlay.is_some() => Err(ServiceError::Overlay),
-            () if self.config.client => Err(ServiceError::Client),
+            () if self.standing().is_leaving() => Err(ServiceError::Closed),
+            () if self.view.config.overlay.is_some() => Err(ServiceError::Overlay),
+            () if self.view.config.client => Err(ServiceError::Client),
             () => Ok(()),
         }
     }
@@ -127,16 +127,20 @@ impl Endpoint {
     /// Whether the node knows its members, as far as it can.
     pub(super) fn check_joined(&self) -> Result<(), ServiceError> {
         match () {
-            () if self.is_unjoined() => Err(SendError::NotJoined.into()),
-            () if self.awaits_former_members() => Err(ServiceError::JustStarted),
+            () if self.standing().is_unjoined() => Err(SendError::NotJoined.into()),
+            () if self.standing().machine.awaits_former_members() => Err(ServiceError::JustStarted),
             () => Ok(()),
         }
     }
 
     /// Whether the members serve this node. One that has yet to join may still be listed.
     pub(super) fn check_listed(&self) -> Result<(), ServiceError> {
-        let is_unlisted = self.list().is_some_and(Membership::is_unlisted);
-        if is_unlisted && !self.is_unjoined() { Err(ServiceError::Unlisted) } else { Ok(()) }
+        let is_unlisted = self.view.list().is_some_and(Membership::is_unlisted);
+        if is_unlisted && !self.standing().is_unjoined() {
+            Err(ServiceError::Unlisted)
+        } else {
+            Ok(())
+        }
     }
 
     /// The members that a query or a collection addresses.
@@ -149,12 +153,12 @@ impl Endpoint {
 
     /// Only members are served, so that the state for others is bounded. They repeat their requests.
     pub(super) fn serves(&self, peer: SocketPeer) -> bool {
-        self.list().is_some() && self.roster.get(peer).is_some()
+        self.view.list().is_some() && self.view.get(peer).is_some()
     }
 
     pub(super) fn handle_service_timeouts(&mut self) {
         self.handle_topic_timeouts();
-        self.expire_queries(self.now);
+        self.expire_queries(self.view.now);
         self.fire_timers::<Queries<SocketPeer>>();
         self.fire_timers::<Gauges<SocketPeer>>();
     }
@@ -162,7 +166,7 @@ impl Endpoint {
     /// The state of a member may have changed.
     pub(super) fn update_services(&mut self, id: SocketPeer) {
         self.update_link(id);
-        if !self.roster.is_live(id) {
+        if !self.view.is_live(id) {
             self.announce_change::<Queries<SocketPeer>>(Change::Down(id));
         }
     }

@@ -49,7 +49,7 @@ impl Endpoint {
     /// The size of the cluster. `None` until an overlay has its first estimate.
     #[must_use]
     pub fn size(&self) -> Option<Size> {
-        if self.config.overlay.is_some() {
+        if self.view.config.overlay.is_some() {
             return self.estimate.map(|(size, _)| size);
         }
         let live = self.members().into_iter().filter(Member::is_live).count() as u64;
@@ -59,7 +59,7 @@ impl Endpoint {
     /// The aggregate of the members' values. `None` until an overlay has its first estimate.
     #[must_use]
     pub fn aggregate(&self) -> Option<Aggregate> {
-        if self.config.overlay.is_some() {
+        if self.view.config.overlay.is_some() {
             return self.estimate.map(|(_, aggregate)| aggregate);
         }
         let values: Vec<_> = self.members().iter().filter(|it| it.is_live()).map(value).collect();
@@ -74,9 +74,9 @@ impl Endpoint {
     /// Estimates the size of an overlay by random walks, independently of [`size`](Self::size).
     /// [`Event::SizeSampled`] follows; with a member list, at once.
     pub fn sample_size(&mut self, now: Duration) {
-        self.advance(now);
-        match self.size().filter(|_| self.config.overlay.is_none()) {
-            Some(size) => self.emit(Event::SizeSampled(Ok(size))),
+        self.view.advance(now);
+        match self.size().filter(|_| self.view.config.overlay.is_none()) {
+            Some(size) => self.events.push(Event::SizeSampled(Ok(size))),
             None => self.request(Request::estimate_size()),
         }
     }
@@ -84,18 +84,18 @@ impl Endpoint {
     pub(super) fn on_estimator(&mut self, notice: Notice<SocketPeer>) {
         match notice {
             Notice::Size(system_size::Notice::Estimated { averaged, low, high }) => {
-                let confidence = self.config.census().size.confidence(averaged.parts.len());
+                let confidence = self.view.config.census().size.confidence(averaged.parts.len());
                 let size = Size { low, high, confidence, samples: None };
                 let [mean, min, max] =
                     [averaged.average, averaged.least, averaged.greatest].map(from_millionths);
                 self.estimate = Some((size, Aggregate { mean, min, max }));
                 self.metrics.estimates += 1;
-                self.emit(Event::SizeEstimated(size));
+                self.events.push(Event::SizeEstimated(size));
             }
             Notice::Averaging(averaging::Notice::Broken { .. }) => {
                 self.metrics.failed_estimates += 1;
                 if (self.metrics.estimates, self.metrics.failed_estimates) == (0, SUSPICIOUS) {
-                    self.warn(Warning::NoSizeEstimate);
+                    self.events.warn(Warning::NoSizeEstimate);
                 }
             }
             Notice::Averaging(averaging::Notice::Refused { refusal, .. }) => {
@@ -108,9 +108,11 @@ impl Endpoint {
                     confidence: CONFIDENCE,
                     samples: Some(samples),
                 });
-                self.emit(Event::SizeSampled(size.ok_or(Failure::Walks)));
+                self.events.push(Event::SizeSampled(size.ok_or(Failure::Walks)));
             }
-            Notice::Sampling(Sampling::Failed(why)) => self.emit(Event::SizeSampled(Err(why))),
+            Notice::Sampling(Sampling::Failed(why)) => {
+                self.events.push(Event::SizeSampled(Err(why)))
+            }
             Notice::Averaging(_) | Notice::Size(_) | Notice::Sampling(_) => {}
         }
     }

@@ -75,7 +75,7 @@ impl Messaging {
 impl Hosted for Machine {
     fn parts(node: &mut Endpoint) -> Parts<'_, Self> {
         let Messaging { machine, host, .. } = &mut node.services.topics;
-        (&node.node.neighborhood, &mut node.transport, machine, host)
+        (&node.view.node.neighborhood, &mut node.transport, machine, host)
     }
 
     fn frame(message: Message) -> Frame {
@@ -121,7 +121,7 @@ impl Endpoint {
 
     /// Ends a subscription, and drops what it has not yielded.
     pub fn unsubscribe(&mut self, now: Duration, id: SubscriptionId) {
-        self.advance(now);
+        self.view.advance(now);
         self.request_topics(Request::Unsubscribe(id));
         self.services.topics.readable.remove(&id);
     }
@@ -134,7 +134,7 @@ impl Endpoint {
     /// until it does.
     #[must_use]
     pub fn is_established(&self, id: SubscriptionId) -> bool {
-        !self.is_unjoined() && self.services.topics.machine.is_established(id)
+        !self.standing().is_unjoined() && self.services.topics.machine.is_established(id)
     }
 
     /// The live and the failed members that have topics, and have not acknowledged a subscription.
@@ -154,7 +154,7 @@ impl Endpoint {
     /// The next message or gap of a subscription. If it [was behind](Self::is_behind), the node may
     /// have something to transmit afterwards.
     pub fn poll_subscription(&mut self, now: Duration, id: SubscriptionId) -> Option<Delivery> {
-        self.advance(now);
+        self.view.advance(now);
         let Notice::Read(_, delivery) = self.request_topics(Request::Read(id))? else {
             return None;
         };
@@ -165,7 +165,7 @@ impl Endpoint {
                 metrics.topic_messages_missed = metrics.topic_messages_missed.saturating_add(count);
             }
         }
-        Some(delivery.map(|from| self.describe(from)))
+        Some(delivery.map(|from| self.view.describe(from)))
     }
 
     /// Reports that the application is still working on what a subscription has yielded. Like reading,
@@ -188,7 +188,7 @@ impl Endpoint {
     fn start_topics(&mut self) {
         if !mem::replace(&mut self.services.topics.is_started, true) {
             self.review_links();
-            self.report_lacking(Vec::from_iter(self.roster.ids()), Capability::Topics);
+            self.report_lacking(Vec::from_iter(self.view.ids()), Capability::Topics);
         }
     }
 
@@ -201,7 +201,7 @@ impl Endpoint {
 
     /// On a slow link, an acknowledgement request waits behind the publications.
     pub(super) fn handle_topic_timeouts(&mut self) {
-        if self.services.topics.host.deadline().is_some_and(|at| at <= self.now) {
+        if self.services.topics.host.deadline().is_some_and(|at| at <= self.view.now) {
             let lagging = self.services.topics.machine.lagging();
             for peer in
                 Vec::from_iter(lagging.filter(|peer| self.transport.paths.is_draining(*peer)))
@@ -210,12 +210,12 @@ impl Endpoint {
             }
             self.fire_timers::<Machine>();
         }
-        self.end_publications(self.now);
+        self.end_publications(self.view.now);
     }
 
     pub(super) fn update_link(&mut self, id: SocketPeer) {
         if self.services.topics.is_started {
-            let is_up = self.roster.is_live(id) && !self.lacks(id, Capability::Topics);
+            let is_up = self.view.is_live(id) && !self.view.lacks(id, Capability::Topics);
             let change = if is_up { Change::Up } else { Change::Down };
             self.announce_change::<Machine>(change(id));
         }
@@ -226,11 +226,11 @@ impl Endpoint {
         if !self.services.topics.is_started {
             return;
         }
-        let is_gone = |id: &_| self.roster.get(*id).is_none_or(|it| it.state == MemberState::Left);
+        let is_gone = |id: &_| self.view.get(*id).is_none_or(|it| it.state == MemberState::Left);
         let gone = self.services.topics.machine.members().filter(is_gone);
         for id in Vec::from_iter(gone.filter(|id| *id != self.id())) {
             self.request_topics(Request::Forget(id));
         }
-        Vec::from_iter(self.roster.ids()).into_iter().for_each(|id| self.update_link(id));
+        Vec::from_iter(self.view.ids()).into_iter().for_each(|id| self.update_link(id));
     }
 }

@@ -206,6 +206,11 @@ impl<P: Peer> Membership<P> {
         self.seen == Seen::Elsewhere
     }
 
+    /// Whether the list has changes that the neighbourhood does not have yet.
+    pub(crate) fn is_ahead(&self) -> bool {
+        !self.changes.is_empty()
+    }
+
     /// A hash of the live members.
     pub(crate) fn digest(&self) -> u32 {
         self.members.digest()

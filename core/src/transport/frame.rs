@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::path::Packet;
 use crate::SocketPeer;
+use crate::protocols::lifecycle::Stage;
 use crate::protocols::{gauges, map, queries, reach, topics};
 use crate::stacks::standard::Message;
 use crate::wire::{Malformed, Reader, Wire, Writer};
@@ -37,7 +38,7 @@ pub(crate) enum Frame {
 #[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
 pub(crate) enum Extension {
     /// Answers the announcement of a node that joins.
-    Status(Status),
+    Status { stage: Stage, digest: u32, expected_size: Option<u32> },
     /// Confirms what applications have processed.
     Processing(reach::Message),
     /// Asks the receiver to pass a receipt on.
@@ -50,29 +51,6 @@ pub(crate) enum Extension {
     Inquiry { seed: SocketPeer },
     /// It does.
     Vouch { seed: SocketPeer },
-}
-
-/// A node's reply to an announcement.
-#[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
-pub(crate) struct Status {
-    pub(crate) stage: Stage,
-    /// The digest of its member list.
-    pub(crate) digest: u32,
-    pub(crate) expected_size: Option<u32>,
-}
-
-/// How far a node has joined, in order.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-pub(crate) enum Stage {
-    /// It has reached none of its seeds, or still waits for one.
-    Stranded,
-    /// It has reached a seed, but no node that has joined.
-    Waiting,
-    /// It has reached such a node, and its list may still be incomplete.
-    Announcing,
-    /// It founds a cluster. Others can join it, but former members may still find it.
-    Founding,
-    Joined,
 }
 
 /// An acknowledgement request or an acknowledgement that can travel through another member.

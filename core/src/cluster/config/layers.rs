@@ -5,6 +5,7 @@ use core::time::Duration;
 
 use super::{Config, ConfigError, MAX_MEMBERS, OverlayConfig, Preset, millionths};
 use crate::protocols::averaging::counts_within;
+use crate::protocols::lifecycle::{self, Role, Trust, synchronization};
 use crate::protocols::membership::guest::Guest;
 use crate::protocols::membership::{self, Membership, Profile};
 use crate::protocols::rendezvous::Rendezvous;
@@ -18,7 +19,7 @@ use crate::stacks::overlay::{self, Overlay};
 use crate::stacks::provider::Provider;
 use crate::stacks::standard::Standard;
 use crate::wire::MAX_OVERHEAD;
-use crate::{MAX_FANOUT, Neighborhood, Node, Peer, Ticks};
+use crate::{Epoch, MAX_FANOUT, Neighborhood, Node, Peer, Ticks};
 
 /// The length of a tick of the machine.
 pub(crate) const TICK: Duration = Duration::from_millis(1);
@@ -190,6 +191,42 @@ impl Config {
     #[must_use]
     pub fn gauges(&self) -> gauges::Settings {
         gauges::Settings::every(ticks(self.probe_interval() / 4))
+    }
+
+    /// The settings of the life cycle. The numbers are our choices.
+    pub(in crate::cluster) fn lifecycle(&self, trust: Trust, epoch: Epoch) -> lifecycle::Settings {
+        let (period, backoff) = (self.probe_interval(), u32::from(self.membership().pause));
+        lifecycle::Settings {
+            role: match self.overlay {
+                Some(_) => Role::Overlay,
+                None if self.client => Role::Client(trust),
+                None => Role::Member,
+            },
+            name: self.name.clone(),
+            expected_size: self.expected_size,
+            started: epoch.0,
+            startup: ticks(period * (backoff + 1)),
+            seed_retry: ticks(period * backoff.saturating_sub(1)),
+            // Several attempts, within the default timeout of a join.
+            search: ticks(Duration::from_secs(5)),
+            // As long as a failed member stays on the list.
+            retention: ticks(period * 7200),
+            // These leave time for a handshake at the longest round trip of a preset.
+            retry: ticks(period / 10),
+            attempts: 20,
+            flush_delay: ticks(2 * BATCHING_DELAY),
+            // A short flush has many attempts.
+            flush_retry: ticks(Duration::from_millis(100)),
+            flush_attempts: 5,
+            // A distant node answers in this time, even if a datagram is lost.
+            linger: ticks(Duration::from_millis(400)),
+        }
+    }
+
+    /// The settings of the first synchronisation of the map.
+    pub(in crate::cluster) fn synchronization(&self) -> synchronization::Settings {
+        let (period, timeout) = (self.probe_ticks(), ticks(self.stall_timeout));
+        synchronization::Settings { retry: ticks(self.probe_interval() / 10), period, timeout }
     }
 
     fn stall_timeout_in(&self, period: Ticks) -> u8 {

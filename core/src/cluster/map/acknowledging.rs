@@ -40,8 +40,8 @@ impl Askers {
 impl Endpoint {
     pub(in crate::cluster) fn on_writes_ask(&mut self, from: SocketPeer, ask: WritesAsk) {
         let askers = &mut self.map.askers;
-        if !self.config.client && askers.all.len() < MAX_MEMBERS as usize {
-            let until = self.now + 4 * self.config.gossip_interval;
+        if !self.view.config.client && askers.all.len() < MAX_MEMBERS as usize {
+            let until = self.view.now + 4 * self.view.config.gossip_interval;
             askers.all.insert(from, Asker { ask, answered: (0, 0), until });
             askers.note_progress();
             self.answer_writes_ask(from, ask);
@@ -56,7 +56,7 @@ impl Endpoint {
         ask: WritesAsk,
     ) -> WritesAck {
         let ack = self.writes_ack(ask.writer);
-        if ask.is_retry && ack.have < ask.have.max(ask.stored) && !self.config.client {
+        if ask.is_retry && ack.have < ask.have.max(ask.stored) && !self.view.config.client {
             self.request_map(Request::Compare(source));
         }
         ack
@@ -78,7 +78,7 @@ impl Endpoint {
             if mem::replace(answered, progress) != progress {
                 acks.push((*peer, ack));
             }
-            progress != (ask.have, ask.stored) && self.now < *until
+            progress != (ask.have, ask.stored) && self.view.now < *until
         });
         self.map.askers.all = askers;
         for (peer, ack) in acks {
@@ -88,6 +88,6 @@ impl Endpoint {
 
     /// It follows the writes on their path, and is retransmitted as they are.
     pub(super) fn send_receipt(&mut self, to: &[SocketPeer], receipt: Receipt) {
-        self.transport.send(self.now, to, Frame::Extension(Extension::Receipt(receipt)));
+        self.transport.send(self.view.now, to, Frame::Extension(Extension::Receipt(receipt)));
     }
 }

@@ -13,9 +13,8 @@ use core::time::Duration;
 
 use super::WriteId;
 use crate::SocketPeer;
-use crate::cluster::certainty::Audience;
+use crate::cluster::confirm::Audience;
 use crate::cluster::countdown::Countdown;
-use crate::cluster::roster::neighbors;
 use crate::cluster::{Capability, Endpoint, Event, Requirement, SendError, Warning};
 use crate::reach::Millionths;
 use crate::transport::frame::{Receipt, WritesAck, WritesAsk};
@@ -53,9 +52,9 @@ impl Endpoint {
     pub(super) fn write_audience(&self, requirement: &Requirement) -> Result<Audience, SendError> {
         let members = self.members();
         if requirement.at_least.is_none() {
-            self.check_list(requirement, &members)?;
+            crate::cluster::confirm::check_list(self.standing(), requirement, &members)?;
         }
-        let audience = self.audience(requirement, &members)?;
+        let audience = Audience::of(self.standing(), requirement, &members)?;
         if audience.members.is_empty() { Err(SendError::NoRecipients) } else { Ok(audience) }
     }
 
@@ -73,12 +72,13 @@ impl Endpoint {
     /// Makes a node that leaves wait until the members with a map have its writes. In an overlay, one
     /// neighbour is enough.
     pub(in crate::cluster) fn flush_writes(&mut self, timeout: Duration) {
-        let mut members: Vec<_> = neighbors(self.node()).collect();
+        let mut members: Vec<_> = self.view.neighbors().collect();
         if members.iter().any(|member| self.transport.paths.is_open(*member)) {
             members.retain(|member| self.transport.paths.is_open(*member));
         }
         if self.has_written() && !members.is_empty() {
-            let share = if self.config.overlay.is_some() { Millionths(1) } else { Millionths::ONE };
+            let share =
+                if self.view.config.overlay.is_some() { Millionths(1) } else { Millionths::ONE };
             self.await_writes(None, Audience { members, share, excluded: 0 }, false, timeout);
         }
     }
@@ -87,8 +87,8 @@ impl Endpoint {
     /// node is copying.
     pub(in crate::cluster) fn is_needed_for_map(&self) -> bool {
         self.map.confirmations.len() > 0
-            || self.has_written() && self.is_unjoined()
-            || self.now < self.map.serves_until
+            || self.has_written() && self.standing().is_unjoined()
+            || self.view.now < self.map.serves_until
     }
 
     pub(in crate::cluster) fn has_written(&self) -> bool {
@@ -100,9 +100,9 @@ impl Endpoint {
         let is_unasked = self.map.confirmations.pending.iter().all(|it| it.id.is_some());
         if self.has_written()
             && is_unasked
-            && (self.is_unjoined() || self.is_isolated(&self.members()))
+            && (self.standing().is_unjoined() || self.standing().is_isolated(&self.members()))
         {
-            self.warn(Warning::UnconfirmedWrites { have: 0 });
+            self.events.warn(Warning::UnconfirmedWrites { have: 0 });
         }
         self.end_pending_writes();
     }
@@ -121,15 +121,15 @@ impl Endpoint {
         timeout: Duration,
     ) {
         let lacking = self.report_lacking(audience.members.iter().copied(), Capability::Map);
-        let mut countdown = Countdown::new(audience, self.now, timeout);
+        let mut countdown = Countdown::new(audience, self.view.now, timeout);
         lacking.into_iter().for_each(|member| countdown.give_up(member));
-        self.map.confirmations.deadline = Some(self.now);
+        self.map.confirmations.deadline = Some(self.view.now);
         self.map.confirmations.pending.push(Pending {
             id,
             writes: self.map.machine.next_dot().counter,
             is_stored,
             countdown,
-            next_ask: self.now,
+            next_ask: self.view.now,
         });
     }
 
@@ -149,20 +149,20 @@ impl Endpoint {
                 None => pending.countdown.give_up(from),
             }
             if pending.countdown.is_decided() {
-                *deadline = Some(self.now);
+                *deadline = Some(self.view.now);
             }
         }
     }
 
     pub(super) fn continue_confirmations(&mut self) {
-        let now = self.now;
+        let now = self.view.now;
         if self.map.confirmations.deadline.is_none_or(|at| at > now) {
             return;
         }
         let mut pending = core::mem::take(&mut self.map.confirmations.pending);
         // A flush waits for no member that has gone.
         let is_over = |Pending { id, countdown: it, .. }: &mut Pending| {
-            it.is_decided() || it.until <= now || id.is_none() && it.expected(&self.roster) == 0
+            it.is_decided() || it.until <= now || id.is_none() && it.expected(&self.view) == 0
         };
         for ended in Vec::from_iter(pending.extract_if(.., is_over)) {
             self.end_confirmation(ended);
@@ -180,9 +180,9 @@ impl Endpoint {
         };
         let ask = WritesAsk { writer, have: latest(false), stored: latest(true), is_retry: false };
         let mut due = BTreeMap::new();
-        for pending in pending.iter_mut().filter(|it| it.next_ask <= self.now) {
+        for pending in pending.iter_mut().filter(|it| it.next_ask <= self.view.now) {
             let is_retry = pending.next_ask > pending.countdown.sent;
-            pending.next_ask = self.now + self.config.gossip_interval;
+            pending.next_ask = self.view.now + self.view.config.gossip_interval;
             for member in pending.countdown.awaited() {
                 *due.entry(member).or_insert(false) |= is_retry;
             }
@@ -200,12 +200,17 @@ impl Endpoint {
     fn end_confirmation(&mut self, Pending { id, countdown, .. }: Pending) {
         let Some(write) = id else {
             let have = countdown.have();
-            if have == 0 || have < countdown.needed && countdown.expected(&self.roster) > 0 {
-                self.warn(Warning::UnconfirmedWrites { have });
+            if have == 0 || have < countdown.needed && countdown.expected(&self.view) > 0 {
+                self.events.warn(Warning::UnconfirmedWrites { have });
             }
             return;
         };
-        let (outcome, elapsed) = (countdown.outcome(&self.roster), self.now - countdown.sent);
-        self.emit(Event::WriteOutcome { write, outcome, elapsed, excluded: countdown.excluded });
+        let (outcome, elapsed) = (countdown.outcome(&self.view), self.view.now - countdown.sent);
+        self.events.push(Event::WriteOutcome {
+            write,
+            outcome,
+            elapsed,
+            excluded: countdown.excluded,
+        });
     }
 }

@@ -101,7 +101,7 @@ impl Endpoint {
         Vec::from_iter(self.map.owners.all.keys().copied())
             .into_iter()
             .for_each(|id| self.review_owner(id));
-        let (now, retention) = (self.now, self.config.limits.retention);
+        let (now, retention) = (self.view.now, self.view.config.limits.retention);
         let mut expired = Vec::new();
         for owner in self.map.owners.all.values_mut().filter(|owner| !owner.is_live) {
             if *owner.absent_since.get_or_insert(now) + retention <= now {
@@ -109,14 +109,14 @@ impl Endpoint {
             }
         }
         if !expired.is_empty()
-            && self.has_joined()
-            && self.uncertainty(true, &self.members()).is_none()
+            && self.standing().has_joined()
+            && self.standing().uncertainty(true, &self.members()).is_none()
         {
             expired.into_iter().for_each(|key| self.request_map(Request::Expire(key)));
         }
     }
 
     fn is_live(&self, id: SocketPeer) -> bool {
-        id == self.id() || self.roster.is_live(id)
+        id == self.id() || self.view.is_live(id)
     }
 }

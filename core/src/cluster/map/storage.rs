@@ -151,12 +151,14 @@ impl Endpoint {
     /// Poll after each input, and once more after the node has left.
     pub fn poll_commit(&mut self) -> Option<Commit> {
         let is_closed = self.is_closed();
-        let is_idle =
-            |it: &&mut Storage| it.committing.is_none() && (it.retry_at <= self.now || is_closed);
+        let is_idle = |it: &&mut Storage| {
+            it.committing.is_none() && (it.retry_at <= self.view.now || is_closed)
+        };
         let has_new_members =
             mem::take(&mut self.map.storage.as_mut().filter(is_idle)?.has_new_members);
         // The nodes that it has found before that may not be its cluster.
-        let members = (has_new_members && !self.is_unjoined()).then(|| self.members_to_remember());
+        let members = (has_new_members && !self.standing().is_unjoined())
+            .then(|| self.standing().members_to_remember());
         let (storage, replica) = (self.map.storage.as_mut()?, self.map.machine.replica());
         let is_current = storage.error.is_none()
             && storage.stored.checksum == Some(format::checksum(replica))
@@ -165,13 +167,13 @@ impl Endpoint {
             return None;
         }
         let members = members.unwrap_or_else(|| storage.stored.members.clone());
-        Some(storage.begin(&self.config.label, replica, members))
+        Some(storage.begin(&self.view.config.label, replica, members))
     }
 
     /// Reports the result of the latest [commit](Self::poll_commit). After an error the node refuses
     /// writes and tries again every second; its replica stays current in memory.
     pub fn commit_finished(&mut self, now: Duration, result: Result<(), &dyn fmt::Display>) {
-        self.advance(now);
+        self.view.advance(now);
         let Some(storage) = &mut self.map.storage else { return };
         let Some((keys, state)) = storage.committing.take() else { return };
         let Err(error) = result else {
@@ -181,9 +183,9 @@ impl Endpoint {
             return self.count_own_replica();
         };
         storage.fail(keys);
-        (storage.has_new_members, storage.retry_at) = (true, self.now + RETRY);
+        (storage.has_new_members, storage.retry_at) = (true, self.view.now + RETRY);
         if storage.error.replace(error.to_string()).is_none() {
-            self.warn(Warning::StoreFailed(error.to_string()));
+            self.events.warn(Warning::StoreFailed(error.to_string()));
         }
     }
 
@@ -201,12 +203,14 @@ impl Endpoint {
         let Some(storage) = self.map.storage.as_mut().filter(must_wait) else {
             return Some(answer);
         };
-        storage.deferred = Some((from, answer, self.now + 4 * self.config.gossip_interval));
+        storage.deferred =
+            Some((from, answer, self.view.now + 4 * self.view.config.gossip_interval));
         None
     }
 
     pub(super) fn resume_pass(&mut self) {
-        let is_due = |it: &&mut Storage| it.deadline(self.now).is_some_and(|at| at <= self.now);
+        let is_due =
+            |it: &&mut Storage| it.deadline(self.view.now).is_some_and(|at| at <= self.view.now);
         if let Some((from, message, _)) =
             self.map.storage.as_mut().filter(is_due).and_then(|it| it.deferred.take())
         {

@@ -128,7 +128,7 @@ impl Endpoint {
         requirement: &Requirement,
     ) -> Result<WriteId, WriteError> {
         let (is_stored, write) = (write.is_stored, self.admit_write(now, write)?);
-        if self.map.confirmations.len() >= self.config.limits.confirmations as usize {
+        if self.map.confirmations.len() >= self.view.config.limits.confirmations as usize {
             return Err(WriteError::Blocked);
         }
         let audience = self.write_audience(requirement).map_err(WriteError::Unconfirmable)?;
@@ -139,13 +139,13 @@ impl Endpoint {
     }
 
     fn admit_write(&mut self, now: Duration, write: &Write) -> Result<map::Write, WriteError> {
-        self.advance(now);
+        self.view.advance(now);
         let storage = self.map.storage.as_ref();
-        if self.is_leaving() {
+        if self.standing().is_leaving() {
             return Err(WriteError::Closed);
-        } else if self.config.client {
+        } else if self.view.config.client {
             return Err(WriteError::Client);
-        } else if write.is_ephemeral && self.config.overlay.is_some() {
+        } else if write.is_ephemeral && self.view.config.overlay.is_some() {
             return Err(WriteError::Overlay);
         } else if let Some(error) = storage.and_then(|storage| storage.error.clone()) {
             return Err(WriteError::Store(error));
@@ -160,6 +160,6 @@ impl Endpoint {
     pub(super) fn stamped(&self, write: &Write) -> map::Write {
         let (key, value) = (write.key.clone(), write.value.clone());
         let owner = write.is_ephemeral.then(|| self.id());
-        map::Write { key, value, owner, time: self.system_time.as_micros() as u64 }
+        map::Write { key, value, owner, time: self.view.system_time.as_micros() as u64 }
     }
 }

@@ -6,7 +6,7 @@ use core::time::Duration;
 use bytes::Bytes;
 
 use crate::SocketPeer;
-use crate::cluster::certainty::{Audience, required_share};
+use crate::cluster::confirm::{Audience, required_share};
 use crate::cluster::countdown::Countdown;
 use crate::cluster::{Capability, Endpoint, Event, Requirement, ServiceError, Warning};
 use crate::protocols::topics::{MAX_PAYLOAD, Notice, Request};
@@ -116,13 +116,13 @@ impl Endpoint {
     ) -> Result<Countdown, ServiceError> {
         self.check_tables()?;
         let topics = &self.services.topics;
-        if topics.confirming.len() >= self.config.limits.confirmations as usize {
+        if topics.confirming.len() >= self.view.config.limits.confirmations as usize {
             return Err(ServiceError::Blocked);
         }
         let (mut list, subscribers) = (self.members(), topics.machine.subscribers(topic));
-        self.check_list(requirement, &list)?;
+        crate::cluster::confirm::check_list(self.standing(), requirement, &list)?;
         let may_subscribe =
-            |id| !topics.machine.knows_table_of(id) && !self.lacks(id, Capability::Topics);
+            |id| !topics.machine.knows_table_of(id) && !self.view.lacks(id, Capability::Topics);
         let counts = |id| subscribers.contains(&id) || may_subscribe(id);
         let mut members = requirement.recipients.select(&list);
         members.retain(|id| counts(*id));
@@ -135,7 +135,7 @@ impl Endpoint {
         let (share, excluded) =
             (required_share(requirement, members.len())?, requirement.recipients.excluded(&list));
         let audience = Audience { members, share, excluded };
-        let mut countdown = Countdown::new(audience, self.now, requirement.timeout);
+        let mut countdown = Countdown::new(audience, self.view.now, requirement.timeout);
         unknown.into_iter().for_each(|member| countdown.give_up(member));
         Ok(countdown)
     }
@@ -165,10 +165,10 @@ impl Endpoint {
 
     fn end_publication(&mut self, ticket: u64) {
         let countdown = self.services.topics.confirming.remove(&ticket).expect("it is pending");
-        self.emit(Event::PublicationOutcome {
+        self.events.push(Event::PublicationOutcome {
             publication: PublicationId(ticket),
-            outcome: countdown.outcome(&self.roster),
-            elapsed: self.now - countdown.sent,
+            outcome: countdown.outcome(&self.view),
+            elapsed: self.view.now - countdown.sent,
             excluded: countdown.excluded,
         });
     }
@@ -184,7 +184,9 @@ impl Endpoint {
 
     pub(in crate::cluster) fn end_flush_of_publications(&mut self) {
         let lagging = self.services.topics.machine.lagging();
-        let silent = Vec::from_iter(lagging.map(|id| self.describe(id)));
-        silent.into_iter().for_each(|member| self.warn(Warning::UnconfirmedPublications(member)));
+        let silent = Vec::from_iter(lagging.map(|id| self.view.describe(id)));
+        silent
+            .into_iter()
+            .for_each(|member| self.events.warn(Warning::UnconfirmedPublications(member)));
     }
 }

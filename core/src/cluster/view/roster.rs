@@ -4,8 +4,9 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::{Links, Machine, Member, MemberState};
-use crate::protocols::membership::{self, Cause, Profile};
+use crate::cluster::{Machine, Member, MemberState};
+use crate::protocols::lifecycle::members as neighbors;
+use crate::protocols::membership::{self, Profile};
 use crate::stacks::provider::Provider;
 use crate::{Peer, SocketPeer};
 
@@ -31,10 +32,6 @@ impl Roster {
         self.members.values().map(Member::id)
     }
 
-    pub(super) fn is_live(&self, id: SocketPeer) -> bool {
-        self.get(id).is_some_and(Member::is_live)
-    }
-
     /// What is known of a node at `time`, even if it is no member.
     pub(super) fn describe(&self, node: &Machine, id: SocketPeer, time: Duration) -> Member {
         if let Provider::List(list) = &node.protocol.neighbors
@@ -45,38 +42,25 @@ impl Roster {
         self.get(id).cloned().unwrap_or_else(|| Member::new(id, time))
     }
 
-    /// Records a change. The machine may have changed the member again within the same step.
-    pub(super) fn change(
-        &mut self,
-        member: Member,
-        (state, cause): (MemberState, Option<Cause>),
-        changed: Duration,
-    ) -> Member {
-        let member = Member { state, cause, changed, ..member };
+    pub(super) fn insert(&mut self, member: Member) -> Member {
         self.members.insert(member.id.to_contact(), member.clone());
         member
     }
 
     /// The live members that are not among these, which are ordered by identity.
-    pub(super) fn displaced(&self, members: &[Member]) -> Vec<Member> {
-        let is_gone = |it: &&Member| members.binary_search_by_key(&it.id, Member::id).is_err();
-        self.members.values().filter(|it| it.is_live()).filter(is_gone).cloned().collect()
+    pub(super) fn displaced(&self, members: &[Member]) -> impl Iterator<Item = &Member> {
+        let is_gone = |it: &Member| members.binary_search_by_key(&it.id, Member::id).is_err();
+        self.members.values().filter(move |it| it.is_live() && is_gone(it))
     }
 
     /// Those of these members that had failed, and now count as having left.
-    pub(super) fn forgotten(&self, members: &[Member]) -> Vec<Member> {
-        let had_failed =
-            |it: &&Member| self.get(it.id).is_some_and(|it| it.state == MemberState::Failed);
-        members
-            .iter()
-            .filter(|it| it.state == MemberState::Left)
-            .filter(had_failed)
-            .cloned()
-            .collect()
+    pub(super) fn forgotten<'a>(&self, members: &'a [Member]) -> impl Iterator<Item = &'a Member> {
+        let had_failed = |id| self.get(id).is_some_and(|it| it.state == MemberState::Failed);
+        members.iter().filter(move |it| it.state == MemberState::Left && had_failed(it.id))
     }
 
-    pub(super) fn replace(&mut self, members: Vec<Member>) {
-        self.members = members.into_iter().map(|member| (member.id.to_contact(), member)).collect();
+    pub(super) fn replace(&mut self, members: &[Member]) {
+        self.members = members.iter().map(|it| (it.id.to_contact(), it.clone())).collect();
     }
 
     /// All members at `time`, ordered by identity.
@@ -93,7 +77,9 @@ impl Roster {
                 live.chain(copy.failed().iter().map(|it| copied(it, MemberState::Failed))).collect()
             }
             Provider::Overlay(_) => {
-                let live = neighbors(node).chain([node.me()]).map(|id| Member::new(id, time));
+                let live = neighbors(&node.neighborhood)
+                    .chain([node.me()])
+                    .map(|id| Member::new(id, time));
                 live.chain(self.departed(node)).collect()
             }
         };
@@ -104,7 +90,8 @@ impl Roster {
 
     /// The latest neighbours that have failed or left, and have not returned.
     fn departed(&self, node: &Machine) -> impl Iterator<Item = Member> {
-        let is_back = |member: &Member| neighbors(node).any(|it| it.answers_for(&member.id));
+        let is_back =
+            |member: &Member| neighbors(&node.neighborhood).any(|it| it.answers_for(&member.id));
         let mut gone: Vec<_> =
             self.members.values().filter(|it| !it.is_live() && !is_back(it)).collect();
         gone.sort_by_key(|member| member.changed);
@@ -131,22 +118,4 @@ impl Roster {
             ..Member::new(entry.peer, time)
         }
     }
-}
-
-/// The view, without seeds that have not answered.
-pub(super) fn neighbors(node: &Machine) -> impl Iterator<Item = SocketPeer> {
-    node.neighborhood.peers().iter().copied().filter(|peer| !peer.is_contact())
-}
-
-pub(super) fn links(node: &Machine) -> BTreeMap<SocketPeer, Links> {
-    let mut links: BTreeMap<_, _> = neighbors(node).map(|id| (id, Links::default())).collect();
-    for stream in node.protocol.delivery.streams.streams() {
-        if let Some(parent) = stream.supply.source {
-            links.entry(parent).and_modify(|links| links.parent = true);
-        }
-        for child in &stream.subscribers {
-            links.entry(child.peer).and_modify(|links| links.child = true);
-        }
-    }
-    links
 }

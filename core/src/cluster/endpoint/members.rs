@@ -1,0 +1,172 @@
+//! The calls about the members, the life cycle and the keys.
+
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::{IpAddr, SocketAddr};
+use core::time::Duration;
+
+use super::Endpoint;
+use crate::SocketPeer;
+use crate::cluster::config::{millionths, ticks};
+use crate::cluster::{
+    Config, ConfigError, Encryption, ForgetError, Links, Member, MemberState, NotReady, Request,
+};
+use crate::driver::SendFailure;
+use crate::protocols::lifecycle::{self, Flush};
+
+impl Endpoint {
+    /// The member list, with this node and with those that have recently failed or left; see
+    /// [`Member::is_live`]. In an overlay, it is the partial view.
+    #[must_use]
+    pub fn members(&self) -> Vec<Member> {
+        self.view.members()
+    }
+
+    /// The member with this identity.
+    #[must_use]
+    pub fn member(&self, id: SocketPeer) -> Option<Member> {
+        self.view.get(id).map(|_| self.view.describe(id))
+    }
+
+    /// The members that this node [stored](crate::cluster::EndpointBuilder::storage) before its restart, and
+    /// still waits for. They count towards the [expected size](crate::cluster::Config::expected_size), unless
+    /// that is set, until they are back or [forgotten](Self::forget).
+    #[must_use]
+    pub fn absent_members(&self) -> Vec<Member> {
+        self.standing().absent(&self.members())
+    }
+
+    /// The neighbours, and their roles in the broadcast trees.
+    #[must_use]
+    pub fn links(&self) -> BTreeMap<SocketPeer, Links> {
+        self.view.links()
+    }
+
+    /// Replaces the name, the tags and the value of this node, and announces them.
+    ///
+    /// # Errors
+    /// If they are invalid. Nothing changes then.
+    pub fn set_metadata(
+        &mut self,
+        now: Duration,
+        name: String,
+        tags: BTreeMap<String, String>,
+        value: f64,
+    ) -> Result<(), ConfigError> {
+        let config = Config { name, tags, value, ..self.view.config.clone() };
+        config.validate()?;
+        self.view.advance(now);
+        self.request(match config.overlay {
+            Some(_) => Request::supply(millionths(value)),
+            None => Request::describe(config.announced_profile()?),
+        });
+        self.request_lifecycle(lifecycle::Request::Rename(config.name.clone()));
+        self.view.config = config;
+        Ok(())
+    }
+
+    /// Marks the failed members with this name or address as having left, on all nodes that this
+    /// one reaches. Returns them; none if they have left already. One that is running rejoins by
+    /// itself.
+    ///
+    /// # Errors
+    /// If there is no such member, or only a live one.
+    pub fn forget(&mut self, now: Duration, member: &str) -> Result<Vec<Member>, ForgetError> {
+        self.view.advance(now);
+        let failed = self.standing().to_forget(member)?;
+        if !failed.is_empty() {
+            failed.iter().for_each(|member| self.announce_departure(member));
+            self.lifecycle.connectivity.is_isolated = false;
+            self.review();
+        }
+        let left = |it: Member| Member {
+            state: MemberState::Left,
+            profile: it.profile,
+            ..self.view.describe(it.id)
+        };
+        Ok(failed.into_iter().map(left).collect())
+    }
+
+    /// Replaces the seeds, for example after their host names were resolved again.
+    pub fn set_seeds(&mut self, now: Duration, seeds: &[SocketAddr]) {
+        self.view.advance(now);
+        let seeds = seeds.iter().copied().map(SocketPeer::contact).collect();
+        self.request_lifecycle(lifecycle::Request::Seeds(seeds));
+    }
+
+    /// States that further seeds are being resolved. Until the next [`set_seeds`](Self::set_seeds),
+    /// the node does not consider itself a cluster of one.
+    pub fn expect_seeds(&mut self) {
+        self.request_lifecycle(lifecycle::Request::ExpectSeeds);
+    }
+
+    /// Reports that the host has lost an address that the node needs, or with `None` that it is back. The node keeps
+    /// running, but is not [ready](Self::readiness) meanwhile.
+    pub fn set_lost_address(&mut self, address: Option<IpAddr>) {
+        self.lifecycle.connectivity.set_lost_address(&mut self.events, address);
+    }
+
+    /// Sends a Hello to the advertised address. If another node responds there, this one is not
+    /// [ready](Self::readiness). Call it after the start if the socket is bound to another address: a node whose only
+    /// seed is its advertised address would otherwise take itself for the first of the cluster.
+    pub fn check_address(&mut self, now: Duration) {
+        self.view.advance(now);
+        if !self.view.config.client {
+            self.transport.datagrams.connect(self.view.now, self.id());
+        }
+    }
+
+    /// Whether the node has joined, and still reaches its cluster. A node without seeds is ready
+    /// alone, unless other members have failed; one that remembers members first looks for them.
+    ///
+    /// # Errors
+    /// The reason why it is not ready.
+    pub fn readiness(&self) -> Result<(), NotReady> {
+        self.standing().readiness()
+    }
+
+    /// Flushes the messages of this node for at most `timeout`, and then leaves the cluster.
+    ///
+    /// Keep driving the node until [`poll_timeout`](Self::poll_timeout) returns `None` and all
+    /// datagrams are sent. Then check [`flushed`](Self::flushed).
+    pub fn leave(&mut self, now: Duration, timeout: Duration) {
+        self.view.advance(now);
+        let is_offered = (self.own_stream().is_told(&self.view.config.streams())
+            || self.first_uncopied() < self.metrics.sent)
+            && !self.view.is_overlay();
+        let flush =
+            Flush { messages: self.metrics.sent, is_offered, has_written: self.has_written() };
+        self.request_lifecycle(lifecycle::Request::Leave { flush, timeout: ticks(timeout) });
+    }
+
+    /// Stops the node at once, as a crash would. Its state can still be read.
+    pub fn abort(&mut self) {
+        self.request_lifecycle(lifecycle::Request::Close);
+        self.end_pending_writes();
+        self.end_services();
+        while self.transport.datagrams.poll_transmit(1).is_some() {
+            self.transmit_failed(SendFailure::OTHER);
+        }
+    }
+
+    /// Whether the node has [left](Self::leave) or was [aborted](Self::abort).
+    #[must_use]
+    pub fn is_closed(&self) -> bool {
+        self.standing().machine.leaving.is_closed()
+    }
+
+    /// Whether the node encrypts the sessions that it begins. At the stage [`Prefer`](Encryption::Prefer), it
+    /// still answers a peer without a key in plaintext.
+    #[must_use]
+    pub fn is_encrypted(&self) -> bool {
+        self.transport.datagrams.is_encrypted()
+    }
+
+    /// Moves on to another stage of [encryption](Config::encryption).
+    pub fn set_encryption(&mut self, now: Duration, stage: Encryption) {
+        self.view.advance(now);
+        self.view.config.encryption = stage;
+        self.transport.datagrams.set_encryption(self.view.now, stage);
+    }
+}

@@ -1,0 +1,48 @@
+//! The events that the application has not polled, and the rate limit of warnings.
+
+use alloc::collections::VecDeque;
+use core::net::SocketAddr;
+use core::time::Duration;
+
+use super::{Capability, Event, EventQueue, Warning};
+use crate::driver::Mismatch;
+
+/// The time before a warning is repeated, and how many different ones it may contain.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+const WARNINGS: usize = 32;
+
+#[derive(Default)]
+pub(super) struct Events {
+    pub(super) queue: EventQueue,
+    /// The latest rate-limited warnings, oldest first.
+    warned: VecDeque<(Duration, Subject)>,
+}
+
+/// What a rate-limited warning is about.
+#[derive(PartialEq)]
+pub(super) enum Subject {
+    Setting(SocketAddr, Mismatch),
+    Refutation,
+    Unreachable,
+    OtherCluster,
+    Capability(Capability),
+}
+
+impl Events {
+    pub(super) fn push(&mut self, event: Event) {
+        self.queue.push(event, EventQueue::LIMIT);
+    }
+
+    pub(super) fn warn(&mut self, warning: Warning) {
+        self.push(Event::Warning(warning));
+    }
+
+    /// Warns, unless there was a recent warning about this subject.
+    pub(super) fn warn_about(&mut self, now: Duration, subject: Subject, warning: Warning) {
+        self.warned.retain(|(at, _)| now < *at + WARNING_INTERVAL);
+        if self.warned.len() < WARNINGS && self.warned.iter().all(|(_, it)| *it != subject) {
+            self.warned.push_back((now, subject));
+            self.warn(warning);
+        }
+    }
+}

@@ -1,0 +1,302 @@
+//! Runs the [life cycle](crate::protocols::lifecycle) beside the member list, and observes whether
+//! the node reaches its cluster.
+
+mod forgetting;
+mod readiness;
+mod standing;
+mod wire;
+
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::net::SocketAddr;
+use core::time::Duration;
+
+pub use forgetting::ForgetError;
+pub use readiness::NotReady;
+pub(super) use standing::{Counts, Standing};
+
+use self::readiness::Connectivity;
+use super::config::TICK;
+use super::events::{Events, Subject};
+use super::view::View;
+use super::{Member, MemberState, Message, Metrics, Warning};
+use crate::driver::session::OpenError;
+use crate::driver::{Dropped, Host, Input, Mismatch, Refused};
+use crate::protocols::lifecycle::{self, List, Notice, Request, Trust};
+use crate::protocols::membership;
+use crate::stacks::provider::{self, Provider};
+use crate::transport::Transport;
+use crate::transport::frame::{Extension, Frame};
+use crate::{Event, SocketPeer};
+
+type Machine = lifecycle::Lifecycle<SocketPeer>;
+
+pub(super) struct Lifecycle {
+    machine: Machine,
+    host: Host<Machine>,
+    pub(super) connectivity: Connectivity,
+    /// The identity of this node before its address was gone.
+    former_id: Option<SocketPeer>,
+}
+
+impl Lifecycle {
+    pub(super) fn new(view: &View, trust: Trust, former_id: Option<SocketPeer>, seed: u64) -> Self {
+        let machine = Machine::new(view.config.lifecycle(trust, view.id().epoch()));
+        Self {
+            machine,
+            host: Host::new(TICK, seed),
+            connectivity: Connectivity::new(view.now),
+            former_id,
+        }
+    }
+
+    pub(super) fn standing<'a>(&'a self, view: &'a View) -> Standing<'a> {
+        Standing { view, machine: &self.machine, connectivity: &self.connectivity }
+    }
+
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.host.deadline()
+    }
+
+    pub(super) fn poll_notice(&mut self) -> Option<Notice<SocketPeer>> {
+        self.host.poll_notice()
+    }
+
+    pub(super) fn request(
+        &mut self,
+        view: &View,
+        transport: &mut Transport,
+        request: Request<SocketPeer>,
+    ) {
+        self.step(view, transport, Event::Request(request));
+    }
+
+    pub(super) fn on_timeout(&mut self, view: &View, transport: &mut Transport) {
+        while let Some(timer) = self.host.pop_due(view.now) {
+            self.step(view, transport, timer);
+        }
+    }
+
+    /// Follows a step of the member list.
+    pub(super) fn observe(&mut self, view: &View, transport: &mut Transport) {
+        let known = self.machine.list;
+        let list = match &view.node.protocol.neighbors {
+            Provider::List(list) => List {
+                is_complete: list.is_complete(),
+                is_ahead: list.is_ahead(),
+                is_slowed: list.slowdown() > 1,
+                digest: list.digest(),
+                ..known
+            },
+            Provider::Guest(copy) => List { is_complete: copy.is_complete(), ..known },
+            Provider::Overlay(_) => known,
+        };
+        if list != known {
+            self.request(view, transport, Request::Observe(list));
+        }
+    }
+
+    /// A node that seeks its cluster needs a member whose settings agree with its own.
+    pub(super) fn check_members(
+        &mut self,
+        view: &View,
+        transport: &mut Transport,
+        events: &mut Events,
+    ) {
+        if self.machine.joining.is_seeking() && self.machine.list.is_complete && !view.is_alone() {
+            let mut others =
+                view.members().into_iter().filter(|it| it.is_live() && it.id != view.id());
+            let is_compatible = others.any(|member| self.check_settings(view, events, &member));
+            self.request(
+                view,
+                transport,
+                Request::Observe(List { is_compatible, ..self.machine.list }),
+            );
+        }
+    }
+
+    pub(super) fn on_extension(
+        &mut self,
+        view: &View,
+        transport: &mut Transport,
+        from: SocketPeer,
+        extension: Extension,
+    ) {
+        if let Extension::Status { .. } = extension {
+            transport.paths.open(view.now, from);
+        }
+        if let Some(message) = wire::read_extension(from, extension) {
+            self.step(view, transport, Event::Message { from, message });
+        }
+    }
+
+    /// Takes its part of a message for the node's own machine. Returns the sender as that machine
+    /// shall see it, or `None` if it does not get the message.
+    pub(super) fn on_message(
+        &mut self,
+        view: &View,
+        transport: &mut Transport,
+        (events, metrics): (&mut Events, &mut Metrics),
+        from: SocketPeer,
+        message: &mut Message,
+    ) -> Option<SocketPeer> {
+        if let Message::Neighbors(provider::Message::List(message)) = message
+            && !self.on_list_message(view, transport, events, from, message)
+        {
+            return None;
+        }
+        let from = wire::identify(view, transport, metrics, from, message)?;
+        if self.machine.leaving.has_begun()
+            && let Some(message) = wire::read_acknowledgement(view, message)
+        {
+            self.step(view, transport, Event::Message { from, message });
+        }
+        Some(from)
+    }
+
+    /// Follows a datagram that was dropped.
+    pub(super) fn on_dropped(&mut self, view: &View, transport: &mut Transport, reason: Dropped) {
+        let is_certain = matches!(reason, Dropped::Frame(Refused::AnotherEpoch { .. }));
+        if is_certain || reason == Dropped::Session(OpenError::NoSession) {
+            self.request(view, transport, Request::Sought { is_certain });
+        }
+    }
+
+    /// Follows a notice of the member list, and warns if it is about a problem.
+    pub(super) fn on_list_notice(
+        &mut self,
+        view: &View,
+        transport: &mut Transport,
+        events: &mut Events,
+        notice: &membership::Notice<SocketPeer>,
+    ) {
+        use membership::Notice;
+        match *notice {
+            Notice::Joined(id) => {
+                self.connectivity.is_isolated = false;
+                self.request(view, transport, Request::Joined(id));
+                self.check_settings(view, events, &view.describe(id));
+            }
+            Notice::Described(id) => _ = self.check_settings(view, events, &view.describe(id)),
+            Notice::Failed { peer, .. } | Notice::Left(peer) => {
+                self.request(view, transport, Request::Departed(peer));
+            }
+            Notice::Refuted(id) => {
+                events.warn_about(
+                    view.now,
+                    Subject::Refutation,
+                    Warning::Refuted(view.describe(id)),
+                );
+            }
+            Notice::SameName(id) if self.former_id == Some(id) => {}
+            Notice::SameName(id) => events.warn(Warning::NameConflict(view.describe(id))),
+            Notice::SameAddress(id) => events.warn(Warning::AddressConflict(id.address())),
+            Notice::OnlyThroughOthers(id) => events.warn(Warning::NoDirectPath(view.describe(id))),
+            Notice::TurnedAway(id) => events.warn(Warning::ListFull(id.address())),
+            Notice::SeenElsewhere(id) => {
+                self.connectivity.on_unreachable(view.now, events, id.address())
+            }
+            Notice::SilentContact(seed) => self.standing(view).warn_of_silence(events, seed),
+            Notice::Suspected { .. } | Notice::Recovered(_) => {}
+        }
+    }
+
+    pub(super) fn on_mismatch(
+        &mut self,
+        now: Duration,
+        events: &mut Events,
+        peer: SocketAddr,
+        mismatch: Mismatch,
+    ) {
+        let seed = SocketPeer::contact(peer);
+        // A peer may only have forwarded a message that exceeds a limit.
+        if self.machine.seeds.contains(&seed) && !matches!(mismatch, Mismatch::Limit { .. }) {
+            self.connectivity.mismatches.insert(seed, mismatch);
+        }
+        events.warn_about(now, Subject::Setting(peer, mismatch), Warning::Mismatch(peer, mismatch));
+    }
+
+    pub(super) fn review(&mut self, view: &View, transport: &mut Transport, members: &[Member]) {
+        self.connectivity.is_isolated = self.standing(view).is_isolated(members);
+        self.connectivity.mismatches.retain(|seed, _| self.machine.seeds.contains(seed));
+        let departed = members.iter().filter(|it| !it.is_live()).map(Member::id).collect();
+        let needed = members.iter().filter(|_| !self.machine.remembered.is_empty());
+        let members = needed.map(|it| (it.id, String::from(it.name()))).collect();
+        self.request(view, transport, Request::Review { departed, members });
+    }
+
+    /// The node has joined. Returns the member that it was, if the others still count that.
+    pub(super) fn on_joined(&mut self, view: &View) -> Option<Member> {
+        self.connectivity.mismatches.clear();
+        let former =
+            self.former_id.filter(|id| view.list().is_some_and(|it| it.member(id).is_some()));
+        Some(view.describe(former?)).filter(|it| it.state != MemberState::Left)
+    }
+
+    /// Announces that a member has left. Returns the message, which the member list treats as the
+    /// member's own, and spreads by gossip, too.
+    pub(super) fn announce_departure(
+        &mut self,
+        view: &View,
+        transport: &mut Transport,
+        member: &Member,
+    ) -> Message {
+        let message = wire::departure(member);
+        transport.send(
+            view.now,
+            &Vec::from_iter(view.neighbors()),
+            Frame::Machine(message.clone()),
+        );
+        self.request(view, transport, Request::Forget(member.id));
+        message
+    }
+
+    /// Returns whether the member list gets the message.
+    fn on_list_message(
+        &mut self,
+        view: &View,
+        transport: &mut Transport,
+        events: &mut Events,
+        from: SocketPeer,
+        message: &mut membership::Message<SocketPeer>,
+    ) -> bool {
+        wire::departures(message).for_each(|id| self.request(view, transport, Request::Forget(id)));
+        let Some(event) = wire::read(view, from, message) else { return true };
+        if let Event::Message { message: lifecycle::Message::Announce, .. } = event {
+            transport.paths.open(view.now, from);
+        }
+        let needs_verdict = matches!(event, Event::Request(_));
+        self.step(view, transport, event);
+        match self.host.poll_notice() {
+            Some(Notice::Accepted { as_complete }) => {
+                // The list accepts no copy without a digest.
+                message.digest |= u32::from(as_complete);
+                true
+            }
+            Some(Notice::OtherCluster(_)) => {
+                events.warn_about(
+                    view.now,
+                    Subject::OtherCluster,
+                    Warning::OtherCluster(from.address()),
+                );
+                false
+            }
+            _ => !needs_verdict,
+        }
+    }
+
+    /// Whether the tags of a member agree with the settings of this node. Warns if not.
+    fn check_settings(&mut self, view: &View, events: &mut Events, member: &Member) -> bool {
+        let mismatch = readiness::mismatch_of(view, member);
+        mismatch.inspect(|it| self.on_mismatch(view.now, events, member.address(), *it)).is_none()
+    }
+
+    fn step(&mut self, view: &View, transport: &mut Transport, event: Event<SocketPeer, Machine>) {
+        let Self { machine, host, connectivity, .. } = self;
+        let sent = host.step_beside(view.now, machine, view.neighborhood(), Input::Event(event));
+        let standing = Standing { view, machine, connectivity };
+        for (to, frame) in sent.filter_map(|(to, it)| Some((to, wire::write(standing, it)?))) {
+            transport.send(view.now, &to, frame);
+        }
+    }
+}

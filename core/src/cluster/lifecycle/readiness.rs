@@ -1,0 +1,182 @@
+//! Whether a node reaches its cluster, and why not.
+
+use alloc::collections::BTreeMap;
+use core::net::{IpAddr, SocketAddr};
+use core::time::Duration;
+
+use super::Standing;
+use crate::cluster::config::MAX_DATAGRAM_TAG;
+use crate::cluster::events::{Events, Subject};
+use crate::cluster::view::View;
+use crate::cluster::{Member, Warning};
+use crate::driver::Mismatch;
+use crate::protocols::lifecycle::Stage;
+use crate::protocols::membership::Membership;
+use crate::wire::DEFAULT_MAX_DATAGRAM;
+use crate::{Peer, SocketPeer};
+
+/// A node that receives nothing for this number of probe intervals is cut off, whatever its list
+/// says: a large cluster is declared failed only member by member.
+///
+/// Our choice: in this time, even a node with stretched intervals probes twice.
+const SILENT_INTERVALS: u32 = 16;
+
+/// The shortest such time. Our choice: a busy host may pause a process for a second.
+const SHORTEST_SILENCE: Duration = Duration::from_secs(5);
+
+/// Why a node does not reach its cluster.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum NotReady {
+    /// No seed has answered yet, or all other members have left.
+    #[error("no seed answers; check that one runs with the same label and key")]
+    Joining,
+    /// The seeds that answer have not joined a cluster themselves.
+    #[error("the seed has not joined its cluster; check that its own seeds run")]
+    SeedNotJoined,
+    /// The seed of a client has [just started](crate::cluster::Uncertainty::JustStarted), so its member list
+    /// may be incomplete.
+    #[error("the seed has just started alone, and members of an earlier run may still find it")]
+    SeedJustStarted,
+    /// Every seed has an incompatible setting, and this is the first of them. For a client, one seed
+    /// with another `max_datagram` is enough: it should start again with that.
+    #[error("the setting `{}` differs from that of the seed: {}", .1.setting(), .1.describe(*.0))]
+    Mismatch(SocketAddr, Mismatch),
+    /// All other members have failed.
+    #[error("the other members have failed; check the seeds, the key, firewalls and routes")]
+    Isolated,
+    /// Nothing has arrived for 16 probe intervals.
+    #[error("nothing arrives from the other members; check the key, firewalls and routes")]
+    Silence,
+    /// The others cannot list this node, since they do not reach it at its advertised address.
+    #[error("other nodes see this one at another address; check the address that it advertises")]
+    Unlisted,
+    /// The host no longer has this address of the node.
+    #[error(
+        "the host no longer has the node's address {0}; if that address is fixed, restore it or change it"
+    )]
+    AddressLost(IpAddr),
+    /// The node is leaving, or has stopped.
+    #[error("the node has left the cluster; start a new one")]
+    Closed,
+}
+
+/// What the node has observed of the network.
+#[derive(Default)]
+pub(in crate::cluster) struct Connectivity {
+    /// The settings that prevent joining through some seeds.
+    pub(super) mismatches: BTreeMap<SocketPeer, Mismatch>,
+    pub(in crate::cluster) is_isolated: bool,
+    /// Whether a peer has not reached the advertised address, since the latest message arrived.
+    pub(super) is_unreachable: bool,
+    lost_address: Option<IpAddr>,
+    /// When the latest message arrived.
+    heard: Duration,
+}
+
+impl Connectivity {
+    pub(super) fn new(now: Duration) -> Self {
+        Self { heard: now, ..Self::default() }
+    }
+
+    pub(in crate::cluster) fn on_heard(&mut self, now: Duration) {
+        (self.heard, self.is_unreachable) = (now, false);
+    }
+
+    /// A peer sees this node at `source`, and has not reached it at its advertised address.
+    pub(in crate::cluster) fn on_unreachable(
+        &mut self,
+        now: Duration,
+        events: &mut Events,
+        source: SocketAddr,
+    ) {
+        self.is_unreachable = true;
+        if self.lost_address.is_none() {
+            events.warn_about(now, Subject::Unreachable, Warning::SeenAt(source));
+        }
+    }
+
+    pub(in crate::cluster) fn set_lost_address(
+        &mut self,
+        events: &mut Events,
+        address: Option<IpAddr>,
+    ) {
+        if let (None, Some(lost)) = (self.lost_address, address) {
+            events.warn(Warning::AddressLost(lost));
+        }
+        self.lost_address = address;
+    }
+}
+
+impl Standing<'_> {
+    pub(in crate::cluster) fn readiness(self) -> Result<(), NotReady> {
+        let Self { view, machine, connectivity } = self;
+        let silence = (view.config.probe_interval() * SILENT_INTERVALS).max(SHORTEST_SILENCE);
+        if self.is_leaving() {
+            Err(NotReady::Closed)
+        } else if let Some(address) = connectivity.lost_address {
+            Err(NotReady::AddressLost(address))
+        } else if view.list().is_some_and(Membership::is_unlisted)
+            || connectivity.is_unreachable && view.is_alone()
+        {
+            Err(NotReady::Unlisted)
+        } else if machine.joining.is_done() && !view.is_alone() {
+            // No member probes a client.
+            let is_silent = !view.config.client && view.now - connectivity.heard >= silence;
+            if is_silent { Err(NotReady::Silence) } else { Ok(()) }
+        } else if let Some(rejection) = self.rejection() {
+            Err(rejection)
+        } else if view.is_alone() && self.is_isolated(&view.members()) {
+            Err(NotReady::Isolated)
+        } else if machine.seeds.is_founder() && !machine.remembered.is_searching() {
+            Ok(())
+        } else {
+            Err(match machine.joining.best_stage() {
+                Some(Stage::Stranded | Stage::Waiting) => NotReady::SeedNotJoined,
+                Some(Stage::Founding) if view.config.client => NotReady::SeedJustStarted,
+                _ => NotReady::Joining,
+            })
+        }
+    }
+
+    /// The silence of a seed needs no warning if its cause was reported: an address of this node, a
+    /// mismatch, a failure or a departure.
+    pub(in crate::cluster) fn warn_of_silence(self, events: &mut Events, seed: SocketPeer) {
+        let Self { view, machine, connectivity } = self;
+        if connectivity.lost_address.is_some() || connectivity.is_unreachable {
+            return;
+        }
+        let (members, is_it) =
+            (view.members(), |member: &Member| member.id.shares_place_with(&seed));
+        if let Some(member) = self.absent(&members).into_iter().find(is_it) {
+            events.warn(Warning::AbsentMember(member));
+        } else if !members.iter().any(is_it)
+            && !connectivity.mismatches.contains_key(&seed.to_contact())
+            && (machine.remembered.is_empty() || machine.seeds.contains(&seed))
+        {
+            events.warn(Warning::SilentSeed(seed.address()));
+        }
+    }
+
+    /// The mismatch for [`NotReady::Mismatch`].
+    fn rejection(self) -> Option<NotReady> {
+        let (seeds, mismatches) = (&self.machine.seeds, &self.connectivity.mismatches);
+        let mut known = mismatches.iter().filter(|(seed, _)| seeds.contains(seed));
+        let is_final = seeds.others().all(|seed| mismatches.contains_key(&seed));
+        let is_adoptable =
+            |it: &_| self.view.config.client && matches!(it, Mismatch::MaxDatagram { .. });
+        let found = known.clone().find(|(_, it)| is_adoptable(*it));
+        let (seed, mismatch) = found.or_else(|| known.next().filter(|_| is_final))?;
+        Some(NotReady::Mismatch(seed.address(), *mismatch))
+    }
+}
+
+/// The setting in which the tags of a member differ from this node.
+pub(super) fn mismatch_of(view: &View, member: &Member) -> Option<Mismatch> {
+    let is_unknown =
+        view.list().is_some_and(|list| list.member(&member.id).is_none_or(|it| it.version == 0));
+    let ours = view.config.max_datagram;
+    let theirs = member.tag(MAX_DATAGRAM_TAG).and_then(|limit| limit.parse().ok());
+    let theirs = theirs.unwrap_or(ours.min(DEFAULT_MAX_DATAGRAM));
+    (!is_unknown && theirs != ours).then_some(Mismatch::MaxDatagram { ours, theirs: Some(theirs) })
+}

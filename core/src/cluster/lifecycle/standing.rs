@@ -1,0 +1,116 @@
+//! Where a node stands in its life cycle, and how far its member list can be trusted.
+//!
+//! The list is wrong exactly when a confirmation matters most: during a join, a restart or a
+//! partition. A node that knows of such a risk sends no confirmed message.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::cmp::Reverse;
+use core::time::Duration;
+
+use super::{Connectivity, Machine};
+use crate::cluster::requirement::missing;
+use crate::cluster::view::View;
+use crate::cluster::{Member, MemberState, Uncertainty};
+use crate::protocols::lifecycle::REMEMBERED_SEEDS;
+use crate::protocols::membership::Profile;
+use crate::{Peer, SocketPeer};
+
+/// Read-only access to the life cycle.
+#[derive(Clone, Copy)]
+pub(in crate::cluster) struct Standing<'a> {
+    pub(in crate::cluster) view: &'a View,
+    pub(in crate::cluster) machine: &'a Machine,
+    pub(super) connectivity: &'a Connectivity,
+}
+
+pub(in crate::cluster) struct Counts {
+    live: u32,
+    /// With the failed members that were not replaced.
+    pub(in crate::cluster) known: u32,
+    pub(in crate::cluster) expected: u32,
+}
+
+impl Standing<'_> {
+    pub(in crate::cluster) fn has_joined(self) -> bool {
+        self.machine.has_joined(self.view.neighborhood())
+    }
+
+    pub(in crate::cluster) fn is_unjoined(self) -> bool {
+        self.machine.is_unjoined(self.view.neighborhood())
+    }
+
+    pub(in crate::cluster) fn is_leaving(self) -> bool {
+        self.machine.leaving.has_begun()
+    }
+
+    /// Failed members drop off the list after some time, which does not bring them back.
+    pub(in crate::cluster) fn is_isolated(self, members: &[Member]) -> bool {
+        let Connectivity { is_isolated, is_unreachable, .. } = *self.connectivity;
+        let is_address_taken = self.machine.seeds.is_founder() && is_unreachable;
+        self.view.is_alone()
+            && (is_isolated || is_address_taken || missing(members).next().is_some())
+    }
+
+    /// Why these members may not be all, or not most of them if `only_live` count.
+    pub(in crate::cluster) fn uncertainty(
+        self,
+        only_live: bool,
+        members: &[Member],
+    ) -> Option<Uncertainty> {
+        let Counts { live, known, expected } = self.count(members);
+        if only_live && 2 * live <= known.max(expected) {
+            Some(Uncertainty::NoMajority { live, known: known.max(expected) })
+        } else if !only_live && known < expected {
+            Some(Uncertainty::BelowExpectedSize { known, expected })
+        } else if self.view.is_alone() && self.machine.may_be_restarting() {
+            Some(Uncertainty::JustStarted)
+        } else {
+            (known == 1 && self.is_isolated(members)).then_some(Uncertainty::Isolated)
+        }
+    }
+
+    pub(in crate::cluster) fn count(self, members: &[Member]) -> Counts {
+        let live = members.iter().filter(|member| member.is_live()).count() as u32;
+        let known = live + missing(members).count() as u32;
+        let absent = self.absent(members).len() as u32;
+        // A client takes that of its seed.
+        let expected =
+            self.view.config.expected_size.or_else(|| self.machine.joining.seed()?.expected_size);
+        Counts { live, known, expected: expected.unwrap_or(known + absent) }
+    }
+
+    /// The remembered members that count, and are not among these.
+    pub(in crate::cluster) fn absent(self, members: &[Member]) -> Vec<Member> {
+        let failed = |(id, name): (_, String)| Member {
+            profile: Profile::new(&name, []).unwrap_or_default(),
+            state: MemberState::Failed,
+            ..Member::new(id, Duration::ZERO)
+        };
+        self.unlisted(members).into_iter().filter(|(id, _)| !id.is_contact()).map(failed).collect()
+    }
+
+    /// The other members that are live, have failed or are still absent, and the latest that have left.
+    pub(in crate::cluster) fn members_to_remember(self) -> Vec<(SocketPeer, String)> {
+        let (mut members, me) = (self.view.members(), self.view.id());
+        let others = members.iter().filter(|it| it.is_live() && it.id != me);
+        let mut all =
+            Vec::from_iter(others.chain(missing(&members)).map(|it| (it.id, it.name().into())));
+        all.extend(self.unlisted(&members));
+        members.retain(|it| it.state == MemberState::Left && it.id != me);
+        members.sort_by_key(|it| Reverse(it.changed));
+        all.extend(
+            members.iter().take(REMEMBERED_SEEDS).map(|it| (it.id.to_contact(), it.name().into())),
+        );
+        all
+    }
+
+    /// The size that the node expects while it remembers members.
+    pub(super) fn remembered_size(self) -> Option<u32> {
+        (!self.machine.remembered.is_empty()).then(|| self.count(&self.view.members()).expected)
+    }
+
+    fn unlisted(self, members: &[Member]) -> Vec<(SocketPeer, String)> {
+        self.machine.remembered.unlisted(members.iter().map(|it| (it.id, it.name())))
+    }
+}

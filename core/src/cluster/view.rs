@@ -1,0 +1,194 @@
+//! What a node knows: its settings, the time, and the members. The other parts only read it.
+
+mod roster;
+mod separations;
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use self::roster::Roster;
+use self::separations::Separations;
+use super::events::Events;
+use super::{Capability, Config, Event, Links, Machine, Member, MemberState, Metrics, Warning};
+use crate::protocols::membership::{self, Cause, Membership};
+use crate::protocols::streams::Streams;
+use crate::protocols::{adoption, cyclon, lifecycle, neighbor_management, random_walk};
+use crate::stacks::overlay;
+use crate::stacks::provider::Provider;
+use crate::{Neighborhood, Peer, SocketPeer};
+
+pub(super) struct View {
+    pub(super) config: Config,
+    /// The latest time that the caller has passed.
+    pub(super) now: Duration,
+    /// The same moment as the time since 1970.
+    pub(super) system_time: Duration,
+    /// The state of the node's own machine.
+    pub(super) node: Machine,
+    roster: Roster,
+    pub(super) separations: Separations,
+}
+
+impl View {
+    pub(super) fn new(config: Config, node: Machine, now: Duration) -> Self {
+        let system_time = Duration::from_millis(node.me().epoch().0);
+        let roster = Roster::new(config.membership().longest_profile());
+        let separations = Separations::new(node.me(), config.retention());
+        Self { config, now, system_time, node, roster, separations }
+    }
+
+    pub(super) fn id(&self) -> SocketPeer {
+        self.node.me()
+    }
+
+    pub(super) fn is_overlay(&self) -> bool {
+        self.config.overlay.is_some()
+    }
+
+    pub(super) fn neighborhood(&self) -> &Neighborhood<SocketPeer> {
+        &self.node.neighborhood
+    }
+
+    /// The other live members; in an overlay, those of the partial view.
+    pub(super) fn neighbors(&self) -> impl Iterator<Item = SocketPeer> {
+        lifecycle::members(self.neighborhood())
+    }
+
+    pub(super) fn is_alone(&self) -> bool {
+        self.neighbors().next().is_none()
+    }
+
+    /// The membership protocol. A client and an overlay have none.
+    pub(super) fn list(&self) -> Option<&Membership<SocketPeer>> {
+        if let Provider::List(list) = &self.node.protocol.neighbors { Some(list) } else { None }
+    }
+
+    pub(super) fn streams(&self) -> &Streams<SocketPeer> {
+        &self.node.protocol.delivery.streams
+    }
+
+    /// All members, ordered by identity.
+    pub(super) fn members(&self) -> Vec<Member> {
+        self.roster.snapshot(&self.node, self.system_time)
+    }
+
+    /// What is known of a node, even if it is no member.
+    pub(super) fn describe(&self, id: SocketPeer) -> Member {
+        self.roster.describe(&self.node, id, self.system_time)
+    }
+
+    /// A member as of its latest event, or the latest review.
+    pub(super) fn get(&self, id: SocketPeer) -> Option<&Member> {
+        self.roster.get(id)
+    }
+
+    /// The members that [`get`](Self::get) knows.
+    pub(super) fn ids(&self) -> impl Iterator<Item = SocketPeer> {
+        self.roster.ids()
+    }
+
+    pub(super) fn is_live(&self, id: SocketPeer) -> bool {
+        self.get(id).is_some_and(Member::is_live)
+    }
+
+    pub(super) fn lacks(&self, id: SocketPeer, capability: Capability) -> bool {
+        self.get(id).is_some_and(|member| member.lacks(capability))
+    }
+
+    pub(super) fn links(&self) -> BTreeMap<SocketPeer, Links> {
+        let mut links: BTreeMap<_, _> = self.neighbors().map(|id| (id, Links::default())).collect();
+        for stream in self.streams().streams() {
+            if let Some(parent) = stream.supply.source {
+                links.entry(parent).and_modify(|links| links.parent = true);
+            }
+            for child in &stream.subscribers {
+                links.entry(child.peer).and_modify(|links| links.child = true);
+            }
+        }
+        links
+    }
+
+    /// Time never runs backwards.
+    pub(super) fn advance(&mut self, now: Duration) {
+        self.system_time += now.saturating_sub(self.now);
+        self.now = self.now.max(now);
+    }
+
+    /// Reports a change on the member list. Returns the member, if the notice is one.
+    pub(super) fn on_list_notice(
+        &mut self,
+        events: &mut Events,
+        notice: &membership::Notice<SocketPeer>,
+    ) -> Option<SocketPeer> {
+        use MemberState::{Alive, Failed, Left, Suspected};
+        use membership::Notice;
+        // The machine may have changed the member again within the same step.
+        let live =
+            |id| Some(self.describe(id)).filter(Member::is_live).map_or(Alive, |it| it.state);
+        let (event, id, change): (fn(Member) -> Event, _, _) = match *notice {
+            Notice::Joined(id) => (Event::Joined, id, (live(id), None)),
+            Notice::Described(id) => (Event::Updated, id, (live(id), None)),
+            Notice::Recovered(id) => (Event::Recovered, id, (Alive, None)),
+            Notice::Left(id) => (Event::Left, id, (Left, None)),
+            Notice::Suspected { peer, cause } => (Event::Suspected, peer, (Suspected, Some(cause))),
+            Notice::Failed { peer, cause } => (Event::Failed, peer, (Failed, Some(cause))),
+            _ => return None,
+        };
+        events.push(event(self.change(id, change)));
+        Some(id)
+    }
+
+    /// As [`on_list_notice`](Self::on_list_notice), for a partial view.
+    pub(super) fn on_overlay_notice(
+        &mut self,
+        events: &mut Events,
+        metrics: &mut Metrics,
+        notice: overlay::Notice<SocketPeer>,
+    ) -> Option<SocketPeer> {
+        use neighbor_management::Notice::{Failed, Left, Refused};
+        use overlay::Notice::{Adoption, Neighbors, Shuffle, Walk};
+        let is_new = |id: SocketPeer| !id.is_contact() && self.get(id).is_none_or(Member::is_live);
+        match notice {
+            Neighbors(Failed(id)) | Shuffle(cyclon::Notice::Failed(id)) if is_new(id) => {
+                events.push(Event::Failed(
+                    self.change(id, (MemberState::Failed, Some(Cause::Silence))),
+                ));
+                return Some(id);
+            }
+            Neighbors(Left(id)) if is_new(id) => {
+                events.push(Event::Left(self.change(id, (MemberState::Left, None))));
+                return Some(id);
+            }
+            Neighbors(Refused { refusal, .. }) => metrics.refuse(refusal),
+            Walk(random_walk::Notice::Refused { refusal, .. }) => metrics.refuse(refusal),
+            Adoption(adoption::Notice::Refused { refusal, .. }) => metrics.refuse(refusal),
+            Shuffle(cyclon::Notice::Refused { refusal, .. }) => metrics.refuse(refusal),
+            _ => {}
+        }
+        None
+    }
+
+    /// Catches up with the changes that the machine does not announce. Returns the members.
+    pub(super) fn review(&mut self, events: &mut Events) -> Vec<Member> {
+        let members = self.members();
+        let live = members.iter().filter(|member| member.is_live());
+        if self.is_overlay() {
+            self.roster.displaced(&members).for_each(|it| events.push(Event::Removed(it.clone())));
+            let new = live.filter(|member| member.id != self.id() && !self.is_live(member.id));
+            new.for_each(|member| events.push(Event::Joined(member.clone())));
+        } else {
+            self.roster.forgotten(&members).for_each(|it| events.push(Event::Left(it.clone())));
+            let time = self.system_time.as_millis() as u64;
+            for id in self.separations.see(live.map(Member::id), time) {
+                events.warn(Warning::Separation(self.describe(id)));
+            }
+        }
+        self.roster.replace(&members);
+        members
+    }
+
+    fn change(&mut self, id: SocketPeer, (state, cause): (MemberState, Option<Cause>)) -> Member {
+        self.roster.insert(Member { state, cause, changed: self.system_time, ..self.describe(id) })
+    }
+}
