@@ -8,36 +8,20 @@
 //! `Driver` is generic over the protocol, and `Endpoint` is not. So the node can gain layers without
 //! a change to the types that applications name.
 
-mod backpressure;
 mod builder;
 mod capabilities;
 mod config;
 mod confirm;
-mod countdown;
-mod duplicates;
+mod context;
 mod endpoint;
 mod event;
 mod events;
-pub mod gauges;
-mod hosting;
-mod inbound;
-mod indirect;
-mod keys;
-mod leaving;
 mod lifecycle;
-pub mod map;
 mod member;
 mod metrics;
-mod processing;
-pub mod queries;
 mod queue;
-mod recent;
 mod requirement;
-mod search;
-mod sending;
 mod services;
-mod size;
-pub mod topics;
 mod view;
 
 pub use crate::driver::session::Encryption;
@@ -49,19 +33,18 @@ pub use config::Limits;
 pub use config::{Config, ConfigError, MAX_MEMBERS, MAX_MESSAGE, OverlayConfig, Preset};
 pub use endpoint::Endpoint;
 pub use event::{Event, Warning};
-pub use keys::{KeyList, KeyUsage, NextKey, RotateOptions, Rotation, RotationError};
-pub use leaving::Unconfirmed;
 pub use lifecycle::{ForgetError, NotReady};
 pub use member::{Links, Member, MemberState};
 pub use metrics::Metrics;
 #[doc(hidden)]
 pub use queue::EventQueue;
-pub use recent::RecentMessage;
 pub use requirement::{All, Recipients, Requirement, tag};
-pub use search::{Hit, SearchId};
-pub use sending::SendError;
-pub use services::ServiceError;
-pub use size::{Aggregate, Size};
+pub use services::broadcast::{RecentMessage, SendError, Unconfirmed};
+pub use services::error::ServiceError;
+pub use services::keys::{KeyList, KeyUsage, NextKey, RotateOptions, Rotation, RotationError};
+pub use services::search::{Hit, SearchId};
+pub use services::size::{Aggregate, Size};
+pub use services::{gauges, map, queries, topics};
 
 use crate::protocols::reach;
 use crate::stacks::delivery;

@@ -15,13 +15,16 @@ pub(crate) mod path;
 mod table;
 
 use alloc::collections::VecDeque;
+use alloc::vec::Vec;
 use core::mem;
 use core::net::{Ipv4Addr, SocketAddr};
 use core::time::Duration;
 
 use bytes::Bytes;
+use rand::rngs::Xoshiro256PlusPlus;
+use rand::{RngExt, SeedableRng};
 
-use self::frame::{ANNOUNCEMENT, Extension, Frame};
+use self::frame::{ANNOUNCEMENT, Extension, Frame, Receipt};
 use self::path::{Bulk, FRAGMENT, Fragment, Packet};
 use self::table::Paths;
 use crate::SocketPeer;
@@ -35,6 +38,14 @@ use crate::wire::{MAX_LABEL, MAX_OVERHEAD, Reader, Wire};
 /// The messages that may be queued between two flushes. Our choice: that many fill the transmit queue.
 const HIGH_WATER: usize = 256;
 
+/// The members through which a receipt is relayed. Our choice: with the repetitions, a failed one costs
+/// little time.
+const HELPERS: usize = 2;
+
+/// The most receipts that are relayed at once. Our choice: if more members are silent, the cause is not
+/// a single path.
+const RELAYED: usize = 64;
+
 pub(crate) struct Transport {
     pub(crate) datagrams: Datagrams,
     pub(crate) paths: Paths,
@@ -44,6 +55,8 @@ pub(crate) struct Transport {
     unflushed: usize,
     /// The target, the number and the time of the latest probe.
     probe: Option<(SocketPeer, u16, Duration)>,
+    /// Draws the helpers.
+    random: Xoshiro256PlusPlus,
     /// The chunks and bulk frames that could not be decoded.
     pub(crate) garbled: u64,
     /// The bytes of the map's anti-entropy that were sent.
@@ -51,7 +64,7 @@ pub(crate) struct Transport {
 }
 
 impl Transport {
-    pub(crate) fn new(datagrams: Datagrams, max_datagram: usize, label: &str) -> Self {
+    pub(crate) fn new(datagrams: Datagrams, max_datagram: usize, label: &str, seed: u64) -> Self {
         let paths =
             Paths::new(max_datagram, max_datagram - (MAX_OVERHEAD - MAX_LABEL + label.len()));
         Self {
@@ -60,6 +73,7 @@ impl Transport {
             arrived: VecDeque::new(),
             unflushed: 0,
             probe: None,
+            random: SeedableRng::seed_from_u64(seed),
             garbled: 0,
             repair_bytes: 0,
         }
@@ -112,6 +126,25 @@ impl Transport {
         for &peer in to {
             self.say_hello(now, peer);
             self.paths.push_bulk(now, peer, &bulk);
+        }
+    }
+
+    /// Sends receipts to silent members through random neighbours. A silent member may be drawn itself:
+    /// it then answers a client behind NAT.
+    pub(crate) fn relay(
+        &mut self,
+        now: Duration,
+        neighbors: &[SocketPeer],
+        mut silent: Vec<(SocketPeer, Receipt)>,
+    ) {
+        let first = self.random.random_range(0..=silent.len());
+        silent.rotate_left(first);
+        for (to, receipt) in silent.into_iter().take(RELAYED) {
+            let draw =
+                |_| neighbors.get(self.random.random_range(0..neighbors.len().max(1))).copied();
+            let mut helpers = Vec::from_iter((0..HELPERS).filter_map(draw));
+            helpers.dedup();
+            self.send(now, &helpers, Frame::Extension(Extension::Relay { to, receipt }));
         }
     }
 

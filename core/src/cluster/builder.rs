@@ -8,9 +8,10 @@ use core::time::Duration;
 use sha2::{Digest, Sha256};
 
 use super::config::TICK;
-use super::duplicates::Duplicates;
 use super::lifecycle::Lifecycle;
 use super::map::{Replication, Snapshot};
+use super::services::Services;
+use super::services::broadcast::{Broadcast, Duplicates};
 use super::view::View;
 use super::{Config, ConfigError, Endpoint, MACHINE};
 use crate::driver::session::Parameters;
@@ -41,16 +42,6 @@ pub(super) struct Handover {
     pub(super) id: SocketPeer,
     pub(super) members: Vec<(SocketPeer, String)>,
     pub(super) duplicates: Duplicates,
-}
-
-impl Endpoint {
-    fn handover(&self) -> Handover {
-        let mut duplicates = self.duplicates.clone();
-        if let Some(last) = self.metrics.sent.checked_sub(1) {
-            duplicates.admit(self.id(), 0, last);
-        }
-        Handover { id: self.id(), members: self.standing().members_to_remember(), duplicates }
-    }
 }
 
 /// Why an endpoint was not started.
@@ -189,6 +180,7 @@ impl EndpointBuilder {
             Datagrams::new(&driver, id, entropy)?,
             config.max_datagram,
             &config.label,
+            rng_seed.rotate_left(32),
         );
         let mut host = Host::new(TICK, rng_seed);
         host.record(driver.recording.as_ref(), &node);
@@ -202,14 +194,10 @@ impl EndpointBuilder {
         let map = Replication::new(&config, writer(id, entropy), snapshot);
         let view = View::new(config, node, now);
         let lifecycle = Lifecycle::new(&view, trust, former_id, rng_seed.rotate_left(8));
-        Ok(Endpoint::new(
-            view,
-            host,
-            lifecycle,
-            transport,
-            (map, rng_seed.rotate_left(16), duplicates.unwrap_or_default()),
-            start,
-        ))
+        let broadcast =
+            Broadcast::new(&view, duplicates.unwrap_or_default(), rng_seed.rotate_left(16));
+        let services = Services::new(&view, broadcast, map);
+        Ok(Endpoint::new(view, host, lifecycle, transport, services, start))
     }
 }
 

@@ -10,9 +10,7 @@ use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::events::Subject;
-use super::{Endpoint, Member, Warning};
-use crate::SocketPeer;
+use super::Member;
 use crate::protocols::membership::Profile;
 
 const TAG: &str = "rumormill";
@@ -107,26 +105,6 @@ impl Member {
     }
 }
 
-impl Endpoint {
-    /// Returns those of these members that lack a capability, and names one in a warning.
-    pub(super) fn report_lacking(
-        &mut self,
-        members: impl IntoIterator<Item = SocketPeer>,
-        capability: Capability,
-    ) -> Vec<SocketPeer> {
-        let lacking =
-            Vec::from_iter(members.into_iter().filter(|id| self.view.lacks(*id, capability)));
-        if let Some(&id) = lacking.first() {
-            self.events.warn_about(
-                self.view.now,
-                Subject::Capability(capability),
-                Warning::Unsupported(self.view.describe(id), capability),
-            );
-        }
-        lacking
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use core::time::Duration;
@@ -134,6 +112,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::SocketPeer;
     use crate::protocols::membership::MAX_PROFILE;
 
     fn member(profile: Profile) -> Member {

@@ -1,5 +1,153 @@
-//! Confirmations.
+//! Tracks the confirmations of messages, writes and publications, up to their outcomes.
 
 mod audience;
 
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use core::time::Duration;
+
 pub(super) use audience::{Audience, check_list, required_share};
+
+use super::view::View;
+use crate::SocketPeer;
+use crate::reach::{Millionths, Outcome, Reach};
+
+/// The confirmations in progress of one service, by their tickets. Each carries a `T` for the service.
+pub(crate) struct Tracker<T = ()> {
+    pub(super) pending: BTreeMap<u64, Pending<T>>,
+    /// When the earliest of them needs attention; possibly earlier.
+    deadline: Option<Duration>,
+}
+
+pub(crate) struct Pending<T = ()> {
+    pub(super) data: T,
+    recipients: u32,
+    share: Millionths,
+    excluded: u32,
+    silent: BTreeSet<SocketPeer>,
+    /// The silent recipients that will not acknowledge.
+    unable: BTreeSet<SocketPeer>,
+    pub(super) sent: Duration,
+    until: Option<Duration>,
+}
+
+/// What the event of an outcome reports.
+pub(crate) struct Ended {
+    pub(super) outcome: Outcome<SocketPeer>,
+    pub(super) elapsed: Duration,
+    pub(super) excluded: u32,
+}
+
+impl<T> Default for Tracker<T> {
+    fn default() -> Self {
+        Self { pending: BTreeMap::new(), deadline: None }
+    }
+}
+
+impl<T> Tracker<T> {
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.deadline
+    }
+
+    pub(super) fn is_full(&self, view: &View) -> bool {
+        self.pending.len() >= view.config.limits.confirmations as usize
+    }
+
+    pub(super) fn start(&mut self, ticket: u64, pending: Pending<T>) {
+        pending.until.inspect(|until| self.wake_at(*until));
+        self.pending.insert(ticket, pending);
+    }
+
+    pub(super) fn wake_at(&mut self, at: Duration) {
+        self.deadline = Some(at.min(self.deadline.unwrap_or(at)));
+    }
+
+    /// If the deadline has passed, removes those that are decided, have timed out, or are otherwise over.
+    pub(super) fn take_due(
+        &mut self,
+        now: Duration,
+        is_over: impl Fn(&Pending<T>) -> bool,
+    ) -> Option<Vec<(u64, Pending<T>)>> {
+        self.deadline.filter(|at| *at <= now)?;
+        let is_due = |it: &Pending<T>| {
+            it.until.is_some_and(|at| at <= now) || it.is_decided() || is_over(it)
+        };
+        let due = self.pending.extract_if(.., |_, it| is_due(it)).collect();
+        self.deadline = self.pending.values().filter_map(|it| it.until).min();
+        Some(due)
+    }
+}
+
+impl Pending {
+    /// For a message, whose acknowledgements and timeout the protocol [`reach`](crate::protocols::reach) counts.
+    pub(super) fn delegated(&Audience { share, excluded, .. }: &Audience, now: Duration) -> Self {
+        let audience = Audience { members: Vec::new(), share, excluded };
+        Self { until: None, ..Self::new(audience, now, Duration::ZERO, ()) }
+    }
+}
+
+impl<T> Pending<T> {
+    pub(super) fn new(audience: Audience, now: Duration, timeout: Duration, data: T) -> Self {
+        let Audience { members, share, excluded } = audience;
+        let (recipients, silent) = (members.len() as u32, members.into_iter().collect());
+        let until = Some(now.saturating_add(timeout));
+        Self {
+            data,
+            recipients,
+            share,
+            excluded,
+            silent,
+            unable: BTreeSet::new(),
+            sent: now,
+            until,
+        }
+    }
+
+    pub(super) fn acknowledge(&mut self, member: SocketPeer) {
+        self.silent.remove(&member);
+        self.unable.remove(&member);
+    }
+
+    pub(super) fn give_up(&mut self, member: SocketPeer) {
+        self.unable.extend(self.silent.get(&member));
+    }
+
+    pub(super) fn have(&self) -> u32 {
+        self.recipients - self.silent.len() as u32
+    }
+
+    pub(super) fn is_met(&self) -> bool {
+        self.have() >= self.share.of(self.recipients)
+    }
+
+    /// Whether the requirement is met, or no acknowledgement is left to wait for.
+    pub(super) fn is_decided(&self) -> bool {
+        self.is_met() || self.silent.len() == self.unable.len()
+    }
+
+    pub(super) fn awaited(&self) -> impl Iterator<Item = SocketPeer> {
+        self.silent.difference(&self.unable).copied()
+    }
+
+    /// Ends with the acknowledgements so far.
+    pub(super) fn end(self, view: &View) -> Ended {
+        let (have, silent) = (self.have(), self.silent.iter().copied().collect());
+        let reach = Reach { have, of: self.recipients, doubt: Millionths::ZERO, silent };
+        let outcome = if self.is_met() { Outcome::Met(reach) } else { Outcome::Open(reach) };
+        self.end_with(view, outcome)
+    }
+
+    /// An open outcome is missed if too many silent recipients have failed, have left, or are unable.
+    pub(super) fn end_with(self, view: &View, outcome: Outcome<SocketPeer>) -> Ended {
+        let is_lost = |id: &&SocketPeer| !view.is_live(**id) || self.unable.contains(id);
+        let possible =
+            |reach: &Reach<_>| reach.of - reach.silent.iter().filter(is_lost).count() as u32;
+        let outcome = match outcome {
+            Outcome::Open(reach) if possible(&reach) < self.share.of(reach.of) => {
+                Outcome::Missed(reach)
+            }
+            outcome => outcome,
+        };
+        Ended { outcome, elapsed: view.now - self.sent, excluded: self.excluded }
+    }
+}

@@ -1,27 +1,21 @@
 //! The parts of a node, and the calls that drive it.
 
 mod dispatch;
+mod map;
 mod members;
+mod messages;
 
-use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::fmt;
 use core::net::SocketAddr;
 use core::time::Duration;
 
-use super::backpressure::Backpressure;
-use super::duplicates::Duplicates;
+use super::builder::Handover;
 use super::events::Events;
-use super::inbound::Inbound;
-use super::keys::KeyJobs;
 use super::lifecycle::Lifecycle;
-use super::map::Replication;
-use super::processing::Processing;
-use super::recent::Recent;
-use super::sending::Confirming;
 use super::services::Services;
 use super::view::View;
-use super::{Aggregate, Config, EndpointBuilder, Event, Metrics, Size};
+use super::{Config, EndpointBuilder, Event, Metrics};
 use crate::SocketPeer;
 use crate::driver::{Dropped, Host, MAX_TIMERS, SendFailure, Transmit};
 use crate::protocols::key_rotation::Storage;
@@ -70,26 +64,15 @@ use crate::transport::Transport;
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 pub struct Endpoint {
-    pub(super) view: View,
+    view: View,
     /// Runs the machine in the view.
-    pub(super) host: Host<Standard<SocketPeer>>,
-    pub(super) lifecycle: Lifecycle,
-    pub(super) transport: Transport,
-    pub(super) inbound: Inbound,
-    pub(super) services: Services,
-    pub(super) events: Events,
-    pub(super) metrics: Metrics,
+    host: Host<Standard<SocketPeer>>,
+    lifecycle: Lifecycle,
+    transport: Transport,
+    services: Services,
+    events: Events,
+    metrics: Metrics,
     next_review: Duration,
-
-    pub(super) backpressure: Backpressure,
-    pub(super) duplicates: Duplicates,
-    pub(super) estimate: Option<(Size, Aggregate)>,
-    pub(super) confirming: BTreeMap<u64, Confirming>,
-    pub(super) processing: Processing,
-    next_query: Duration,
-    pub(super) recent: Recent,
-    pub(super) key_jobs: KeyJobs,
-    pub(super) map: Replication,
 }
 
 impl Endpoint {
@@ -103,33 +86,16 @@ impl Endpoint {
         host: Host<Standard<SocketPeer>>,
         lifecycle: Lifecycle,
         transport: Transport,
-        (map, rng_seed, duplicates): (Replication, u64, Duplicates),
+        services: Services,
         start: lifecycle::Request<SocketPeer>,
     ) -> Self {
-        let now = view.now;
-        let mut endpoint = Self {
-            services: Services::new(&view.config),
-            processing: Processing::new(view.id(), view.config.reach(), rng_seed),
-            view,
-            host,
-            lifecycle,
-            transport,
-            map,
-            duplicates,
-            next_review: now,
-            inbound: Inbound::default(),
-            events: Events::default(),
-            backpressure: Backpressure::default(),
-            estimate: None,
-            confirming: BTreeMap::new(),
-            next_query: now,
-            recent: Recent::default(),
-            key_jobs: KeyJobs::default(),
-            metrics: Metrics::default(),
-        };
+        let (now, (events, metrics)) = (view.now, Default::default());
+        let mut endpoint =
+            Self { view, host, lifecycle, transport, services, events, metrics, next_review: now };
         endpoint.step_machine(crate::Event::Start);
         endpoint.set_key_storage(Storage::Application);
-        endpoint.start_map();
+        let (services, cx) = &mut endpoint.parts();
+        services.map.start(cx);
         endpoint.request_lifecycle(start);
         endpoint.handle_timeout(now);
         endpoint
@@ -142,15 +108,14 @@ impl Endpoint {
         }
         self.view.advance(now);
         self.adjust_flow();
+        let accepts_chunks = !self.services.broadcast.inbound.is_full();
         let (now, neighbors) = (self.view.now, self.view.neighborhood().peers());
         if let Some(from) =
-            self.transport.receive(now, neighbors, (source, datagram), !self.inbound.is_full())
+            self.transport.receive(now, neighbors, (source, datagram), accepts_chunks)
         {
             self.lifecycle.connectivity.on_heard(now);
             while let Some(frame) = self.transport.poll_frame() {
-                self.adjust_flow();
                 self.receive(from, frame);
-                self.drain();
             }
         } else if let Some(reason) = self.last_dropped() {
             self.lifecycle.on_dropped(&self.view, &mut self.transport, reason);
@@ -180,14 +145,7 @@ impl Endpoint {
         }
         self.drain();
         self.drain_transport();
-        self.handle_processing_timeout();
-        // Timers of the machine wake the node at least this often.
-        if self.next_query <= now {
-            self.next_query = now + self.view.config.gossip_interval * 3 / 4;
-            self.query_indirectly();
-        }
-        self.handle_map_timeout();
-        self.handle_service_timeouts();
+        self.each_service(|service, cx| service.on_timeout(cx));
         self.transport.paths.handle_timeout(now);
         if self.next_review <= now {
             self.review();
@@ -199,17 +157,18 @@ impl Endpoint {
     /// has [left](Self::leave).
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Duration> {
+        let must_adjust =
+            self.services.broadcast.backpressure.must_adjust(&self.view, &self.events);
         let deadlines = [
-            (self.must_adjust_flow() || !self.inbound.is_empty()).then_some(self.view.now),
+            must_adjust.then_some(self.view.now),
             self.host.deadline(),
             self.lifecycle.deadline(),
             self.transport.deadline(),
-            self.processing.host.deadline(),
-            self.map.deadline(self.view.now),
-            self.services.deadline(),
-            Some(self.next_review),
         ];
-        deadlines.into_iter().flatten().min().filter(|_| !self.is_closed())
+        let services = self.services.all().map(|service| service.deadline(&self.view));
+        let earliest =
+            deadlines.into_iter().chain(services).flatten().fold(self.next_review, Duration::min);
+        (!self.is_closed()).then_some(earliest)
     }
 
     /// The next datagram to send. Pass 1, unless the socket has segmentation offload.
@@ -244,7 +203,10 @@ impl Endpoint {
 
     /// The next event. A backlog of 1 MiB slows the senders.
     pub fn poll_event(&mut self) -> Option<Event> {
-        self.events.queue.pop().inspect(|_| self.on_event_read())
+        self.events
+            .queue
+            .pop()
+            .inspect(|_| self.services.broadcast.backpressure.on_event_read(self.view.now))
     }
 
     /// Sets the time since 1970 at the moment `now`. Optional: the node otherwise counts on from
@@ -267,6 +229,17 @@ impl Endpoint {
         &self.view.config
     }
 
+    /// The current counters.
+    #[must_use]
+    pub fn metrics(&self) -> Metrics {
+        let mut metrics = self.metrics.clone();
+        self.services.broadcast.report(&self.view, &mut metrics);
+        metrics.separations = self.view.separations.count;
+        metrics.subscriptions = self.services.topics.machine().subscriptions() as u64;
+        metrics.add_transport(&self.transport, self.host.work);
+        metrics
+    }
+
     /// The smoothed round-trip time to a peer, from acknowledgements and probes. `None` before the first.
     #[must_use]
     pub fn rtt(&self, id: SocketPeer) -> Option<Duration> {
@@ -277,6 +250,11 @@ impl Endpoint {
     /// contains the messages in plain text.
     pub fn take_trace(&mut self) -> Option<Vec<u8>> {
         self.host.take_trace(&self.view.node)
+    }
+
+    pub(super) fn handover(&self) -> Handover {
+        let members = self.standing().members_to_remember();
+        Handover { id: self.id(), members, duplicates: self.services.broadcast.seen(&self.view) }
     }
 }
 

@@ -12,7 +12,7 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 const WARNINGS: usize = 32;
 
 #[derive(Default)]
-pub(super) struct Events {
+pub(crate) struct Events {
     pub(super) queue: EventQueue,
     /// The latest rate-limited warnings, oldest first.
     warned: VecDeque<(Duration, Subject)>,

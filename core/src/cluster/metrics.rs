@@ -5,8 +5,8 @@ use alloc::string::{String, ToString};
 
 use serde::Serialize;
 
-use super::Endpoint;
-use crate::driver::Counters;
+use crate::driver::{Counters, Work};
+use crate::transport::Transport;
 
 /// The counters of a node since its start, all taken at the same moment.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize)]
@@ -64,31 +64,17 @@ pub struct Metrics {
 }
 
 impl Metrics {
+    pub(super) fn add_transport(&mut self, transport: &Transport, work: Work) {
+        self.discarded_segments += transport.paths.discarded;
+        self.dropped_frames = transport.paths.dropped;
+        self.plaintext_frames = transport.datagrams.plaintext_frames();
+        self.counters = transport.datagrams.counters(work);
+        if transport.garbled > 0 {
+            self.refused.insert("a path has carried a garbled message".into(), transport.garbled);
+        }
+    }
+
     pub(super) fn refuse(&mut self, reason: impl ToString) {
         *self.refused.entry(reason.to_string()).or_default() += 1;
-    }
-}
-
-impl Endpoint {
-    /// The current counters.
-    #[must_use]
-    pub fn metrics(&self) -> Metrics {
-        let streams = self.view.node.protocol.delivery.streams.streams();
-        let mut refused = self.metrics.refused.clone();
-        let garbled = Some(self.transport.garbled).filter(|count| *count > 0);
-        refused.extend(garbled.map(|count| ("a path has carried a garbled message".into(), count)));
-        Metrics {
-            refused,
-            discarded_segments: self.metrics.discarded_segments + self.transport.paths.discarded,
-            dropped_frames: self.transport.paths.dropped,
-            stored_segments: streams.iter().map(|stream| stream.stored() as u64).sum(),
-            origins: streams.len() as u64,
-            unconfirmed: self.metrics.sent - self.first_uncopied(),
-            separations: self.view.separations.count,
-            subscriptions: self.services.topics.subscriptions() as u64,
-            plaintext_frames: self.transport.datagrams.plaintext_frames(),
-            counters: self.transport.datagrams.counters(self.host.work),
-            ..self.metrics.clone()
-        }
     }
 }

@@ -142,7 +142,7 @@ pub struct Requirement {
 }
 
 impl Requirement {
-    pub(super) fn wanted(&self) -> DeliveryRequirement {
+    pub(super) fn delivery(&self) -> DeliveryRequirement {
         DeliveryRequirement {
             share: self.share,
             doubt: self.error_probability,

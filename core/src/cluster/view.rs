@@ -18,7 +18,7 @@ use crate::stacks::overlay;
 use crate::stacks::provider::Provider;
 use crate::{Neighborhood, Peer, SocketPeer};
 
-pub(super) struct View {
+pub(crate) struct View {
     pub(super) config: Config,
     /// The latest time that the caller has passed.
     pub(super) now: Duration,
@@ -94,6 +94,11 @@ impl View {
 
     pub(super) fn lacks(&self, id: SocketPeer, capability: Capability) -> bool {
         self.get(id).is_some_and(|member| member.lacks(capability))
+    }
+
+    /// Only members are served, so that the state for others is bounded. They repeat their requests.
+    pub(super) fn serves(&self, peer: SocketPeer) -> bool {
+        self.list().is_some() && self.get(peer).is_some()
     }
 
     pub(super) fn links(&self) -> BTreeMap<SocketPeer, Links> {

@@ -64,7 +64,7 @@ impl Config {
         Ok(self.node_with(self.profile()?, me, seeds))
     }
 
-    pub(in crate::cluster) fn node_with<P: Peer>(
+    pub(crate) fn node_with<P: Peer>(
         &self,
         profile: Profile,
         me: P,
@@ -194,7 +194,7 @@ impl Config {
     }
 
     /// The settings of the life cycle. The numbers are our choices.
-    pub(in crate::cluster) fn lifecycle(&self, trust: Trust, epoch: Epoch) -> lifecycle::Settings {
+    pub(crate) fn lifecycle(&self, trust: Trust, epoch: Epoch) -> lifecycle::Settings {
         let (period, backoff) = (self.probe_interval(), u32::from(self.membership().pause));
         lifecycle::Settings {
             role: match self.overlay {
@@ -224,7 +224,7 @@ impl Config {
     }
 
     /// The settings of the first synchronisation of the map.
-    pub(in crate::cluster) fn synchronization(&self) -> synchronization::Settings {
+    pub(crate) fn synchronization(&self) -> synchronization::Settings {
         let (period, timeout) = (self.probe_ticks(), ticks(self.stall_timeout));
         synchronization::Settings { retry: ticks(self.probe_interval() / 10), period, timeout }
     }
@@ -285,7 +285,7 @@ impl Config {
     }
 }
 
-pub(in crate::cluster) fn ticks(time: Duration) -> Ticks {
+pub(crate) fn ticks(time: Duration) -> Ticks {
     Ticks(time.as_millis().try_into().unwrap_or(u32::MAX).max(1))
 }
 

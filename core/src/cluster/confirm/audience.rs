@@ -9,16 +9,16 @@ use crate::cluster::{Member, Requirement, SendError};
 use crate::reach::Millionths;
 
 /// The recipients of a confirmation, and the share of them that meets it.
-pub(in crate::cluster) struct Audience {
-    pub(in crate::cluster) members: Vec<SocketPeer>,
-    pub(in crate::cluster) share: Millionths,
+pub(crate) struct Audience {
+    pub(crate) members: Vec<SocketPeer>,
+    pub(crate) share: Millionths,
     /// The failed members that were left out.
-    pub(in crate::cluster) excluded: u32,
+    pub(crate) excluded: u32,
 }
 
 impl Audience {
     /// The recipients on this list.
-    pub(in crate::cluster) fn of(
+    pub(crate) fn of(
         standing: Standing<'_>,
         requirement: &Requirement,
         list: &[Member],
@@ -34,7 +34,7 @@ impl Audience {
 }
 
 /// Whether the member list is fit to define the recipients.
-pub(in crate::cluster) fn check_list(
+pub(crate) fn check_list(
     standing: Standing<'_>,
     requirement: &Requirement,
     list: &[Member],
@@ -60,11 +60,11 @@ fn needs_majority(requirement: &Requirement) -> bool {
 }
 
 /// The share of this many recipients that meets a requirement.
-pub(in crate::cluster) fn required_share(
+pub(crate) fn required_share(
     requirement: &Requirement,
     recipients: usize,
 ) -> Result<Millionths, SendError> {
-    let share = requirement.wanted().in_ticks(TICK)?.share;
+    let share = requirement.delivery().in_ticks(TICK)?.share;
     requirement.at_least.map_or(Ok(share), |needed| share_for(needed.max(1), recipients as u32))
 }
 

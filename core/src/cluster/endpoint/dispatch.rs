@@ -1,26 +1,133 @@
 //! Passes frames and notices to the parts that they concern.
 
+use core::time::Duration;
+
 use super::Endpoint;
+use crate::cluster::context::Cx;
 use crate::cluster::lifecycle::Standing;
+use crate::cluster::services::keys::KeyJobs;
+use crate::cluster::services::{Service, Services, search};
 use crate::cluster::{Member, Message, Notice, Request, Warning};
 use crate::driver::Mismatch;
 use crate::protocols::lifecycle::{self, Work};
 use crate::stacks::standard::Standard;
 use crate::stacks::{crowd, delivery, provider};
-use crate::transport::frame::Frame;
+use crate::transport::frame::{Extension, Frame};
 use crate::{Event, Protocol, SocketPeer};
 
 impl Endpoint {
-    pub(in crate::cluster) fn standing(&self) -> Standing<'_> {
+    pub(super) fn standing(&self) -> Standing<'_> {
         self.lifecycle.standing(&self.view)
     }
 
-    pub(in crate::cluster) fn request(&mut self, request: Request) {
+    /// The services, and what they may touch.
+    pub(super) fn parts(&mut self) -> (&mut Services, Cx<'_>) {
+        let Self { view, lifecycle, transport, services, events, metrics, .. } = self;
+        (
+            services,
+            Cx {
+                now: view.now,
+                standing: lifecycle.standing(view),
+                view,
+                transport,
+                events,
+                metrics,
+            },
+        )
+    }
+
+    /// The same at a later time.
+    pub(super) fn at(&mut self, now: Duration) -> (&mut Services, Cx<'_>) {
+        self.view.advance(now);
+        self.parts()
+    }
+
+    pub(super) fn each_service(&mut self, act: impl Fn(&mut dyn Service, &mut Cx<'_>)) {
+        let (services, cx) = &mut self.parts();
+        services.all_mut().into_iter().for_each(|service| act(service, cx));
+    }
+
+    pub(super) fn with_keys<T>(
+        &mut self,
+        now: Duration,
+        act: impl FnOnce(&mut KeyJobs, &mut Cx<'_>) -> T,
+    ) -> T {
+        let (services, cx) = &mut self.at(now);
+        let result = act(&mut services.keys, cx);
+        self.drain_transport();
+        result
+    }
+
+    pub(super) fn receive(&mut self, from: SocketPeer, frame: Frame) {
+        use Extension::{Inquiry, Status, Vouch};
+        self.adjust_flow();
+        match frame {
+            Frame::Machine(message) => self.receive_message(from, message),
+            Frame::Extension(it @ (Status { .. } | Inquiry { .. } | Vouch { .. })) => {
+                self.lifecycle.on_extension(&self.view, &mut self.transport, from, it);
+            }
+            _ => {
+                let (services, cx) = &mut self.parts();
+                services
+                    .on_frame(cx, from, frame)
+                    .into_iter()
+                    .for_each(|(from, it)| self.receive_message(from, it));
+            }
+        }
+        self.drain();
+    }
+
+    fn receive_message(&mut self, from: SocketPeer, mut message: Message) {
+        let Self { view, lifecycle, transport, services, events, metrics, .. } = self;
+        let Some(from) =
+            lifecycle.on_message(view, transport, (events, metrics), from, &mut message)
+        else {
+            return;
+        };
+        if !Standard::is_reliable(&message) {
+            self.pass_message(from, message);
+        } else if let Some(segment) = services.broadcast.inbound.admit(metrics, from, message) {
+            self.pass_segment(from, segment);
+        }
+    }
+
+    /// Delivers the segments that have waited for this turn.
+    pub(super) fn begin_turn(&mut self) {
+        self.services.broadcast.inbound.begin_turn();
+        while let Some((from, segment)) = self.services.broadcast.inbound.pop() {
+            self.adjust_flow();
+            self.pass_segment(from, segment);
+            self.drain();
+        }
+    }
+
+    fn pass_segment(&mut self, from: SocketPeer, segment: Message) {
+        match self.services.broadcast.backpressure.must_discard(&self.view, &self.events) {
+            true => self.metrics.discarded_segments += 1,
+            false => self.pass_message(from, segment),
+        }
+    }
+
+    pub(super) fn adjust_flow(&mut self) {
+        if let Some(request) =
+            self.services.broadcast.backpressure.adjust(&self.view, &mut self.events)
+        {
+            self.request(request);
+        }
+    }
+
+    pub(super) fn on_sent(&mut self) {
+        if self.standing().machine.leaving.has_newcomers() {
+            self.request_lifecycle(lifecycle::Request::Sent);
+        }
+    }
+
+    pub(super) fn request(&mut self, request: Request) {
         self.call(request, |_| None::<()>);
     }
 
     /// Passes a request to the machine. Returns the reply that `pick` finds among its notices.
-    pub(in crate::cluster) fn call<T>(
+    pub(super) fn call<T>(
         &mut self,
         request: Request,
         pick: impl Fn(&Notice) -> Option<T>,
@@ -34,7 +141,7 @@ impl Endpoint {
         reply
     }
 
-    pub(in crate::cluster) fn pass_message(&mut self, from: SocketPeer, message: Message) {
+    fn pass_message(&mut self, from: SocketPeer, message: Message) {
         if let Some(setting) = self.view.node.protocol.exceeded_limit(&message) {
             self.transport.datagrams.mismatches.report(
                 self.view.now,
@@ -55,16 +162,17 @@ impl Endpoint {
     }
 
     /// Handles the notices of the machine.
-    pub(in crate::cluster) fn drain(&mut self) {
+    pub(super) fn drain(&mut self) {
         while let Some(notice) = self.host.poll_notice() {
             self.on_notice(notice);
         }
     }
 
     /// Handles what the transport reports.
-    pub(in crate::cluster) fn drain_transport(&mut self) {
+    pub(super) fn drain_transport(&mut self) {
         while let Some(notice) = self.transport.datagrams.poll_key_notice() {
-            self.on_key_notice(notice);
+            let (services, cx) = &mut self.parts();
+            services.keys.on_notice(cx, notice);
         }
         while let Some((peer, mismatch)) = self.transport.datagrams.mismatches.poll() {
             self.lifecycle.on_mismatch(self.view.now, &mut self.events, peer, mismatch);
@@ -72,10 +180,18 @@ impl Endpoint {
     }
 
     fn on_notice(&mut self, notice: Notice) {
+        let (services, cx) = &mut self.parts();
         match notice {
-            Notice::Delivery(delivery::Notice::Broadcast(notice)) => self.on_broadcast(notice),
-            Notice::Delivery(delivery::Notice::Reach(notice)) => self.on_confirmation(notice),
-            Notice::Search(notice) => self.on_search(notice),
+            Notice::Delivery(delivery::Notice::Broadcast(notice)) => {
+                services.broadcast.on_notice(cx, notice)
+            }
+            Notice::Delivery(delivery::Notice::Reach(notice)) => {
+                services.broadcast.on_confirmation(cx, notice)
+            }
+            Notice::Search(notice) => search::on_notice(cx, notice),
+            Notice::Neighbors(provider::Notice::Overlay(crowd::Notice::Census(notice))) => {
+                services.size.on_notice(cx, notice)
+            }
             Notice::Neighbors(notice) => self.on_neighbors(notice),
         }
     }
@@ -92,7 +208,6 @@ impl Endpoint {
             Overlay(crowd::Notice::Overlay(notice)) => {
                 changed = view.on_overlay_notice(events, metrics, notice)
             }
-            Overlay(crowd::Notice::Census(notice)) => self.on_estimator(notice),
             Overlay(crowd::Notice::SilentContact(seed)) => {
                 lifecycle.standing(view).warn_of_silence(events, seed)
             }
@@ -101,12 +216,10 @@ impl Endpoint {
                 let mismatch = Mismatch::Overlay { ours: view.is_overlay() };
                 lifecycle.on_mismatch(view.now, events, peer.address(), mismatch);
             }
-            Overlay(crowd::Notice::AtMost(_)) | Size(_) => {}
+            Overlay(_) | Size(_) => {}
         }
         if let Some(id) = changed {
-            self.review_owner(id);
-            self.note_member_change();
-            self.update_services(id);
+            self.each_service(|service, cx| service.on_member(cx, id));
         }
     }
 
@@ -116,20 +229,11 @@ impl Endpoint {
         let members = self.view.review(&mut self.events);
         self.lifecycle.review(&self.view, &mut self.transport, &members);
         self.follow_lifecycle();
-        self.review_recent(&members);
-        let (view, streams) = (&self.view, self.view.streams());
-        self.duplicates.forget(|id| view.get(id).is_some() || streams.stream(id).is_some());
-        self.review_owners();
-        self.note_member_change();
-        self.continue_first_synchronization();
-        self.review_services();
+        self.each_service(|service, cx| service.review(cx, &members));
         self.transport.review(self.view.now, |id| self.view.neighborhood().contains(id));
     }
 
-    pub(in crate::cluster) fn request_lifecycle(
-        &mut self,
-        request: lifecycle::Request<SocketPeer>,
-    ) {
+    pub(super) fn request_lifecycle(&mut self, request: lifecycle::Request<SocketPeer>) {
         self.lifecycle.request(&self.view, &mut self.transport, request);
         self.follow_lifecycle();
     }
@@ -140,8 +244,9 @@ impl Endpoint {
         if !machine.is_in_transition() {
             return;
         }
-        let is_flushed = machine.leaving.is_flushing() && self.is_flushed();
-        let work = Work { is_confirming: !self.confirming.is_empty(), is_flushed };
+        let is_flushed = machine.leaving.is_flushing()
+            && self.services.all().iter().all(|it| it.is_flushed(self.standing()));
+        let work = Work { is_confirming: self.services.broadcast.is_confirming(), is_flushed };
         self.lifecycle.check_members(&self.view, &mut self.transport, &mut self.events);
         self.request_lifecycle(lifecycle::Request::Continue(work));
         if self.standing().machine.leaving.is_announcing()
@@ -163,14 +268,9 @@ impl Endpoint {
                     self.review();
                     self.continue_lifecycle();
                 }
-                lifecycle::Notice::Flush => {
-                    self.flush_writes(core::time::Duration::MAX);
-                    self.flush_publications();
-                }
+                lifecycle::Notice::Flush => self.each_service(|service, cx| service.flush(cx)),
                 lifecycle::Notice::Leave => {
-                    self.end_flush_of_writes();
-                    self.end_flush_of_publications();
-                    self.end_services();
+                    self.each_service(|service, cx| service.close(cx, true));
                     self.flush_paths();
                     self.request(Request::leave());
                 }

@@ -9,11 +9,15 @@ use core::time::Duration;
 use super::Endpoint;
 use crate::SocketPeer;
 use crate::cluster::config::{millionths, ticks};
+use crate::cluster::services::keys::{KeyJobs, with_keys};
+use crate::cluster::{Aggregate, Event, NextKey, RotateOptions, RotationError, Size, Unconfirmed};
 use crate::cluster::{
     Config, ConfigError, Encryption, ForgetError, Links, Member, MemberState, NotReady, Request,
 };
 use crate::driver::SendFailure;
-use crate::protocols::lifecycle::{self, Flush};
+use crate::keys::{KeyId, KeyRing};
+use crate::protocols::key_rotation::{OperationId, Storage};
+use crate::protocols::lifecycle;
 
 impl Endpoint {
     /// The member list, with this node and with those that have recently failed or left; see
@@ -41,6 +45,28 @@ impl Endpoint {
     #[must_use]
     pub fn links(&self) -> BTreeMap<SocketPeer, Links> {
         self.view.links()
+    }
+
+    /// The size of the cluster. `None` until an overlay has its first estimate.
+    #[must_use]
+    pub fn size(&self) -> Option<Size> {
+        self.services.size.size(&self.view)
+    }
+
+    /// The aggregate of the members' values. `None` until an overlay has its first estimate.
+    #[must_use]
+    pub fn aggregate(&self) -> Option<Aggregate> {
+        self.services.size.aggregate(&self.view)
+    }
+
+    /// Estimates the size of an overlay by random walks, independently of [`size`](Self::size).
+    /// [`Event::SizeSampled`] follows; with a member list, at once.
+    pub fn sample_size(&mut self, now: Duration) {
+        self.view.advance(now);
+        match self.size().filter(|_| !self.view.is_overlay()) {
+            Some(size) => self.events.push(Event::SizeSampled(Ok(size))),
+            None => self.request(Request::estimate_size()),
+        }
     }
 
     /// Replaces the name, the tags and the value of this node, and announces them.
@@ -132,22 +158,28 @@ impl Endpoint {
     /// datagrams are sent. Then check [`flushed`](Self::flushed).
     pub fn leave(&mut self, now: Duration, timeout: Duration) {
         self.view.advance(now);
-        let is_offered = (self.own_stream().is_told(&self.view.config.streams())
-            || self.first_uncopied() < self.metrics.sent)
-            && !self.view.is_overlay();
-        let flush =
-            Flush { messages: self.metrics.sent, is_offered, has_written: self.has_written() };
+        let flush = self.services.broadcast.to_flush(&self.view, self.services.map.has_written());
         self.request_lifecycle(lifecycle::Request::Leave { flush, timeout: ticks(timeout) });
     }
 
     /// Stops the node at once, as a crash would. Its state can still be read.
     pub fn abort(&mut self) {
         self.request_lifecycle(lifecycle::Request::Close);
-        self.end_pending_writes();
-        self.end_services();
+        self.each_service(|service, cx| service.close(cx, false));
         while self.transport.datagrams.poll_transmit(1).is_some() {
             self.transmit_failed(SendFailure::OTHER);
         }
+    }
+
+    /// After [`leave`](Self::leave): whether every live member has received the messages of this
+    /// node, or has reported them as missed. Members that joined after the last one do not count.
+    /// In an overlay, only the node's children in its broadcast tree count.
+    ///
+    /// # Errors
+    /// The messages for which that is not known, or which no other node has. All messages, if the
+    /// node never joined: the nodes that it has found may not be its cluster.
+    pub fn flushed(&self) -> Result<(), Unconfirmed> {
+        self.services.broadcast.flushed(self.standing())
     }
 
     /// Whether the node has [left](Self::leave) or was [aborted](Self::abort).
@@ -168,5 +200,72 @@ impl Endpoint {
         self.view.advance(now);
         self.view.config.encryption = stage;
         self.transport.datagrams.set_encryption(self.view.now, stage);
+    }
+
+    /// The keys of this node, if it has any.
+    #[must_use]
+    pub fn key_ring(&self) -> Option<&KeyRing> {
+        self.transport.datagrams.key_ring()
+    }
+
+    /// Answers [`Event::StoreKeys`]: the node would have these keys after a restart.
+    ///
+    /// ```no_run
+    /// # use rumormill_core::cluster::{Endpoint, Event};
+    /// # fn save(_: &str) -> std::io::Result<()> { Ok(()) }
+    /// # fn handle(node: &mut Endpoint, event: Event, now: std::time::Duration) -> std::io::Result<()> {
+    /// if let (Event::StoreKeys { .. }, Some(keys)) = (event, node.key_ring()) {
+    ///     save(&keys.to_text())?;
+    ///     node.keys_stored(now, keys.ids());
+    /// }
+    /// # Ok(()) }
+    /// ```
+    pub fn keys_stored(&mut self, now: Duration, keys: Vec<KeyId>) {
+        let _without_a_key = self.with_keys(now, |_, cx| with_keys(cx, |own| own.stored(keys)));
+    }
+
+    /// Sets when the node emits [`Event::StoreKeys`]. The default is [`Storage::Application`].
+    pub fn set_key_storage(&mut self, storage: Storage) {
+        let _without_a_key =
+            self.with_keys(self.view.now, |_, cx| with_keys(cx, |own| own.set_storage(storage)));
+    }
+
+    /// Replaces the keys of this node only, as a restart would; they count as stored. Returns
+    /// whether it had others.
+    ///
+    /// # Errors
+    /// If the node was started without a key.
+    pub fn replace_keys(&mut self, now: Duration, keys: &KeyRing) -> Result<bool, RotationError> {
+        self.with_keys(now, |_, cx| KeyJobs::replace(cx, keys))
+    }
+
+    /// Asks all members for their keys. [`Event::KeysListed`] follows.
+    ///
+    /// # Errors
+    /// If the node has no key or no member list, or is busy.
+    pub fn list_keys(&mut self, now: Duration) -> Result<OperationId, RotationError> {
+        self.with_keys(now, KeyJobs::list)
+    }
+
+    /// Replaces the key of all members. [`Event::RotationEnded`] follows.
+    ///
+    /// A rotation can be abandoned at any time, and continued on any member. Do not run rotations to
+    /// different keys at the same time.
+    ///
+    /// # Errors
+    /// If the rotation cannot begin. No key has changed then.
+    pub fn rotate_key(
+        &mut self,
+        now: Duration,
+        next: NextKey,
+        options: RotateOptions,
+    ) -> Result<OperationId, RotationError> {
+        self.with_keys(now, |jobs, cx| jobs.rotate(cx, next, options))
+    }
+
+    /// Abandons a listing or a rotation, unless it has ended.
+    pub fn cancel_key_operation(&mut self, id: OperationId) {
+        let (services, cx) = &mut self.parts();
+        services.keys.cancel(cx, id);
     }
 }

@@ -26,7 +26,7 @@ pub enum ForgetError {
 
 impl Standing<'_> {
     /// The failed members with this name or address; none if they have left already.
-    pub(in crate::cluster) fn to_forget(self, member: &str) -> Result<Vec<Member>, ForgetError> {
+    pub(crate) fn to_forget(self, member: &str) -> Result<Vec<Member>, ForgetError> {
         if self.is_leaving() || self.view.list().is_none() {
             return Err(ForgetError::NoList);
         }

@@ -63,10 +63,10 @@ pub enum NotReady {
 
 /// What the node has observed of the network.
 #[derive(Default)]
-pub(in crate::cluster) struct Connectivity {
+pub(crate) struct Connectivity {
     /// The settings that prevent joining through some seeds.
     pub(super) mismatches: BTreeMap<SocketPeer, Mismatch>,
-    pub(in crate::cluster) is_isolated: bool,
+    pub(crate) is_isolated: bool,
     /// Whether a peer has not reached the advertised address, since the latest message arrived.
     pub(super) is_unreachable: bool,
     lost_address: Option<IpAddr>,
@@ -79,12 +79,12 @@ impl Connectivity {
         Self { heard: now, ..Self::default() }
     }
 
-    pub(in crate::cluster) fn on_heard(&mut self, now: Duration) {
+    pub(crate) fn on_heard(&mut self, now: Duration) {
         (self.heard, self.is_unreachable) = (now, false);
     }
 
     /// A peer sees this node at `source`, and has not reached it at its advertised address.
-    pub(in crate::cluster) fn on_unreachable(
+    pub(crate) fn on_unreachable(
         &mut self,
         now: Duration,
         events: &mut Events,
@@ -96,11 +96,7 @@ impl Connectivity {
         }
     }
 
-    pub(in crate::cluster) fn set_lost_address(
-        &mut self,
-        events: &mut Events,
-        address: Option<IpAddr>,
-    ) {
+    pub(crate) fn set_lost_address(&mut self, events: &mut Events, address: Option<IpAddr>) {
         if let (None, Some(lost)) = (self.lost_address, address) {
             events.warn(Warning::AddressLost(lost));
         }
@@ -109,7 +105,7 @@ impl Connectivity {
 }
 
 impl Standing<'_> {
-    pub(in crate::cluster) fn readiness(self) -> Result<(), NotReady> {
+    pub(crate) fn readiness(self) -> Result<(), NotReady> {
         let Self { view, machine, connectivity } = self;
         let silence = (view.config.probe_interval() * SILENT_INTERVALS).max(SHORTEST_SILENCE);
         if self.is_leaving() {
@@ -141,7 +137,7 @@ impl Standing<'_> {
 
     /// The silence of a seed needs no warning if its cause was reported: an address of this node, a
     /// mismatch, a failure or a departure.
-    pub(in crate::cluster) fn warn_of_silence(self, events: &mut Events, seed: SocketPeer) {
+    pub(crate) fn warn_of_silence(self, events: &mut Events, seed: SocketPeer) {
         let Self { view, machine, connectivity } = self;
         if connectivity.lost_address.is_some() || connectivity.is_unreachable {
             return;

@@ -18,34 +18,34 @@ use crate::{Peer, SocketPeer};
 
 /// Read-only access to the life cycle.
 #[derive(Clone, Copy)]
-pub(in crate::cluster) struct Standing<'a> {
-    pub(in crate::cluster) view: &'a View,
-    pub(in crate::cluster) machine: &'a Machine,
+pub(crate) struct Standing<'a> {
+    pub(crate) view: &'a View,
+    pub(crate) machine: &'a Machine,
     pub(super) connectivity: &'a Connectivity,
 }
 
-pub(in crate::cluster) struct Counts {
+pub(crate) struct Counts {
     live: u32,
     /// With the failed members that were not replaced.
-    pub(in crate::cluster) known: u32,
-    pub(in crate::cluster) expected: u32,
+    pub(crate) known: u32,
+    pub(crate) expected: u32,
 }
 
 impl Standing<'_> {
-    pub(in crate::cluster) fn has_joined(self) -> bool {
+    pub(crate) fn has_joined(self) -> bool {
         self.machine.has_joined(self.view.neighborhood())
     }
 
-    pub(in crate::cluster) fn is_unjoined(self) -> bool {
+    pub(crate) fn is_unjoined(self) -> bool {
         self.machine.is_unjoined(self.view.neighborhood())
     }
 
-    pub(in crate::cluster) fn is_leaving(self) -> bool {
+    pub(crate) fn is_leaving(self) -> bool {
         self.machine.leaving.has_begun()
     }
 
     /// Failed members drop off the list after some time, which does not bring them back.
-    pub(in crate::cluster) fn is_isolated(self, members: &[Member]) -> bool {
+    pub(crate) fn is_isolated(self, members: &[Member]) -> bool {
         let Connectivity { is_isolated, is_unreachable, .. } = *self.connectivity;
         let is_address_taken = self.machine.seeds.is_founder() && is_unreachable;
         self.view.is_alone()
@@ -53,11 +53,7 @@ impl Standing<'_> {
     }
 
     /// Why these members may not be all, or not most of them if `only_live` count.
-    pub(in crate::cluster) fn uncertainty(
-        self,
-        only_live: bool,
-        members: &[Member],
-    ) -> Option<Uncertainty> {
+    pub(crate) fn uncertainty(self, only_live: bool, members: &[Member]) -> Option<Uncertainty> {
         let Counts { live, known, expected } = self.count(members);
         if only_live && 2 * live <= known.max(expected) {
             Some(Uncertainty::NoMajority { live, known: known.max(expected) })
@@ -70,7 +66,7 @@ impl Standing<'_> {
         }
     }
 
-    pub(in crate::cluster) fn count(self, members: &[Member]) -> Counts {
+    pub(crate) fn count(self, members: &[Member]) -> Counts {
         let live = members.iter().filter(|member| member.is_live()).count() as u32;
         let known = live + missing(members).count() as u32;
         let absent = self.absent(members).len() as u32;
@@ -81,7 +77,7 @@ impl Standing<'_> {
     }
 
     /// The remembered members that count, and are not among these.
-    pub(in crate::cluster) fn absent(self, members: &[Member]) -> Vec<Member> {
+    pub(crate) fn absent(self, members: &[Member]) -> Vec<Member> {
         let failed = |(id, name): (_, String)| Member {
             profile: Profile::new(&name, []).unwrap_or_default(),
             state: MemberState::Failed,
@@ -91,7 +87,7 @@ impl Standing<'_> {
     }
 
     /// The other members that are live, have failed or are still absent, and the latest that have left.
-    pub(in crate::cluster) fn members_to_remember(self) -> Vec<(SocketPeer, String)> {
+    pub(crate) fn members_to_remember(self) -> Vec<(SocketPeer, String)> {
         let (mut members, me) = (self.view.members(), self.view.id());
         let others = members.iter().filter(|it| it.is_live() && it.id != me);
         let mut all =

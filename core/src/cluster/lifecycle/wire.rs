@@ -120,7 +120,7 @@ pub(super) fn departure(member: &Member) -> cluster::Message {
 
 impl Standing<'_> {
     /// Makes a recall of the list's attempt to reach a failed or a remembered member.
-    pub(in crate::cluster) fn name_sought(self, to: &[SocketPeer], message: &mut cluster::Message) {
+    pub(crate) fn name_sought(self, to: &[SocketPeer], message: &mut cluster::Message) {
         let (&[to], Neighbors(List(message))) = (to, message) else { return };
         // The list ignores the profile in a record of the receiver.
         let named = |name: &str| {

@@ -9,14 +9,14 @@ use crate::SocketPeer;
 
 /// When the members were last in contact. Times are milliseconds since 1970, as epochs are: this clock also runs while
 /// the host is suspended.
-pub(in crate::cluster) struct Separations {
+pub(crate) struct Separations {
     me: SocketPeer,
     /// The shortest separation that counts.
     long: u64,
     /// When each member was last live, unless that is `long` ago.
     seen: BTreeMap<SocketPeer, u64>,
     /// How many members have returned from a long separation.
-    pub(in crate::cluster) count: u64,
+    pub(crate) count: u64,
 }
 
 impl Separations {

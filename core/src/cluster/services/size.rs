@@ -1,12 +1,13 @@
 //! The size of the cluster, and the aggregate of its members' values.
 
 use alloc::vec::Vec;
-use core::time::Duration;
 
-use super::config::{VALUE_TAG, from_millionths, millionths};
-use super::{Config, Endpoint, Event, Member, Request, Warning};
 use crate::SocketPeer;
 use crate::analysis::size::sampled;
+use crate::cluster::config::{VALUE_TAG, from_millionths, millionths};
+use crate::cluster::context::Cx;
+use crate::cluster::view::View;
+use crate::cluster::{Config, Event, Member, Warning};
 use crate::protocols::sample_and_collide::{Failure, Notice as Sampling};
 use crate::protocols::{averaging, system_size};
 use crate::stacks::census::Notice;
@@ -45,24 +46,27 @@ pub struct Aggregate {
     pub max: f64,
 }
 
-impl Endpoint {
-    /// The size of the cluster. `None` until an overlay has its first estimate.
-    #[must_use]
-    pub fn size(&self) -> Option<Size> {
-        if self.view.config.overlay.is_some() {
+#[derive(Default)]
+pub(crate) struct Estimator {
+    /// The latest result of an overlay's estimator.
+    estimate: Option<(Size, Aggregate)>,
+    failures: u64,
+}
+
+impl Estimator {
+    pub(crate) fn size(&self, view: &View) -> Option<Size> {
+        if view.is_overlay() {
             return self.estimate.map(|(size, _)| size);
         }
-        let live = self.members().into_iter().filter(Member::is_live).count() as u64;
+        let live = view.members().into_iter().filter(Member::is_live).count() as u64;
         Some(Size { low: live, high: live, confidence: 1.0, samples: None })
     }
 
-    /// The aggregate of the members' values. `None` until an overlay has its first estimate.
-    #[must_use]
-    pub fn aggregate(&self) -> Option<Aggregate> {
-        if self.view.config.overlay.is_some() {
+    pub(crate) fn aggregate(&self, view: &View) -> Option<Aggregate> {
+        if view.is_overlay() {
             return self.estimate.map(|(_, aggregate)| aggregate);
         }
-        let values: Vec<_> = self.members().iter().filter(|it| it.is_live()).map(value).collect();
+        let values: Vec<_> = view.members().iter().filter(|it| it.is_live()).map(value).collect();
         let sum: i128 = values.iter().copied().map(i128::from).sum();
         Some(Aggregate {
             mean: sum as f64 / 1e6 / values.len() as f64,
@@ -71,35 +75,26 @@ impl Endpoint {
         })
     }
 
-    /// Estimates the size of an overlay by random walks, independently of [`size`](Self::size).
-    /// [`Event::SizeSampled`] follows; with a member list, at once.
-    pub fn sample_size(&mut self, now: Duration) {
-        self.view.advance(now);
-        match self.size().filter(|_| self.view.config.overlay.is_none()) {
-            Some(size) => self.events.push(Event::SizeSampled(Ok(size))),
-            None => self.request(Request::estimate_size()),
-        }
-    }
-
-    pub(super) fn on_estimator(&mut self, notice: Notice<SocketPeer>) {
+    pub(crate) fn on_notice(&mut self, cx: &mut Cx<'_>, notice: Notice<SocketPeer>) {
         match notice {
             Notice::Size(system_size::Notice::Estimated { averaged, low, high }) => {
-                let confidence = self.view.config.census().size.confidence(averaged.parts.len());
+                let confidence = cx.view.config.census().size.confidence(averaged.parts.len());
                 let size = Size { low, high, confidence, samples: None };
                 let [mean, min, max] =
                     [averaged.average, averaged.least, averaged.greatest].map(from_millionths);
                 self.estimate = Some((size, Aggregate { mean, min, max }));
-                self.metrics.estimates += 1;
-                self.events.push(Event::SizeEstimated(size));
+                cx.metrics.estimates += 1;
+                cx.events.push(Event::SizeEstimated(size));
             }
             Notice::Averaging(averaging::Notice::Broken { .. }) => {
-                self.metrics.failed_estimates += 1;
-                if (self.metrics.estimates, self.metrics.failed_estimates) == (0, SUSPICIOUS) {
-                    self.events.warn(Warning::NoSizeEstimate);
+                cx.metrics.failed_estimates += 1;
+                self.failures += 1;
+                if self.estimate.is_none() && self.failures == SUSPICIOUS {
+                    cx.events.warn(Warning::NoSizeEstimate);
                 }
             }
             Notice::Averaging(averaging::Notice::Refused { refusal, .. }) => {
-                self.metrics.refuse(refusal);
+                cx.metrics.refuse(refusal);
             }
             Notice::Sampling(Sampling::Collided { samples, collisions }) => {
                 let size = sampled(samples, collisions.into(), CONFIDENCE).map(|size| Size {
@@ -108,11 +103,9 @@ impl Endpoint {
                     confidence: CONFIDENCE,
                     samples: Some(samples),
                 });
-                self.events.push(Event::SizeSampled(size.ok_or(Failure::Walks)));
+                cx.events.push(Event::SizeSampled(size.ok_or(Failure::Walks)));
             }
-            Notice::Sampling(Sampling::Failed(why)) => {
-                self.events.push(Event::SizeSampled(Err(why)))
-            }
+            Notice::Sampling(Sampling::Failed(why)) => cx.events.push(Event::SizeSampled(Err(why))),
             Notice::Averaging(_) | Notice::Size(_) | Notice::Sampling(_) => {}
         }
     }

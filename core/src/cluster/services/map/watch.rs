@@ -7,7 +7,7 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 
 use super::Item;
-use crate::cluster::Endpoint;
+use super::reading::Reader;
 
 /// Identifies a watch of the map.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -37,7 +37,7 @@ impl<T> Change<T> {
 }
 
 #[derive(Default)]
-pub(super) struct Watches {
+pub(crate) struct Watches {
     all: BTreeMap<WatchId, Watch>,
     next: u64,
 }
@@ -71,44 +71,34 @@ impl Watches {
             }
         }
     }
-}
 
-impl Endpoint {
-    /// Begins to watch the keys with this prefix; see [`poll_watch`](Self::poll_watch).
-    pub fn map_watch(&mut self, prefix: &str) -> WatchId {
-        let Watches { all, next } = &mut self.map.watches;
+    pub(crate) fn add(&mut self, prefix: &str) -> WatchId {
         let (changed, turns) = Default::default();
-        *next += 1;
-        all.insert(
-            WatchId(*next),
+        self.next += 1;
+        self.all.insert(
+            WatchId(self.next),
             Watch { prefix: prefix.into(), cursor: Some("".into()), changed, turns },
         );
-        WatchId(*next)
+        WatchId(self.next)
     }
 
-    /// Ends a watch.
-    pub fn map_unwatch(&mut self, id: WatchId) {
-        self.map.watches.all.remove(&id);
+    pub(crate) fn remove(&mut self, id: WatchId) {
+        self.all.remove(&id);
     }
 
-    /// Whether [`poll_watch`](Self::poll_watch) would yield a change.
-    #[must_use]
-    pub fn has_changes(&self, id: WatchId) -> bool {
-        self.map.watches.all.get(&id).is_some_and(|it| it.cursor.is_some() || !it.turns.is_empty())
+    pub(crate) fn has_changes(&self, id: WatchId) -> bool {
+        self.all.get(&id).is_some_and(|it| it.cursor.is_some() || !it.turns.is_empty())
     }
 
-    /// The next change of a watch: first its keys in order, then those that change, in the order of
-    /// their changes. A key that has changed several times since is yielded once, with its latest value.
-    pub fn poll_watch(&mut self, id: WatchId) -> Option<Change> {
-        let watch = self.map.watches.all.get(&id)?;
-        let next = watch.cursor.as_ref().map(|cursor| self.map.list(&watch.prefix, cursor).next());
-        let watch = self.map.watches.all.get_mut(&id)?;
-        if let Some(item) = next {
+    pub(super) fn poll(&mut self, id: WatchId, reader: Reader<'_>) -> Option<Change> {
+        let watch = self.all.get_mut(&id)?;
+        if let Some(cursor) = &watch.cursor {
+            let item = reader.list(&watch.prefix, cursor).next();
             watch.cursor = item.as_ref().map(|item| item.key().into());
             return Some(item.map_or(Change::EndOfSnapshot, Change::Put));
         }
         let (_, key) = watch.turns.pop_first()?;
         watch.changed.remove(&key);
-        Some(self.map.get(&key).map_or(Change::Delete(key), Change::Put))
+        Some(reader.get(&key).map_or(Change::Delete(key), Change::Put))
     }
 }

@@ -1,4 +1,4 @@
-//! The gauges of an [`Endpoint`], and their statistics over the cluster.
+//! The gauges of an [`Endpoint`](crate::cluster::Endpoint), and their statistics over the cluster.
 //!
 //! The node runs [`protocols::gauges`](crate::protocols::gauges). The asker's member list decides
 //! who has which tag.
@@ -25,16 +25,18 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::config::ticks;
-use super::hosting::{Host, Hosted, Parts};
-use super::{Capability, Config, Endpoint, Event, Member, Recipients, ServiceError};
+use super::Service;
+use super::error::{ServiceError, addressees};
+use super::hosted::Hosted;
 use crate::SocketPeer;
+use crate::cluster::config::ticks;
+use crate::cluster::context::Cx;
+use crate::cluster::view::View;
+use crate::cluster::{Capability, Config, Event, Member, Recipients};
 use crate::protocols::gauges::{self, Gauges, Group, Message, Notice, Report, Request, Value};
 pub use crate::protocols::gauges::{CollectionId, MAX_GAUGES};
 use crate::subject::Subject;
 use crate::transport::frame::Frame;
-
-type Machine = Gauges<SocketPeer>;
 
 /// The statistics of a gauge. They are exact for the members that they cover.
 #[derive(Clone, PartialEq, Debug)]
@@ -79,12 +81,9 @@ impl Summary {
     }
 }
 
-pub(super) struct Monitoring {
-    machine: Machine,
-    host: Host<Machine>,
+pub(crate) struct Monitoring {
+    hosted: Hosted<Gauges<SocketPeer>>,
     collecting: BTreeMap<CollectionId, Collecting>,
-    /// The collection that is being started. Its result may come within that step.
-    starting: Option<Collecting>,
 }
 
 /// What the asker needs to read a report.
@@ -97,12 +96,104 @@ struct Collecting {
 
 impl Monitoring {
     pub(super) fn new(config: &Config) -> Self {
-        let (machine, host) = (Gauges::new(config.gauges()), Host::new(0));
-        Self { machine, host, collecting: BTreeMap::new(), starting: None }
+        Self {
+            hosted: Hosted::new(Gauges::new(config.gauges()), Frame::Gauges, 0),
+            collecting: BTreeMap::new(),
+        }
     }
 
-    pub(super) fn deadline(&self) -> Option<Duration> {
-        self.host.deadline()
+    pub(crate) fn set(
+        &mut self,
+        cx: &mut Cx<'_>,
+        name: &str,
+        value: f64,
+    ) -> Result<(), ServiceError> {
+        let name = Subject::new(name)?;
+        let value = Value::new(value).ok_or(ServiceError::InvalidValue(value))?;
+        let refusal = self.request(cx, Request::Set(name, value));
+        refusal.map_or(Ok(()), |_| Err(ServiceError::TooMany { what: "gauges", limit: MAX_GAUGES }))
+    }
+
+    pub(crate) fn remove(&mut self, cx: &mut Cx<'_>, name: &str) {
+        Subject::new(name).ok().and_then(|name| self.request(cx, Request::Remove(name)));
+    }
+
+    pub(crate) fn get(&self, name: &str) -> Option<f64> {
+        Some(self.hosted.machine.values().get(&Subject::new(name).ok()?)?.to_f64())
+    }
+
+    pub(crate) fn values(&self) -> impl Iterator<Item = (&str, f64)> {
+        self.hosted.machine.values().iter().map(|(name, it)| (name.as_str(), it.to_f64()))
+    }
+
+    pub(crate) fn collect(
+        &mut self,
+        cx: &mut Cx<'_>,
+        name: &str,
+        of: &Recipients,
+        by: Option<&str>,
+        timeout: Duration,
+    ) -> Result<CollectionId, ServiceError> {
+        let name = Subject::new(name)?;
+        let collecting = Collecting::new(addressees(cx.standing, of)?, by, cx.now);
+        cx.report_lacking(collecting.members.keys().copied(), Capability::Statistics);
+        let able = collecting.members.values().filter(|(it, _)| !it.lacks(Capability::Statistics));
+        let members = able.map(|(member, group)| (member.id, *group)).collect();
+        let Some(Notice::Started(id)) =
+            self.request(cx, Request::Collect { name, members, timeout: ticks(timeout) })
+        else {
+            return Err(ServiceError::Blocked);
+        };
+        self.collecting.insert(id, collecting);
+        self.report(cx);
+        Ok(id)
+    }
+
+    pub(super) fn on_message(
+        &mut self,
+        cx: &mut Cx<'_>,
+        from: SocketPeer,
+        message: Message<SocketPeer>,
+    ) {
+        if cx.view.serves(from) {
+            self.hosted.step(cx, crate::Event::Message { from, message });
+            self.report(cx);
+        }
+    }
+
+    /// Returns the reply, which is the first notice.
+    fn request(
+        &mut self,
+        cx: &mut Cx<'_>,
+        request: Request<SocketPeer>,
+    ) -> Option<Notice<SocketPeer>> {
+        self.hosted.step(cx, crate::Event::Request(request));
+        self.hosted.poll_notice()
+    }
+
+    fn report(&mut self, cx: &mut Cx<'_>) {
+        while let Some(notice) = self.hosted.poll_notice() {
+            if let Notice::Collected(id, report) = notice
+                && let Some(collecting) = self.collecting.remove(&id)
+            {
+                let age = cx.now - collecting.started;
+                cx.events.push(Event::Stats {
+                    id,
+                    stats: Box::new(collecting.stats(report, age, cx.view.system_time)),
+                });
+            }
+        }
+    }
+}
+
+impl Service for Monitoring {
+    fn deadline(&self, _: &View) -> Option<Duration> {
+        self.hosted.deadline()
+    }
+
+    fn on_timeout(&mut self, cx: &mut Cx<'_>) {
+        self.hosted.fire_timers(cx);
+        self.report(cx);
     }
 }
 
@@ -160,102 +251,6 @@ impl Collecting {
             silent,
             started: system_time.saturating_sub(age),
             age,
-        }
-    }
-}
-
-impl Hosted for Machine {
-    fn parts(node: &mut Endpoint) -> Parts<'_, Self> {
-        let Monitoring { machine, host, .. } = &mut node.services.gauges;
-        (&node.view.node.neighborhood, &mut node.transport, machine, host)
-    }
-
-    fn frame(message: Message<SocketPeer>) -> Frame {
-        Frame::Gauges(message)
-    }
-
-    fn on_notice(node: &mut Endpoint, notice: Self::Notice) -> Option<Self::Notice> {
-        let Monitoring { collecting, starting, .. } = &mut node.services.gauges;
-        match notice {
-            Notice::Started(id) => collecting.extend(starting.take().map(|it| (id, it))),
-            Notice::Collected(id, report) => {
-                let collecting = collecting.remove(&id)?;
-                let age = node.view.now - collecting.started;
-                let stats = Box::new(collecting.stats(report, age, node.view.system_time));
-                node.events.push(Event::Stats { id, stats });
-                return None;
-            }
-            Notice::Refused => {}
-        }
-        Some(notice)
-    }
-}
-
-impl Endpoint {
-    /// Sets a gauge of this node. Its [name](crate::subject) has no wildcard, and its value is rounded
-    /// to nine decimal places. This sends nothing.
-    ///
-    /// # Errors
-    /// If the name or the value is invalid, or the node has too many gauges.
-    pub fn set_gauge(&mut self, name: &str, value: f64) -> Result<(), ServiceError> {
-        let name = Subject::new(name)?;
-        let value = Value::new(value).ok_or(ServiceError::InvalidValue(value))?;
-        let refusal = self.request_gauges(Request::Set(name, value));
-        refusal.map_or(Ok(()), |_| Err(ServiceError::TooMany { what: "gauges", limit: MAX_GAUGES }))
-    }
-
-    /// Removes a gauge of this node, if it has it.
-    pub fn remove_gauge(&mut self, name: &str) {
-        if let Ok(name) = Subject::new(name) {
-            self.request_gauges(Request::Remove(name));
-        }
-    }
-
-    /// The value of a gauge of this node.
-    #[must_use]
-    pub fn gauge(&self, name: &str) -> Option<f64> {
-        Some(self.services.gauges.machine.values().get(&Subject::new(name).ok()?)?.to_f64())
-    }
-
-    /// The gauges of this node, in the order of their names.
-    pub fn gauges(&self) -> impl Iterator<Item = (&str, f64)> {
-        self.services.gauges.machine.values().iter().map(|(name, it)| (name.as_str(), it.to_f64()))
-    }
-
-    /// Aggregates a gauge over the recipients, in groups by the tag with the key `by`. One
-    /// [`Event::Stats`] follows, at the latest after the timeout, unless the node stops first.
-    ///
-    /// # Errors
-    /// After a [transient](ServiceError::is_transient) error, try again when the node has handled a
-    /// datagram or a timeout.
-    pub fn collect_stats(
-        &mut self,
-        now: Duration,
-        name: &str,
-        of: &Recipients,
-        by: Option<&str>,
-        timeout: Duration,
-    ) -> Result<CollectionId, ServiceError> {
-        let name = Subject::new(name)?;
-        self.admit_service(now)?;
-        let collecting = Collecting::new(self.addressees(of)?, by, self.view.now);
-        self.report_lacking(collecting.members.keys().copied(), Capability::Statistics);
-        let able = collecting.members.values().filter(|(it, _)| !it.lacks(Capability::Statistics));
-        let members = able.map(|(member, group)| (member.id, *group)).collect();
-        self.services.gauges.starting = Some(collecting);
-        match self.request_gauges(Request::Collect { name, members, timeout: ticks(timeout) }) {
-            Some(Notice::Started(id)) => Ok(id),
-            _ => Err(ServiceError::Blocked),
-        }
-    }
-
-    fn request_gauges(&mut self, request: Request<SocketPeer>) -> Option<Notice<SocketPeer>> {
-        self.step::<Machine>(crate::Event::Request(request))
-    }
-
-    pub(super) fn on_gauges_message(&mut self, from: SocketPeer, message: Message<SocketPeer>) {
-        if self.serves(from) {
-            self.step::<Machine>(crate::Event::Message { from, message });
         }
     }
 }

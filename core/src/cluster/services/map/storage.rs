@@ -10,9 +10,11 @@ use core::time::Duration;
 use core::{fmt, mem};
 
 use super::format::{self, Members, Record, Snapshot};
-use crate::cluster::{Endpoint, Warning};
+use crate::SocketPeer;
+use crate::cluster::Warning;
+use crate::cluster::events::Events;
+use crate::cluster::lifecycle::Standing;
 use crate::protocols::map::{Interval, Message, Replica, Seen};
-use crate::{Event, SocketPeer};
 
 /// With this many changed keys, writes and repairs wait for the disk. Our choice: a few megabytes.
 const BACKLOG: usize = 1 << 15;
@@ -20,7 +22,7 @@ const BACKLOG: usize = 1 << 15;
 /// The time after which a failed commit is tried again.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// Changes that must reach the disk together or not at all; see [`Endpoint::poll_commit`].
+/// Changes that must reach the disk together or not at all; see [`Endpoint::poll_commit`](crate::cluster::Endpoint::poll_commit).
 pub struct Commit {
     replaces_all: bool,
     records: Vec<Record>,
@@ -141,80 +143,71 @@ impl Storage {
             _ => (self.changed, self.intervals) = (None, BTreeSet::new()),
         }
     }
-}
 
-impl Endpoint {
-    /// The next changes to store, if the node has [storage](crate::cluster::EndpointBuilder::storage).
-    /// Write them in one transaction, flush it to the disk, and call
-    /// [`commit_finished`](Self::commit_finished). Until then there is no further commit.
-    ///
-    /// Poll after each input, and once more after the node has left.
-    pub fn poll_commit(&mut self) -> Option<Commit> {
-        let is_closed = self.is_closed();
-        let is_idle = |it: &&mut Storage| {
-            it.committing.is_none() && (it.retry_at <= self.view.now || is_closed)
-        };
-        let has_new_members =
-            mem::take(&mut self.map.storage.as_mut().filter(is_idle)?.has_new_members);
-        // The nodes that it has found before that may not be its cluster.
-        let members = (has_new_members && !self.standing().is_unjoined())
-            .then(|| self.standing().members_to_remember());
-        let (storage, replica) = (self.map.storage.as_mut()?, self.map.machine.replica());
-        let is_current = storage.error.is_none()
-            && storage.stored.checksum == Some(format::checksum(replica))
-            && members.as_ref().is_none_or(|members| *members == storage.stored.members);
+    pub(super) fn note_members(&mut self) {
+        self.has_new_members = true;
+    }
+
+    pub(super) fn poll(&mut self, standing: Standing<'_>, replica: &Replica) -> Option<Commit> {
+        let view = standing.view;
+        if self.committing.is_some()
+            || view.now < self.retry_at && !standing.machine.leaving.is_closed()
+        {
+            return None;
+        }
+        // The nodes that it has found before it has joined may not be its cluster.
+        let has_new_members = mem::take(&mut self.has_new_members) && !standing.is_unjoined();
+        let members = has_new_members.then(|| standing.members_to_remember());
+        let is_current = self.error.is_none()
+            && self.stored.checksum == Some(format::checksum(replica))
+            && members.as_ref().is_none_or(|members| *members == self.stored.members);
         if is_current {
             return None;
         }
-        let members = members.unwrap_or_else(|| storage.stored.members.clone());
-        Some(storage.begin(&self.view.config.label, replica, members))
+        let members = members.unwrap_or_else(|| self.stored.members.clone());
+        Some(self.begin(&view.config.label, replica, members))
     }
 
-    /// Reports the result of the latest [commit](Self::poll_commit). After an error the node refuses
-    /// writes and tries again every second; its replica stays current in memory.
-    pub fn commit_finished(&mut self, now: Duration, result: Result<(), &dyn fmt::Display>) {
-        self.view.advance(now);
-        let Some(storage) = &mut self.map.storage else { return };
-        let Some((keys, state)) = storage.committing.take() else { return };
+    /// Takes the result of a commit. Returns whether more is stored now.
+    pub(super) fn finish(
+        &mut self,
+        now: Duration,
+        events: &mut Events,
+        result: Result<(), &dyn fmt::Display>,
+    ) -> bool {
+        let Some((keys, state)) = self.committing.take() else { return false };
         let Err(error) = result else {
-            (storage.stored, storage.error) = (state, None);
-            storage.intervals.clear();
-            self.map.askers.note_progress();
-            return self.count_own_replica();
+            (self.stored, self.error) = (state, None);
+            self.intervals.clear();
+            return true;
         };
-        storage.fail(keys);
-        (storage.has_new_members, storage.retry_at) = (true, self.view.now + RETRY);
-        if storage.error.replace(error.to_string()).is_none() {
-            self.events.warn(Warning::StoreFailed(error.to_string()));
+        self.fail(keys);
+        (self.has_new_members, self.retry_at) = (true, now + RETRY);
+        if self.error.replace(error.to_string()).is_none() {
+            events.warn(Warning::StoreFailed(error.to_string()));
         }
+        false
     }
 
-    pub(in crate::cluster) fn note_member_change(&mut self) {
-        self.map.storage.iter_mut().for_each(|storage| storage.has_new_members = true);
-    }
-
-    /// Holds an answer back while the disk is behind, which slows the pass down.
-    pub(super) fn defer_answer(
+    /// Holds an answer back while the disk is behind, which slows the pass down. Otherwise returns it.
+    pub(super) fn defer(
         &mut self,
         from: SocketPeer,
         answer: Message<SocketPeer>,
+        until: Duration,
     ) -> Option<Message<SocketPeer>> {
-        let must_wait = |it: &&mut Storage| it.is_behind() && it.deferred.is_none();
-        let Some(storage) = self.map.storage.as_mut().filter(must_wait) else {
+        if !self.is_behind() || self.deferred.is_some() {
             return Some(answer);
-        };
-        storage.deferred =
-            Some((from, answer, self.view.now + 4 * self.view.config.gossip_interval));
+        }
+        self.deferred = Some((from, answer, until));
         None
     }
 
-    pub(super) fn resume_pass(&mut self) {
-        let is_due =
-            |it: &&mut Storage| it.deadline(self.view.now).is_some_and(|at| at <= self.view.now);
-        if let Some((from, message, _)) =
-            self.map.storage.as_mut().filter(is_due).and_then(|it| it.deferred.take())
-        {
-            self.step_map(Event::Message { from, message });
-        }
+    pub(super) fn pop_deferred(
+        &mut self,
+        now: Duration,
+    ) -> Option<(SocketPeer, Message<SocketPeer>)> {
+        self.deadline(now).filter(|at| *at <= now)?;
+        self.deferred.take().map(|(from, answer, _)| (from, answer))
     }
 }

@@ -10,14 +10,12 @@ use alloc::vec::Vec;
 use core::net::SocketAddr;
 use core::time::Duration;
 
-use super::{Endpoint, Event, Member, MemberState, Uncertainty};
 use crate::SocketPeer;
+use crate::cluster::context::Cx;
+use crate::cluster::{Event, Member, MemberState, Uncertainty};
 use crate::driver::Keys;
 use crate::keys::{Key, KeyId, KeyRing};
-use crate::protocols::key_rotation::{
-    MAX_OPERATIONS, Notice, OperationId, Progress, Storage, Survey, Task,
-};
-use crate::stacks::provider::Provider;
+use crate::protocols::key_rotation::{MAX_OPERATIONS, Notice, OperationId, Progress, Survey, Task};
 pub use report::{KeyList, KeyUsage, Rotation, RotationError};
 
 /// The pause before a step that repeats one without progress.
@@ -39,7 +37,7 @@ pub enum NextKey {
     Installed(KeyId),
 }
 
-/// The options of [`Endpoint::rotate_key`].
+/// The options of [`Endpoint::rotate_key`](crate::cluster::Endpoint::rotate_key).
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct RotateOptions {
@@ -60,7 +58,7 @@ impl Default for RotateOptions {
 
 /// The listings and rotations that a node coordinates. Each runs one operation of the protocol.
 #[derive(Default)]
-pub(super) struct KeyJobs {
+pub(crate) struct KeyJobs {
     listings: Vec<(OperationId, Vec<Member>)>,
     rotations: Vec<Running>,
 }
@@ -104,166 +102,108 @@ impl KeyJobs {
             }
         })
     }
-}
 
-impl Endpoint {
-    /// The keys of this node, if it has any.
-    #[must_use]
-    pub fn key_ring(&self) -> Option<&KeyRing> {
-        self.transport.datagrams.key_ring()
-    }
-
-    /// Answers [`Event::StoreKeys`]: the node would have these keys after a restart.
-    ///
-    /// ```no_run
-    /// # use rumormill_core::cluster::{Endpoint, Event};
-    /// # fn save(_: &str) -> std::io::Result<()> { Ok(()) }
-    /// # fn handle(node: &mut Endpoint, event: Event, now: std::time::Duration) -> std::io::Result<()> {
-    /// if let (Event::StoreKeys { .. }, Some(keys)) = (event, node.key_ring()) {
-    ///     save(&keys.to_text())?;
-    ///     node.keys_stored(now, keys.ids());
-    /// }
-    /// # Ok(()) }
-    /// ```
-    pub fn keys_stored(&mut self, now: Duration, keys: Vec<KeyId>) {
-        self.view.advance(now);
-        self.transport.datagrams.with_keys(
-            self.view.now,
-            self.view.node.neighborhood.peers(),
-            |own| own.stored(keys),
-        );
-        self.drain_transport();
-    }
-
-    /// Sets when the node emits [`Event::StoreKeys`]. The default is [`Storage::Application`].
-    pub fn set_key_storage(&mut self, storage: Storage) {
-        self.transport.datagrams.with_keys(
-            self.view.now,
-            self.view.node.neighborhood.peers(),
-            |keys| keys.set_storage(storage),
-        );
-        self.drain_transport();
-    }
-
-    /// Replaces the keys of this node only, as a restart would; they count as stored. Returns
-    /// whether it had others.
-    ///
-    /// # Errors
-    /// If the node was started without a key.
-    pub fn replace_keys(&mut self, now: Duration, keys: &KeyRing) -> Result<bool, RotationError> {
-        self.view.advance(now);
-        let differ = self.with_keys(|own| {
+    pub(crate) fn replace(cx: &mut Cx<'_>, keys: &KeyRing) -> Result<bool, RotationError> {
+        with_keys(cx, |own| {
             let differ = own.ring().ids() != keys.ids();
             own.replace(keys);
             differ
-        })?;
-        self.drain_transport();
-        Ok(differ)
+        })
     }
 
-    /// Asks all members for their keys. [`Event::KeysListed`] follows.
-    ///
-    /// # Errors
-    /// If the node has no key or no member list, or is busy.
-    pub fn list_keys(&mut self, now: Duration) -> Result<OperationId, RotationError> {
-        self.view.advance(now);
-        let mut members = self.key_holders()?;
+    pub(crate) fn list(&mut self, cx: &mut Cx<'_>) -> Result<OperationId, RotationError> {
+        let mut members = self.key_holders(cx)?;
         members.retain(|member| member.state != MemberState::Left);
         let ids = members.iter().map(Member::id).collect();
-        let id = self.with_keys(|keys| keys.start(Task::Survey, ids, Duration::ZERO))?;
-        self.key_jobs.listings.push((id, members));
-        self.drain_transport();
+        let id = with_keys(cx, |keys| keys.start(Task::Survey, ids, Duration::ZERO))?;
+        self.listings.push((id, members));
         Ok(id)
     }
 
-    /// Replaces the key of all members. [`Event::RotationEnded`] follows.
-    ///
-    /// A rotation can be abandoned at any time, and continued on any member. Do not run rotations to
-    /// different keys at the same time.
-    ///
-    /// # Errors
-    /// If the rotation cannot begin. No key has changed then.
-    pub fn rotate_key(
+    pub(crate) fn rotate(
         &mut self,
-        now: Duration,
+        cx: &mut Cx<'_>,
         next: NextKey,
         options: RotateOptions,
     ) -> Result<OperationId, RotationError> {
-        self.view.advance(now);
-        let (absent, members) = self.participants(&options)?;
-        let conflicts = |key| self.key_jobs.next_key().is_some_and(|other| other != key);
+        let (absent, members) = self.participants(cx, &options)?;
+        let conflicts = |key| self.next_key().is_some_and(|other| other != key);
         let stage = match next {
             NextKey::Generated(key) => Stage::Choosing(key),
-            NextKey::Given(key) if !conflicts(key.id()) => self.install(&key, false)?,
+            NextKey::Given(key) if !conflicts(key.id()) => Self::install(cx, &key, false)?,
             NextKey::Installed(key) if !conflicts(key) => Stage::Advancing(key, None),
             _ => return Err(RotationError::Busy),
         };
-        let deadline = self.view.now.saturating_add(options.timeout);
+        let deadline = cx.now.saturating_add(options.timeout);
         let job = Job { stage, options, deadline, members, absent, retries: 0 };
-        let id = self.start_stage(None, job)?;
-        self.drain_transport();
+        let id = self.start_stage(cx, None, job)?;
         Ok(id)
     }
 
-    /// Abandons a listing or a rotation, unless it has ended.
-    pub fn cancel_key_operation(&mut self, id: OperationId) {
-        self.key_jobs.listings.retain(|(listing, _)| *listing != id);
-        let rotation = self.key_jobs.rotations.extract_if(.., |it| it.id == id).next();
-        self.transport.datagrams.with_keys(
-            self.view.now,
-            self.view.node.neighborhood.peers(),
-            |keys| keys.cancel(rotation.map_or(id, |it| it.current)),
-        );
+    pub(crate) fn cancel(&mut self, cx: &mut Cx<'_>, id: OperationId) {
+        self.listings.retain(|(listing, _)| *listing != id);
+        let rotation = self.rotations.extract_if(.., |it| it.id == id).next();
+        let _without_a_key =
+            with_keys(cx, |keys| keys.cancel(rotation.map_or(id, |it| it.current)));
     }
 
-    pub(super) fn on_key_notice(&mut self, notice: Notice<SocketPeer>) {
+    pub(crate) fn on_notice(&mut self, cx: &mut Cx<'_>, notice: Notice<SocketPeer>) {
         match notice {
-            Notice::Changed { by, change } => self.events.push(Event::KeysChanged { by, change }),
-            Notice::Store(change) => self.events.push(Event::StoreKeys { change }),
+            Notice::Changed { by, change } => cx.events.push(Event::KeysChanged { by, change }),
+            Notice::Store(change) => cx.events.push(Event::StoreKeys { change }),
             Notice::Finished(id, survey) => {
-                let listing = self.key_jobs.listings.extract_if(.., |it| it.0 == id).next();
+                let listing = self.listings.extract_if(.., |it| it.0 == id).next();
                 match listing {
                     Some((_, members)) => {
-                        self.events.push(Event::KeysListed(id, KeyList::new(&members, &survey)))
+                        cx.events.push(Event::KeysListed(id, KeyList::new(&members, &survey)))
                     }
-                    None => self.end_stage(id, Ok(survey)),
+                    None => self.end_stage(cx, id, Ok(survey)),
                 }
             }
-            Notice::MissingKey(id, key) => self.end_stage(id, Err(RotationError::MissingKey(key))),
-            Notice::Rejected(id) => self.end_stage(id, Err(RotationError::Busy)),
+            Notice::MissingKey(id, key) => {
+                self.end_stage(cx, id, Err(RotationError::MissingKey(key)))
+            }
+            Notice::Rejected(id) => self.end_stage(cx, id, Err(RotationError::Busy)),
         }
     }
 
     fn start_stage(
         &mut self,
+        cx: &mut Cx<'_>,
         id: Option<OperationId>,
         job: Job,
     ) -> Result<OperationId, RotationError> {
         let all = job.members.iter().map(Member::id).collect();
         let (task, members) = match job.stage {
             Stage::Choosing(_) | Stage::Comparing(_) => (Task::Survey, all),
-            Stage::Storing { key, .. } => (Task::Install(key), [self.id()].into()),
+            Stage::Storing { key, .. } => (Task::Install(key), [cx.view.id()].into()),
             Stage::Advancing(key, _) => (Task::Advance(key), all),
         };
         let delay = if job.retries > 0 { RETRY_INTERVAL } else { Duration::ZERO };
-        let current = self.with_keys(|keys| keys.start(task, members, delay))?;
-        self.key_jobs.rotations.push(Running { id: id.unwrap_or(current), current, job });
+        let current = with_keys(cx, |keys| keys.start(task, members, delay))?;
+        self.rotations.push(Running { id: id.unwrap_or(current), current, job });
         Ok(current)
     }
 
-    fn end_stage(&mut self, operation: OperationId, result: Result<Survey, RotationError>) {
-        let running = self.key_jobs.rotations.extract_if(.., |it| it.current == operation).next();
+    fn end_stage(
+        &mut self,
+        cx: &mut Cx<'_>,
+        operation: OperationId,
+        result: Result<Survey, RotationError>,
+    ) {
+        let running = self.rotations.extract_if(.., |it| it.current == operation).next();
         let Some(Running { id, job, .. }) = running else { return };
         if let Some(result) =
-            result.and_then(|survey| self.next_stage(id, job, &survey)).transpose()
+            result.and_then(|survey| self.next_stage(cx, id, job, &survey)).transpose()
         {
-            self.events.push(Event::RotationEnded(id, result.map(Box::new)));
+            cx.events.push(Event::RotationEnded(id, result.map(Box::new)));
         }
     }
 
     /// Starts the next operation of a rotation, or returns its result.
     fn next_stage(
         &mut self,
+        cx: &mut Cx<'_>,
         id: OperationId,
         mut job: Job,
         survey: &Survey,
@@ -272,9 +212,9 @@ impl Endpoint {
         (job.stage, job.retries) = match job.stage {
             Stage::Choosing(generated) => match under_way()? {
                 // The survey may be older than the other rotation's key, or that key not stored yet.
-                _ if self.key_jobs.next_key().is_some() => return Err(RotationError::Busy),
+                _ if self.next_key().is_some() => return Err(RotationError::Busy),
                 Some(key) => (Stage::Advancing(key, None), 0),
-                None => (self.install(&generated, true)?, 0),
+                None => (Self::install(cx, &generated, true)?, 0),
             },
             Stage::Storing { key, is_generated: false } => (Stage::Advancing(key, None), 0),
             Stage::Storing { key, .. } if is_stored(survey, key) => (Stage::Comparing(key), 0),
@@ -282,7 +222,7 @@ impl Endpoint {
                 (stage, job.retries + 1)
             }
             Stage::Storing { key, .. } => {
-                self.with_keys(|keys| keys.retire(key))??;
+                with_keys(cx, |keys| keys.retire(key))??;
                 return Err(RotationError::CannotStore);
             }
             Stage::Comparing(key) => (Stage::Advancing(under_way()?.unwrap_or(key), None), 0),
@@ -295,41 +235,42 @@ impl Endpoint {
                     && retries >= STORE_RETRIES;
                 if progress == Progress::Done {
                     // A member that has joined during the step may have an old key.
-                    if retries > 0 || !self.has_newcomer(&job) {
+                    if retries > 0 || !self.has_newcomer(cx, &job) {
                         return Ok(Some(rotation));
                     }
-                } else if cannot_store || self.view.now >= job.deadline {
+                } else if cannot_store || cx.now >= job.deadline {
                     return Err(RotationError::Incomplete(Box::new(rotation)));
                 }
                 (Stage::Advancing(key, Some(progress)), retries)
             }
         };
         // Members that have joined or restarted since take part from here on.
-        (job.absent, job.members) = self.participants(&job.options)?;
-        self.start_stage(Some(id), job).map(|_| None)
+        (job.absent, job.members) = self.participants(cx, &job.options)?;
+        self.start_stage(cx, Some(id), job).map(|_| None)
     }
 
-    fn has_newcomer(&self, job: &Job) -> bool {
+    fn has_newcomer(&self, cx: &Cx<'_>, job: &Job) -> bool {
         let is_new = |it: &Member| job.members.binary_search_by_key(&it.id, Member::id).is_err();
-        self.participants(&job.options).is_ok_and(|(_, members)| members.iter().any(is_new))
+        self.participants(cx, &job.options).is_ok_and(|(_, members)| members.iter().any(is_new))
     }
 
-    fn install(&mut self, key: &Key, is_generated: bool) -> Result<Stage, RotationError> {
-        self.with_keys(|keys| keys.install(key))??;
+    fn install(cx: &mut Cx<'_>, key: &Key, is_generated: bool) -> Result<Stage, RotationError> {
+        with_keys(cx, |keys| keys.install(key))??;
         Ok(Stage::Storing { key: key.id(), is_generated })
     }
 
     /// The members that a rotation leaves out, and those that take part.
     fn participants(
         &self,
+        cx: &Cx<'_>,
         options: &RotateOptions,
     ) -> Result<(Vec<Member>, Vec<Member>), RotationError> {
-        if matches!(self.view.node.protocol.neighbors, Provider::Guest(_)) {
+        if cx.view.config.client && !cx.view.is_overlay() {
             return Err(RotationError::Client);
         }
-        let members = self.key_holders()?;
+        let members = self.key_holders(cx)?;
         if let Some(why @ Uncertainty::BelowExpectedSize { .. }) =
-            self.standing().uncertainty(false, &members)
+            cx.standing.uncertainty(false, &members)
         {
             return Err(RotationError::Uncertain(why));
         }
@@ -343,28 +284,31 @@ impl Endpoint {
     }
 
     /// The whole member list, if the node can start another operation with it.
-    fn key_holders(&self) -> Result<Vec<Member>, RotationError> {
-        if self.standing().is_leaving() {
+    fn key_holders(&self, cx: &Cx<'_>) -> Result<Vec<Member>, RotationError> {
+        if cx.standing.is_leaving() {
             Err(RotationError::Stopped)
-        } else if self.view.config.overlay.is_some() {
+        } else if cx.view.is_overlay() {
             Err(RotationError::Overlay)
-        } else if !self.is_encrypted() && self.key_ring().is_some() {
+        } else if !cx.transport.datagrams.is_encrypted()
+            && cx.transport.datagrams.key_ring().is_some()
+        {
             Err(RotationError::NotEncrypting)
-        } else if !self.standing().machine.has_member_list(self.view.neighborhood()) {
+        } else if !cx.standing.machine.has_member_list(cx.view.neighborhood()) {
             Err(RotationError::Joining)
-        } else if self.key_jobs.listings.len() + self.key_jobs.rotations.len() >= MAX_OPERATIONS {
+        } else if self.listings.len() + self.rotations.len() >= MAX_OPERATIONS {
             Err(RotationError::Busy)
         } else {
-            Ok(self.members())
+            Ok(cx.view.members())
         }
     }
+}
 
-    fn with_keys<T>(&mut self, act: impl FnOnce(&mut Keys<'_>) -> T) -> Result<T, RotationError> {
-        self.transport
-            .datagrams
-            .with_keys(self.view.now, self.view.node.neighborhood.peers(), act)
-            .ok_or(RotationError::Unencrypted)
-    }
+pub(crate) fn with_keys<T>(
+    cx: &mut Cx<'_>,
+    act: impl FnOnce(&mut Keys<'_>) -> T,
+) -> Result<T, RotationError> {
+    let neighbors = cx.view.neighborhood().peers();
+    cx.transport.datagrams.with_keys(cx.now, neighbors, act).ok_or(RotationError::Unencrypted)
 }
 
 fn is_stored(survey: &Survey, key: KeyId) -> bool {

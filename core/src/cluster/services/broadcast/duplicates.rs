@@ -9,7 +9,7 @@ use crate::SocketPeer;
 const LATEST: u64 = 12_000;
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Duplicates {
+pub(crate) struct Duplicates {
     origins: BTreeMap<SocketPeer, Origin>,
     /// The number of origins so far.
     count: u64,

@@ -10,9 +10,10 @@ use core::time::Duration;
 
 use arrayvec::ArrayVec;
 
-use super::leaving::complete_before;
-use super::{Endpoint, Member};
+use super::flush::complete_before;
 use crate::SocketPeer;
+use crate::cluster::Member;
+use crate::cluster::view::View;
 use crate::reach::Reach;
 use crate::rumor::Id;
 
@@ -86,7 +87,7 @@ impl RecentMessage {
 
 /// The latest first.
 #[derive(Default)]
-pub(super) struct Recent(VecDeque<RecentMessage>);
+pub(crate) struct Recent(VecDeque<RecentMessage>);
 
 impl Recent {
     pub(super) fn push(&mut self, id: Id<SocketPeer>, payload: &[u8], at: Duration) {
@@ -115,27 +116,23 @@ impl Recent {
             *have += 1;
         }
     }
-}
 
-impl Endpoint {
-    /// The last 20 messages that this node has sent or received, the latest first.
-    pub fn recent_messages(&mut self) -> Vec<RecentMessage> {
-        self.review_recent(&self.members());
-        self.recent.0.iter().cloned().collect()
+    pub(crate) fn messages(&mut self, view: &View) -> Vec<RecentMessage> {
+        self.review(view, &view.members());
+        self.0.iter().cloned().collect()
     }
 
-    pub(super) fn review_recent(&mut self, members: &[Member]) {
+    pub(super) fn review(&mut self, view: &View, members: &[Member]) {
         let live = members.iter().filter(|member| member.is_live()).map(Member::id);
-        let live = self.view.config.overlay.is_none().then(|| live.collect());
-        let node = &self.view.node;
-        for message in &mut self.recent.0 {
+        let live = (!view.is_overlay()).then(|| live.collect());
+        for message in &mut self.0 {
             let Id { origin, sequence } = message.id;
-            let stream = node.protocol.delivery.streams.stream(origin);
+            let stream = view.streams().stream(origin);
             let children = stream.into_iter().flat_map(|stream| {
                 let children = stream.subscribers.iter().filter(|child| child.peer != origin);
                 children.map(|it| (it.peer, complete_before(stream, it.acknowledged) > sequence))
             });
-            message.review(origin == node.me(), live.as_ref(), children, self.view.system_time);
+            message.review(origin == view.id(), live.as_ref(), children, view.system_time);
         }
     }
 }

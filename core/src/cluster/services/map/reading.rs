@@ -8,10 +8,9 @@ use core::time::Duration;
 use bytes::Bytes;
 use serde::Serialize;
 
-use super::Replication;
+use super::owners::Owners;
 use crate::SocketPeer;
-use crate::cluster::Endpoint;
-use crate::protocols::map::Entry;
+use crate::protocols::map::{Entry, Replica};
 
 /// A key with its value. Cheap to clone.
 #[derive(Clone, PartialEq, Eq)]
@@ -102,81 +101,33 @@ pub struct MapStatus {
     pub repair_bytes: u64,
 }
 
-impl Replication {
-    pub(super) fn get(&self, key: &str) -> Option<Item> {
-        let entry = self.machine.replica().get(key.as_bytes());
-        entry.filter(|entry| self.owners.is_visible(entry)).cloned().map(Item)
+/// The visible entries of a replica.
+#[derive(Clone, Copy)]
+pub(crate) struct Reader<'a> {
+    pub(super) replica: &'a Replica,
+    pub(super) owners: &'a Owners,
+}
+
+impl<'a> Reader<'a> {
+    pub(crate) fn get(self, key: &str) -> Option<Item> {
+        self.replica
+            .get(key.as_bytes())
+            .filter(|entry| self.owners.is_visible(entry))
+            .cloned()
+            .map(Item)
     }
 
-    pub(super) fn list<'a, 'p>(
-        &'a self,
+    pub(crate) fn list<'p>(
+        self,
         prefix: &'p str,
         after: &'p str,
     ) -> impl Iterator<Item = Item> + use<'a, 'p> {
-        let entries = self.machine.replica().entries(prefix.max(after).as_bytes());
-        entries
+        self.replica
+            .entries(prefix.max(after).as_bytes())
             .skip_while(|entry| entry.key() == after.as_bytes())
             .take_while(|entry| entry.key().starts_with(prefix.as_bytes()))
             .filter(|entry| self.owners.is_visible(entry))
             .cloned()
             .map(Item)
-    }
-}
-
-impl Endpoint {
-    /// The value of a key in the local replica.
-    #[must_use]
-    pub fn map_get(&self, key: &str) -> Option<Item> {
-        self.map.get(key)
-    }
-
-    /// The keys that begin with `prefix` and are greater than `after`, in the order of their bytes.
-    /// Pass `""` for the first page.
-    pub fn map_list<'a, 'p>(
-        &'a self,
-        prefix: &'p str,
-        after: &'p str,
-    ) -> impl Iterator<Item = Item> + use<'a, 'p> {
-        self.map.list(prefix, after)
-    }
-
-    /// Whether the [first synchronisation](MapStatus::synchronized) of the map is complete.
-    #[must_use]
-    pub fn is_map_synchronized(&self) -> bool {
-        self.map.machine.is_synchronized()
-    }
-
-    /// For the stress test; not part of the public API.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn map_machine(&self) -> &super::Machine {
-        &self.map.machine
-    }
-
-    /// The state of the local replica.
-    #[must_use]
-    pub fn map_status(&self) -> MapStatus {
-        let Replication { machine, owners, storage, .. } = &self.map;
-        let (replica, hidden) = (machine.replica(), owners.hidden());
-        MapStatus {
-            keys: (replica.values() - hidden) as u64,
-            hidden: hidden as u64,
-            tombstones: replica.tombstones() as u64,
-            bytes: replica.size(),
-            capacity: self.view.config.map_capacity,
-            synchronized: machine.is_synchronized(),
-            catching_up: !machine.is_synchronized() && self.map.starting.machine.is_behind(),
-            full: machine.is_full(),
-            durable: storage.is_some(),
-            unstored: storage.as_ref().map_or(0, |storage| storage.unstored(replica)) as u64,
-            store_error: storage.as_ref().and_then(|storage| storage.error.clone()),
-            repairing_from: machine.source(),
-            since_comparison: self.map.compared.map(|at| self.view.now - at),
-            writes: machine.next_dot().counter,
-            changes: self.map.changes,
-            repairs: self.map.repairs,
-            incomplete_repairs: self.map.incomplete_repairs,
-            repair_bytes: self.transport.repair_bytes,
-        }
     }
 }

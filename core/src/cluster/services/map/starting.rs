@@ -2,9 +2,10 @@
 
 use core::time::Duration;
 
+use crate::cluster::Config;
 use crate::cluster::config::TICK;
+use crate::cluster::lifecycle::Standing;
 use crate::cluster::view::View;
-use crate::cluster::{Config, Endpoint};
 use crate::driver::{Host, Input};
 use crate::protocols::lifecycle::Synchronization;
 use crate::protocols::lifecycle::synchronization::{Notice, Replica, Request};
@@ -14,7 +15,7 @@ use crate::{Event, SocketPeer};
 type Machine = Synchronization<SocketPeer>;
 
 pub(super) struct Starting {
-    pub(super) machine: Machine,
+    machine: Machine,
     host: Host<Machine>,
 }
 
@@ -31,25 +32,21 @@ impl Starting {
         self.step(view, Event::Request(request));
     }
 
-    fn step(&mut self, view: &View, event: Event<SocketPeer, Machine>) {
-        self.host
-            .step_beside(view.now, &mut self.machine, view.neighborhood(), Input::Event(event))
-            .for_each(drop);
+    pub(super) fn is_behind(&self) -> bool {
+        self.machine.is_behind()
     }
-}
 
-impl Endpoint {
-    pub(in crate::cluster) fn continue_first_synchronization(&mut self) {
-        let (view, map, starting) = (&self.view, &self.map.machine, &mut self.map.starting);
-        let standing = self.lifecycle.standing(view);
-        while let Some(timer) = starting.host.pop_due(view.now) {
-            starting.step(view, timer);
+    /// Fires the timers, and makes an attempt if one is due.
+    pub(super) fn advance(&mut self, standing: Standing<'_>, map: &super::Machine) {
+        let view = standing.view;
+        while let Some(timer) = self.host.pop_due(view.now) {
+            self.step(view, timer);
         }
         if map.is_synchronized() || view.config.client || standing.readiness().is_err() {
-            if starting.machine.is_running() {
-                starting.request(view, Request::Stop);
+            if self.machine.is_running() {
+                self.request(view, Request::Stop);
             }
-        } else if starting.machine.is_due() {
+        } else if self.machine.is_due() {
             let has_majority =
                 view.is_overlay() || standing.uncertainty(true, &view.members()).is_none();
             let replica = Replica {
@@ -58,13 +55,21 @@ impl Endpoint {
                 sees_the_cluster: has_majority && !standing.machine.may_be_restarting(),
                 may_be_found: standing.machine.awaits_former_members(),
             };
-            starting.request(view, Request::Attempt(replica));
+            self.request(view, Request::Attempt(replica));
         }
-        while let Some(notice) = self.map.starting.host.poll_notice() {
-            self.request_map(match notice {
-                Notice::Compare(peer) => map::Request::Compare(peer),
-                Notice::Synchronized => map::Request::Synchronized,
-            });
-        }
+    }
+
+    /// What the map has to do.
+    pub(super) fn poll_request(&mut self) -> Option<map::Request<SocketPeer>> {
+        Some(match self.host.poll_notice()? {
+            Notice::Compare(peer) => map::Request::Compare(peer),
+            Notice::Synchronized => map::Request::Synchronized,
+        })
+    }
+
+    fn step(&mut self, view: &View, event: Event<SocketPeer, Machine>) {
+        self.host
+            .step_beside(view.now, &mut self.machine, view.neighborhood(), Input::Event(event))
+            .for_each(drop);
     }
 }

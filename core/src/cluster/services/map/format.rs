@@ -38,9 +38,9 @@ type Header = (String, u64, u128);
 #[derive(Clone, Default)]
 pub struct Snapshot {
     pub(super) replica: Replica,
-    pub(in crate::cluster) members: Members,
+    pub(crate) members: Members,
     /// `None` if nothing was stored.
-    pub(in crate::cluster) label: Option<String>,
+    pub(crate) label: Option<String>,
 }
 
 /// Why the records of a store were refused.

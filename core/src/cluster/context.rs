@@ -1,0 +1,46 @@
+//! What a service may touch.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::events::{Events, Subject};
+use super::lifecycle::Standing;
+use super::view::View;
+use super::{Capability, Metrics, Warning};
+use crate::SocketPeer;
+use crate::transport::Transport;
+use crate::transport::frame::Frame;
+
+pub(crate) struct Cx<'a> {
+    pub(super) now: Duration,
+    pub(super) view: &'a View,
+    pub(super) standing: Standing<'a>,
+    pub(super) transport: &'a mut Transport,
+    pub(super) events: &'a mut Events,
+    /// They are written, and never read.
+    pub(super) metrics: &'a mut Metrics,
+}
+
+impl Cx<'_> {
+    pub(super) fn send(&mut self, to: &[SocketPeer], frame: Frame) {
+        self.transport.send(self.now, to, frame);
+    }
+
+    /// Returns those of these members that lack a capability, and names one in a warning.
+    pub(super) fn report_lacking(
+        &mut self,
+        members: impl IntoIterator<Item = SocketPeer>,
+        capability: Capability,
+    ) -> Vec<SocketPeer> {
+        let lacking =
+            Vec::from_iter(members.into_iter().filter(|id| self.view.lacks(*id, capability)));
+        if let Some(&id) = lacking.first() {
+            self.events.warn_about(
+                self.now,
+                Subject::Capability(capability),
+                Warning::Unsupported(self.view.describe(id), capability),
+            );
+        }
+        lacking
+    }
+}

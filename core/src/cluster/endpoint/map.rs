@@ -1,0 +1,115 @@
+//! The calls of the replicated map.
+
+use core::fmt;
+use core::time::Duration;
+
+use super::Endpoint;
+use crate::SocketPeer;
+use crate::cluster::Requirement;
+use crate::cluster::map::{Change, Commit, Item, MapStatus, WatchId, Write, WriteError, WriteId};
+use crate::protocols::map::Map;
+
+impl Endpoint {
+    /// Applies a write to the local replica, and sends it to all members. This works in a partition,
+    /// and before the node has joined.
+    ///
+    /// # Errors
+    /// After [`WriteError::Blocked`], try again when the node has handled a datagram or a timeout.
+    pub fn map_write(&mut self, now: Duration, write: &Write) -> Result<(), WriteError> {
+        let (services, cx) = &mut self.at(now);
+        services.map.write(cx, write)
+    }
+
+    /// As [`map_write`](Self::map_write), and asks the recipients to acknowledge. One
+    /// [`Event::WriteOutcome`](crate::cluster::Event::WriteOutcome) follows.
+    ///
+    /// A member acknowledges once it has this write and all earlier ones of this node, or versions
+    /// that replace them. All recipients are counted, so the requirement's `error_probability` has
+    /// no effect, nor has `processed`. In an overlay only `at_least` works, among the neighbours.
+    ///
+    /// # Errors
+    /// After a [transient](WriteError::is_transient) error, try again when the node has handled a
+    /// datagram or a timeout.
+    pub fn map_write_confirmed(
+        &mut self,
+        now: Duration,
+        write: &Write,
+        requirement: &Requirement,
+    ) -> Result<WriteId, WriteError> {
+        let (services, cx) = &mut self.at(now);
+        services.map.write_confirmed(cx, write, requirement)
+    }
+
+    /// The value of a key in the local replica.
+    #[must_use]
+    pub fn map_get(&self, key: &str) -> Option<Item> {
+        self.services.map.reader().get(key)
+    }
+
+    /// The keys that begin with `prefix` and are greater than `after`, in the order of their bytes.
+    /// Pass `""` for the first page.
+    pub fn map_list<'a, 'p>(
+        &'a self,
+        prefix: &'p str,
+        after: &'p str,
+    ) -> impl Iterator<Item = Item> + use<'a, 'p> {
+        self.services.map.reader().list(prefix, after)
+    }
+
+    /// Whether the [first synchronisation](MapStatus::synchronized) of the map is complete.
+    #[must_use]
+    pub fn is_map_synchronized(&self) -> bool {
+        self.services.map.machine().is_synchronized()
+    }
+
+    /// For the stress test; not part of the public API.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn map_machine(&self) -> &Map<SocketPeer> {
+        self.services.map.machine()
+    }
+
+    /// The state of the local replica.
+    #[must_use]
+    pub fn map_status(&self) -> MapStatus {
+        self.services.map.status(&self.view, self.transport.repair_bytes)
+    }
+
+    /// Begins to watch the keys with this prefix; see [`poll_watch`](Self::poll_watch).
+    pub fn map_watch(&mut self, prefix: &str) -> WatchId {
+        self.services.map.watches.add(prefix)
+    }
+
+    /// Ends a watch.
+    pub fn map_unwatch(&mut self, id: WatchId) {
+        self.services.map.watches.remove(id);
+    }
+
+    /// Whether [`poll_watch`](Self::poll_watch) would yield a change.
+    #[must_use]
+    pub fn has_changes(&self, id: WatchId) -> bool {
+        self.services.map.watches.has_changes(id)
+    }
+
+    /// The next change of a watch: first its keys in order, then those that change, in the order of
+    /// their changes. A key that has changed several times since is yielded once, with its latest value.
+    pub fn poll_watch(&mut self, id: WatchId) -> Option<Change> {
+        self.services.map.poll_watch(id)
+    }
+
+    /// The next changes to store, if the node has [storage](crate::cluster::EndpointBuilder::storage).
+    /// Write them in one transaction, flush it to the disk, and call
+    /// [`commit_finished`](Self::commit_finished). Until then there is no further commit.
+    ///
+    /// Poll after each input, and once more after the node has left.
+    pub fn poll_commit(&mut self) -> Option<Commit> {
+        self.services.map.poll_commit(self.lifecycle.standing(&self.view))
+    }
+
+    /// Reports the result of the latest [commit](Self::poll_commit). After an error the node refuses
+    /// writes and tries again every second; its replica stays current in memory.
+    pub fn commit_finished(&mut self, now: Duration, result: Result<(), &dyn fmt::Display>) {
+        let (services, cx) = &mut self.at(now);
+        services.map.commit_finished(cx, result);
+    }
+}

@@ -1,0 +1,349 @@
+//! The calls of broadcast, search, topics, queries and gauges.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::ops::RangeInclusive;
+use core::time::Duration;
+
+use bytes::Bytes;
+
+use super::Endpoint;
+use crate::SocketPeer;
+use crate::cluster::confirm::check_list;
+use crate::cluster::gauges::CollectionId;
+use crate::cluster::queries::{Query, QueryId, Reply, RequestId};
+use crate::cluster::services::search;
+use crate::cluster::topics::{Delivery, PublicationId, SubscriptionId};
+#[cfg(doc)]
+use crate::cluster::{Event, queries::Answer};
+use crate::cluster::{
+    Member, RecentMessage, Recipients, Request, Requirement, SearchId, SendError, ServiceError,
+};
+use crate::protocols::reach::Progress;
+use crate::protocols::search::{Failure, Mode};
+use crate::rumor::Id;
+
+impl Endpoint {
+    /// Sends a message to all members, and returns its sequence number. A node without peers keeps
+    /// the message until it has one.
+    ///
+    /// # Errors
+    /// After [`SendError::Blocked`], try again when the node has handled a datagram or a timeout.
+    pub fn broadcast(
+        &mut self,
+        now: Duration,
+        payload: impl Into<Bytes>,
+    ) -> Result<u64, SendError> {
+        let (payload, (services, cx)) = (payload.into(), &mut self.at(now));
+        let sequence = services.broadcast.broadcast(cx, &payload)?;
+        self.request(Request::broadcast(payload));
+        self.on_sent();
+        Ok(sequence)
+    }
+
+    /// Sends a message to all members, and asks the recipients to acknowledge it. Returns its sequence
+    /// number and its reach so far. [`Event::Acknowledged`] and one [`Event::Outcome`] follow.
+    ///
+    /// # Errors
+    /// After a [transient](SendError::is_transient) error, try again when the node has handled a
+    /// datagram or a timeout.
+    pub fn send(
+        &mut self,
+        now: Duration,
+        payload: impl Into<Bytes>,
+        requirement: &Requirement,
+    ) -> Result<Progress<SocketPeer>, SendError> {
+        let (payload, (services, cx)) = (payload.into(), &mut self.at(now));
+        let request = services.broadcast.begin_send(cx, payload.clone(), requirement)?;
+        self.request(request);
+        let (services, cx) = &mut self.parts();
+        services.broadcast.finish_send(cx, &payload, requirement).inspect(|_| self.on_sent())
+    }
+
+    /// `false` while [`send`](Self::send) is blocked by the confirmations in progress. These do not
+    /// block a [`broadcast`](Self::broadcast).
+    #[must_use]
+    pub fn has_confirmation_slot(&self) -> bool {
+        self.standing().is_leaving() || self.services.broadcast.has_slot(&self.view)
+    }
+
+    /// Checks the member list as [`send`](Self::send) does, without sending.
+    ///
+    /// # Errors
+    /// Why a message with this requirement would be refused now.
+    pub fn check_members(&self, requirement: &Requirement) -> Result<(), SendError> {
+        check_list(self.standing(), requirement, &self.members())
+    }
+
+    /// Reports that the application has processed these messages of `sender`, for senders that
+    /// [require it](crate::cluster::Requirement::processed).
+    ///
+    /// Acknowledge the messages of a sender in their order. One that is skipped counts as never
+    /// processed.
+    pub fn acknowledge(
+        &mut self,
+        now: Duration,
+        sender: SocketPeer,
+        sequences: RangeInclusive<u64>,
+    ) {
+        let (services, cx) = &mut self.at(now);
+        services.broadcast.acknowledge(cx, sender, sequences);
+    }
+
+    /// Reports the size of the events that the application has polled and not yet handled, in bytes.
+    /// Call it if you pass events on to a queue of your own: they then cause backpressure, as events
+    /// that were not polled do.
+    pub fn set_backlog(&mut self, bytes: usize) {
+        self.services.broadcast.backpressure.set_backlog(self.view.now, bytes);
+    }
+
+    /// Reports that the application is still working on the events that it has polled. Like reading
+    /// an event, this makes the senders wait for another stall timeout.
+    pub fn report_progress(&mut self) {
+        self.services.broadcast.backpressure.on_progress(self.view.now);
+    }
+
+    /// The last 20 messages that this node has sent or received, the latest first.
+    pub fn recent_messages(&mut self) -> Vec<RecentMessage> {
+        self.services.broadcast.recent.messages(&self.view)
+    }
+
+    /// Starts a search. [`Event::SearchHit`]s and one [`Event::SearchEnded`] follow.
+    ///
+    /// # Errors
+    /// If query or mode exceed a limit, too many searches run, or the node has no neighbour.
+    pub fn search(
+        &mut self,
+        now: Duration,
+        query: impl Into<Bytes>,
+        mode: Mode,
+    ) -> Result<SearchId, Failure> {
+        let (services, cx) = &mut self.at(now);
+        let (id, request) = services.search.start(cx, query.into(), mode)?;
+        self.call(request, search::failure).map_or(Ok(id), Err)
+    }
+
+    /// Answers an [`Event::SearchRequest`]; one without results needs no answer. Returns how many
+    /// results were left out because they are too many, too long or too late.
+    pub fn answer_search(&mut self, now: Duration, id: Id<SocketPeer>, results: Vec<Bytes>) -> u32 {
+        self.view.advance(now);
+        self.call(Request::matches(id, results), search::left_out).unwrap_or_default()
+    }
+
+    /// Subscribes to the topics that match a [pattern](crate::subject). This includes the messages
+    /// of this node. A member sends them from the moment at which it learns of the subscription; see
+    /// [`is_established`](Self::is_established).
+    ///
+    /// # Errors
+    /// If the pattern is invalid, the node has too many subscriptions, or has no member list.
+    pub fn subscribe(
+        &mut self,
+        now: Duration,
+        pattern: &str,
+    ) -> Result<SubscriptionId, ServiceError> {
+        let (services, cx) = &mut self.at(now);
+        services.topics.subscribe(cx, pattern)
+    }
+
+    /// Ends a subscription, and drops what it has not yielded.
+    pub fn unsubscribe(&mut self, now: Duration, id: SubscriptionId) {
+        let (services, cx) = &mut self.at(now);
+        services.topics.unsubscribe(cx, id);
+    }
+
+    /// Whether the node has joined, and each live member has acknowledged a subscription or has been
+    /// silent for the stall timeout.
+    ///
+    /// From the first moment at which this holds, the subscription gets every message that is published,
+    /// or its report as missed. The exception is a member that [does not know](Self::unaware_of) it,
+    /// until it does.
+    #[must_use]
+    pub fn is_established(&self, id: SubscriptionId) -> bool {
+        !self.standing().is_unjoined() && self.services.topics.machine().is_established(id)
+    }
+
+    /// The live and the failed members that have topics, and have not acknowledged a subscription.
+    #[must_use]
+    pub fn unaware_of(&self, id: SubscriptionId) -> Vec<Member> {
+        self.services.topics.unaware_of(&self.view, id)
+    }
+
+    /// A subscription whose queue was empty, and no longer is.
+    pub fn poll_readable(&mut self) -> Option<SubscriptionId> {
+        self.services.topics.readable.pop_first()
+    }
+
+    /// The next message or gap of a subscription. If it [was behind](Self::is_behind), the node may
+    /// have something to transmit afterwards.
+    pub fn poll_subscription(&mut self, now: Duration, id: SubscriptionId) -> Option<Delivery> {
+        let (services, cx) = &mut self.at(now);
+        services.topics.read(cx, id)
+    }
+
+    /// Reports that the application is still working on what a subscription has yielded. Like reading,
+    /// this makes its publishers wait for another stall timeout.
+    pub fn report_subscription_progress(&mut self, id: SubscriptionId) {
+        let (services, cx) = &mut self.parts();
+        services.topics.report_progress(cx, id);
+    }
+
+    /// Whether a subscription makes its publishers wait. It does from 1 MiB of unread messages on,
+    /// until half of that is left, or nothing was read for the stall timeout.
+    #[must_use]
+    pub fn is_behind(&self, id: SubscriptionId) -> bool {
+        self.services.topics.machine().is_congested(id)
+    }
+
+    /// Sends a message to the members that subscribe to a [topic](crate::subject), and returns their
+    /// number. Without any, the message is dropped.
+    ///
+    /// # Errors
+    /// After a [transient](ServiceError::is_transient) error, try again when the node has handled a
+    /// datagram or a timeout. The first call usually has one, because it asks the members for their
+    /// subscriptions.
+    pub fn publish(
+        &mut self,
+        now: Duration,
+        topic: &str,
+        payload: impl Into<Bytes>,
+    ) -> Result<u32, ServiceError> {
+        let (services, cx) = &mut self.at(now);
+        services.topics.publish(cx, topic, payload.into())
+    }
+
+    /// As [`publish`](Self::publish), and asks the subscribers to acknowledge. One
+    /// [`Event::PublicationOutcome`] follows.
+    ///
+    /// The recipients are those of the requirement that subscribe to the topic, and those that have
+    /// never told this node whether they do, unless they [lack](crate::cluster::Member::lacks) topics.
+    /// One counts when the message is in the queues of its subscriptions. All are counted, so `error_probability` has no effect.
+    ///
+    /// # Errors
+    /// Also if there is no subscriber, or the member list is not fit for a confirmation.
+    pub fn publish_confirmed(
+        &mut self,
+        now: Duration,
+        topic: &str,
+        payload: impl Into<Bytes>,
+        requirement: &Requirement,
+    ) -> Result<PublicationId, ServiceError> {
+        let (services, cx) = &mut self.at(now);
+        services.topics.publish_confirmed(cx, topic, payload.into(), requirement)
+    }
+
+    /// Asks the recipients to run their handler of this [name](crate::subject). Each of them leads
+    /// to one [reply](Self::poll_reply), at the latest after the timeout. A failed member is silent
+    /// at once, and so is one that [lacks](Member::lacks) queries.
+    ///
+    /// # Errors
+    /// After a [transient](ServiceError::is_transient) error, try again when the node has handled a
+    /// datagram or a timeout.
+    pub fn query(
+        &mut self,
+        now: Duration,
+        name: &str,
+        payload: impl Into<Bytes>,
+        to: &Recipients,
+        timeout: Duration,
+    ) -> Result<QueryId, ServiceError> {
+        let (services, cx) = &mut self.at(now);
+        services.queries.ask(cx, name, payload.into(), to, timeout)
+    }
+
+    /// A query of this node that had no unread reply, and has one now.
+    pub fn poll_replied(&mut self) -> Option<QueryId> {
+        self.services.queries.readable.pop_first()
+    }
+
+    /// The next reply to a query. Long ones are fetched only as fast as they are read, so the node
+    /// may have something to transmit afterwards.
+    pub fn poll_reply(&mut self, now: Duration, id: QueryId) -> Option<Reply> {
+        let (services, cx) = &mut self.at(now);
+        services.queries.poll_reply(cx, id)
+    }
+
+    /// Whether a query has a reply left to yield, now or later.
+    #[must_use]
+    pub fn is_query_open(&self, id: QueryId) -> bool {
+        self.services.queries.is_open(id)
+    }
+
+    /// Ends a query whose replies are not all read. Its handlers may still run.
+    pub fn close_query(&mut self, now: Duration, id: QueryId) {
+        let (services, cx) = &mut self.at(now);
+        services.queries.close_query(cx, id);
+    }
+
+    /// From now on, [`poll_query`](Self::poll_query) yields the queries of this name. Others are
+    /// answered with [`Answer::NoHandler`].
+    ///
+    /// # Errors
+    /// If the name is invalid, the node has too many handlers, or has no member list.
+    pub fn add_handler(&mut self, name: &str) -> Result<(), ServiceError> {
+        let (services, cx) = &mut self.parts();
+        services.queries.add_handler(cx, name)
+    }
+
+    /// Undoes [`add_handler`](Self::add_handler). Queries that have arrived can still be answered.
+    pub fn remove_handler(&mut self, name: &str) {
+        let (services, cx) = &mut self.parts();
+        services.queries.remove_handler(cx, name);
+    }
+
+    /// The next query for a handler of this node. Each is yielded at most once.
+    pub fn poll_query(&mut self) -> Option<Query> {
+        self.services.queries.received.pop_front()
+    }
+
+    /// Answers a query with a reply of up to 1 MiB, or with an error, of which 1 KiB is sent. A second
+    /// or a late answer is ignored.
+    pub fn answer(&mut self, now: Duration, id: RequestId, result: Result<Bytes, String>) {
+        let (services, cx) = &mut self.at(now);
+        services.queries.answer(cx, id, result);
+    }
+
+    /// Sets a gauge of this node. Its [name](crate::subject) has no wildcard, and its value is rounded
+    /// to nine decimal places. This sends nothing.
+    ///
+    /// # Errors
+    /// If the name or the value is invalid, or the node has too many gauges.
+    pub fn set_gauge(&mut self, name: &str, value: f64) -> Result<(), ServiceError> {
+        let (services, cx) = &mut self.parts();
+        services.gauges.set(cx, name, value)
+    }
+
+    /// Removes a gauge of this node, if it has it.
+    pub fn remove_gauge(&mut self, name: &str) {
+        let (services, cx) = &mut self.parts();
+        services.gauges.remove(cx, name);
+    }
+
+    /// The value of a gauge of this node.
+    #[must_use]
+    pub fn gauge(&self, name: &str) -> Option<f64> {
+        self.services.gauges.get(name)
+    }
+
+    /// The gauges of this node, in the order of their names.
+    pub fn gauges(&self) -> impl Iterator<Item = (&str, f64)> {
+        self.services.gauges.values()
+    }
+
+    /// Aggregates a gauge over the recipients, in groups by the tag with the key `by`. One
+    /// [`Event::Stats`] follows, at the latest after the timeout, unless the node stops first.
+    ///
+    /// # Errors
+    /// After a [transient](ServiceError::is_transient) error, try again when the node has handled a
+    /// datagram or a timeout.
+    pub fn collect_stats(
+        &mut self,
+        now: Duration,
+        name: &str,
+        of: &Recipients,
+        by: Option<&str>,
+        timeout: Duration,
+    ) -> Result<CollectionId, ServiceError> {
+        let (services, cx) = &mut self.at(now);
+        services.gauges.collect(cx, name, of, by, timeout)
+    }
+}

@@ -1,0 +1,369 @@
+//! Broadcasts and confirmed messages. The node's own machine carries them, and counts who has them.
+//!
+//! A second instance of [`reach`] confirms that applications have processed a message. There, a member
+//! has a message when its application acknowledges it.
+
+mod backpressure;
+mod duplicates;
+mod error;
+mod flush;
+mod inbound;
+mod recent;
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::mem;
+use core::ops::{Range, RangeInclusive};
+use core::time::Duration;
+
+use bytes::Bytes;
+
+pub(crate) use duplicates::Duplicates;
+pub use error::SendError;
+pub use flush::Unconfirmed;
+pub use recent::RecentMessage;
+
+use self::backpressure::Backpressure;
+use self::inbound::Inbound;
+use self::recent::Recent;
+use super::Service;
+use crate::cluster::config::TICK;
+use crate::cluster::confirm::{Audience, Ended, Pending, Tracker, check_list};
+use crate::cluster::context::Cx;
+use crate::cluster::lifecycle::Standing;
+use crate::cluster::view::View;
+use crate::cluster::{
+    Capability, Event, Member, Message, Metrics, Request, Requirement, Warning, reach_message,
+};
+use crate::driver::Host;
+use crate::protocols::lifecycle::Flush;
+use crate::protocols::reach::{self, Among, Progress, Prover, Refusal};
+use crate::protocols::streams;
+use crate::reach::Millionths;
+use crate::rumor::{Id, PayloadTooLong, Rumor};
+use crate::transport::frame::{Extension, Frame, Receipt};
+use crate::{Neighborhood, Node, Protocol, SocketPeer};
+
+pub(crate) struct Broadcast {
+    /// The sequence number of the next message, which is the ticket of its confirmation, too.
+    next: u64,
+    confirming: Tracker,
+    /// The reply of [`reach`] to the message that is being sent.
+    reply: Option<Result<Progress<SocketPeer>, SendError>>,
+    processing: Node<SocketPeer, Prover<SocketPeer>>,
+    host: Host<Prover<SocketPeer>>,
+    /// When silent members are asked through others.
+    next_relay: Duration,
+    duplicates: Duplicates,
+    has_rejected: bool,
+    pub(crate) inbound: Inbound,
+    pub(crate) backpressure: Backpressure,
+    pub(crate) recent: Recent,
+}
+
+impl Broadcast {
+    pub(crate) fn new(view: &View, duplicates: Duplicates, seed: u64) -> Self {
+        let mut processing =
+            Node::new(Neighborhood::new(view.id(), 0), Prover::new(view.config.reach()));
+        let mut host = Host::new(TICK, seed);
+        // It only draws its key.
+        host.step(view.now, &mut processing, crate::Event::Start).for_each(drop);
+        let (next, confirming, reply, has_rejected, inbound, backpressure, recent) =
+            Default::default();
+        let next_relay = view.now;
+        Self {
+            next,
+            confirming,
+            reply,
+            processing,
+            host,
+            next_relay,
+            duplicates,
+            has_rejected,
+            inbound,
+            backpressure,
+            recent,
+        }
+    }
+
+    /// Returns the sequence number of a message that the machine has to broadcast now.
+    pub(crate) fn broadcast(&mut self, cx: &mut Cx<'_>, payload: &Bytes) -> Result<u64, SendError> {
+        self.admit(cx, payload)?;
+        Ok(self.count_sent(cx.view, payload))
+    }
+
+    /// Returns the request that sends a confirmed message. [`finish_send`](Self::finish_send) follows it.
+    pub(crate) fn begin_send(
+        &mut self,
+        cx: &mut Cx<'_>,
+        payload: Bytes,
+        requirement: &Requirement,
+    ) -> Result<Request, SendError> {
+        let mut goal = requirement.delivery().in_ticks(TICK)?;
+        self.admit(cx, &payload)?;
+        if !self.has_slot(cx.view) {
+            return Err(SendError::Blocked);
+        }
+        let (list, ticket) = (cx.view.members(), self.next);
+        check_list(cx.standing, requirement, &list)?;
+        let audience = Audience::of(cx.standing, requirement, &list)?;
+        goal.share = audience.share;
+        self.confirming.start(ticket, Pending::delegated(&audience, cx.now));
+        if !requirement.processed {
+            return Ok(Request::send(ticket, payload, among(cx.view, audience.members), goal));
+        }
+        cx.report_lacking(audience.members.iter().copied(), Capability::Processing);
+        let (copy, among) = (payload.clone(), Among::These(audience.members));
+        self.process(
+            cx,
+            crate::Event::Request(reach::Request::Send { ticket, payload: copy, among, goal }),
+        );
+        self.take_reply().transpose()?;
+        Ok(Request::broadcast(payload))
+    }
+
+    pub(crate) fn finish_send(
+        &mut self,
+        cx: &mut Cx<'_>,
+        payload: &[u8],
+        requirement: &Requirement,
+    ) -> Result<Progress<SocketPeer>, SendError> {
+        if requirement.processed {
+            self.mark_processed(cx, cx.view.id(), 0..self.next + 1);
+        }
+        let progress = self.take_reply().expect("with capacity, the protocol replies at once")?;
+        self.count_sent(cx.view, payload);
+        if !requirement.recipients.is_filtered()
+            && requirement.delivery().in_ticks(TICK)?.doubt == Millionths::ZERO
+        {
+            self.recent.confirm_latest(&progress.reach);
+        }
+        Ok(progress)
+    }
+
+    /// Whether a further confirmation can begin.
+    pub(crate) fn has_slot(&self, view: &View) -> bool {
+        self.prover(view, false).has_room() && self.prover(view, true).has_room()
+    }
+
+    pub(crate) fn is_confirming(&self) -> bool {
+        !self.confirming.pending.is_empty()
+    }
+
+    /// The application has processed these messages.
+    pub(crate) fn acknowledge(
+        &mut self,
+        cx: &mut Cx<'_>,
+        sender: SocketPeer,
+        sequences: RangeInclusive<u64>,
+    ) {
+        if !sequences.is_empty()
+            && sender != cx.view.id()
+            && !cx.standing.machine.leaving.is_closed()
+        {
+            self.mark_processed(cx, sender, *sequences.start()..sequences.end().saturating_add(1));
+        }
+    }
+
+    pub(crate) fn to_flush(&self, view: &View, has_written: bool) -> Flush {
+        Flush { messages: self.next, is_offered: flush::is_offered(view, self.next), has_written }
+    }
+
+    pub(crate) fn flushed(&self, standing: Standing<'_>) -> Result<(), Unconfirmed> {
+        flush::check(standing, self.next)
+    }
+
+    /// What a node that takes the place of this one must not deliver again.
+    pub(crate) fn seen(&self, view: &View) -> Duplicates {
+        let mut duplicates = self.duplicates.clone();
+        self.next.checked_sub(1).and_then(|last| duplicates.admit(view.id(), 0, last));
+        duplicates
+    }
+
+    pub(crate) fn report(&self, view: &View, metrics: &mut Metrics) {
+        let streams = view.streams().streams();
+        (metrics.sent, metrics.unconfirmed) = (self.next, self.next - flush::first_uncopied(view));
+        metrics.stored_segments = streams.iter().map(|stream| stream.stored() as u64).sum();
+        (metrics.origins, metrics.paused) = (streams.len() as u64, self.backpressure.is_paused());
+    }
+
+    pub(crate) fn on_notice(&mut self, cx: &mut Cx<'_>, notice: streams::Notice<SocketPeer>) {
+        use streams::Notice::{Delivered, Has, Missed, NotSent, TurnedAway};
+        match notice {
+            Delivered(Rumor { id, payload }) if id.origin != cx.view.id() => {
+                if let Some(sequence) = self.duplicates.admit(id.origin, id.sequence, id.sequence) {
+                    cx.metrics.delivered += 1;
+                    self.inbound.count_delivery();
+                    self.recent.push(id, &payload, cx.view.system_time);
+                    cx.events.push(Event::Message {
+                        from: cx.view.describe(id.origin),
+                        sequence,
+                        payload,
+                    });
+                }
+            }
+            Missed { origin, first, last } => {
+                if let Some(first) = self.duplicates.admit(origin, first, last) {
+                    cx.metrics.missed = cx.metrics.missed.saturating_add(last - first + 1);
+                    let from = cx.view.describe(origin);
+                    cx.events.push(Event::Missed { from, first, last, lagged: false });
+                }
+            }
+            // A client rejects all messages by design.
+            TurnedAway(origin) if !cx.view.config.client => {
+                cx.metrics.rejected_segments += 1;
+                if !mem::replace(&mut self.has_rejected, true) {
+                    cx.events.warn(Warning::Rejected(cx.view.describe(origin)));
+                }
+            }
+            Delivered(_) | TurnedAway(_) | Has { .. } | NotSent(_) => {}
+        }
+    }
+
+    pub(crate) fn on_confirmation(&mut self, cx: &mut Cx<'_>, notice: reach::Notice<SocketPeer>) {
+        match notice {
+            reach::Notice::Has { ticket: sequence, member } => {
+                self.recent.acknowledge(Id { origin: cx.view.id(), sequence });
+                cx.events.push(Event::Acknowledged { sequence, by: member });
+            }
+            reach::Notice::Ended { ticket: sequence, outcome } => {
+                let Some(pending) = self.confirming.pending.remove(&sequence) else { return };
+                let Ended { outcome, elapsed, excluded } = pending.end_with(cx.view, outcome);
+                cx.events.push(Event::Outcome { sequence, outcome, elapsed, excluded });
+            }
+            reach::Notice::Refused { why, .. } => {
+                self.reply = Some(Err(match why {
+                    Refusal::NoRoom => SendError::Blocked,
+                    Refusal::NoAudience => SendError::NoRecipients,
+                    _ => SendError::Refused(why),
+                }));
+            }
+            _ => _ = Progress::begin(&notice).map(|(_, progress)| self.reply.insert(Ok(progress))),
+        }
+    }
+
+    pub(super) fn on_processing(
+        &mut self,
+        cx: &mut Cx<'_>,
+        from: SocketPeer,
+        message: reach::Message,
+    ) {
+        self.process(cx, crate::Event::Message { from, message });
+    }
+
+    /// Takes an acknowledgement that has come through another member. Returns it if it is for the machine.
+    pub(super) fn on_relayed(
+        &mut self,
+        cx: &mut Cx<'_>,
+        from: SocketPeer,
+        processed: bool,
+        key: u64,
+        Range { start: first, end: next }: Range<u64>,
+    ) -> Option<Message> {
+        let message = (key == self.prover(cx.view, processed).key())
+            .then_some(reach::Message::Have { key, first, next })?;
+        cx.metrics.indirect_acknowledgements += 1;
+        if processed {
+            self.on_processing(cx, from, message);
+        }
+        (!processed).then(|| reach_message(message))
+    }
+
+    pub(super) fn prover<'a>(&'a self, view: &'a View, processed: bool) -> &'a Prover<SocketPeer> {
+        if processed { &self.processing.protocol } else { &view.node.protocol.delivery.reach }
+    }
+
+    fn admit(&mut self, cx: &Cx<'_>, payload: &Bytes) -> Result<(), SendError> {
+        PayloadTooLong::check(payload, cx.view.config.limits.message as u32)?;
+        if cx.standing.is_leaving() {
+            return Err(SendError::Closed);
+        }
+        self.backpressure.check_sender(cx.view, cx.view.streams().has_room(payload.len()))
+    }
+
+    fn count_sent(&mut self, view: &View, payload: &[u8]) -> u64 {
+        self.recent.push(Id { origin: view.id(), sequence: self.next }, payload, view.system_time);
+        self.next += 1;
+        self.next - 1
+    }
+
+    fn take_reply(&mut self) -> Option<Result<Progress<SocketPeer>, SendError>> {
+        Some(self.reply.take()?.inspect_err(|_| _ = self.confirming.pending.remove(&self.next)))
+    }
+
+    fn mark_processed(
+        &mut self,
+        cx: &mut Cx<'_>,
+        origin: SocketPeer,
+        Range { start: first, end: next }: Range<u64>,
+    ) {
+        self.process(
+            cx,
+            crate::Event::Request(reach::Request::Has { origin, first, next, key: None }),
+        );
+    }
+
+    fn process(&mut self, cx: &mut Cx<'_>, event: crate::Event<SocketPeer, Prover<SocketPeer>>) {
+        for (to, message) in self.host.step(cx.now, &mut self.processing, event) {
+            cx.send(&to, Frame::Extension(Extension::Processing(message)));
+        }
+        while let Some(notice) = self.host.poll_notice() {
+            self.on_confirmation(cx, notice);
+        }
+    }
+
+    /// Asks the silent members for acknowledgements [through others](super::relay).
+    fn relay_requests(&self, cx: &mut Cx<'_>) {
+        let (view, mut silent) = (cx.view, BTreeMap::new());
+        let overdue =
+            |processed| self.prover(view, processed).overdue().map(move |it| (it, processed));
+        let flush = cx.standing.machine.leaving.overdue().map(|it| (it, false));
+        for ((member, number), processed) in overdue(false).chain(overdue(true)).chain(flush) {
+            let least = silent.entry((member, processed)).or_insert(number);
+            *least = number.min(*least);
+        }
+        let query = |((to, processed), number)| {
+            let (origin, key) = (view.id(), self.prover(view, processed).key());
+            (to, Receipt::Query { origin, processed, key, number })
+        };
+        cx.transport.relay(
+            cx.now,
+            view.neighborhood().peers(),
+            silent.into_iter().map(query).collect(),
+        );
+    }
+}
+
+impl Service for Broadcast {
+    fn deadline(&self, view: &View) -> Option<Duration> {
+        if self.inbound.is_empty() { self.host.deadline() } else { Some(view.now) }
+    }
+
+    fn on_timeout(&mut self, cx: &mut Cx<'_>) {
+        if let Some(timer) = self.host.pop_due(cx.now) {
+            self.process(cx, timer);
+        }
+        // Timers of the machine wake the node at least this often.
+        if self.next_relay <= cx.now {
+            self.next_relay = cx.now + cx.view.config.gossip_interval * 3 / 4;
+            self.relay_requests(cx);
+        }
+    }
+
+    fn review(&mut self, &mut Cx { view, .. }: &mut Cx<'_>, members: &[Member]) {
+        self.recent.review(view, members);
+        self.duplicates.forget(|id| view.get(id).is_some() || view.streams().stream(id).is_some());
+    }
+
+    fn is_flushed(&self, Standing { view, .. }: Standing<'_>) -> bool {
+        !self.is_confirming() && view.node.protocol.is_flushed(view.neighborhood())
+    }
+}
+
+/// Messages to the whole view share their acknowledgements.
+fn among(view: &View, recipients: Vec<SocketPeer>) -> Among<SocketPeer> {
+    let view = view.neighborhood();
+    let is_view = recipients.len() == view.peers().len() + 1
+        && recipients.iter().all(|id| *id == view.me() || view.contains(id));
+    if is_view { Among::Members } else { Among::These(recipients) }
+}

@@ -1,0 +1,115 @@
+//! Slows the senders while the application is behind.
+//!
+//! ```text
+//! backlog ≥ limit       grant no more credit; segments in flight still arrive
+//! backlog ≥ 4 · limit   discard segments before the machine sees them, as a network may
+//! backlog < limit / 2   grant credit again, and fetch what is still stored
+//! ```
+//!
+//! The machine acknowledges a message when it delivers it. So nothing is dropped after that point:
+//! a message that was acknowledged reaches the application.
+//!
+//! Applications that wait for a send before they read on can block each other for ever. Each node
+//! in such a cycle is paused, has a blocked sender, and sees no event read. [`SendError::Deadlock`]
+//! breaks the cycle.
+
+use core::time::Duration;
+
+use super::SendError;
+use crate::cluster::events::Events;
+use crate::cluster::view::View;
+use crate::cluster::{Request, Warning};
+
+/// Our choice: the segments in flight need less, unless many nodes send.
+const DISCARD_FACTOR: usize = 4;
+
+#[derive(Default)]
+pub(crate) struct Backpressure {
+    is_paused: bool,
+    /// The bytes of events that wait in the application.
+    backlog: usize,
+    /// When the senders stop waiting for this node.
+    stalled_at: Option<Duration>,
+    /// Whether an event was read since the last such report to the machine, and when the next is
+    /// allowed.
+    has_read: bool,
+    next_renewal: Duration,
+    /// When a blocked sender of this node counts as deadlocked, unless an event is read before.
+    deadlocked_at: Option<Duration>,
+}
+
+impl Backpressure {
+    pub(crate) fn set_backlog(&mut self, now: Duration, bytes: usize) {
+        if bytes < self.backlog {
+            self.on_progress(now);
+        }
+        self.backlog = bytes;
+    }
+
+    pub(crate) fn on_progress(&mut self, now: Duration) {
+        self.on_event_read(now);
+        self.has_read = true;
+    }
+
+    /// A deadlock is reported until the node resumes. Otherwise each event would take a stall timeout.
+    pub(crate) fn on_event_read(&mut self, now: Duration) {
+        self.deadlocked_at.take_if(|at| *at > now);
+        // An event that is polled may only move to the application's queue.
+        self.has_read |= self.backlog == 0;
+    }
+
+    /// Whether the node has to pause or to resume.
+    pub(crate) fn must_adjust(&self, view: &View, events: &Events) -> bool {
+        match self.is_paused {
+            true => self.total(events) < view.config.limits.backlog / 2,
+            false => self.total(events) >= view.config.limits.backlog,
+        }
+    }
+
+    /// Returns the request that pauses or resumes the senders, if one is due.
+    pub(crate) fn adjust(&mut self, view: &View, events: &mut Events) -> Option<Request> {
+        if self.must_adjust(view, events) {
+            (self.is_paused, self.deadlocked_at) = (!self.is_paused, None);
+        } else if self.is_reading_slowly(view) {
+            self.next_renewal = view.now + view.config.gossip_interval / 2;
+        } else {
+            self.stalled_at
+                .take_if(|at| *at <= view.now)
+                .inspect(|_| events.warn(Warning::SlowConsumer));
+            return None;
+        }
+        self.stalled_at =
+            self.is_paused.then(|| view.now.saturating_add(view.config.stall_timeout));
+        self.has_read = false;
+        Some(Request::accept(!self.is_paused))
+    }
+
+    pub(crate) fn must_discard(&self, view: &View, events: &Events) -> bool {
+        self.total(events) >= DISCARD_FACTOR * view.config.limits.backlog
+    }
+
+    pub(super) fn is_paused(&self) -> bool {
+        self.is_paused
+    }
+
+    /// Whether a message of this node can be sent, given whether it fits.
+    pub(super) fn check_sender(&mut self, view: &View, fits: bool) -> Result<(), SendError> {
+        if fits || !self.is_paused {
+            self.deadlocked_at = None;
+            return if fits { Ok(()) } else { Err(SendError::Blocked) };
+        }
+        let deadline = view.now.saturating_add(view.config.stall_timeout);
+        let is_deadlocked = *self.deadlocked_at.get_or_insert(deadline) <= view.now;
+        Err(if is_deadlocked { SendError::Deadlock } else { SendError::Blocked })
+    }
+
+    fn total(&self, events: &Events) -> usize {
+        self.backlog.saturating_add(events.queue.bytes())
+    }
+
+    /// The senders wait for an application that is behind, as long as it reads. An overlay cannot
+    /// signal this.
+    fn is_reading_slowly(&self, view: &View) -> bool {
+        self.is_paused && self.has_read && self.next_renewal <= view.now && !view.is_overlay()
+    }
+}

@@ -1,0 +1,70 @@
+//! Why a message was not sent.
+
+use crate::cluster::Uncertainty;
+use crate::protocols::reach::Refusal;
+use crate::reach::OutOfRange;
+use crate::rumor::PayloadTooLong;
+
+/// Why a message was not sent. No member gets it.
+#[derive(Clone, Copy, PartialEq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum SendError {
+    /// It is longer than [`MAX_MESSAGE`](crate::cluster::MAX_MESSAGE).
+    #[error(transparent)]
+    TooLong(#[from] PayloadTooLong),
+    /// Backpressure: earlier messages are still in flight, or 1,000 confirmations are in progress.
+    #[error(
+        "the send buffer is full of messages that others have not acknowledged, so this one was not sent; try again later"
+    )]
+    Blocked,
+    /// The message was blocked for the stall timeout, in which the application read no event although
+    /// it is behind. The other members may be waiting for this node in the same way.
+    #[error(
+        "the cluster accepts no messages while this node's events are unread, so this one was not sent; \
+         read the events independently of sending"
+    )]
+    Deadlock,
+    /// The node does not have the member list, so it cannot know the recipients.
+    #[error(
+        "the node does not reach its cluster, so it does not know the members; check its seeds and the network"
+    )]
+    NotJoined,
+    /// The member list may lack members; see [`Requirement::trust_member_list`](crate::cluster::Requirement::trust_member_list).
+    #[error("{0}, so the message was not sent; wait, or send with `trust_member_list`")]
+    Uncertain(Uncertainty),
+    /// Fewer members match the recipients than [must have](crate::cluster::Requirement::at_least) the message.
+    #[error(
+        "{needed} members must have the message, but only {known} count; wait, or require fewer"
+    )]
+    #[non_exhaustive]
+    TooFewRecipients {
+        /// The number of recipients.
+        known: u32,
+        /// The required number.
+        needed: u32,
+    },
+    /// No member matches the recipients.
+    #[error("no member matches the recipients; check the tags, or the name")]
+    NoRecipients,
+    /// A node of an overlay has no member list.
+    #[error("a node of an overlay cannot count the members; broadcast without confirmation")]
+    Overlay,
+    /// Invalid delivery requirement.
+    #[error(transparent)]
+    Requirement(#[from] OutOfRange),
+    /// The requirement cannot be confirmed.
+    #[error(transparent)]
+    Refused(Refusal),
+    /// The node is leaving, or has stopped.
+    #[error("the node has left the cluster; start a new one")]
+    Closed,
+}
+
+impl SendError {
+    /// Whether the same call may succeed after the node has handled a datagram or a timeout.
+    #[must_use]
+    pub fn is_transient(&self) -> bool {
+        use SendError::{Blocked, NotJoined, TooFewRecipients, Uncertain};
+        matches!(self, Blocked | NotJoined | Uncertain(_) | TooFewRecipients { .. })
+    }
+}

@@ -1,0 +1,81 @@
+//! Which messages of a node that leaves may be lost.
+
+use alloc::vec::Vec;
+use core::fmt;
+
+use crate::SocketPeer;
+use crate::cluster::Member;
+use crate::cluster::lifecycle::Standing;
+use crate::cluster::view::View;
+use crate::protocols::streams::Stream;
+
+/// Messages of this node that a live member has not acknowledged, or that no other node has.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub struct Unconfirmed {
+    /// The sequence number of the first.
+    pub first: u64,
+    /// The sequence number of the last.
+    pub last: u64,
+    /// The live members that may lack some of them.
+    pub silent: Vec<Member>,
+}
+
+impl fmt::Display for Unconfirmed {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.silent[..] {
+            [] => write!(f, "no other member has confirmed")?,
+            [member] => write!(f, "{member} has not confirmed")?,
+            [member, ..] => {
+                write!(f, "{} members, such as {member}, have not confirmed", self.silent.len())?
+            }
+        }
+        write!(f, " messages {} to {}; they may be lost", self.first, self.last)
+    }
+}
+
+/// The result of the flush of `sent` messages.
+pub(super) fn check(standing: Standing<'_>, sent: u64) -> Result<(), Unconfirmed> {
+    if sent > 0 && standing.is_unjoined() {
+        return Err(Unconfirmed { first: 0, last: sent - 1, silent: Vec::new() });
+    }
+    let (view, own) = (standing.view, own_stream(standing.view));
+    let mut lagging = standing.machine.leaving.lagging.clone();
+    lagging
+        .extend(own.subscribers.iter().map(|it| (it.peer, complete_before(own, it.acknowledged))));
+    lagging.retain(|id, next| *next < sent && view.neighborhood().contains(id));
+    let first = lagging.values().copied().fold(first_uncopied(view), u64::min);
+    if first == sent {
+        return Ok(());
+    }
+    Err(Unconfirmed {
+        first,
+        last: sent - 1,
+        silent: lagging.into_keys().map(|id| view.describe(id)).collect(),
+    })
+}
+
+/// Whether the members can be asked for some of them. An overlay waits only for the node's children.
+pub(super) fn is_offered(view: &View, sent: u64) -> bool {
+    !view.is_overlay()
+        && (own_stream(view).is_told(&view.config.streams()) || first_uncopied(view) < sent)
+}
+
+/// The first message of this node that no other node is known to have.
+pub(super) fn first_uncopied(view: &View) -> u64 {
+    complete_before(own_stream(view), own_stream(view).copied)
+}
+
+fn own_stream(view: &View) -> &Stream<SocketPeer> {
+    &view.streams().streams()[0]
+}
+
+/// The messages below this number are complete in the segments before `segment`.
+pub(super) fn complete_before(stream: &Stream<SocketPeer>, segment: u64) -> u64 {
+    match stream.part(segment) {
+        Some(segment) => segment.sequence,
+        None if segment >= stream.next => stream.sequence.unwrap_or_default(),
+        // It is no longer stored.
+        None => 0,
+    }
+}

@@ -1,0 +1,126 @@
+//! Why [topics](super::topics), [queries](super::queries) and [gauges](super::gauges) refuse a call. All
+//! three need the member list.
+
+use alloc::vec::Vec;
+use core::net::SocketAddr;
+
+use crate::cluster::lifecycle::Standing;
+use crate::cluster::{Member, Recipients, SendError};
+use crate::protocols::membership::Membership;
+use crate::rumor::PayloadTooLong;
+use crate::subject::InvalidSubject;
+
+/// Why a call about a topic, a query or a gauge was refused. Nothing was sent, and nothing has changed.
+#[derive(Clone, Copy, PartialEq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ServiceError {
+    /// The topic, the pattern or the name is invalid.
+    #[error(transparent)]
+    InvalidName(#[from] InvalidSubject),
+    /// The payload is longer than 1 MiB.
+    #[error(transparent)]
+    TooLong(#[from] PayloadTooLong),
+    /// A gauge cannot have this value.
+    #[error("a gauge cannot be {0:?}; give a finite number from -1e20 to 1e20")]
+    InvalidValue(f64),
+    /// The node has too many of something.
+    #[error("a node can have at most {limit} {what}; end or remove some")]
+    #[non_exhaustive]
+    TooMany {
+        /// What is limited.
+        what: &'static str,
+        /// The limit.
+        limit: usize,
+    },
+    /// Backpressure: subscribers have not taken earlier messages, or too many operations are in
+    /// progress.
+    #[error(
+        "earlier messages or requests are still in flight, so nothing was sent; try again later"
+    )]
+    Blocked,
+    /// A publication waits for the subscriptions of the member at this address: the first one of
+    /// this node, or a confirmed one. A silent member is left out after the stall timeout.
+    #[error(
+        "the member at {0} has not announced its subscriptions yet, so nothing was sent; try again, or allow more time than the stall timeout"
+    )]
+    UnknownSubscriptions(SocketAddr),
+    /// No member is known to subscribe to the topic, or none of those that count.
+    #[error("no member subscribes to the topic, so nothing was sent")]
+    NoSubscribers,
+    /// The members that count are not known, or too few, for the same reason as with a message.
+    #[error(transparent)]
+    Members(#[from] SendError),
+    /// The node has no seeds and is alone, so it may be a restarted member that the others have yet to
+    /// find. This ends after six probe intervals.
+    #[error(
+        "the node has just started alone, and members of an earlier run may still find it; wait, or set an expected size of 1"
+    )]
+    JustStarted,
+    /// The members do not answer a node that is [not on their lists](crate::cluster::NotReady::Unlisted).
+    #[error(
+        "the other members do not reach this node at its advertised address, so nothing was sent; check that address"
+    )]
+    Unlisted,
+    /// A publication was required to be [processed](crate::cluster::Requirement::processed).
+    #[error(
+        "a subscriber confirms that it has a message, not that it has processed it; use a query"
+    )]
+    Processed,
+    /// A node of an overlay has no member list.
+    #[error("topics, queries and statistics need the member list, which an overlay does not have")]
+    Overlay,
+    /// A client is on no member list, so the members would not answer it.
+    #[error("a client has no topics, queries or statistics; use a member")]
+    Client,
+    /// The node is leaving, or has stopped.
+    #[error("the node has left the cluster; start a new one")]
+    Closed,
+}
+
+impl ServiceError {
+    /// Whether the same call may succeed after the node has handled a datagram or a timeout.
+    #[must_use]
+    pub fn is_transient(&self) -> bool {
+        match self {
+            Self::Members(why) => why.is_transient(),
+            _ => matches!(self, Self::Blocked | Self::UnknownSubscriptions(_) | Self::JustStarted),
+        }
+    }
+}
+
+/// Whether a service can be used at all.
+pub(super) fn check_usable(standing: Standing<'_>) -> Result<(), ServiceError> {
+    match () {
+        () if standing.is_leaving() => Err(ServiceError::Closed),
+        () if standing.view.is_overlay() => Err(ServiceError::Overlay),
+        () if standing.view.config.client => Err(ServiceError::Client),
+        () => Ok(()),
+    }
+}
+
+/// Whether the node knows its members, as far as it can.
+pub(super) fn check_joined(standing: Standing<'_>) -> Result<(), ServiceError> {
+    match () {
+        () if standing.is_unjoined() => Err(SendError::NotJoined.into()),
+        () if standing.machine.awaits_former_members() => Err(ServiceError::JustStarted),
+        () => Ok(()),
+    }
+}
+
+/// Whether the members serve this node. One that has yet to join may still be listed.
+pub(super) fn check_listed(standing: Standing<'_>) -> Result<(), ServiceError> {
+    let is_unlisted = standing.view.list().is_some_and(Membership::is_unlisted);
+    if is_unlisted && !standing.is_unjoined() { Err(ServiceError::Unlisted) } else { Ok(()) }
+}
+
+/// The members that a query or a collection addresses.
+pub(super) fn addressees(
+    standing: Standing<'_>,
+    to: &Recipients,
+) -> Result<Vec<Member>, ServiceError> {
+    check_usable(standing)?;
+    check_joined(standing)?;
+    check_listed(standing)?;
+    let members: Vec<_> = to.among(&standing.view.members()).cloned().collect();
+    if members.is_empty() { Err(SendError::NoRecipients.into()) } else { Ok(members) }
+}

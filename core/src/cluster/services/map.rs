@@ -1,0 +1,392 @@
+//! The replicated map of an [`Endpoint`](crate::cluster::Endpoint): writes, reads, watches and storage.
+//!
+//! The node runs [`protocols::map`](crate::protocols::map) beside its machine, on the same view. This
+//! module adds what depends on the member list, the clock or a disk.
+//!
+//! ```
+//! use std::time::Duration;
+//! use rumormill_core::cluster::Endpoint;
+//! use rumormill_core::cluster::map::{Change, Write};
+//! use rumormill_core::{Epoch, SocketPeer};
+//!
+//! let (id, now) = (SocketPeer::new("192.0.2.1:7101".parse()?, Epoch(1)), Duration::ZERO);
+//! let mut node = Endpoint::builder().start(id, &[1; 32], now)?;
+//! let watch = node.map_watch("flags/");
+//! assert_eq!(node.poll_watch(watch), Some(Change::EndOfSnapshot));
+//!
+//! node.map_write(now, &Write::put("flags/dark-mode", "on"))?;
+//! let item = node.map_get("flags/dark-mode").expect("a write is visible at once");
+//! assert_eq!(item.value(), "on");
+//! assert_eq!(node.poll_watch(watch), Some(Change::Put(item)));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+
+mod acknowledging;
+mod confirming;
+mod format;
+mod owners;
+mod reading;
+mod starting;
+mod storage;
+mod watch;
+mod writing;
+
+use core::fmt;
+use core::time::Duration;
+
+pub use format::{FORMAT, LoadError, Snapshot};
+pub use reading::{Item, MapStatus};
+pub use storage::Commit;
+pub use watch::{Change, WatchId};
+pub use writing::{Write, WriteError, WriteId};
+
+use self::acknowledging::{Askers, acknowledgement};
+use self::confirming::Confirmations;
+use self::owners::Owners;
+use self::reading::Reader;
+use self::starting::Starting;
+use self::storage::Storage;
+use self::watch::Watches;
+use super::Service;
+use super::hosted::Hosted;
+use crate::cluster::context::Cx;
+use crate::cluster::lifecycle::Standing;
+use crate::cluster::view::View;
+use crate::cluster::{Config, Member, Requirement, Warning};
+use crate::protocols::lifecycle::synchronization;
+use crate::protocols::map::{self, Comparison, Entry, Map, Message, Notice, Request};
+pub use crate::protocols::map::{InvalidEntry, MAX_KEY, MAX_VALUE, Refusal};
+use crate::transport::frame::Frame;
+use crate::transport::frame::{Receipt, WritesAck, WritesAsk};
+use crate::{Event, SocketPeer};
+
+type Machine = Map<SocketPeer>;
+
+/// The map's machine, and what the node keeps around it.
+pub(crate) struct Replication {
+    hosted: Hosted<Machine>,
+    starting: Starting,
+    owners: Owners,
+    pub(crate) watches: Watches,
+    confirmations: Confirmations,
+    askers: Askers,
+    storage: Option<Storage>,
+    /// Until when another node may continue its pass. A node that leaves waits for that.
+    serves_until: Duration,
+    /// The counters of [`MapStatus`].
+    changes: u64,
+    repairs: u64,
+    incomplete_repairs: u64,
+    compared: Option<Duration>,
+}
+
+impl Replication {
+    pub(crate) fn new(config: &Config, writer: u128, snapshot: Option<Snapshot>) -> Self {
+        let storage = snapshot.as_ref().map(Storage::new);
+        let replica = snapshot.map(|snapshot| snapshot.replica).unwrap_or_default();
+        Self {
+            owners: Owners::of(&replica),
+            hosted: Hosted::new(Map::new(config.map(), writer, replica), Frame::Map, writer as u64),
+            starting: Starting::new(config, (writer >> 64) as u64),
+            watches: Watches::default(),
+            confirmations: Confirmations::new(writer),
+            askers: Askers::default(),
+            storage,
+            serves_until: Duration::ZERO,
+            changes: 0,
+            repairs: 0,
+            incomplete_repairs: 0,
+            compared: None,
+        }
+    }
+
+    /// A client has no replica.
+    pub(crate) fn start(&mut self, cx: &mut Cx<'_>) {
+        if !cx.view.config.client {
+            self.step(cx, Event::Start);
+        }
+    }
+
+    pub(crate) fn machine(&self) -> &Machine {
+        &self.hosted.machine
+    }
+
+    pub(crate) fn has_written(&self) -> bool {
+        self.writes() > 0
+    }
+
+    pub(crate) fn write(&mut self, cx: &mut Cx<'_>, write: &Write) -> Result<(), WriteError> {
+        let write = self.admit(cx, write)?;
+        self.request(cx, Request::Write(write));
+        Ok(())
+    }
+
+    pub(crate) fn write_confirmed(
+        &mut self,
+        cx: &mut Cx<'_>,
+        write: &Write,
+        requirement: &Requirement,
+    ) -> Result<WriteId, WriteError> {
+        let (is_stored, write) = (write.is_stored, self.admit(cx, write)?);
+        let audience = self.confirmations.audience(cx.standing, requirement)?;
+        let id = WriteId(self.writes());
+        self.request(cx, Request::Write(write));
+        self.confirmations.start(
+            cx,
+            Some(id),
+            self.writes(),
+            is_stored,
+            audience,
+            requirement.timeout,
+        );
+        self.count_own_replica(cx);
+        Ok(id)
+    }
+
+    pub(crate) fn poll_watch(&mut self, id: WatchId) -> Option<Change> {
+        self.watches
+            .poll(id, Reader { replica: self.hosted.machine.replica(), owners: &self.owners })
+    }
+
+    pub(crate) fn reader(&self) -> Reader<'_> {
+        Reader { replica: self.machine().replica(), owners: &self.owners }
+    }
+
+    pub(crate) fn status(&self, view: &View, repair_bytes: u64) -> MapStatus {
+        let (machine, storage) = (self.machine(), self.storage.as_ref());
+        let (replica, hidden) = (machine.replica(), self.owners.hidden());
+        MapStatus {
+            keys: (replica.values() - hidden) as u64,
+            hidden: hidden as u64,
+            tombstones: replica.tombstones() as u64,
+            bytes: replica.size(),
+            capacity: view.config.map_capacity,
+            synchronized: machine.is_synchronized(),
+            catching_up: !machine.is_synchronized() && self.starting.is_behind(),
+            full: machine.is_full(),
+            durable: storage.is_some(),
+            unstored: storage.map_or(0, |storage| storage.unstored(replica)) as u64,
+            store_error: storage.and_then(|storage| storage.error.clone()),
+            repairing_from: machine.source(),
+            since_comparison: self.compared.map(|at| view.now - at),
+            writes: machine.next_dot().counter,
+            changes: self.changes,
+            repairs: self.repairs,
+            incomplete_repairs: self.incomplete_repairs,
+            repair_bytes,
+        }
+    }
+
+    pub(crate) fn poll_commit(&mut self, standing: Standing<'_>) -> Option<Commit> {
+        self.storage.as_mut()?.poll(standing, self.hosted.machine.replica())
+    }
+
+    pub(crate) fn commit_finished(
+        &mut self,
+        cx: &mut Cx<'_>,
+        result: Result<(), &dyn fmt::Display>,
+    ) {
+        if self.storage.as_mut().is_some_and(|storage| storage.finish(cx.now, cx.events, result)) {
+            self.askers.note_progress();
+            self.count_own_replica(cx);
+        }
+    }
+
+    pub(super) fn on_message(
+        &mut self,
+        cx: &mut Cx<'_>,
+        from: SocketPeer,
+        message: Message<SocketPeer>,
+    ) {
+        let interval = cx.view.config.gossip_interval;
+        let message = match (&message, &mut self.storage) {
+            _ if cx.view.config.client => None,
+            (Message::Digest(digest), _) => {
+                cx.transport.paths.open(cx.now, from);
+                if digest.is_synchronized() {
+                    self.starting.request(cx.view, synchronization::Request::Digest);
+                }
+                Some(message)
+            }
+            (Message::Query(_), _) => {
+                self.serves_until = cx.now + interval;
+                Some(message).filter(|_| cx.transport.paths.has_capacity_for_reply())
+            }
+            (Message::Answer(_), Some(storage)) => {
+                storage.defer(from, message, cx.now + 4 * interval)
+            }
+            (Message::Answer(_) | Message::Writes { .. }, _) => Some(message),
+        };
+        message.into_iter().for_each(|message| self.step(cx, Event::Message { from, message }));
+    }
+
+    pub(super) fn on_receipt(&mut self, cx: &mut Cx<'_>, from: SocketPeer, receipt: Receipt) {
+        match receipt {
+            Receipt::WritesAsk(ask) if self.askers.insert(cx.view, from, ask) => {
+                _ = self.answer(cx, from, ask)
+            }
+            Receipt::WritesAck(ack) => self.confirmations.on_acknowledgement(cx.now, from, ack),
+            _ => {}
+        }
+    }
+
+    /// The acknowledgement so far. If writes are overdue, the node compares its replica with that of `source`.
+    pub(super) fn answer(
+        &mut self,
+        cx: &mut Cx<'_>,
+        source: SocketPeer,
+        ask: WritesAsk,
+    ) -> WritesAck {
+        let ack = acknowledgement(self.machine().replica(), self.storage.as_ref(), ask.writer);
+        if ask.is_retry && ack.have < ask.have.max(ask.stored) && !cx.view.config.client {
+            self.request(cx, Request::Compare(source));
+        }
+        ack
+    }
+
+    /// The number of this node's writes.
+    fn writes(&self) -> u64 {
+        self.machine().next_dot().counter
+    }
+
+    fn admit(&self, cx: &Cx<'_>, write: &Write) -> Result<map::Write, WriteError> {
+        let storage = self.storage.as_ref();
+        if cx.standing.is_leaving() {
+            return Err(WriteError::Closed);
+        } else if cx.view.config.client {
+            return Err(WriteError::Client);
+        } else if write.is_ephemeral && cx.view.is_overlay() {
+            return Err(WriteError::Overlay);
+        } else if let Some(error) = storage.and_then(|storage| storage.error.clone()) {
+            return Err(WriteError::Store(error));
+        }
+        let write = write.stamped(cx.view);
+        self.machine().check(&write)?;
+        let is_blocked =
+            cx.transport.paths.is_congested() || storage.is_some_and(|it| it.is_behind());
+        if is_blocked { Err(WriteError::Blocked) } else { Ok(write) }
+    }
+
+    fn count_own_replica(&mut self, cx: &Cx<'_>) {
+        let (replica, writer) = (self.machine().replica(), self.machine().next_dot().writer);
+        let ack = acknowledgement(replica, self.storage.as_ref(), writer);
+        self.confirmations.on_acknowledgement(cx.now, cx.view.id(), ack);
+    }
+
+    fn synchronize(&mut self, cx: &mut Cx<'_>) {
+        self.starting.advance(cx.standing, &self.hosted.machine);
+        while let Some(request) = self.starting.poll_request() {
+            self.request(cx, request);
+        }
+    }
+
+    fn request(&mut self, cx: &mut Cx<'_>, request: Request<SocketPeer>) {
+        self.step(cx, Event::Request(request));
+    }
+
+    fn step(&mut self, cx: &mut Cx<'_>, event: Event<SocketPeer, Machine>) {
+        let was_full = self.machine().is_full();
+        self.hosted.step(cx, event);
+        while let Some(notice) = self.hosted.poll_notice() {
+            match notice {
+                Notice::Changed { old, new } => {
+                    self.on_changed(cx.view, old.as_ref(), new.as_ref())
+                }
+                Notice::Compared { with, result } => self.on_compared(cx.view, with, result),
+                // Each write is checked before.
+                Notice::Refused(_) => {}
+            }
+        }
+        self.askers.note_progress();
+        if self.machine().is_full() && !was_full {
+            cx.events.warn(Warning::MapFull);
+        }
+        while let Some(write) = self.owners.pop_lost() {
+            self.request(cx, Request::Write(write.stamped(cx.view)));
+        }
+    }
+
+    fn on_changed(&mut self, view: &View, old: Option<&Entry>, new: Option<&Entry>) {
+        let Some(key) = old.or(new).map(reading::key) else { return };
+        let was_visible = old.is_some_and(|old| self.owners.is_visible(old));
+        self.owners.track(view, old, new);
+        let is_visible = new.is_some_and(|new| self.owners.is_visible(new));
+        self.changes += u64::from(was_visible || is_visible);
+        self.watches.on_change(key, was_visible, is_visible);
+        if let Some(storage) = &mut self.storage {
+            storage.on_change(key, self.hosted.machine.replica());
+        }
+    }
+
+    fn on_compared(&mut self, view: &View, peer: SocketPeer, result: Comparison) {
+        if result == Comparison::Incomplete {
+            self.incomplete_repairs += 1;
+        } else {
+            self.repairs += u64::from(result == Comparison::Repaired);
+            self.compared = Some(view.now);
+            self.starting.request(view, synchronization::Request::Agreed(peer));
+        }
+    }
+}
+
+impl Service for Replication {
+    fn deadline(&self, view: &View) -> Option<Duration> {
+        let deadlines = [
+            self.hosted.deadline(),
+            self.starting.deadline(),
+            self.confirmations.deadline(),
+            self.askers.deadline(view.now),
+            self.storage.as_ref().and_then(|storage| storage.deadline(view.now)),
+        ];
+        deadlines.into_iter().flatten().min()
+    }
+
+    fn on_timeout(&mut self, cx: &mut Cx<'_>) {
+        while let Some(timer) = self.hosted.pop_due(cx.now) {
+            self.step(cx, timer);
+        }
+        if let Some((from, message)) = self.storage.as_mut().and_then(|it| it.pop_deferred(cx.now))
+        {
+            self.step(cx, Event::Message { from, message });
+        }
+        self.synchronize(cx);
+        self.confirmations.on_timeout(cx);
+        self.askers.acknowledge(cx, self.hosted.machine.replica(), self.storage.as_ref());
+    }
+
+    fn on_member(&mut self, cx: &mut Cx<'_>, id: SocketPeer) {
+        for (key, is_live) in self.owners.update(cx.view, id) {
+            self.changes += 1;
+            self.watches.on_change(key, !is_live, is_live);
+        }
+        self.storage.iter_mut().for_each(Storage::note_members);
+    }
+
+    /// A node that may be cut off lets nothing expire, since the absent owners may be the cluster.
+    fn review(&mut self, cx: &mut Cx<'_>, members: &[Member]) {
+        self.owners.prune().into_iter().for_each(|id| self.on_member(cx, id));
+        let expired = self.owners.expired(cx.view);
+        if !expired.is_empty()
+            && cx.standing.has_joined()
+            && cx.standing.uncertainty(true, members).is_none()
+        {
+            expired.into_iter().for_each(|key| self.request(cx, Request::Expire(key)));
+        }
+        self.storage.iter_mut().for_each(Storage::note_members);
+        self.synchronize(cx);
+    }
+
+    fn flush(&mut self, cx: &mut Cx<'_>) {
+        self.confirmations.flush(cx, self.writes());
+    }
+
+    /// This node may be the only one that has a write: one of its own, or one that another node is copying.
+    fn is_flushed(&self, standing: Standing<'_>) -> bool {
+        let is_unsent = self.has_written() && standing.is_unjoined();
+        self.confirmations.is_empty() && !is_unsent && self.serves_until <= standing.view.now
+    }
+
+    fn close(&mut self, cx: &mut Cx<'_>, after_flush: bool) {
+        self.confirmations.close(cx, after_flush && self.has_written());
+    }
+}

@@ -1,0 +1,80 @@
+//! Acknowledges the writes of other nodes.
+//!
+//! An acknowledgement is cumulative, and is read from the set of seen dots. So it does not matter
+//! whether a write has come directly or by anti-entropy.
+
+use alloc::collections::BTreeMap;
+use core::mem;
+use core::time::Duration;
+
+use super::storage::Storage;
+use crate::SocketPeer;
+use crate::cluster::MAX_MEMBERS;
+use crate::cluster::context::Cx;
+use crate::cluster::view::View;
+use crate::protocols::map::Replica;
+use crate::transport::frame::{Receipt, WritesAck, WritesAsk};
+
+#[derive(Default)]
+pub(super) struct Askers {
+    all: BTreeMap<SocketPeer, Asker>,
+    /// Whether an acknowledgement may be due.
+    has_progress: bool,
+}
+
+struct Asker {
+    ask: WritesAsk,
+    /// How far the request was answered.
+    answered: (u64, u64),
+    until: Duration,
+}
+
+impl Askers {
+    pub(super) fn note_progress(&mut self) {
+        self.has_progress = !self.all.is_empty();
+    }
+
+    pub(super) fn deadline(&self, now: Duration) -> Option<Duration> {
+        self.has_progress.then_some(now)
+    }
+
+    /// Remembers a request. Returns whether there was capacity.
+    pub(super) fn insert(&mut self, view: &View, from: SocketPeer, ask: WritesAsk) -> bool {
+        let has_capacity = !view.config.client && self.all.len() < MAX_MEMBERS as usize;
+        if has_capacity {
+            let until = view.now + 4 * view.config.gossip_interval;
+            self.all.insert(from, Asker { ask, answered: (0, 0), until });
+            self.note_progress();
+        }
+        has_capacity
+    }
+
+    pub(super) fn acknowledge(
+        &mut self,
+        cx: &mut Cx<'_>,
+        replica: &Replica,
+        storage: Option<&Storage>,
+    ) {
+        if !mem::take(&mut self.has_progress) {
+            return;
+        }
+        self.all.retain(|peer, Asker { ask, answered, until }| {
+            let ack = acknowledgement(replica, storage, ask.writer);
+            let progress = (ack.have.min(ask.have), ack.stored.unwrap_or(u64::MAX).min(ask.stored));
+            if mem::replace(answered, progress) != progress {
+                cx.send(&[*peer], Receipt::WritesAck(ack).into());
+            }
+            progress != (ask.have, ask.stored) && cx.now < *until
+        });
+    }
+}
+
+/// What this node has of the writes of a writer.
+pub(super) fn acknowledgement(
+    replica: &Replica,
+    storage: Option<&Storage>,
+    writer: u128,
+) -> WritesAck {
+    let have = replica.seen().prefix(writer);
+    WritesAck { writer, have, stored: storage.map(|it| it.prefix(writer)) }
+}

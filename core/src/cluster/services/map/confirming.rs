@@ -1,0 +1,195 @@
+//! Counts the members that have a write of this node, or have stored it.
+//!
+//! ```text
+//! after confirmed writes, and then in every gossip interval
+//!   send(ASK, writer, the latest of them) to the silent recipients; on a retry also through others
+//! function Ack(q, have, stored)
+//!   count q for each pending write below `have`; or below `stored`, if it must be stored
+//! ```
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::mem;
+use core::time::Duration;
+
+use super::{WriteError, WriteId};
+use crate::SocketPeer;
+use crate::cluster::confirm::{Audience, Ended, Pending, Tracker, check_list};
+use crate::cluster::context::Cx;
+use crate::cluster::lifecycle::Standing;
+use crate::cluster::view::View;
+use crate::cluster::{Capability, Event, Requirement, SendError, Warning};
+use crate::reach::Millionths;
+use crate::transport::frame::{Receipt, WritesAck, WritesAsk};
+
+pub(super) struct Confirmations {
+    writer: u128,
+    /// In the order of their writes.
+    tracker: Tracker<Awaited>,
+}
+
+struct Awaited {
+    /// `None` for the flush of a node that leaves.
+    id: Option<WriteId>,
+    /// The number of this node's writes that a recipient must have.
+    writes: u64,
+    is_stored: bool,
+    next_ask: Duration,
+}
+
+impl Confirmations {
+    pub(super) fn new(writer: u128) -> Self {
+        Self { writer, tracker: Tracker::default() }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.tracker.pending.is_empty()
+    }
+
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.tracker.deadline()
+    }
+
+    /// A number of members does not depend on the member list, so a partial view can confirm it.
+    pub(super) fn audience(
+        &self,
+        standing: Standing<'_>,
+        requirement: &Requirement,
+    ) -> Result<Audience, WriteError> {
+        if self.tracker.is_full(standing.view) {
+            return Err(WriteError::Blocked);
+        }
+        let list = standing.view.members();
+        if requirement.at_least.is_none() {
+            check_list(standing, requirement, &list).map_err(WriteError::Unconfirmable)?;
+        }
+        let audience =
+            Audience::of(standing, requirement, &list).map_err(WriteError::Unconfirmable)?;
+        Some(audience)
+            .filter(|it| !it.members.is_empty())
+            .ok_or(WriteError::Unconfirmable(SendError::NoRecipients))
+    }
+
+    pub(super) fn start(
+        &mut self,
+        cx: &mut Cx<'_>,
+        id: Option<WriteId>,
+        writes: u64,
+        is_stored: bool,
+        audience: Audience,
+        timeout: Duration,
+    ) {
+        let lacking = cx.report_lacking(audience.members.iter().copied(), Capability::Map);
+        let mut pending = Pending::new(
+            audience,
+            cx.now,
+            timeout,
+            Awaited { id, writes, is_stored, next_ask: cx.now },
+        );
+        lacking.into_iter().for_each(|member| pending.give_up(member));
+        let ticket = self.tracker.pending.last_key_value().map_or(0, |(last, _)| last + 1);
+        self.tracker.start(ticket, pending);
+        self.tracker.wake_at(cx.now);
+    }
+
+    /// Makes a node that leaves wait until the members with a map have its writes. In an overlay, one
+    /// neighbour is enough.
+    pub(super) fn flush(&mut self, cx: &mut Cx<'_>, writes: u64) {
+        let (mut members, paths) = (Vec::from_iter(cx.view.neighbors()), &cx.transport.paths);
+        if members.iter().any(|member| paths.is_open(*member)) {
+            members.retain(|member| paths.is_open(*member));
+        }
+        if writes > 0 && !members.is_empty() {
+            let share = if cx.view.is_overlay() { Millionths(1) } else { Millionths::ONE };
+            self.start(
+                cx,
+                None,
+                writes,
+                false,
+                Audience { members, share, excluded: 0 },
+                Duration::MAX,
+            );
+        }
+    }
+
+    /// The node stops. One that is cut off, or has not joined, has had no member to flush its writes to.
+    pub(super) fn close(&mut self, cx: &mut Cx<'_>, had_to_flush: bool) {
+        let all = mem::take(&mut self.tracker).pending;
+        let is_unasked = had_to_flush && all.values().all(|it| it.data.id.is_some());
+        if is_unasked && (cx.standing.is_unjoined() || cx.standing.is_isolated(&cx.view.members()))
+        {
+            cx.events.warn(Warning::UnconfirmedWrites { have: 0 });
+        }
+        all.into_values().for_each(|pending| report(cx, pending));
+    }
+
+    pub(super) fn on_acknowledgement(&mut self, now: Duration, from: SocketPeer, ack: WritesAck) {
+        let mut is_decided = false;
+        for pending in self.tracker.pending.values_mut().filter(|_| ack.writer == self.writer) {
+            match if pending.data.is_stored { ack.stored } else { Some(ack.have) } {
+                Some(writes) if writes >= pending.data.writes => pending.acknowledge(from),
+                Some(_) => {}
+                None => pending.give_up(from),
+            }
+            is_decided |= pending.is_decided();
+        }
+        if is_decided {
+            self.tracker.wake_at(now);
+        }
+    }
+
+    pub(super) fn on_timeout(&mut self, cx: &mut Cx<'_>) {
+        // A flush waits for no member that has gone.
+        let is_over =
+            |it: &Pending<Awaited>| it.data.id.is_none() && !awaits_live_member(cx.view, it);
+        let Some(ended) = self.tracker.take_due(cx.now, is_over) else { return };
+        ended.into_iter().for_each(|(_, pending)| report(cx, pending));
+        self.ask(cx);
+        let next = self.tracker.pending.values().map(|it| it.data.next_ask).min();
+        next.inspect(|at| self.tracker.wake_at(*at));
+    }
+
+    /// A member remembers one request of each node, so a request covers all pending writes.
+    fn ask(&mut self, cx: &mut Cx<'_>) {
+        let all = &mut self.tracker.pending;
+        let latest = |is_stored| {
+            all.values().rfind(|it| it.data.is_stored == is_stored).map_or(0, |it| it.data.writes)
+        };
+        let ask = WritesAsk {
+            writer: self.writer,
+            have: latest(false),
+            stored: latest(true),
+            is_retry: false,
+        };
+        let mut due = BTreeMap::new();
+        for pending in all.values_mut().filter(|it| it.data.next_ask <= cx.now) {
+            let is_retry = pending.data.next_ask > pending.sent;
+            pending.data.next_ask = cx.now + cx.view.config.gossip_interval;
+            for member in pending.awaited() {
+                *due.entry(member).or_insert(false) |= is_retry;
+            }
+        }
+        due.remove(&cx.view.id());
+        let members =
+            |is_retry| Vec::from_iter(due.iter().filter(|it| *it.1 == is_retry).map(|it| *it.0));
+        let (overdue, retry) =
+            (members(true), Receipt::WritesAsk(WritesAsk { is_retry: true, ..ask }));
+        cx.send(&members(false), Receipt::WritesAsk(ask).into());
+        cx.send(&overdue, retry.into());
+        let silent = overdue.into_iter().map(|member| (member, retry)).collect();
+        cx.transport.relay(cx.now, cx.view.neighborhood().peers(), silent);
+    }
+}
+
+fn awaits_live_member(view: &View, pending: &Pending<Awaited>) -> bool {
+    pending.awaited().any(|id| view.is_live(id))
+}
+
+fn report(cx: &mut Cx<'_>, pending: Pending<Awaited>) {
+    if let Some(write) = pending.data.id {
+        let Ended { outcome, elapsed, excluded } = pending.end(cx.view);
+        cx.events.push(Event::WriteOutcome { write, outcome, elapsed, excluded });
+    } else if pending.have() == 0 || !pending.is_met() && awaits_live_member(cx.view, &pending) {
+        cx.events.warn(Warning::UnconfirmedWrites { have: pending.have() });
+    }
+}

@@ -1,0 +1,115 @@
+//! Ephemeral entries: each member hides those whose owner it does not list as live.
+//!
+//! No tombstone is written for a failed owner, so its entries are back when it is. After the
+//! retention time they expire, which removes that version everywhere. An owner that is running
+//! nevertheless puts its value again.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use bytes::Bytes;
+
+use super::Write;
+use super::reading::key;
+use crate::SocketPeer;
+use crate::cluster::view::View;
+use crate::protocols::map::{Entry, Replica};
+
+#[derive(Default)]
+pub(super) struct Owners {
+    all: BTreeMap<SocketPeer, Owner>,
+    /// This node's entries that have vanished in this step, without a write that replaces them.
+    lost: BTreeMap<String, Bytes>,
+}
+
+#[derive(Default)]
+struct Owner {
+    keys: BTreeSet<String>,
+    is_live: bool,
+    /// When a review first found it absent.
+    absent_since: Option<Duration>,
+}
+
+impl Owners {
+    pub(super) fn of(replica: &Replica) -> Self {
+        let mut owners = Self::default();
+        for entry in replica.entries(&[]) {
+            if let Some(owner) = entry.owner() {
+                owners.all.entry(owner).or_default().keys.insert(key(entry).into());
+            }
+        }
+        owners
+    }
+
+    pub(super) fn is_visible(&self, entry: &Entry) -> bool {
+        let is_live = |owner| self.all.get(&owner).is_some_and(|it| it.is_live);
+        !entry.is_tombstone() && entry.owner().is_none_or(is_live)
+    }
+
+    pub(super) fn hidden(&self) -> usize {
+        self.all.values().filter(|owner| !owner.is_live).map(|owner| owner.keys.len()).sum()
+    }
+
+    /// Follows a change of the replica.
+    pub(super) fn track(&mut self, view: &View, old: Option<&Entry>, new: Option<&Entry>) {
+        if let Some((old, id)) = old.zip(old.and_then(Entry::owner)) {
+            self.all.entry(id).or_default().keys.remove(key(old));
+            if id == view.id() {
+                self.lost.insert(
+                    key(old).into(),
+                    Bytes::copy_from_slice(old.value().unwrap_or_default()),
+                );
+            }
+        }
+        let Some(new) = new else { return };
+        self.lost.remove(key(new));
+        if let Some(id) = new.owner() {
+            let added = || Owner { is_live: is_live(view, id), ..Owner::default() };
+            self.all.entry(id).or_insert_with(added).keys.insert(key(new).into());
+        }
+    }
+
+    /// A write that restores an entry of this node.
+    pub(super) fn pop_lost(&mut self) -> Option<Write> {
+        self.lost.pop_first().map(|(key, value)| Write::put(key, value).ephemeral())
+    }
+
+    /// Follows a member whose state may have changed. Returns the keys that are now shown, or hidden.
+    pub(super) fn update(
+        &mut self,
+        view: &View,
+        id: SocketPeer,
+    ) -> impl Iterator<Item = (&str, bool)> {
+        let is_live = is_live(view, id);
+        let changed = self.all.get_mut(&id).filter(|owner| owner.is_live != is_live);
+        changed.into_iter().flat_map(move |owner| {
+            (owner.is_live, owner.absent_since) = (is_live, None);
+            owner.keys.iter().map(move |key| (&**key, is_live))
+        })
+    }
+
+    /// Forgets the owners without entries, and returns the others.
+    pub(super) fn prune(&mut self) -> Vec<SocketPeer> {
+        self.all.retain(|_, owner| !owner.keys.is_empty());
+        self.all.keys().copied().collect()
+    }
+
+    /// The keys of the owners that have been absent for the retention time.
+    pub(super) fn expired(&mut self, view: &View) -> Vec<String> {
+        let mut expired = Vec::new();
+        for owner in self.all.values_mut().filter(|owner| !owner.is_live) {
+            if *owner.absent_since.get_or_insert(view.now) + view.config.limits.retention
+                <= view.now
+            {
+                expired.extend(owner.keys.iter().cloned());
+            }
+        }
+        expired
+    }
+}
+
+fn is_live(view: &View, id: SocketPeer) -> bool {
+    id == view.id() || view.is_live(id)
+}

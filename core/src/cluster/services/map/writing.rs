@@ -1,0 +1,106 @@
+//! Puts and deletes.
+
+use alloc::string::String;
+
+use bytes::Bytes;
+
+use crate::cluster::SendError;
+use crate::cluster::view::View;
+use crate::protocols::map::{self, Entry, InvalidEntry, Refusal};
+
+/// A put or a delete.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[must_use]
+pub struct Write {
+    key: String,
+    value: Option<Bytes>,
+    pub(super) is_ephemeral: bool,
+    pub(super) is_stored: bool,
+}
+
+impl Write {
+    /// Sets the value of a key.
+    pub fn put(key: impl Into<String>, value: impl Into<Bytes>) -> Self {
+        Self { value: Some(value.into()), ..Self::delete(key) }
+    }
+
+    /// Deletes a key, whether this node has it or not.
+    pub fn delete(key: impl Into<String>) -> Self {
+        Self { key: key.into(), value: None, is_ephemeral: false, is_stored: false }
+    }
+
+    /// Binds the value to the life of this node. A member hides it while it lists this node as
+    /// failed or left, and drops it after an hour of that. A restarted node is a new one.
+    pub fn ephemeral(self) -> Self {
+        Self { is_ephemeral: self.value.is_some(), ..self }
+    }
+
+    /// Lets a [confirmation](crate::cluster::Endpoint::map_write_confirmed) count a member, this one too, only when
+    /// the write is on its disk.
+    pub fn stored(self) -> Self {
+        Self { is_stored: true, ..self }
+    }
+
+    /// Checks the key and the value, and returns the most that they take of the
+    /// [capacity](crate::cluster::Config::map_capacity).
+    ///
+    /// # Errors
+    /// The first limit that they exceed.
+    pub fn validate(&self) -> Result<u64, InvalidEntry> {
+        Entry::validate(&self.key, self.value.as_deref().unwrap_or_default())?;
+        Ok(self.value.as_ref().map_or(0, |value| Entry::size_of(self.key.len(), value.len())))
+    }
+
+    pub(super) fn stamped(&self, view: &View) -> map::Write {
+        let (key, value, owner) =
+            (self.key.clone(), self.value.clone(), self.is_ephemeral.then(|| view.id()));
+        map::Write { key, value, owner, time: view.system_time.as_micros() as u64 }
+    }
+}
+
+/// Identifies a confirmed write of this node.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub struct WriteId(pub(super) u64);
+
+/// Why a write was not made. No replica has changed.
+#[derive(Clone, PartialEq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum WriteError {
+    /// The key or the value is invalid, or the map is full.
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+    /// Backpressure: earlier writes wait for the network, for the disk, or for their confirmation.
+    #[error("earlier writes are still in flight, so this one was not made; try again later")]
+    Blocked,
+    /// The requirement cannot be confirmed, for the same reason as that of a message.
+    #[error("the write was not made, since it cannot be confirmed: {0}")]
+    Unconfirmable(SendError),
+    /// The latest commit has failed for this reason.
+    #[error(
+        "cannot store the map, so the write was not made: {0}; check the disk and its free space"
+    )]
+    Store(String),
+    /// A typed value cannot be serialised, for this reason.
+    #[error("the value cannot be serialised: {0}")]
+    Encode(String),
+    /// An ephemeral entry needs the member list.
+    #[error("a node of an overlay does not know who is live, so it has no ephemeral entries")]
+    Overlay,
+    /// A client has no replica.
+    #[error("a client has no replica of the map; write through a member")]
+    Client,
+    /// The node is leaving, or has stopped.
+    #[error("the node has left the cluster; start a new one")]
+    Closed,
+}
+
+impl WriteError {
+    /// Whether the same call may succeed after the node has handled a datagram or a timeout.
+    #[must_use]
+    pub fn is_transient(&self) -> bool {
+        match self {
+            Self::Unconfirmable(why) => why.is_transient(),
+            _ => *self == Self::Blocked,
+        }
+    }
+}

@@ -1,0 +1,236 @@
+//! The queries of an [`Endpoint`](crate::cluster::Endpoint), and its handlers for those of others.
+//!
+//! The node runs [`protocols::queries`](crate::protocols::queries), and can be one of the members
+//! that it asks.
+//!
+//! ```
+//! use std::time::Duration;
+//! use rumormill_core::cluster::queries::Answer;
+//! use rumormill_core::cluster::{Config, Endpoint, Recipients};
+//! use rumormill_core::{Epoch, SocketPeer};
+//!
+//! let (id, now) = (SocketPeer::new("192.0.2.1:7101".parse()?, Epoch(1)), Duration::ZERO);
+//! let mut config = Config::default();
+//! config.expected_size = Some(1);
+//! let mut node = Endpoint::builder().config(config).start(id, &[1; 32], now)?;
+//! node.add_handler("version")?;
+//! let asked = node.query(now, "version", "", &Recipients::all(), Duration::from_secs(5))?;
+//!
+//! let query = node.poll_query().expect("the node has asked itself");
+//! node.answer(now, query.id, Ok("1.4.2".into()));
+//! let reply = node.poll_reply(now, asked).expect("it has answered");
+//! assert_eq!(reply.answer, Answer::Value("1.4.2".into()));
+//! assert!(!node.is_query_open(asked));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use bytes::Bytes;
+
+use super::Service;
+use super::error::{ServiceError, addressees, check_usable};
+use super::hosted::Hosted;
+use crate::cluster::config::{TICK, ticks};
+use crate::cluster::context::Cx;
+use crate::cluster::view::View;
+use crate::cluster::{Capability, Config, Member, Recipients};
+pub use crate::protocols::queries::{Answer, QueryId};
+use crate::protocols::queries::{MAX_PAYLOAD, Message, Notice, Queries, Request};
+use crate::rumor::PayloadTooLong;
+use crate::subject::Subject;
+use crate::transport::frame::Frame;
+use crate::{Change, Event, SocketPeer};
+
+/// A query that a handler of this node has to answer.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Query {
+    /// Identifies it in [`Endpoint::answer`](crate::cluster::Endpoint::answer).
+    pub id: RequestId,
+    /// The asker.
+    pub from: Member,
+    /// The name of the handler.
+    pub name: Subject,
+    /// Its input.
+    pub payload: Bytes,
+    /// After at most this time, the asker no longer waits.
+    pub timeout: Duration,
+}
+
+/// Identifies a query that this node has received.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub struct RequestId(SocketPeer, QueryId);
+
+/// What one member has made of a query.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Reply {
+    /// The member.
+    pub from: Member,
+    /// Its answer, or its silence.
+    pub answer: Answer,
+}
+
+pub(crate) struct Querying {
+    hosted: Hosted<Queries<SocketPeer>>,
+    /// When the queries of this node expire.
+    deadlines: BTreeMap<QueryId, Duration>,
+    pub(crate) readable: BTreeSet<QueryId>,
+    /// Those of others that the application has not polled.
+    pub(crate) received: VecDeque<Query>,
+}
+
+impl Querying {
+    pub(super) fn new(config: &Config) -> Self {
+        let (deadlines, readable, received) = Default::default();
+        Self {
+            hosted: Hosted::new(Queries::new(config.queries()), Frame::Queries, 0),
+            deadlines,
+            readable,
+            received,
+        }
+    }
+
+    pub(crate) fn ask(
+        &mut self,
+        cx: &mut Cx<'_>,
+        name: &str,
+        payload: Bytes,
+        to: &Recipients,
+        timeout: Duration,
+    ) -> Result<QueryId, ServiceError> {
+        let name = Subject::new(name)?;
+        PayloadTooLong::check(&payload, MAX_PAYLOAD as u32)?;
+        let addressees = addressees(cx.standing, to)?;
+        cx.report_lacking(addressees.iter().map(Member::id), Capability::Queries);
+        let can_answer = |id: &_| cx.view.is_live(*id) && !cx.view.lacks(*id, Capability::Queries);
+        let (members, failed) = addressees.iter().map(Member::id).partition(can_answer);
+        let request = Request::Ask { name, payload, members, failed, timeout: ticks(timeout) };
+        let Some(Notice::Opened(id)) = self.request(cx, request) else {
+            return Err(ServiceError::Blocked);
+        };
+        cx.metrics.queries_sent += 1;
+        self.deadlines.insert(id, cx.now.saturating_add(timeout));
+        Ok(id)
+    }
+
+    pub(crate) fn poll_reply(&mut self, cx: &mut Cx<'_>, id: QueryId) -> Option<Reply> {
+        let Notice::Read { from, answer, .. } = self.request(cx, Request::Read(id))? else {
+            return None;
+        };
+        if !self.is_open(id) {
+            self.close_query(cx, id);
+        }
+        Some(Reply { from: cx.view.describe(from), answer })
+    }
+
+    pub(crate) fn is_open(&self, id: QueryId) -> bool {
+        self.hosted.machine.is_open(id)
+    }
+
+    pub(crate) fn close_query(&mut self, cx: &mut Cx<'_>, id: QueryId) {
+        self.request(cx, Request::Close(id));
+        self.deadlines.remove(&id);
+        self.readable.remove(&id);
+    }
+
+    pub(crate) fn add_handler(&mut self, cx: &mut Cx<'_>, name: &str) -> Result<(), ServiceError> {
+        let (name, limit) = (Subject::new(name)?, cx.view.config.queries().queries as usize);
+        check_usable(cx.standing)?;
+        let refusal = self.request(cx, Request::Handle(name));
+        refusal.map_or(Ok(()), |_| Err(ServiceError::TooMany { what: "handlers", limit }))
+    }
+
+    pub(crate) fn remove_handler(&mut self, cx: &mut Cx<'_>, name: &str) {
+        Subject::new(name).ok().and_then(|name| self.request(cx, Request::Unhandle(name)));
+    }
+
+    pub(crate) fn answer(
+        &mut self,
+        cx: &mut Cx<'_>,
+        RequestId(to, id): RequestId,
+        result: Result<Bytes, String>,
+    ) {
+        self.request(
+            cx,
+            Request::Answer { to, id, answer: result.map_or_else(Answer::Error, Answer::Value) },
+        );
+    }
+
+    pub(super) fn on_message(&mut self, cx: &mut Cx<'_>, from: SocketPeer, message: Message) {
+        if cx.view.serves(from) {
+            self.hosted.step(cx, Event::Message { from, message });
+            self.drain(cx);
+        }
+    }
+
+    /// Expires the queries whose timeouts have passed at this time.
+    fn expire(&mut self, cx: &mut Cx<'_>, time: Duration) {
+        for (id, _) in Vec::from_iter(self.deadlines.extract_if(.., |_, at| *at <= time)) {
+            self.request(cx, Request::Expire(id));
+        }
+    }
+
+    fn request(
+        &mut self,
+        cx: &mut Cx<'_>,
+        request: Request<SocketPeer>,
+    ) -> Option<Notice<SocketPeer>> {
+        self.hosted.step(cx, Event::Request(request));
+        self.drain(cx)
+    }
+
+    /// Handles the notices. Returns the reply to a request, if there is one.
+    fn drain(&mut self, cx: &mut Cx<'_>) -> Option<Notice<SocketPeer>> {
+        let mut reply = None;
+        while let Some(notice) = self.hosted.poll_notice() {
+            match notice {
+                Notice::Readable(id) => _ = self.readable.insert(id),
+                Notice::Asked { from, id, name, payload, timeout } => {
+                    let (id, from, timeout) =
+                        (RequestId(from, id), cx.view.describe(from), TICK * timeout.0);
+                    self.received.push_back(Query { id, from, name, payload, timeout });
+                    cx.metrics.queries_received += 1;
+                }
+                _ => reply = Some(notice),
+            }
+        }
+        reply
+    }
+}
+
+impl Service for Querying {
+    fn deadline(&self, _: &View) -> Option<Duration> {
+        self.deadlines.values().copied().chain(self.hosted.deadline()).min()
+    }
+
+    fn on_timeout(&mut self, cx: &mut Cx<'_>) {
+        self.expire(cx, cx.now);
+        self.hosted.fire_timers(cx);
+        self.drain(cx);
+    }
+
+    fn on_member(&mut self, cx: &mut Cx<'_>, id: SocketPeer) {
+        if !cx.view.is_live(id) {
+            self.hosted.on_neighbor(cx, Change::Down(id));
+            self.drain(cx);
+        }
+    }
+
+    /// A query that is not polled in time is dropped, and so is an asker that has left the list.
+    fn review(&mut self, cx: &mut Cx<'_>, _: &[Member]) {
+        let machine = &self.hosted.machine;
+        self.received.retain(|query| machine.is_running(query.id.0, query.id.1));
+        for id in Vec::from_iter(machine.askers().filter(|id| cx.view.get(*id).is_none())) {
+            self.request(cx, Request::Forget(id));
+        }
+    }
+
+    fn close(&mut self, cx: &mut Cx<'_>, _: bool) {
+        self.expire(cx, Duration::MAX);
+    }
+}

@@ -1,0 +1,81 @@
+//! Searches of this node, and its answers to those of others.
+
+use alloc::vec::Vec;
+
+use bytes::Bytes;
+
+use crate::SocketPeer;
+use crate::cluster::context::Cx;
+use crate::cluster::{Event, Member, Notice, Request};
+use crate::protocols::search::{self, Failure, Mode};
+
+/// Identifies a search of this node while it runs.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub struct SearchId(u8);
+
+/// The results that one node has for a search.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Hit {
+    /// The node.
+    pub from: Member,
+    /// The length of the query's path to it.
+    pub hops: u8,
+    /// Its results.
+    pub results: Vec<Bytes>,
+}
+
+#[derive(Default)]
+pub(crate) struct Searches {
+    /// The machine runs only a few searches at a time, and refuses a tag that is in use.
+    next_tag: u8,
+}
+
+impl Searches {
+    /// Returns the request that starts a search.
+    pub(crate) fn start(
+        &mut self,
+        cx: &mut Cx<'_>,
+        query: Bytes,
+        mode: Mode,
+    ) -> Result<(SearchId, Request), Failure> {
+        if cx.standing.is_leaving() {
+            return Err(Failure::NoNeighbor);
+        }
+        let tag = self.next_tag;
+        self.next_tag = tag.wrapping_add(1);
+        cx.metrics.searches += 1;
+        Ok((SearchId(tag), Request::search(tag, query, mode)))
+    }
+}
+
+pub(crate) fn failure(notice: &Notice) -> Option<Failure> {
+    if let Notice::Search(search::Notice::Failed { failure, .. }) = notice {
+        Some(*failure)
+    } else {
+        None
+    }
+}
+
+pub(crate) fn left_out(notice: &Notice) -> Option<u32> {
+    if let Notice::Search(search::Notice::LeftOut { results, .. }) = notice {
+        Some(*results)
+    } else {
+        None
+    }
+}
+
+pub(crate) fn on_notice(cx: &mut Cx<'_>, notice: search::Notice<SocketPeer>) {
+    use search::Notice::{Asked, Ended, Failed, LeftOut, Refused};
+    match notice {
+        Asked { id, text } => cx.events.push(Event::SearchRequest { id, query: text }),
+        search::Notice::Hit { tag, server, hops, results } => {
+            let hit = Hit { from: cx.view.describe(server), hops, results };
+            cx.events.push(Event::SearchHit(SearchId(tag), hit));
+        }
+        Ended { tag, .. } => cx.events.push(Event::SearchEnded(SearchId(tag))),
+        Refused { refusal, .. } => cx.metrics.refuse(refusal),
+        // The calls return these.
+        Failed { .. } | LeftOut { .. } => {}
+    }
+}

@@ -1,0 +1,350 @@
+//! The topics of an [`Endpoint`](crate::cluster::Endpoint): subscriptions and publications.
+//!
+//! The node runs [`protocols::topics`](crate::protocols::topics) with itself as one of the members.
+//!
+//! ```
+//! use std::time::Duration;
+//! use rumormill_core::cluster::topics::Delivery;
+//! use rumormill_core::cluster::{Config, Endpoint};
+//! use rumormill_core::{Epoch, SocketPeer};
+//!
+//! let (id, now) = (SocketPeer::new("192.0.2.1:7101".parse()?, Epoch(1)), Duration::ZERO);
+//! let mut config = Config::default();
+//! config.expected_size = Some(1);
+//! let mut node = Endpoint::builder().config(config).start(id, &[1; 32], now)?;
+//! let orders = node.subscribe(now, "orders.*")?;
+//! assert!(node.is_established(orders));
+//!
+//! assert_eq!(node.publish(now, "orders.eu", "two pizzas")?, 1);
+//! assert_eq!(node.poll_readable(), Some(orders));
+//! let delivery = node.poll_subscription(now, orders);
+//! assert!(matches!(delivery, Some(Delivery::Message { topic, .. }) if topic == "orders.eu"));
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+
+use alloc::collections::BTreeSet;
+use alloc::collections::btree_map::Entry;
+use alloc::vec::Vec;
+use core::mem;
+use core::time::Duration;
+
+use bytes::Bytes;
+
+use super::Service;
+use super::error::{ServiceError, check_joined, check_listed, check_usable};
+use super::hosted::Hosted;
+use crate::cluster::confirm::{Audience, Ended, Pending, Tracker, check_list, required_share};
+use crate::cluster::context::Cx;
+use crate::cluster::lifecycle::Standing;
+use crate::cluster::view::View;
+use crate::cluster::{
+    Capability, Config, Event, Member, MemberState, Recipients, Requirement, Warning,
+};
+use crate::protocols::topics::{self, MAX_PAYLOAD, Message, Notice, Request, Topics};
+pub use crate::protocols::topics::{MAX_PATTERNS, MAX_SUBSCRIPTIONS, SubscriptionId};
+use crate::rumor::PayloadTooLong;
+use crate::subject::{Pattern, Subject};
+use crate::transport::frame::Frame;
+use crate::{Change, SocketPeer};
+
+/// What a subscription yields: a message, or a gap.
+pub type Delivery = topics::Delivery<Member>;
+
+/// Identifies a confirmed publication of this node.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub struct PublicationId(u64);
+
+pub(crate) struct Messaging {
+    hosted: Hosted<Topics<SocketPeer>>,
+    /// Whether the machine follows the member list. It does from its first use on.
+    is_started: bool,
+    pub(crate) readable: BTreeSet<SubscriptionId>,
+    /// The number of publications, which is the ticket of the next one.
+    published: u64,
+    confirming: Tracker,
+}
+
+impl Messaging {
+    pub(super) fn new(config: &Config) -> Self {
+        let (is_started, readable, published, confirming) = Default::default();
+        let hosted = Hosted::new(Topics::new(config.topics()), Frame::Topics, 0);
+        Self { hosted, is_started, readable, published, confirming }
+    }
+
+    pub(crate) fn machine(&self) -> &Topics<SocketPeer> {
+        &self.hosted.machine
+    }
+
+    pub(crate) fn subscribe(
+        &mut self,
+        cx: &mut Cx<'_>,
+        pattern: &str,
+    ) -> Result<SubscriptionId, ServiceError> {
+        let pattern = Pattern::new(pattern)?;
+        check_usable(cx.standing)?;
+        self.start(cx);
+        match self.request(cx, Request::Subscribe(pattern)) {
+            Some(Notice::Subscribed(id)) => Ok(id),
+            _ if self.machine().subscriptions() == MAX_SUBSCRIPTIONS => {
+                Err(ServiceError::TooMany { what: "subscriptions", limit: MAX_SUBSCRIPTIONS })
+            }
+            _ => Err(ServiceError::TooMany {
+                what: "bytes of subscribed patterns",
+                limit: MAX_PATTERNS,
+            }),
+        }
+    }
+
+    pub(crate) fn unsubscribe(&mut self, cx: &mut Cx<'_>, id: SubscriptionId) {
+        self.request(cx, Request::Unsubscribe(id));
+        self.readable.remove(&id);
+    }
+
+    pub(crate) fn unaware_of(&self, view: &View, id: SubscriptionId) -> Vec<Member> {
+        let is_unaware =
+            |it: &&Member| !self.machine().is_known_to(id, it.id) && !it.lacks(Capability::Topics);
+        Recipients::all().among(&view.members()).filter(is_unaware).cloned().collect()
+    }
+
+    pub(crate) fn read(&mut self, cx: &mut Cx<'_>, id: SubscriptionId) -> Option<Delivery> {
+        let Notice::Read(_, delivery) = self.request(cx, Request::Read(id))? else { return None };
+        match delivery {
+            topics::Delivery::Message { .. } => cx.metrics.topic_messages += 1,
+            topics::Delivery::Missed { count, .. } => {
+                cx.metrics.topic_messages_missed =
+                    cx.metrics.topic_messages_missed.saturating_add(count);
+            }
+        }
+        Some(delivery.map(|from| cx.view.describe(from)))
+    }
+
+    pub(crate) fn report_progress(&mut self, cx: &mut Cx<'_>, id: SubscriptionId) {
+        self.request(cx, Request::Working(id));
+    }
+
+    pub(crate) fn publish(
+        &mut self,
+        cx: &mut Cx<'_>,
+        topic: &str,
+        payload: Bytes,
+    ) -> Result<u32, ServiceError> {
+        let topic = self.admit(cx, topic, &payload)?;
+        self.send(cx, topic, payload, None)
+    }
+
+    pub(crate) fn publish_confirmed(
+        &mut self,
+        cx: &mut Cx<'_>,
+        topic: &str,
+        payload: Bytes,
+        requirement: &Requirement,
+    ) -> Result<PublicationId, ServiceError> {
+        if requirement.processed {
+            return Err(ServiceError::Processed);
+        }
+        let (topic, ticket) = (self.admit(cx, topic, &payload)?, self.published);
+        self.confirming.start(ticket, self.await_subscribers(cx.standing, &topic, requirement)?);
+        self.send(cx, topic, payload, Some(ticket))
+            .inspect_err(|_| _ = self.confirming.pending.remove(&ticket))?;
+        Ok(PublicationId(ticket))
+    }
+
+    pub(super) fn on_message(&mut self, cx: &mut Cx<'_>, from: SocketPeer, message: Message) {
+        if self.is_started || cx.view.serves(from) {
+            self.start(cx);
+            self.hosted.step(cx, crate::Event::Message { from, message });
+            self.drain(cx);
+        }
+    }
+
+    fn start(&mut self, cx: &mut Cx<'_>) {
+        if !mem::replace(&mut self.is_started, true) {
+            self.review(cx, &[]);
+            cx.report_lacking(cx.view.ids(), Capability::Topics);
+        }
+    }
+
+    fn admit(
+        &mut self,
+        cx: &mut Cx<'_>,
+        topic: &str,
+        payload: &Bytes,
+    ) -> Result<Subject, ServiceError> {
+        let topic = Subject::new(topic)?;
+        PayloadTooLong::check(payload, MAX_PAYLOAD as u32)?;
+        check_usable(cx.standing)?;
+        check_listed(cx.standing)?;
+        if !self.machine().has_learned() {
+            check_joined(cx.standing)?;
+            self.start(cx);
+            self.request(cx, Request::Learn);
+        }
+        Ok(topic)
+    }
+
+    fn check_tables(&self) -> Result<(), ServiceError> {
+        self.machine()
+            .awaited_table()
+            .map_or(Ok(()), |id| Err(ServiceError::UnknownSubscriptions(id.address())))
+    }
+
+    fn send(
+        &mut self,
+        cx: &mut Cx<'_>,
+        topic: Subject,
+        payload: Bytes,
+        ticket: Option<u64>,
+    ) -> Result<u32, ServiceError> {
+        let Some(Notice::Published { members }) =
+            self.request(cx, Request::Publish { topic, payload, ticket })
+        else {
+            if !self.machine().has_learned() {
+                self.check_tables()?;
+            }
+            return Err(ServiceError::Blocked);
+        };
+        self.published += 1;
+        cx.metrics.published += 1;
+        Ok(members)
+    }
+
+    fn await_subscribers(
+        &self,
+        standing: Standing<'_>,
+        topic: &Subject,
+        requirement: &Requirement,
+    ) -> Result<Pending, ServiceError> {
+        let (view, machine) = (standing.view, self.machine());
+        self.check_tables()?;
+        if self.confirming.is_full(view) {
+            return Err(ServiceError::Blocked);
+        }
+        let (mut list, subscribers) = (view.members(), machine.subscribers(topic));
+        check_list(standing, requirement, &list)?;
+        let may_subscribe = |id| !machine.knows_table_of(id) && !view.lacks(id, Capability::Topics);
+        let counts = |id| subscribers.contains(&id) || may_subscribe(id);
+        let mut members = requirement.recipients.select(&list);
+        members.retain(|id| counts(*id));
+        let unknown =
+            Vec::from_iter(members.iter().copied().filter(|id| !subscribers.contains(id)));
+        if unknown.len() == members.len() {
+            return Err(ServiceError::NoSubscribers);
+        }
+        list.retain(|member| counts(member.id));
+        let (share, excluded) =
+            (required_share(requirement, members.len())?, requirement.recipients.excluded(&list));
+        let audience = Audience { members, share, excluded };
+        let mut pending = Pending::new(audience, view.now, requirement.timeout, ());
+        unknown.into_iter().for_each(|member| pending.give_up(member));
+        Ok(pending)
+    }
+
+    fn on_acknowledgement(&mut self, cx: &mut Cx<'_>, ticket: u64, by: SocketPeer, has: bool) {
+        let Entry::Occupied(mut pending) = self.confirming.pending.entry(ticket) else { return };
+        match has {
+            true => pending.get_mut().acknowledge(by),
+            false => pending.get_mut().give_up(by),
+        }
+        if pending.get().is_decided() {
+            report(cx, pending.remove_entry());
+        }
+    }
+
+    /// Ends the confirmations whose timeouts have passed at this time.
+    fn expire(&mut self, cx: &mut Cx<'_>, time: Duration) {
+        self.confirming
+            .take_due(time, |_| false)
+            .into_iter()
+            .flatten()
+            .for_each(|it| report(cx, it));
+    }
+
+    fn request(
+        &mut self,
+        cx: &mut Cx<'_>,
+        request: Request<SocketPeer>,
+    ) -> Option<Notice<SocketPeer>> {
+        self.hosted.step(cx, crate::Event::Request(request));
+        self.drain(cx)
+    }
+
+    /// Handles the notices. Returns the reply to a request, if there is one.
+    fn drain(&mut self, cx: &mut Cx<'_>) -> Option<Notice<SocketPeer>> {
+        let mut reply = None;
+        while let Some(notice) = self.hosted.poll_notice() {
+            match notice {
+                Notice::Readable(id) => _ = self.readable.insert(id),
+                Notice::Acknowledged { ticket, by, has } => {
+                    self.on_acknowledgement(cx, ticket, by, has)
+                }
+                _ => reply = Some(notice),
+            }
+        }
+        reply
+    }
+}
+
+impl Service for Messaging {
+    fn deadline(&self, _: &View) -> Option<Duration> {
+        self.hosted.deadline().into_iter().chain(self.confirming.deadline()).min()
+    }
+
+    fn on_timeout(&mut self, cx: &mut Cx<'_>) {
+        if self.hosted.deadline().is_some_and(|at| at <= cx.now) {
+            // On a slow link, an acknowledgement request waits behind the publications.
+            for peer in Vec::from_iter(
+                self.machine().lagging().filter(|it| cx.transport.paths.is_draining(*it)),
+            ) {
+                self.request(cx, Request::Progress(peer));
+            }
+            self.hosted.fire_timers(cx);
+            self.drain(cx);
+        }
+        self.expire(cx, cx.now);
+    }
+
+    fn on_member(&mut self, cx: &mut Cx<'_>, id: SocketPeer) {
+        if self.is_started {
+            let is_up = cx.view.is_live(id) && !cx.view.lacks(id, Capability::Topics);
+            self.hosted.on_neighbor(cx, if is_up { Change::Up(id) } else { Change::Down(id) });
+            self.drain(cx);
+        }
+    }
+
+    /// A failed member may only be cut off, so it still learns what it has missed.
+    fn review(&mut self, cx: &mut Cx<'_>, _: &[Member]) {
+        let Some(view) = self.is_started.then_some(cx.view) else { return };
+        let is_gone = |id: &_| view.get(*id).is_none_or(|it| it.state == MemberState::Left);
+        for id in
+            Vec::from_iter(self.machine().members().filter(|id| is_gone(id) && *id != view.id()))
+        {
+            self.request(cx, Request::Forget(id));
+        }
+        view.ids().for_each(|id| self.on_member(cx, id));
+    }
+
+    fn flush(&mut self, cx: &mut Cx<'_>) {
+        self.request(cx, Request::Flush);
+    }
+
+    fn is_flushed(&self, _: Standing<'_>) -> bool {
+        self.machine().lagging().next().is_none()
+    }
+
+    fn close(&mut self, cx: &mut Cx<'_>, after_flush: bool) {
+        for id in self.machine().lagging().filter(|_| after_flush) {
+            cx.events.warn(Warning::UnconfirmedPublications(cx.view.describe(id)));
+        }
+        self.expire(cx, Duration::MAX);
+    }
+}
+
+fn report(cx: &mut Cx<'_>, (ticket, pending): (u64, Pending)) {
+    let Ended { outcome, elapsed, excluded } = pending.end(cx.view);
+    cx.events.push(Event::PublicationOutcome {
+        publication: PublicationId(ticket),
+        outcome,
+        elapsed,
+        excluded,
+    });
+}
