@@ -62,3 +62,6 @@ type Message = standard::Message<SocketPeer>;
 fn reach_message(message: reach::Message) -> Message {
     Message::Delivery(delivery::Message::Reach(message))
 }
+
+#[cfg(test)]
+mod testing;

@@ -269,3 +269,8 @@ fn probe(frame: &Frame) -> Option<Kind<SocketPeer>> {
         _ => None,
     }
 }
+
+#[cfg(test)]
+pub(crate) mod testing;
+#[cfg(test)]
+mod tests;

@@ -151,3 +151,56 @@ impl<T> Pending<T> {
         Ended { outcome, elapsed: view.now - self.sent, excluded: self.excluded }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::testing::{Fixture, peer};
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    /// Three of the members 1 to 4 are needed, and the first has acknowledged.
+    fn pending(timeout: Duration) -> Pending {
+        let audience = Audience {
+            members: (1..=4).map(peer).collect(),
+            share: Millionths(750_000),
+            excluded: 0,
+        };
+        let mut pending = Pending::new(audience, Duration::ZERO, timeout, ());
+        pending.acknowledge(peer(1));
+        pending
+    }
+
+    #[test]
+    fn an_outcome_is_missed_only_if_too_few_can_still_acknowledge() {
+        let mut fixture = Fixture::joined(1, &[2, 3, 4]);
+        fixture.fail(4);
+        let end = |act: fn(&mut Pending)| {
+            let mut pending = pending(SECOND);
+            act(&mut pending);
+            pending.end(&fixture.view).outcome
+        };
+        assert!(matches!(end(|_| {}), Outcome::Open(reach) if (reach.have, reach.of) == (1, 4)));
+        assert!(matches!(end(|it| it.give_up(peer(3))), Outcome::Missed(_)));
+        assert!(matches!(
+            end(|it| [2, 2, 5].into_iter().for_each(|id| it.acknowledge(peer(id)))),
+            Outcome::Open(_)
+        ));
+        assert!(matches!(
+            end(|it| [2, 4].into_iter().for_each(|id| it.acknowledge(peer(id)))),
+            Outcome::Met(_)
+        ));
+    }
+
+    #[test]
+    fn confirmations_end_at_their_timeouts() {
+        let mut tracker = Tracker::default();
+        [3, 1, 2]
+            .into_iter()
+            .for_each(|ticket| tracker.start(ticket.into(), pending(ticket * SECOND)));
+        assert!(tracker.take_due(SECOND / 2, |_| true).is_none());
+        let due = tracker.take_due(2 * SECOND, |_| false).expect("the deadline has passed");
+        assert!(due.iter().map(|(ticket, _)| *ticket).eq([1, 2]));
+        assert_eq!(tracker.deadline(), Some(3 * SECOND));
+    }
+}

@@ -46,3 +46,19 @@ impl Events {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_warning_is_repeated_only_after_a_minute() {
+        let mut events = Events::default();
+        let mut warns = |second, subject| {
+            events.warn_about(Duration::from_secs(second), subject, Warning::MapFull);
+            events.queue.pop().is_some()
+        };
+        assert!(warns(0, Subject::Refutation) && warns(1, Subject::Unreachable));
+        assert!(!warns(59, Subject::Refutation) && warns(60, Subject::Refutation));
+    }
+}

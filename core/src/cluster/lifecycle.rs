@@ -300,3 +300,83 @@ impl Lifecycle {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::testing::{Fixture, exchange, peer};
+    use crate::protocols::lifecycle::{Stage, Work};
+    use crate::protocols::membership::{Kind, Record, State};
+    use crate::{Epoch, Peer};
+
+    /// The sender as the member list sees it, if it gets the message.
+    fn receive(it: &mut Fixture, from: SocketPeer, message: &mut Message) -> Option<SocketPeer> {
+        it.lifecycle.on_message(
+            &it.view,
+            &mut it.transport,
+            (&mut it.events, &mut it.metrics),
+            from,
+            message,
+        )
+    }
+
+    fn list(kind: Kind<SocketPeer>, records: &[Record<SocketPeer>]) -> Message {
+        Message::Neighbors(provider::Message::List(membership::Message {
+            kind,
+            digest: 0,
+            records: records.into(),
+        }))
+    }
+
+    #[test]
+    fn an_announcement_is_ping_65535_and_gets_the_status() {
+        let (mut one, mut two) = (Fixture::started(1, &[2]), Fixture::started(2, &[]));
+        let swap = |one: &mut Fixture, two: &mut Fixture| {
+            exchange(Duration::ZERO, [(1, &mut one.transport), (2, &mut two.transport)])
+        };
+        one.request(Request::Continue(Work::default()));
+        let [Frame::Machine(message)] = &mut swap(&mut one, &mut two)[1][..] else {
+            panic!("not one message")
+        };
+        let own = [one.view.list().expect("it has one").members()[0].record(true)];
+        assert_eq!(*message, list(Kind::Ping { number: 65535, prober: None }, &own));
+        assert_eq!(receive(&mut two, peer(1), message), Some(peer(1)));
+        assert_eq!(*message, list(Kind::News, &own));
+        let [replies, _] = swap(&mut one, &mut two);
+        assert!(matches!(
+            replies[..],
+            [Frame::Extension(Extension::Status { stage: Stage::Founding, .. })]
+        ));
+    }
+
+    #[test]
+    fn a_member_ignores_a_stranger_that_looks_for_an_earlier_process() {
+        let mut one = Fixture::joined(1, &[2]);
+        let recall = list(Kind::News, &[Record::new(peer(1).to_contact(), 1, State::Failed)]);
+        assert_eq!(receive(&mut one, peer(2), &mut recall.clone()), Some(peer(2)));
+        assert_eq!(receive(&mut one, peer(9), &mut recall.clone()), None);
+        assert_eq!(
+            one.take_events(),
+            [crate::cluster::Event::Warning(Warning::OtherCluster(peer(9).address()))]
+        );
+    }
+
+    #[test]
+    fn a_later_epoch_replaces_a_member_only_with_its_own_record() {
+        let (mut one, later) =
+            (Fixture::joined(1, &[2]), SocketPeer::new(peer(2).address(), Epoch(2)));
+        assert_eq!(receive(&mut one, later, &mut list(Kind::News, &[])), Some(later.to_contact()));
+        let own = Record::new(later, 1, State::Alive);
+        assert_eq!(receive(&mut one, later, &mut list(Kind::News, &[own])), Some(later));
+    }
+
+    #[test]
+    fn a_node_is_ready_until_nothing_has_arrived_for_sixteen_probe_intervals() {
+        let mut one = Fixture::joined(1, &[2]);
+        assert_eq!(one.cx().standing.readiness(), Ok(()));
+        one.view.advance(Duration::from_secs(16));
+        assert_eq!(one.cx().standing.readiness(), Err(NotReady::Silence));
+        one.lifecycle.connectivity.on_heard(one.view.now);
+        assert_eq!(one.cx().standing.readiness(), Ok(()));
+    }
+}

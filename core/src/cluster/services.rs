@@ -30,7 +30,7 @@ use crate::SocketPeer;
 use crate::transport::frame::{Extension, Frame};
 
 /// The calls that the node makes by itself, to each service with timers or with state about members.
-pub(super) trait Service {
+pub(crate) trait Service {
     /// When to call [`on_timeout`](Self::on_timeout). An earlier call is harmless.
     fn deadline(&self, view: &View) -> Option<Duration>;
 
@@ -105,3 +105,6 @@ impl Services {
         None
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -197,3 +197,27 @@ impl View {
         self.roster.insert(Member { state, cause, changed: self.system_time, ..self.describe(id) })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::testing::{Fixture, peer};
+
+    #[test]
+    fn a_notice_of_the_list_becomes_an_event_with_the_time_and_the_cause() {
+        let Fixture { mut view, mut events, .. } = Fixture::started(1, &[2, 3]);
+        view.advance(Duration::from_secs(7));
+        view.advance(Duration::from_secs(5));
+        let failure = membership::Notice::Failed { peer: peer(2), cause: Cause::Restart };
+        assert_eq!(view.on_list_notice(&mut events, &failure), Some(peer(2)));
+        let Some(Event::Failed(member)) = events.queue.pop() else { panic!("no event") };
+        assert_eq!(
+            (member.cause, member.changed),
+            (Some(Cause::Restart), Duration::from_millis(7001))
+        );
+        assert_eq!(
+            [2, 3, 4].map(|it| (view.serves(peer(it)), view.is_live(peer(it)))),
+            [(true, false), (true, true), (false, false)]
+        );
+    }
+}

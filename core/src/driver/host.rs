@@ -164,3 +164,50 @@ pub(crate) enum Input<X: Protocol<SocketPeer>> {
     Event(Event<SocketPeer, X>),
     Change(Change<SocketPeer>),
 }
+
+#[cfg(test)]
+mod tests {
+    use serde::{Deserialize, Serialize};
+
+    use super::*;
+    use crate::transport::testing::peer;
+    use crate::{Never, Ticks};
+
+    /// In each period it tries to add a neighbour, and reports whether it could.
+    #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+    struct Adder;
+
+    impl Protocol<SocketPeer> for Adder {
+        type Message = Never;
+        type Timer = ();
+        type Request = ();
+        type Notice = bool;
+
+        fn on_message(&mut self, _: &mut Context<'_, SocketPeer, Self>, _: SocketPeer, _: Never) {}
+
+        fn on_request(&mut self, context: &mut Context<'_, SocketPeer, Self>, (): ()) {
+            context.set_timer(Ticks(10), ());
+        }
+
+        fn on_timer(&mut self, context: &mut Context<'_, SocketPeer, Self>, (): ()) {
+            context.set_timer(Ticks(10), ());
+            let is_added = context.add_neighbor(peer(2)).is_ok();
+            context.notify(is_added);
+        }
+    }
+
+    #[test]
+    fn a_machine_beside_another_keeps_its_period_and_cannot_change_the_view() {
+        let (tick, view) = (Duration::from_millis(1), Neighborhood::new(peer(1), 5));
+        let mut host = Host::new(tick, 0);
+        host.step_beside(Duration::ZERO, &mut Adder, &view, Input::Event(Event::Request(())))
+            .for_each(drop);
+        assert_eq!(host.pop_due(9 * tick), None);
+        let timer = host.pop_due(13 * tick).expect("it is due");
+        host.step_beside(13 * tick, &mut Adder, &view, Input::Event(timer)).for_each(drop);
+        assert_eq!(
+            (host.deadline(), host.poll_notice(), host.work.overflows),
+            (Some(20 * tick), Some(false), 1)
+        );
+    }
+}

@@ -1,0 +1,78 @@
+use alloc::vec;
+use alloc::vec::Vec;
+
+use super::testing::{exchange, peer, transport};
+use super::*;
+use crate::protocols::queries::{Answer, QueryId};
+
+const MS: Duration = Duration::from_millis(1);
+
+fn answer(bytes: usize) -> Frame {
+    Frame::Queries(queries::Message::Answer {
+        id: QueryId::default(),
+        answer: Answer::Value(vec![7; bytes].into()),
+    })
+}
+
+/// The frames that reach the second transport within a second.
+fn deliver(one: &mut Transport, two: &mut Transport) -> Vec<Frame> {
+    let mut arrived = Vec::new();
+    for tick in 0..1000 {
+        let [_, frames] = exchange(tick * MS, [(1, &mut *one), (2, &mut *two)]);
+        arrived.extend(frames);
+    }
+    arrived
+}
+
+#[test]
+fn a_bulk_frame_opens_the_path_and_arrives_whole() {
+    let (mut one, mut two) = (transport(1), transport(2));
+    one.send(Duration::ZERO, &[peer(2)], answer(100_000));
+    assert!(!one.paths.is_open(peer(2)));
+    assert_eq!(deliver(&mut one, &mut two), [answer(100_000)]);
+    assert!(one.paths.is_open(peer(2)) && two.paths.is_open(peer(1)));
+    assert_eq!((one.paths.dropped, two.paths.dropped, two.garbled), (0, 0, 0));
+}
+
+#[test]
+fn frames_beyond_the_queue_of_a_path_are_counted() {
+    let (mut one, mut two) = (transport(1), transport(2));
+    (0..7).for_each(|_| one.send(Duration::ZERO, &[peer(2)], answer(1 << 20)));
+    assert_eq!((deliver(&mut one, &mut two).len(), one.paths.dropped), (4, 3));
+}
+
+#[test]
+fn frames_for_a_peer_without_paths_are_counted() {
+    let mut one = transport(1);
+    (0..3).for_each(|_| one.send(Duration::ZERO, &[peer(2)], answer(10)));
+    one.flush(Duration::ZERO, |_, _| {});
+    one.review(2000 * MS, |_| true);
+    assert_eq!(one.paths.dropped, 3);
+}
+
+#[test]
+fn frames_for_a_peer_that_stops_answering_are_counted() {
+    let mut one = transport(1);
+    one.paths.open(Duration::ZERO, peer(2));
+    one.send(Duration::ZERO, &[peer(2)], answer(1 << 20));
+    for now in (0..20_000).map(|tick| tick * MS) {
+        one.paths.handle_timeout(now);
+        one.flush(now, |_, _| {});
+    }
+    assert!(!one.paths.is_open(peer(2)) && one.paths.dropped > 0);
+}
+
+#[test]
+fn the_acknowledgement_of_a_probe_measures_the_round_trip() {
+    let list = |kind| {
+        let message =
+            crate::protocols::membership::Message { kind, digest: 0, records: Vec::new() };
+        Frame::Machine(standard::Message::Neighbors(provider::Message::List(message)))
+    };
+    let mut one = transport(1);
+    one.send(MS, &[peer(2)], list(Kind::Ping { number: 5, prober: None }));
+    one.arrive(3 * MS, peer(2), list(Kind::Ack { number: 4, prober: None }));
+    assert_eq!(one.paths.rtt(peer(2)), None);
+    one.arrive(8 * MS, peer(2), list(Kind::Ack { number: 5, prober: None }));
+    assert_eq!(one.paths.rtt(peer(2)), Some(7 * MS));
+}
