@@ -172,7 +172,7 @@ fn a_refuted_claim_has_a_run_that_is_told_drawn_and_replayed() -> Outcome {
 
     let story: Story<Teller> = exploration.story(&judged.world, refuted)?.ok_or("a story")?;
     assert_eq!((story.places(), story.beginning.len(), story.end.len()), (2, 2, 2));
-    assert!(story.lines().iter().any(|line| line.contains("News")));
+    assert_eq!(story.lines()[2], "  3. node 0 is asked for News; tells News");
     let drawn = sequence_diagram(story.places(), &story.scenes);
     assert!(drawn.starts_with("<svg") && drawn.contains("node 1"));
 

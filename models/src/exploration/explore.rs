@@ -31,7 +31,7 @@ use crate::graph::{Builder, Entry, StateStore};
 use crate::progress::ProgressPrinter;
 use crate::property::PropertyInfo;
 use crate::world::{
-    Application, Engine, Execution, ExecutionError, RenderedExecution, Successors, World,
+    Application, Engine, Execution, ExecutionError, RenderedExecution, Story, Successors, World,
     WorldError,
 };
 use quotient::ClassMarks;
@@ -105,14 +105,14 @@ impl Exploration {
         Execution::through(world, &self.classes(run), run.back_to).map(Some)
     }
 
-    /// The released name of [`execution`](Self::execution).
+    /// Like [`execution`](Self::execution), in the wording of releases a06805c and f6fc386.
     #[doc(hidden)]
     pub fn story<X: Protocol<ModelPeer>, A: Application<X>>(
         &self,
         world: &World<X, A>,
         verdict: &Verdict,
-    ) -> Result<Option<Execution<X>>, ExecutionError> {
-        self.execution(world, verdict)
+    ) -> Result<Option<Story<X>>, ExecutionError> {
+        Ok(self.execution(world, verdict)?.map(Story::new))
     }
 
     /// Like [`execution`](Self::execution), for a type-erased world.

@@ -38,6 +38,7 @@ mod sample;
 mod setting;
 mod state;
 mod steps;
+mod story;
 mod successors;
 mod symmetry;
 mod typed;
@@ -77,9 +78,9 @@ pub(crate) use walk::{Source, Walk};
 // The released names of renamed types.
 #[doc(hidden)]
 pub use self::{
-    Cost as Price, Envelope as Letter, Execution as Story, ExecutionError as Untold,
-    ExecutionStep as Scene, FairnessConstraint as Claim, MessageHandle as Parcel,
-    RenderedExecution as Told, RunCost as Paid,
+    Cost as Price, Envelope as Letter, ExecutionError as Untold, ExecutionStep as Scene,
+    FairnessConstraint as Claim, MessageHandle as Parcel, RenderedExecution as Told,
+    RunCost as Paid, story::Story,
 };
 
 use engine::Test;

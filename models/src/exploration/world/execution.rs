@@ -52,39 +52,59 @@ impl<X: Protocol<ModelPeer>> Execution<X> {
     /// The number of nodes, not counting restarts.
     #[must_use]
     pub fn places(&self) -> usize {
-        self.beginning.iter().filter(|node| node.me().life() == 0).count()
+        places_of(&self.beginning)
     }
 
     /// A numbered line for each step.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
-        lines(&self.scenes.iter().map(RenderedStep::of).collect::<Vec<_>>(), self.back_to)
+        lines_of(&self.scenes, self.back_to)
     }
 
     /// The replayable trace of all nodes, from before their start to the end of the execution.
     #[must_use]
     pub fn trace(&self, title: &Title) -> Vec<u8> {
-        let mut trace = Vec::new();
-        title.write(&mut trace);
-        for node in &self.beginning {
-            Record::Begin(Cow::Borrowed(node)).write(&mut trace);
-        }
-        for scene in &self.scenes {
-            // A node that crashed within a step has no state after it.
-            let ExecutionStep::Acted { node, handled, torn: false, .. } = scene else { continue };
-            let number = self.beginning.iter().position(|other| other.me() == *node);
-            let Some(node) = number.map(|number| number as u32) else { continue };
-            for Handled { event, draws, effects } in handled {
-                let (event, draws) = (Cow::Borrowed(event), Cow::Borrowed(&draws[..]));
-                Record::Step { node, event, draws, effects: effects.clone() }.write(&mut trace);
-            }
-        }
-        for (node, state) in self.end.iter().enumerate() {
-            let (node, state) = (node as u32, Cow::Borrowed(state));
-            Record::End { node, state }.write(&mut trace);
-        }
-        trace
+        trace_of(title, &self.beginning, &self.scenes, &self.end)
     }
+}
+
+pub(super) fn places_of<X: Protocol<ModelPeer>>(nodes: &[Node<ModelPeer, X>]) -> usize {
+    nodes.iter().filter(|node| node.me().life() == 0).count()
+}
+
+pub(super) fn lines_of<X: Protocol<ModelPeer>>(
+    scenes: &[ExecutionStep<X>],
+    back_to: Option<usize>,
+) -> Vec<String> {
+    lines(&scenes.iter().map(RenderedStep::of).collect::<Vec<_>>(), back_to)
+}
+
+pub(super) fn trace_of<X: Protocol<ModelPeer>>(
+    title: &Title,
+    beginning: &[Node<ModelPeer, X>],
+    scenes: &[ExecutionStep<X>],
+    end: &[Node<ModelPeer, X>],
+) -> Vec<u8> {
+    let mut trace = Vec::new();
+    title.write(&mut trace);
+    for node in beginning {
+        Record::Begin(Cow::Borrowed(node)).write(&mut trace);
+    }
+    for scene in scenes {
+        // A node that crashed within a step has no state after it.
+        let ExecutionStep::Acted { node, handled, torn: false, .. } = scene else { continue };
+        let number = beginning.iter().position(|other| other.me() == *node);
+        let Some(node) = number.map(|number| number as u32) else { continue };
+        for Handled { event, draws, effects } in handled {
+            let (event, draws) = (Cow::Borrowed(event), Cow::Borrowed(&draws[..]));
+            Record::Step { node, event, draws, effects: effects.clone() }.write(&mut trace);
+        }
+    }
+    for (node, state) in end.iter().enumerate() {
+        let (node, state) = (node as u32, Cow::Borrowed(state));
+        Record::End { node, state }.write(&mut trace);
+    }
+    trace
 }
 
 impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {

@@ -1,0 +1,56 @@
+//! Executions in the wording of releases a06805c and f6fc386, whose programs compare the lines.
+
+use rumormill_core::trace::Title;
+use rumormill_core::{Node, Protocol};
+
+use super::execution::{lines_of, places_of, trace_of};
+use super::{Application, Execution, ExecutionError, ExecutionStep, World};
+use crate::ModelPeer;
+
+/// An [`Execution`] in which a node "is asked for" a request, and "tells" a notice.
+pub struct Story<X: Protocol<ModelPeer>> {
+    /// As [`Execution::beginning`].
+    pub beginning: Vec<Node<ModelPeer, X>>,
+    /// As [`Execution::scenes`].
+    pub scenes: Vec<ExecutionStep<X>>,
+    /// As [`Execution::end`].
+    pub end: Vec<Node<ModelPeer, X>>,
+    /// As [`Execution::back_to`].
+    pub back_to: Option<usize>,
+}
+
+impl<X: Protocol<ModelPeer>> Story<X> {
+    pub(crate) fn new(Execution { beginning, scenes, end, back_to }: Execution<X>) -> Self {
+        Self { beginning, scenes, end, back_to }
+    }
+
+    /// As [`Execution::of`].
+    pub fn of<A: Application<X>>(
+        world: &World<X, A>,
+        states: &[&[u8]],
+        back_to: Option<usize>,
+    ) -> Result<Self, ExecutionError> {
+        Execution::of(world, states, back_to).map(Self::new)
+    }
+
+    /// As [`Execution::places`].
+    #[must_use]
+    pub fn places(&self) -> usize {
+        places_of(&self.beginning)
+    }
+
+    /// As [`Execution::lines`], in the earlier wording.
+    #[must_use]
+    pub fn lines(&self) -> Vec<String> {
+        let reword = |line: String| {
+            line.replace(" gets request ", " is asked for ").replace("; notifies ", "; tells ")
+        };
+        lines_of(&self.scenes, self.back_to).into_iter().map(reword).collect()
+    }
+
+    /// As [`Execution::trace`].
+    #[must_use]
+    pub fn trace(&self, title: &Title) -> Vec<u8> {
+        trace_of(title, &self.beginning, &self.scenes, &self.end)
+    }
+}
