@@ -11,10 +11,18 @@ use serde_json::Value;
 use crate::process::{Running, finish, folder, start};
 
 /// One command line for each line: together they have every flag of every subcommand.
-const FLAGS: &str = concat!(include_str!("flags.txt"), include_str!("f6fc386/flags.txt"));
+const FLAGS: &str = concat!(
+    include_str!("flags.txt"),
+    include_str!("f6fc386/flags.txt"),
+    include_str!("83baa90/flags.txt")
+);
 
 /// One field for each line, after the name of its document, with the type of its value.
-const FIELDS: &str = concat!(include_str!("fields.txt"), include_str!("f6fc386/fields.txt"));
+const FIELDS: &str = concat!(
+    include_str!("fields.txt"),
+    include_str!("f6fc386/fields.txt"),
+    include_str!("83baa90/fields.txt")
+);
 
 /// `--help` ends a command once the flags before it are read.
 #[test]
@@ -72,6 +80,7 @@ fn documents_of_the_checker_have_every_field() {
     has_every_field("intervals", &document("exact reference-anonymous-3 --fractions 0"));
     has_every_field("sweep", &document("simulate push-pull --nodes 2,3 --runs 2"));
     has_every_field("experiments", &document("simulate --list"));
+    has_every_field("stress", &document("stress --runs 1"));
 }
 
 /// A row of `simulate --validate`, which takes long as a whole.

@@ -1,8 +1,8 @@
 //! What commit f6fc386 added. All of it compiles and passes with that commit.
 
-mod agent;
+pub(crate) mod agent;
 mod keys;
-mod shapes;
+pub(crate) mod shapes;
 mod standard;
 mod stored;
 
@@ -15,10 +15,14 @@ type Result<T = ()> = std::result::Result<T, Box<dyn Error>>;
 
 const DATA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released/f6fc386/data");
 
-/// A folder with copies of the stored files that only their owner can read, as secrets must be.
 fn copy_of_data(test: &str) -> Result<PathBuf> {
+    private_copy(DATA, test)
+}
+
+/// A folder with copies of the stored files that only their owner can read, as secrets must be.
+pub(crate) fn private_copy(data: &str, test: &str) -> Result<PathBuf> {
     let folder = crate::process::folder(test);
-    for file in fs::read_dir(DATA)? {
+    for file in fs::read_dir(data)? {
         let file = file?;
         let copy = folder.join(file.file_name());
         fs::copy(file.path(), &copy)?;

@@ -17,15 +17,15 @@ use crate::process::{LIMIT, Running, command};
 const METRICS: &str = include_str!("metrics.txt");
 
 /// A node with the stored settings, and a second member. Each has sent a message.
-struct Pair {
-    folder: PathBuf,
-    node: Running,
-    other: Running,
-    address: String,
+pub(crate) struct Pair {
+    pub(crate) folder: PathBuf,
+    pub(crate) node: Running,
+    pub(crate) other: Running,
+    pub(crate) address: String,
     http: String,
 }
 
-fn start(folder: &Path, line: &str) -> Running {
+pub(crate) fn start(folder: &Path, line: &str) -> Running {
     let mut command = command(&line.split(' ').collect::<Vec<_>>());
     command.current_dir(folder).env("RUMORMILL_SOCKETS", folder.join("sockets"));
     command.env_remove("RUMORMILL_HTTP_TOKEN");
@@ -33,7 +33,7 @@ fn start(folder: &Path, line: &str) -> Running {
 }
 
 /// Waits for an event with these words, which must have the fields of `event-NAME`.
-fn event(node: &mut Running, name: &str, words: &str) -> Result<Value> {
+pub(crate) fn event(node: &mut Running, name: &str, words: &str) -> Result<Value> {
     let event = serde_json::from_str(&node.says(words))?;
     has_every_field(&format!("event-{name}"), &event);
     Ok(event)
@@ -46,7 +46,12 @@ impl Pair {
         let without_ports = settings.replace("advertise =", "#").replace("join =", "#");
         fs::write(folder.join("node.toml"), without_ports)?;
         fs::copy(folder.join("group.key"), folder.join("other.key"))?;
+        let flags = "--name db-1 --tag role=db --seed 8 --key-file other.key --record other.trace";
+        Self::of(folder, &format!("--config node.toml {flags}"))
+    }
 
+    /// The first node has the settings `node.toml` of the folder, and the other one these flags.
+    pub(crate) fn of(folder: PathBuf, flags: &str) -> Result<Self> {
         let mut node = start(&folder, "run --config node.toml --events");
         let logged = node.says_aside("http://");
         has_every_field("log", &serde_json::from_str(&logged)?);
@@ -55,9 +60,7 @@ impl Pair {
         let started = event(&mut node, "start", r#""event":"start""#)?;
         let (address, _) =
             started["peer"].as_str().and_then(|it| it.split_once('#')).ok_or("a peer")?;
-        let flags = "--name db-1 --tag role=db --seed 8 --key-file other.key --record other.trace";
-        let mut other =
-            start(&folder, &format!("run --config node.toml --json --join {address} {flags}"));
+        let mut other = start(&folder, &format!("run --json --join {address} {flags}"));
         event(&mut node, "member", r#""change":"joined""#)?;
         other.hears(b"from db\n");
         event(&mut node, "message", "from db")?;
@@ -69,14 +72,14 @@ impl Pair {
     }
 
     #[track_caller]
-    fn client(&self, line: &str) -> Value {
+    pub(crate) fn client(&self, line: &str) -> Value {
         let finished =
             start(&self.folder, &format!("{line} --json --node {}", self.address)).finish();
         assert_eq!(finished.code, Some(0), "{line}: {finished:?}");
         finished.json()
     }
 
-    fn control(&self, request: &Value) -> Result<Value> {
+    pub(crate) fn control(&self, request: &Value) -> Result<Value> {
         let mut socket =
             UnixStream::connect(self.folder.join(format!("sockets/{}.sock", self.address)))?;
         socket.set_read_timeout(Some(LIMIT))?;
@@ -85,7 +88,7 @@ impl Pair {
         Ok(serde_json::from_str(&line)?)
     }
 
-    fn request(&self, route: &str, body: &str) -> Result<TcpStream> {
+    pub(crate) fn request(&self, route: &str, body: &str) -> Result<TcpStream> {
         let token = fs::read_to_string(self.folder.join("token"))?;
         let (token, length) = (token.trim(), body.len());
         let request = format!(
@@ -99,11 +102,19 @@ impl Pair {
     }
 
     /// The body of a response, which must have the status 200.
-    fn fetch(&self, route: &str, body: &str) -> Result<String> {
+    pub(crate) fn fetch(&self, route: &str, body: &str) -> Result<String> {
         let mut response = String::new();
         self.request(route, body)?.read_to_string(&mut response)?;
         assert_eq!(response.split(' ').nth(1), Some("200"), "{route}: {response}");
         Ok(response.split_once("\r\n\r\n").ok_or("a body")?.1.into())
+    }
+
+    pub(crate) fn has_every_metric(&self, released: &str) -> Result {
+        let metrics = self.fetch("GET /metrics", "")?;
+        let is_missing = |released: &&str| !metrics.lines().any(|line| line.starts_with(released));
+        let missing: Vec<_> = released.lines().filter(is_missing).collect();
+        assert!(missing.is_empty(), "{missing:#?}");
+        Ok(())
     }
 }
 
@@ -177,10 +188,5 @@ fn every_route_and_metric_is_served() -> Result {
         update[list] = update[list].as_object().ok_or("an object")?.values().cloned().collect();
     }
     has_every_field("status", &update);
-
-    let metrics = pair.fetch("GET /metrics", "")?;
-    let is_missing = |released: &&str| !metrics.lines().any(|line| line.starts_with(released));
-    let missing: Vec<_> = METRICS.lines().filter(is_missing).collect();
-    assert!(missing.is_empty(), "{missing:#?}");
-    Ok(())
+    pair.has_every_metric(METRICS)
 }

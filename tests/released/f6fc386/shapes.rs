@@ -40,7 +40,7 @@ macro_rules! exhaustive {
     };
 }
 
-fn any<T>() -> T {
+pub(crate) fn any<T>() -> T {
     unreachable!("nothing here runs")
 }
 
