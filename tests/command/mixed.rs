@@ -33,6 +33,17 @@ fn example(home: &Path, seed: &str) -> Result<Running> {
     Ok(Running::of(command))
 }
 
+/// `.ci/full` names the command of each release in `RUMORMILL_RELEASED`. Without it, this command takes that part, too.
+fn released() -> PathBuf {
+    let path = env::var_os("RUMORMILL_RELEASED").unwrap_or(THIS_COMMAND.into());
+    fs::canonicalize(path).expect("the released command")
+}
+
+/// Whether a command has the map, topics, queries and statistics, as all have but that of f6fc386.
+fn has_services(program: &Path) -> bool {
+    Agent::launch(program, Path::new("."), &["kv", "--help"]).finish().code == Some(0)
+}
+
 /// Folders with copies of one key.
 fn homes<const N: usize>(test: &str) -> [PathBuf; N] {
     let key = folder(test).join("key");
@@ -67,14 +78,29 @@ impl Agent {
         Running::of(command)
     }
 
+    /// Starts a subcommand beside this node.
+    fn begin(&self, arguments: &[&str]) -> Running {
+        Self::launch(&self.program, &self.home, arguments)
+    }
+
     /// The output of a subcommand beside this node, which must succeed.
     fn call(&self, arguments: &[&str], input: &str) -> String {
-        let mut client = Self::launch(&self.program, &self.home, arguments);
+        let mut client = self.begin(arguments);
         client.hears(input.as_bytes());
         client.close_input();
         let finished = client.finish();
         assert_eq!(finished.code, Some(0), "{finished:?}");
         finished.out
+    }
+
+    fn has_understood_all(&self) -> Result {
+        let status: Value = serde_json::from_str(&self.call(&["status", "--json"], ""))?;
+        let refused = &status["counters"]["incoming"]["refused"];
+        assert!(
+            ["unknown_kind", "garbled", "trailing"].iter().all(|it| refused[it] == 0),
+            "{refused}"
+        );
+        Ok(())
     }
 }
 
@@ -149,7 +175,6 @@ impl Mixed {
     }
 }
 
-/// `.ci/full` names the command of a release in `RUMORMILL_RELEASED`. Without it, this command takes that part, too.
 #[test]
 fn four_kinds_of_nodes_exchange_the_longest_messages_and_rotate_their_key() -> Result {
     if env::var_os(AS_EXAMPLE).is_some() {
@@ -158,10 +183,8 @@ fn four_kinds_of_nodes_exchange_the_longest_messages_and_rotate_their_key() -> R
     assert!(include_str!("../../examples/endpoint.rs").lines().count() <= 60);
 
     let homes = homes::<4>("mixed");
-    let released =
-        fs::canonicalize(env::var_os("RUMORMILL_RELEASED").unwrap_or(THIS_COMMAND.into()))?;
     let new = Agent::start(THIS_COMMAND.into(), &homes[0], &[]);
-    let mut old = Agent::start(released, &homes[1], &["--join", &new.address]);
+    let mut old = Agent::start(released(), &homes[1], &["--join", &new.address]);
     old.node.says_aside("joined: ");
     let runtime = Runtime::new()?;
     let builder = Cluster::builder().key_file(homes[3].join("group.key")).seed(&old.address);
@@ -191,27 +214,89 @@ fn four_kinds_of_nodes_exchange_the_longest_messages_and_rotate_their_key() -> R
     Ok(mixed.runtime.block_on(mixed.cluster.leave())?)
 }
 
-/// Without `RUMORMILL_RELEASED`, there is no node without a map.
+/// Each release joins through the other, copies its map, and uses each service while the other serves it.
+#[test]
+fn the_map_topics_queries_and_statistics_work_across_releases() -> Result {
+    if !has_services(&released()) {
+        return Ok(());
+    }
+    let (old, new) = (released(), PathBuf::from(THIS_COMMAND));
+    let long = "0123456789".repeat(10_000);
+    for programs in [[&old, &new], [&new, &old]] {
+        let homes = homes::<2>("mixed-releases");
+        let start = |node: usize, flag: &str| -> Result<Agent> {
+            let settings =
+                format!("name = 'n{node}'\n[[handler]]\nquery = 'echo'\ncommand = ['cat']");
+            fs::write(homes[node].join("node.toml"), settings)?;
+            let flags = ["--config=node.toml", "--data-dir=data", flag];
+            Ok(Agent::start(programs[node].clone(), &homes[node], &flags))
+        };
+        let seed = start(0, "--expected-size=1")?;
+        seed.call(&["kv", "put", "early"], &long);
+        let mut agents = [start(1, &format!("--join={}", seed.address))?, seed];
+        agents.iter_mut().for_each(|agent| drop(agent.node.says_aside("has 2 nodes")));
+        agents[0].begin(&["kv", "watch"]).says("put\tearly\t");
+        assert!(agents[0].call(&["kv", "get", "early"], "") == long);
+
+        for [asker, other] in [[&agents[0], &agents[1]], [&agents[1], &agents[0]]] {
+            use_services(asker, other, &format!("{} {long}", asker.address))?;
+            let version = other.call(&["--version"], "").replace("rumormill ", "v");
+            let members = asker.call(&["members"], "");
+            let line = members.lines().find(|it| it.starts_with(&format!("{} ", other.address)));
+            assert!(line.is_some_and(|it| it.contains(version.trim())), "{members}");
+            assert!(!members.contains("lacks"), "{members}");
+        }
+        let [one, other] = agents.each_ref().map(|agent| agent.call(&["--version"], ""));
+        assert_eq!(one == other, old == fs::canonicalize(&new)?, "each release has its version");
+        agents.iter().try_for_each(Agent::has_understood_all)?;
+    }
+    Ok(())
+}
+
+fn use_services(asker: &Agent, other: &Agent, payload: &str) -> Result {
+    let confirmed = |arguments: &[&str], input| {
+        asker.call(&[arguments, &["--within=1m", "--all"]].concat(), input)
+    };
+    assert!(confirmed(&["kv", "put", "a", "--stored"], payload).contains("2 of 2"));
+    assert!(other.call(&["kv", "get", "a"], "") == payload);
+    confirmed(&["kv", "delete", "a"], "");
+    assert_eq!(other.begin(&["kv", "get", "a"]).finish().code, Some(1));
+
+    let mut subscriber = other.begin(&["subscribe", &format!("{}.*", other.address)]);
+    subscriber.says_aside("subscribed to");
+    assert!(confirmed(&["publish", &format!("{}.a", other.address)], payload).contains("1 of 1"));
+    assert!(subscriber.says("\t").contains(payload));
+
+    let query = ["query", "echo", "-", "--raw", "--within=1m", "--member", &other.address];
+    assert!(asker.call(&query, payload) == payload);
+
+    asker.call(&["gauge", "set", "a", "1"], "");
+    other.call(&["gauge", "set", "a", "2"], "");
+    let stats: Value = serde_json::from_str(&confirmed(&["stats", "a", "--json"], ""))?;
+    assert_eq!(stats["total"]["sum"], 3.0, "{stats}");
+    assert!(confirmed(&["send", "hello", "--processed"], "").contains("2 of 2"));
+    Ok(())
+}
+
+/// Only release f6fc386 has no map.
 #[test]
 fn the_map_is_replicated_among_released_nodes_which_never_count() -> Result {
-    let Some(released) = env::var_os("RUMORMILL_RELEASED") else { return Ok(()) };
-    let (released, homes) = (fs::canonicalize(released)?, homes::<5>("mixed-map"));
-    let seed = Agent::start(released.clone(), &homes[0], &["--log-level", "debug"]);
+    if has_services(&released()) {
+        return Ok(());
+    }
+    let homes = homes::<5>("mixed-map");
+    let seed = Agent::start(released(), &homes[0], &["--log-level", "debug"]);
     let flags = ["--join", &seed.address, "--log-level", "debug"];
-    let old = Agent::start(released, &homes[1], &flags);
+    let old = Agent::start(released(), &homes[1], &flags);
     let mut new = [2, 3].map(|home| Agent::start(THIS_COMMAND.into(), &homes[home], &flags[..2]));
     new.iter_mut().for_each(|agent| drop(agent.node.says_aside("has 4 nodes")));
 
     new[0].call(&["kv", "put", "early", "1"], "");
     let late = Agent::start(THIS_COMMAND.into(), &homes[4], &flags[..2]);
     for agent in [&new[1], &late] {
-        Agent::launch(&agent.program, &agent.home, &["kv", "watch"]).says("put\tearly\t1");
+        agent.begin(&["kv", "watch"]).says("put\tearly\t1");
     }
-    for agent in [&seed, &old] {
-        let status: Value = serde_json::from_str(&agent.call(&["status", "--json"], ""))?;
-        let refused = &status["counters"]["incoming"]["refused"];
-        assert!(refused["unknown_kind"] == 0 && refused["garbled"] == 0, "{refused}");
-    }
+    [&seed, &old].into_iter().try_for_each(Agent::has_understood_all)?;
     let log = old.node.end("TERM").err;
     assert!(!log.contains("WARN") && !log.contains("unknown"), "{log}");
     new[0].node.says_aside("left: ");
@@ -230,13 +315,15 @@ fn the_map_is_replicated_among_released_nodes_which_never_count() -> Result {
     Ok(())
 }
 
-/// Without `RUMORMILL_RELEASED`, there is no node without these services.
+/// Only release f6fc386 lacks these services.
 #[test]
 fn topics_queries_and_statistics_work_beside_a_released_node_which_is_named_as_lacking_them()
 -> Result {
-    let Some(released) = env::var_os("RUMORMILL_RELEASED") else { return Ok(()) };
+    if has_services(&released()) {
+        return Ok(());
+    }
     let homes = homes::<3>("mixed-services");
-    let old = Agent::start(fs::canonicalize(released)?, &homes[0], &["--name", "old"]);
+    let old = Agent::start(released(), &homes[0], &["--name", "old"]);
     let flags = ["--join", &old.address, "--hot", "2"];
     let mut new = [1, 2].map(|home| Agent::start(THIS_COMMAND.into(), &homes[home], &flags));
     new.iter_mut().for_each(|agent| drop(agent.node.says_aside("has 3 nodes")));

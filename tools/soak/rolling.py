@@ -1,10 +1,13 @@
 """Changes the setup of one node after another, while messages flow."""
 
 import signal
+import subprocess
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 from agents import Run
+from control import call
 from recording import Recording
 from traffic import Message, Traffic
 
@@ -23,6 +26,8 @@ class Setup:
     """`allow`, `prefer` or `require`; None without a key."""
     is_in_file: bool = False
     """Whether the configuration file has the mode of encryption, so that a reload changes it."""
+    stores_map: bool = False
+    """Whether the node has a data directory, and writes a key before it restarts."""
 
     def __str__(self) -> str:
         return f"{'released' if self.is_released else 'current'}, {self.encryption or 'no key'}"
@@ -32,12 +37,19 @@ class Setup:
         return self.encryption in ("prefer", "require")
 
 
+def version(command: Path) -> str:
+    """The version of a command, such as 0.1.0."""
+    return subprocess.check_output([command, "--version"], text=True).split()[1]
+
+
 class Rolling(Traffic):
     """The folder must have the file `key`."""
 
     def __init__(self, current: Path, released: Path, folder: Path, setup: Setup) -> None:
         self.current, self.released = current, released
         self.setups = [setup] * NODES
+        self.keys = 0
+        """The number of keys that were written."""
         super().__init__(folder, NODES)
 
     def command_line(self, number: int) -> list[str]:
@@ -46,6 +58,8 @@ class Rolling(Traffic):
         line = [str(self.released if setup.is_released else self.current), "--log-format=text"]
         if setup.encryption:
             line.append(f"--key-file={self.folder / 'key'}")
+        if setup.stores_map:
+            line.append(f"--data-dir={self.folder / str(number)}")
         if setup.is_in_file:
             line.append(f"--config={self._configure(number)}")
         elif setup.encryption in ("allow", "prefer"):
@@ -79,6 +93,8 @@ class Rolling(Traffic):
 
     def _restart(self, run: Run) -> None:
         """The process must get all that is due before it leaves, and deliver its last message."""
+        if self.setups[run.node].stores_map:
+            self._store_key(run)
         self.await_delivery([run])
         self.await_responses([self.send(run, None)])
         self.stop(run.node, signal.SIGTERM)
@@ -88,6 +104,24 @@ class Rolling(Traffic):
             return
         self.go_on(run.node)
         self.wait(lambda: [] if len(self.ready()) == NODES else [f"node {run.node} is not ready"])
+
+    def _store_key(self, run: Run) -> None:
+        """All nodes must store a new key, and still have the earlier ones."""
+        self.wait(self.wrong_lists)
+        self.keys += 1
+        responses: list[Any] = []
+        wanted = {"share": 1, "within_ms": 30_000, "stored": True}
+        put = {"key": str(self.keys), "text": run.peer, "wanted": wanted}
+        call(self, run, {"put": put}, responses.append)
+        self.wait(lambda: [] if responses else [f"{put} has no response"])
+        if not any(it and it["written"]["have"] == NODES for it in responses):
+            self.problems.append(f"{put} was not stored by all: {responses}")
+        self._check_keys()
+
+    def _check_keys(self) -> None:
+        for run in self.runs:
+            if (keys := self.ask(run)["map"]["keys"]) != self.keys:
+                self.problems.append(f"{run.peer} has {keys} of {self.keys} keys")
 
     def _reload(self, run: Run) -> None:
         log = self.folder / f"{run.node}.log"
@@ -101,9 +135,10 @@ class Rolling(Traffic):
         )
 
     def _check_setup(self, run: Run) -> None:
-        """The release has no map, and no `accepts_plaintext`."""
+        """Release f6fc386 has no `accepts_plaintext`."""
         setup, status = self.setups[run.node], self.ask(run)
-        found = ("map" not in status, status["encrypted"], status.get("accepts_plaintext", False))
+        is_released = status["version"] != version(self.current)
+        found = (is_released, status["encrypted"], status.get("accepts_plaintext", False))
         if found != (setup.is_released, setup.encrypts(), setup.encryption in ("allow", "prefer")):
             self.problems.append(
                 f"{run.peer} is not `{setup}`: released, encrypted, accepts_plaintext = {found}"
@@ -133,6 +168,8 @@ class Rolling(Traffic):
         self.wait(self.wrong_lists)
         if self.problems:
             return
+        if self.setups[0].stores_map:
+            self._check_keys()
         recording = Recording(self.folder / "datagrams.pcap")
         message = self._confirm(self.runs[0])
         recording.end()

@@ -2,12 +2,14 @@
 """Upgrades ten nodes one at a time and rolls them back, and turns encryption on and off.
 
     cargo build --release
-    tools/released/build f6fc386
+    tools/released/build 83baa90
     tools/soak/upgrade.py [SCENARIO...]
 
 Messages flow all the time. Each process must print every message once that was accepted while it
 was ready, no confirmation may count a node that has not printed the message, and no running node
-may be declared failed. The nodes run in their own network namespace.
+may be declared failed. In the scenario `stored`, which f6fc386 cannot run, each process also opens
+the data directory of the one before, and no write may be lost. The nodes run in their own network
+namespace.
 """
 
 import argparse
@@ -20,15 +22,16 @@ from collections import Counter
 from pathlib import Path
 
 from agents import COMMAND, enter_own_network
-from rolling import Rolling, Setup
+from rolling import Rolling, Setup, version
 
-RELEASED = Path(__file__).parents[2] / "target/released/f6fc386/rumormill"
+RELEASED = Path(__file__).parents[2] / "target/released/83baa90/rumormill"
 
 MODES = ("allow", "prefer", "require", "prefer", "allow")
 
 SCENARIOS = {
     "plain": [Setup(is_released=it) for it in (True, False, True)],
     "encrypted": [Setup(is_released=it, encryption="require") for it in (True, False, True)],
+    "stored": [Setup(is_released=it, stores_map=True) for it in (True, False, True)],
     "restart": [Setup(), *(Setup(encryption=it) for it in MODES), Setup()],
     "reload": [Setup(), *(Setup(encryption=it, is_in_file=True) for it in MODES), Setup()],
 }
@@ -76,14 +79,16 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("scenarios", nargs="*", help=f"of {', '.join(SCENARIOS)}; default: all")
     parser.add_argument("--command", type=Path, default=COMMAND)
-    parser.add_argument("--released", type=Path, default=RELEASED, help="the command of f6fc386")
+    parser.add_argument("--released", type=Path, default=RELEASED, help="the command of a release")
     chosen = parser.parse_args()
     names = chosen.scenarios or list(SCENARIOS)
     for name in names:
         if name not in SCENARIOS:
             parser.error(f"there is no scenario {name}")
         if SCENARIOS[name][0].is_released and not chosen.released.is_file():
-            parser.error(f"{chosen.released} is missing; run tools/released/build f6fc386")
+            parser.error(f"{chosen.released} is missing; run tools/released/build 83baa90")
+        if SCENARIOS[name][0].is_released and version(chosen.released) == version(chosen.command):
+            parser.error("both commands have the same version")
     enter_own_network()
     results = [holds(name, chosen.command.resolve(), chosen.released.resolve()) for name in names]
     return 0 if all(results) else 1
