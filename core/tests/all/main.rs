@@ -14,6 +14,7 @@ mod golden;
 mod horizon;
 mod hostile_bytes;
 mod key_rotation;
+mod lifecycle;
 mod map;
 mod membership;
 mod neighbor_management;
