@@ -22,6 +22,7 @@ mod exact;
 mod gauges;
 mod handshake;
 mod key_rotation;
+mod lifecycle;
 mod map;
 mod member;
 mod membership;
@@ -112,6 +113,7 @@ pub fn catalogue() -> Vec<Suite> {
         standard::suites(),
         standard_faults::suites(),
         membership::suites(),
+        lifecycle::suites(),
         key_rotation::suites(),
         map::suites(),
         topics::suites(),

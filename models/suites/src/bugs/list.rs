@@ -9,6 +9,7 @@ mod cyclon;
 mod gauges;
 mod handshake;
 mod key_rotation;
+mod lifecycle;
 mod map;
 mod member;
 mod membership;
@@ -64,6 +65,7 @@ const BY_PROTOCOL: &[&[Bug]] = &[
     gauges::BUGS,
     rendezvous::BUGS,
     handshake::BUGS,
+    lifecycle::BUGS,
 ];
 
 const COUNT: usize = {

@@ -1,0 +1,223 @@
+//! The seeded bugs of the life cycle.
+
+use super::Bug;
+
+const LIFECYCLE: &str = "protocols/lifecycle.rs";
+const JOINING: &str = "protocols/lifecycle/joining.rs";
+const LEAVING: &str = "protocols/lifecycle/leaving.rs";
+const REMEMBERED: &str = "protocols/lifecycle/remembered.rs";
+const REUSE: &str = "protocols/lifecycle/reuse.rs";
+const SYNCHRONIZATION: &str = "protocols/lifecycle/synchronization.rs";
+
+pub(super) const BUGS: &[Bug] = &[
+    Bug {
+        name: "skips_a_member_after_one_attempt",
+        thought: "a member that misses an announcement has crashed",
+        file: JOINING,
+        right: "it.reply.is_none() && it.attempts > 0;",
+        wrong: "it.reply.is_none() && it.attempts == settings.attempts;",
+    },
+    Bug {
+        name: "takes_no_last_copy",
+        thought: "the first copy of the list has all members",
+        file: JOINING,
+        right: "if self.is_current || self.copies >= 2 ||",
+        wrong: "if self.has_source() ||",
+    },
+    Bug {
+        name: "joins_without_announcing_to_the_last_copy",
+        thought: "the members of the last copy learn of the node by gossip",
+        file: JOINING,
+        right: "if !pending.is_empty() {",
+        wrong: "if !pending.is_empty() && self.copies == 0 {",
+    },
+    Bug {
+        name: "waits_for_a_founder",
+        thought: "every cluster has a node without seeds",
+        file: JOINING,
+        right: "self.is_cofounder |= shared.is_some_and(|digest| self.all_wait_with(digest));",
+        wrong: "",
+    },
+    Bug {
+        name: "attempts_only_on_a_reply",
+        thought: "every announcement is answered",
+        file: JOINING,
+        right: "self.is_due = true;",
+        wrong: "",
+    },
+    Bug {
+        name: "waits_for_a_silent_member",
+        thought: "every member on the list answers an announcement in the end",
+        file: JOINING,
+        right: "it.reply.is_none() && it.attempts > 0;",
+        wrong: "it.reply.is_none();",
+    },
+    Bug {
+        name: "waits_for_a_silent_source",
+        thought: "a member that has sent its status will send its list",
+        file: JOINING,
+        right: "*attempts = attempts.saturating_sub(1);",
+        wrong: "",
+    },
+    Bug {
+        name: "founds_without_a_seed",
+        thought: "a node whose seeds stay silent may found the cluster",
+        file: LIFECYCLE,
+        right: "has_reached_one && (self.seeds.has_reached_all(view) || !self.seeds.has_just_started())",
+        wrong: "self.seeds.has_reached_all(view) || !self.seeds.has_just_started()",
+    },
+    Bug {
+        name: "copies_any_member",
+        thought: "a member that replies has the list of the cluster",
+        file: JOINING,
+        right: "|(_, status)| status.stage >= Stage::Founding);",
+        wrong: "|_| true);",
+    },
+    Bug {
+        name: "trusts_any_status",
+        thought: "a seed that replies has joined",
+        file: JOINING,
+        right: "stage == Some(Stage::Joined)",
+        wrong: "stage.is_some()",
+    },
+    Bug {
+        name: "answers_no_stranger",
+        thought: "a restarted member has a seed",
+        file: REUSE,
+        right: "is_founder && (!has_joined || is_awaited)",
+        wrong: "is_founder && is_awaited",
+    },
+    Bug {
+        name: "vouches_only_for_live_seeds",
+        thought: "a failed member is no evidence",
+        file: LIFECYCLE,
+        right: "view.knows(seed) || is_departed;",
+        wrong: "view.knows(seed);",
+    },
+    Bug {
+        name: "vouches_for_any_seed",
+        thought: "only a former member makes an inquiry",
+        file: LIFECYCLE,
+        right: "if self.knows_address(view, &seed) =>",
+        wrong: "=>",
+    },
+    Bug {
+        name: "answers_until_it_has_joined",
+        thought: "a node that has not joined has no other cluster",
+        file: REUSE,
+        right: "is_founder && (!has_joined || is_awaited)",
+        wrong: "!has_joined || is_founder && is_awaited",
+    },
+    Bug {
+        name: "ignores_the_name",
+        thought: "a lone node without seeds is a restarted member",
+        file: REUSE,
+        right: "is_other && (is_founder || has_joined)",
+        wrong: "is_other && has_joined",
+    },
+    Bug {
+        name: "answers_as_a_founder_with_members",
+        thought: "the same name is the same node",
+        file: REUSE,
+        right: "is_founder && (!has_joined || is_awaited)",
+        wrong: "is_founder",
+    },
+    Bug {
+        name: "answers_whoever_remembers_it",
+        thought: "a data directory has only members of the same cluster",
+        file: REUSE,
+        right: "!is_other && self.remembers_sender",
+        wrong: "!is_other && *is_remembered",
+    },
+    Bug {
+        name: "takes_any_member_for_a_survivor",
+        thought: "the list of any member that is back is current",
+        file: REMEMBERED,
+        right: "self.has_met_survivor && has_joined",
+        wrong: "self.has_met_one && has_joined",
+    },
+    Bug {
+        name: "awaits_the_same_epoch",
+        thought: "a member comes back with its identity",
+        file: REMEMBERED,
+        right: "(id.to_contact(), name)).unzip()",
+        wrong: "(id, name)).unzip()",
+    },
+    Bug {
+        name: "forgets_before_it_has_joined",
+        thought: "meeting a survivor is as good as having its list",
+        file: REMEMBERED,
+        right: "self.has_met_survivor && has_joined",
+        wrong: "self.has_met_survivor",
+    },
+    Bug {
+        name: "flushes_to_the_members_before_joining",
+        thought: "the members are known when the flush begins",
+        file: LIFECYCLE,
+        right: "self.leaving.await_members(context);",
+        wrong: "",
+    },
+    Bug {
+        name: "keeps_newcomers_after_a_message",
+        thought: "a member that has joined late is owed nothing",
+        file: LIFECYCLE,
+        right: "self.leaving.retain_newcomers(|_| false)",
+        wrong: "()",
+    },
+    Bug {
+        name: "asks_once_in_a_flush",
+        thought: "every acknowledgement request is answered",
+        file: LEAVING,
+        right: "context.set_timer(settings.flush_retry, Timer::FlushRetry);",
+        wrong: "",
+    },
+    Bug {
+        name: "takes_any_acknowledgement_for_all",
+        thought: "a member that acknowledges has all messages",
+        file: LEAVING,
+        right: "if next >= self.flush.messages {",
+        wrong: "if next > 0 {",
+    },
+    Bug {
+        name: "flushes_without_a_timeout",
+        thought: "every member on the list answers in the end",
+        file: LEAVING,
+        right: "flushing.has_timed_out || flushing.has_asked",
+        wrong: "flushing.has_asked",
+    },
+    Bug {
+        name: "trusts_the_first_agreement",
+        thought: "any neighbour has all entries",
+        file: SYNCHRONIZATION,
+        right: "if others.is_empty() && replica",
+        wrong: "if !self.agreeing.is_empty() && replica",
+    },
+    Bug {
+        name: "stalls_during_a_pull",
+        thought: "a pull takes less than the stall timeout",
+        file: SYNCHRONIZATION,
+        right: "is_first || is_pulling || replica.is_full",
+        wrong: "is_first || replica.is_full",
+    },
+    Bug {
+        name: "synchronizes_alone",
+        thought: "a node without neighbours is the whole cluster",
+        file: SYNCHRONIZATION,
+        right: "others.is_empty() && replica.sees_the_cluster ||",
+        wrong: "others.is_empty() ||",
+    },
+    Bug {
+        name: "waits_for_every_neighbor",
+        thought: "every neighbour has a map",
+        file: SYNCHRONIZATION,
+        right: " || !self.armed.contains(&Timer::Quiet)",
+        wrong: "",
+    },
+    Bug {
+        name: "stalls_despite_digests",
+        thought: "a synchronised neighbour serves a pull at once",
+        file: SYNCHRONIZATION,
+        right: "self.arm(context, Timer::Quiet);\n                self.arm(context, Timer::Behind);",
+        wrong: "self.arm(context, Timer::Behind);",
+    },
+];

@@ -1,0 +1,121 @@
+//! An abstract member list, and the identities on it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use rumormill_core::unstable::lifecycle::{List, Request};
+use rumormill_core::{Neighborhood, Peer};
+use rumormill_models::ModelPeer;
+use serde::{Deserialize, Serialize};
+
+/// An address and an epoch. Unlike a [`ModelPeer`] it can be a contact, which has the epoch 0.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(super) struct Id {
+    /// The first life of a node of the world.
+    pub(super) address: ModelPeer,
+    pub(super) epoch: u8,
+}
+
+impl Peer for Id {
+    fn supersedes(&self, earlier: &Self) -> bool {
+        self.address == earlier.address && self.epoch > earlier.epoch
+    }
+
+    fn is_contact(&self) -> bool {
+        self.epoch == 0
+    }
+
+    fn to_contact(&self) -> Self {
+        Self { epoch: 0, ..*self }
+    }
+}
+
+impl fmt::Debug for Id {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?}#{}", self.address, self.epoch)
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub(super) enum State {
+    Alive,
+    Failed,
+    Left,
+}
+
+/// The members of a node, including itself. Its changes are returned as requests to the life cycle.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub(super) struct MemberList {
+    me: Id,
+    members: BTreeMap<Id, (State, String)>,
+    pub(super) contacts: Vec<Id>,
+    pub(super) is_complete: bool,
+}
+
+impl MemberList {
+    pub(super) fn new(me: Id, name: &str, seeds: &[Id]) -> Self {
+        let members = [(me, (State::Alive, name.into()))].into();
+        let contacts = Vec::from_iter(seeds.iter().copied().filter(|it| it.address != me.address));
+        Self { me, members, is_complete: contacts.is_empty(), contacts }
+    }
+
+    /// The members in this state, with their names.
+    pub(super) fn that_are(&self, state: State) -> impl Iterator<Item = (Id, String)> {
+        let members = self.members.iter().filter(move |(_, it)| it.0 == state);
+        members.map(|(id, (_, name))| (*id, name.clone()))
+    }
+
+    /// The other live members.
+    pub(super) fn others(&self) -> impl Iterator<Item = Id> {
+        self.that_are(State::Alive).map(|(id, _)| id).filter(|id| *id != self.me)
+    }
+
+    pub(super) fn has(&self, member: Id) -> bool {
+        self.members.contains_key(&member)
+    }
+
+    /// The member at the address of this peer.
+    pub(super) fn at(&self, peer: Id) -> Option<(Id, State)> {
+        let found = self.members.iter().find(|(id, _)| id.shares_place_with(&peer));
+        found.map(|(id, (state, _))| (*id, *state))
+    }
+
+    pub(super) fn view(&self) -> Neighborhood<Id> {
+        Neighborhood::of(self.me, self.others())
+    }
+
+    /// As in the real list, the digest names no member: the epochs stand for their random versions.
+    pub(super) fn observation(&self) -> List {
+        let digest = self.that_are(State::Alive).map(|(id, _)| 1 << id.epoch).sum();
+        List { is_complete: self.is_complete, is_compatible: true, digest, ..List::default() }
+    }
+
+    pub(super) fn review(&self) -> Request<Id> {
+        let departed = self.members.iter().filter(|(_, it)| it.0 != State::Alive);
+        let departed = BTreeSet::from_iter(departed.map(|(id, _)| *id));
+        let members = self.members.iter().map(|(id, (_, name))| (*id, name.clone())).collect();
+        Request::Review { departed, members }
+    }
+
+    /// Adds a member that is new, or replaces an earlier epoch.
+    pub(super) fn add(&mut self, member: Id, name: String) -> Vec<Request<Id>> {
+        let mut changes = Vec::new();
+        if let Some((known, _)) = self.at(member) {
+            if !member.supersedes(&known) || known == self.me {
+                return changes;
+            }
+            changes.extend(self.depart(known, State::Failed));
+            self.members.remove(&known);
+        }
+        self.members.insert(member, (State::Alive, name));
+        changes.push(Request::Joined(member));
+        changes
+    }
+
+    /// A member has failed or left.
+    pub(super) fn depart(&mut self, member: Id, state: State) -> Option<Request<Id>> {
+        let (known, _) = self.members.get_mut(&member).filter(|it| it.0 == State::Alive)?;
+        *known = state;
+        Some(Request::Departed(member))
+    }
+}

@@ -1,0 +1,113 @@
+//! The configuration of a node, and the clusters that exist when a world begins.
+
+use std::collections::VecDeque;
+
+use rumormill_core::rand::SeedableRng;
+use rumormill_core::rand::rngs::Xoshiro256PlusPlus;
+use rumormill_core::unstable::lifecycle::{self, Role, Settings};
+use rumormill_core::{Effect, Effects, Event, FromRng, Neighborhood, Node, Peer, Ticks};
+use rumormill_models::ModelPeer;
+use serde::{Deserialize, Serialize};
+
+use super::host::{Host, Machine, NEVER, Timer};
+use super::list::{Id, State};
+
+/// One run of a node.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub(super) struct Process {
+    pub(super) id: Id,
+    pub(super) role: Role,
+    pub(super) name: String,
+    pub(super) seeds: Vec<Id>,
+    pub(super) remembered: Vec<(Id, String)>,
+    /// The cluster for which its operator means it. Only the properties read it.
+    pub(super) cluster: u8,
+}
+
+/// The first process at an address. It is older than those at later addresses.
+pub(super) fn first(address: u8) -> Id {
+    Id { address: ModelPeer(address), epoch: address + 1 }
+}
+
+/// A member with seeds at these addresses.
+pub(super) fn member(address: u8, seeds: &[u8]) -> Process {
+    let seeds = seeds.iter().map(|seed| first(*seed).to_contact()).collect();
+    let (name, remembered, cluster) = Default::default();
+    Process { id: first(address), role: Role::Member, name, seeds, remembered, cluster }
+}
+
+impl Process {
+    /// The next process at its address. It is younger than all first ones.
+    pub(super) fn restarted(self) -> Self {
+        Self { id: Id { epoch: self.id.epoch + 4, ..self.id }, ..self }
+    }
+
+    pub(super) fn named(self, name: &str) -> Self {
+        Self { name: name.into(), ..self }
+    }
+
+    /// It has stored the first processes at these addresses, which had no names.
+    pub(super) fn remembering(self, members: &[u8]) -> Self {
+        Self { remembered: members.iter().map(|it| (first(*it), String::new())).collect(), ..self }
+    }
+
+    pub(super) fn of_another_cluster(self) -> Self {
+        Self { cluster: 1, ..self }
+    }
+
+    /// A silent member is skipped after two attempts, so one loss skips none.
+    pub(super) fn settings(&self) -> Settings {
+        Settings {
+            role: self.role,
+            name: self.name.clone(),
+            expected_size: None,
+            started: self.id.epoch.into(),
+            startup: Ticks(1),
+            seed_retry: Ticks(1),
+            search: NEVER,
+            retention: NEVER,
+            retry: Ticks(1),
+            attempts: 2,
+            flush_delay: Ticks(1),
+            flush_retry: Ticks(1),
+            flush_attempts: 0,
+            linger: Ticks(1),
+        }
+    }
+}
+
+/// The members of a cluster that has formed without faults, some time ago.
+pub(super) fn established<const N: usize>(processes: [Process; N]) -> [Host<Machine>; N] {
+    let mut nodes =
+        processes.map(|it| Node::new(Neighborhood::new(it.id.address, 0), Host::new(it)));
+    let at_all = |event: Event<_, _>| nodes.iter().map(move |node| (node.me(), event.clone()));
+    let mut events: VecDeque<_> =
+        at_all(Event::Start).chain(at_all(Event::Timer(Timer::Period))).collect();
+    let (mut random, mut effects) = (FromRng(Xoshiro256PlusPlus::seed_from_u64(0)), Effects::new());
+    while let Some((from, event)) = events.pop_front() {
+        let node = nodes.iter_mut().find(|node| node.me() == from).expect("a member");
+        node.handle(event, &mut random, &mut effects);
+        for effect in effects.drain() {
+            if let Effect::Send { to, message } = effect {
+                events.push_back((to[0], Event::Message { from, message }));
+            }
+        }
+    }
+    nodes.map(|mut node| {
+        let startup = Event::Timer(Timer::Lifecycle(lifecycle::Timer::Startup));
+        node.handle(startup, &mut random, &mut effects);
+        assert!(node.protocol.has_joined, "a cluster forms without faults");
+        node.protocol.is_established = true;
+        node.protocol
+    })
+}
+
+/// The first member of such a cluster, once its probes have shown that all others have failed.
+pub(super) fn survivor<const N: usize>(processes: [Process; N]) -> Host<Machine> {
+    let mut survivor = established(processes)[0].clone();
+    survivor.is_probing = true;
+    for member in Vec::from_iter(survivor.list.others()) {
+        survivor.list.depart(member, State::Failed);
+    }
+    survivor
+}

@@ -1,0 +1,108 @@
+//! The promises of the life cycle, checked against the ground truth of its [hosts](Host).
+
+use rumormill_core::Protocol;
+use rumormill_core::unstable::lifecycle::Role;
+use rumormill_models::explore::{Property, PropertyKind};
+use rumormill_models::world::{Local, Snapshot};
+
+use super::host::{Host, Phase};
+use super::list::Id;
+
+pub(super) const MUTUAL: &str = "two members that have joined list each other";
+pub(super) const ROOTED: &str = "a node that has joined lists the founder of its cluster";
+pub(super) const JOINED: &str = "while all nodes run, each has joined";
+pub(super) const ENDED: &str = "each running node has joined, although a member may have crashed";
+pub(super) const TRUSTED: &str = "a client accepts only the list of a seed that has joined";
+pub(super) const SEPARATE: &str = "no node lists a process of another cluster";
+pub(super) const COUNTED: &str =
+    "a remembered member counts until it is back, or the node joins one that has kept running";
+pub(super) const RELEASED: &str = "no member that is back counts as absent";
+pub(super) const FLUSHED: &str =
+    "a flush that succeeds has reached every live member that is owed the messages";
+pub(super) const CLOSED: &str = "a node that leaves has stopped";
+
+type At<'a, X> = Snapshot<'a, Host<X>, ()>;
+
+/// The properties with these claims.
+pub(super) fn properties<X: Protocol<Id>>(claims: &[&str]) -> Vec<Property<Host<X>, ()>> {
+    use PropertyKind::{AgainIfFair, Always};
+    let mut properties = vec![
+        Property::new(MUTUAL, Always, |at: &At<'_, X>| {
+            joined(at).all(|one| joined(at).all(|other| one.list.has(other.process.id)))
+        }),
+        Property::new(ROOTED, Always, |at| {
+            let mut founders = all(at).filter(|it| it.process.seeds.is_empty());
+            founders.all(|founder| joined(at).all(|it| it.list.has(founder.process.id)))
+        }),
+        Property::new(JOINED, AgainIfFair, |at| {
+            at.locals().any(|it| !it.alive) || all(at).all(|it| it.has_joined)
+        }),
+        Property::new(ENDED, AgainIfFair, |at| running(at).all(|it| it.has_joined)),
+        Property::new(TRUSTED, Always, |at| all(at).all(|it| !it.has_copied_unjoined)),
+        Property::new(SEPARATE, Always, |at| {
+            all(at).all(|one| {
+                let mut listed = all(at).filter(|other| one.list.has(other.process.id));
+                listed.all(|other| other.process.cluster == one.process.cluster)
+            })
+        }),
+        Property::new(COUNTED, Always, is_counted),
+        Property::new(RELEASED, AgainIfFair, |at| {
+            let mut hosts = all(at).zip(at.of_each(absent));
+            hosts.all(|(host, absent)| absent.iter().all(|id| host.list.at(*id).is_none()))
+        }),
+        Property::new(FLUSHED, Always, is_flushed),
+        Property::new(CLOSED, AgainIfFair, |at| {
+            let is_leaving = |local: &Local<Host<X>, ()>| {
+                let host = &local.node.protocol;
+                local.alive && host.phase != Phase::Running && !host.machine().leaving.is_closed()
+            };
+            at.of_each(is_leaving).all(|it| !*it)
+        }),
+    ];
+    properties.retain(|property| claims.contains(&property.name));
+    properties
+}
+
+fn all<'a, X: Protocol<Id>>(at: &'a At<'_, X>) -> impl Iterator<Item = &'a Host<X>> {
+    at.locals().map(|local| &local.node.protocol)
+}
+
+fn running<'a, X: Protocol<Id>>(at: &'a At<'_, X>) -> impl Iterator<Item = &'a Host<X>> {
+    at.alive().map(|local| &local.node.protocol).filter(|it| it.phase == Phase::Running)
+}
+
+fn joined<'a, X: Protocol<Id>>(at: &'a At<'_, X>) -> impl Iterator<Item = &'a Host<X>> {
+    running(at).filter(|it| it.has_joined && it.process.role == Role::Member)
+}
+
+/// The remembered members that the machine still counts.
+fn absent<X: Protocol<Id>>(local: &Local<Host<X>, ()>) -> Vec<Id> {
+    let (host, machine) = (&local.node.protocol, local.node.protocol.machine());
+    let remembered = host.process.remembered.iter().map(|(id, _)| *id);
+    remembered.filter(|id| machine.remembered.at(id).is_some()).collect()
+}
+
+fn is_counted<X: Protocol<Id>>(at: &At<'_, X>) -> bool {
+    at.locals().zip(at.of_each(absent)).filter(|(local, _)| local.alive).all(|(local, absent)| {
+        let host = &local.node.protocol;
+        let lists_survivor = all(at).any(|it| it.is_established && host.list.has(it.process.id));
+        let counts = |(id, _): &(Id, String)| absent.contains(id) || host.list.at(*id).is_some();
+        host.has_joined && lists_survivor || host.process.remembered.iter().all(counts)
+    })
+}
+
+/// The messages are owed to the members that their origin listed at the last one, and to all that
+/// were there before the world began, whether it has found them or not.
+fn is_flushed<X: Protocol<Id>>(at: &At<'_, X>) -> bool {
+    let reports_success = |local: &Local<Host<X>, ()>| {
+        let host = &local.node.protocol;
+        let (machine, view) = (host.machine(), host.list.view());
+        let is_lagging = machine.leaving.lagging.keys().any(|member| view.contains(member));
+        host.phase == Phase::Left && !is_lagging && !machine.has_sent_unjoined(&view)
+    };
+    all(at).zip(at.of_each(reports_success)).filter(|(_, success)| **success).all(|(origin, _)| {
+        let is_owed =
+            |it: &&Host<X>| it.is_established || origin.recipients.contains(&it.process.id);
+        running(at).filter(is_owed).all(|member| member.received == origin.sent)
+    })
+}
