@@ -114,6 +114,12 @@ BUGS = {
         "protocols/queries/responding.rs", "!it.queries.contains_key(&id)", "true"
     ),
     "a-branch-is-lost": Bug("protocols/gauges.rs", "branch.members.split_off(1)", "Vec::new()"),
+    "a-search-asks-its-origin": Bug(
+        "protocols/search.rs", "context.neighborhood().is_oneself(&id.origin)", "false"
+    ),
+    "samples-never-collide": Bug(
+        "protocols/sample_and_collide.rs", "census.seen.contains(&peer)", "false"
+    ),
     "a-burst-is-a-black-hole": Bug(
         "transport/path/sender.rs", "sent.serial >= self.next_round", "true", first_seed=19917
     ),

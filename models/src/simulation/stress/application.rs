@@ -147,6 +147,11 @@ impl World<'_> {
                 }
                 Event::Warning(Warning::LargeDatagramsLost { .. }) => self.judge_black_hole(pid)?,
                 Event::Stats { id, stats, .. } => self.judge_stats(pid, *id, stats)?,
+                Event::SearchRequest { id, query, .. } => self.judge_request(pid, *id, query)?,
+                Event::SearchHit(id, hit) => self.judge_hit(pid, *id, hit)?,
+                Event::SearchEnded(id) => self.judge_end_of_search(pid, *id)?,
+                Event::SizeSampled(size) => self.judge_sampled_size(pid, size)?,
+                Event::Removed(_) => self.coverage.count(Counter::Shuffled),
                 Event::Warning(Warning::MapFull) => self.coverage.count(Counter::ReplicaFull),
                 Event::StoreKeys { .. } => {
                     let process = &mut self.processes[pid];

@@ -3,7 +3,7 @@
 //! The manual promises that a member is counted from the moment it is ready, if it could reach the
 //! others while it joined; otherwise once the network has been calm for a while. It is counted until
 //! it leaves, is replaced or is forgotten. A restarted node without seeds has to count the others if
-//! they can reach it.
+//! they can reach it. A node of an overlay has to count no member.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,6 +16,7 @@ pub(super) type Pids = BTreeSet<Pid>;
 pub(super) struct Audiences {
     /// How long the network must be calm until all lists are complete.
     settling: Duration,
+    is_overlay: bool,
     /// When the latest fault ends, or the latest process started whose member list may be
     /// incomplete.
     disturbed_until: Duration,
@@ -36,12 +37,12 @@ pub(super) struct Audiences {
 }
 
 impl Audiences {
-    pub(super) fn new(settling: Duration) -> Self {
-        Self { settling, ..Self::default() }
+    pub(super) fn new(settling: Duration, is_overlay: bool) -> Self {
+        Self { settling, is_overlay, ..Self::default() }
     }
 
     pub(super) fn of(&self, process: Pid) -> Pids {
-        self.of.get(&process).cloned().unwrap_or_default()
+        self.of.get(&process).filter(|_| !self.is_overlay).cloned().unwrap_or_default()
     }
 
     pub(super) fn is_established(&self, member: Pid) -> bool {

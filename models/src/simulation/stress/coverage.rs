@@ -87,6 +87,17 @@ counters! {
     SilentMembers: "members that were silent in a query",
     Statistics: "statistics of all members",
     PartialStatistics: "statistics of some members",
+    FloodHits: "hits of floods",
+    RingHits: "hits of expanding rings",
+    WalkHits: "hits of random walks",
+    ForwardedHits: "hits through other nodes",
+    ClientHits: "hits for clients",
+    FloodsJudged: "floods judged without loss",
+    ResultsLeftOut: "results left out: too many or too late",
+    SearchRefused: "searches refused",
+    Shuffled: "neighbours replaced in an overlay",
+    SizeEstimated: "overlays whose estimates were judged",
+    SizeSampled: "sizes estimated by random walks",
 }
 
 /// How often each fault and each rare branch occurred.

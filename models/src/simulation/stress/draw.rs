@@ -2,6 +2,8 @@
 //! 2012), since a run with all of them rarely gets far in any one direction.
 
 mod map;
+mod overlay;
+mod searches;
 mod services;
 
 use std::ops::RangeInclusive;
@@ -65,7 +67,8 @@ impl Scenario {
             steps: Vec::new(),
         };
         let mut draw = Draw { source: seeded(seed), scenario };
-        draw.settings();
+        let is_overlay = seed % 10 == 3;
+        draw.settings(is_overlay);
         let kinds: Vec<_> = (0..draw.number(1..=6)).map(|_| draw.one_of(KINDS)).collect();
         let span = draw.one_of(&[5_000, 20_000, 60_000]);
         for _ in 0..draw.number(1..=8) {
@@ -80,18 +83,26 @@ impl Scenario {
         if draw.sometimes(2) {
             draw.use_map(span + 15_000);
         }
-        if draw.sometimes(2) {
+        if draw.sometimes(2) && !is_overlay {
             draw.use_services(span + 15_000);
         }
         draw.scenario.has_port_mapping = draw.sometimes(8);
+        if draw.sometimes(if is_overlay { 2 } else { 8 }) {
+            draw.use_searches(span + 15_000);
+        }
+        if is_overlay {
+            draw.use_overlay(span + 15_000);
+        }
         draw.scenario.steps.sort_by_key(|step| step.at);
         draw.scenario
     }
 }
 
 impl Draw {
-    fn settings(&mut self) {
+    fn settings(&mut self, is_overlay: bool) {
         let most = match self.number(1..=200) {
+            // Most overlays are larger than their views.
+            _ if is_overlay => 14,
             1 => 100,
             2..=12 => 30,
             _ => 8,

@@ -36,7 +36,8 @@ pub(super) struct Message {
     pub(super) sent: Duration,
     pub(super) payload: Bytes,
     pub(super) claim: Option<Claim>,
-    /// The receivers that have it; for a claim of processing, those that have processed it.
+    /// The receivers that have it; for a claim of processing, those that have processed it. Without a
+    /// claim, they are kept only in an overlay.
     pub(super) holders: Pids,
     pub(super) is_met: bool,
 }
@@ -67,7 +68,8 @@ impl World<'_> {
             Delivery,
             "{name} delivers a wrong payload for message {sequence} of {from}"
         );
-        if message.claim.as_ref().is_some_and(|claim| !claim.confirmation.processed) {
+        let is_overlay = self.scenario.config.overlay.is_some();
+        if message.claim.as_ref().map_or(is_overlay, |claim| !claim.confirmation.processed) {
             message.holders.insert(receiver);
         }
         // Messages are offered for half of this time. Pauses and stalls delay their expiry.

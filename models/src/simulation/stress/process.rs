@@ -41,6 +41,8 @@ pub(super) struct Process {
     pub(super) unread_until: Duration,
     pub(super) time_per_message: Duration,
     pub(super) map: MapUser,
+    /// The calls of `sample_size` without a result.
+    pub(super) samplings: u32,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -84,6 +86,7 @@ impl Process {
             reads_at: Duration::ZERO,
             unread_until: Duration::ZERO,
             time_per_message: Duration::ZERO,
+            samplings: 0,
         }
     }
 

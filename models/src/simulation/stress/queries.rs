@@ -91,8 +91,7 @@ impl World<'_> {
     }
 
     pub(super) fn collect(&mut self, pid: Pid) -> Verdict {
-        let live = self.processes[pid].endpoint.members().into_iter().filter(Member::is_live);
-        let members = live.map(|member| self.pid(member.id())).collect::<Result<_, _>>()?;
+        let members = self.listed_by(pid)?;
         let process = &mut self.processes[pid];
         let (now, live) = (process.clock.read(self.now), Recipients::live());
         if let Ok(id) = process.endpoint.collect_stats(now, NAME, &live, Some(ZONE), TIMEOUT) {

@@ -1,5 +1,6 @@
 //! After the last fault: all lists agree, all senders proceed, and a message of each member reaches
 //! all others. Since that message arrives in order, all earlier ones were delivered or reported.
+//! In an overlay, the views take the place of the lists, and no message is confirmed.
 
 use std::time::Duration;
 
@@ -38,14 +39,9 @@ impl World<'_> {
         self.wait_for_recovery(limit)?;
 
         let mut senders: Vec<_> = self.members().take(SENDERS).collect();
-        let has_reached_all = |world: &Self, pid: Pid| {
-            let ledger = &world.ledgers[pid];
-            ledger
-                .messages
-                .last()
-                .is_some_and(|last| last.is_met && last.holders.len() == world.scenario.nodes)
-        };
-        let end = self.now + limit;
+        let (since, end) = (self.now, self.now + limit);
+        let confirmation = LAST_MESSAGE.confirmation.filter(|_| config.overlay.is_none());
+        let burst = Burst { confirmation, ..LAST_MESSAGE };
         while let Some(&first) = senders.first() {
             let name = &self.processes[first].name;
             ensure!(
@@ -53,11 +49,23 @@ impl World<'_> {
                 Recovery,
                 "{limit:?} after the lists agreed, no message of {name} has reached all members"
             );
-            senders.iter().for_each(|pid| self.enqueue(self.processes[*pid].node, LAST_MESSAGE));
+            senders.iter().for_each(|pid| self.enqueue(self.processes[*pid].node, burst));
             self.wait_for_recovery(limit)?;
-            senders.retain(|pid| !has_reached_all(self, *pid));
+            senders.retain(|pid| !self.has_reached_all(*pid, since));
+        }
+        if config.overlay.is_some() {
+            self.await_estimates()?;
         }
         self.converge(limit)
+    }
+
+    fn has_reached_all(&self, sender: Pid, since: Duration) -> bool {
+        let (messages, nodes) = (&self.ledgers[sender].messages, self.scenario.nodes);
+        if self.scenario.config.overlay.is_some() {
+            messages.iter().any(|it| it.sent >= since && it.holders.len() == nodes - 1)
+        } else {
+            messages.last().is_some_and(|last| last.is_met && last.holders.len() == nodes)
+        }
     }
 
     fn wait_for_recovery(&mut self, limit: Duration) -> Verdict {
@@ -65,8 +73,14 @@ impl World<'_> {
         loop {
             self.run_until(self.now + self.scenario.config.probe_interval())?;
             self.hand_out_keys();
-            let obstacle = self.obstacle().or_else(|| self.obstacle_of_topics());
-            let Some(obstacle) = obstacle.or_else(|| self.obstacle_of_queries()) else {
+            let obstacles = [
+                Self::obstacle,
+                Self::obstacle_of_topics,
+                Self::obstacle_of_queries,
+                Self::obstacle_of_searches,
+                Self::obstacle_of_overlay,
+            ];
+            let Some(obstacle) = obstacles.iter().find_map(|obstacle| obstacle(self)) else {
                 return Ok(());
             };
             ensure!(self.now < end, Recovery, "after {limit:?} without faults, {obstacle}");
@@ -102,7 +116,7 @@ impl World<'_> {
                 endpoint.members().iter().filter(|it| it.is_live()).map(|it| it.id()).collect();
             let wrong = ids
                 .iter()
-                .find(|id| !live.contains(id))
+                .find(|id| !live.contains(id) && self.scenario.config.overlay.is_none())
                 .or(live.iter().find(|id| !ids.contains(id)))?;
             Some(format!(
                 "the list of {name} is wrong about {}",

@@ -4,6 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use rumormill_core::cluster::{Config, Limits};
+use rumormill_core::protocols::search::Mode;
 
 /// The settings, the workload and the faults of one run. It displays as a readable sequence.
 #[derive(Clone, PartialEq, Debug)]
@@ -92,6 +93,22 @@ pub(super) enum Action {
     },
     /// Asks for the statistics of a gauge.
     Collect,
+    Search(Search),
+    /// A client joins through the node, searches, and leaves.
+    ClientSearch {
+        is_behind_nat: bool,
+        search: Search,
+    },
+    /// Estimates the size by random walks.
+    SampleSize,
+}
+
+/// A search for results of this length, which the applications have after the delay.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub(super) struct Search {
+    pub(super) mode: Mode,
+    pub(super) bytes: usize,
+    pub(super) delay: Duration,
 }
 
 pub(super) type Topic = &'static str;
@@ -209,6 +226,9 @@ impl fmt::Display for Scenario {
             1 => writeln!(f, "n0 is the seed of the others")?,
             seeds => writeln!(f, "the first {seeds} are the seeds of all")?,
         }
+        if let Some(overlay) = config.overlay {
+            writeln!(f, "{overlay:?}")?;
+        }
         let mapped = Vec::from_iter((0..self.nodes).filter(|node| self.is_mapped(*node, 0)));
         for (differs, setting) in [
             (!self.late.is_empty(), format!("not started: {}", names(&self.late))),
@@ -252,9 +272,13 @@ impl fmt::Display for Step {
                 write!(f, "once n{other} is ready, {node} sends {burst}")
             }
             Action::Client { is_behind_nat, burst } => {
-                let nat = if *is_behind_nat { " behind NAT" } else { "" };
-                write!(f, "a client{nat} joins through {node}, and sends {burst}")
+                write!(f, "{} joins through {node}, and sends {burst}", client(*is_behind_nat))
             }
+            Action::ClientSearch { is_behind_nat, search } => {
+                write!(f, "{} joins through {node}, and {search}", client(*is_behind_nat))
+            }
+            Action::Search(search) => write!(f, "{node} {search}"),
+            Action::SampleSize => write!(f, "{node} samples the size"),
             Action::Crash => write!(f, "{node} crashes"),
             Action::Leave => write!(f, "{node} leaves"),
             Action::Start { moves: false } => write!(f, "{node} starts"),
@@ -337,6 +361,13 @@ impl fmt::Display for Writes {
     }
 }
 
+impl fmt::Display for Search {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { mode, bytes, delay } = self;
+        write!(f, "searches by {mode:?}, for results of {bytes} B that take {delay:?}")
+    }
+}
+
 impl Confirmation {
     fn describe(self, f: &mut fmt::Formatter<'_>, processed: &str) -> fmt::Result {
         write!(f, ", to be {} by ", if self.processed { processed } else { "received" })?;
@@ -346,6 +377,10 @@ impl Confirmation {
             Quorum::AtLeast(members) => write!(f, "at least {members}"),
         }
     }
+}
+
+fn client(is_behind_nat: bool) -> &'static str {
+    if is_behind_nat { "a client behind NAT" } else { "a client" }
 }
 
 fn names(nodes: &[usize]) -> String {

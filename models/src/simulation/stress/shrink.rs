@@ -8,6 +8,7 @@ use super::Scenario;
 use super::scenario::{Action, Fault, Replacement, Step};
 
 const SETTINGS: &[fn(&mut Scenario)] = &[
+    |it| it.config.overlay = None,
     |it| it.is_encrypted = false,
     |it| it.has_drift = false,
     |it| it.has_port_mapping = false,
@@ -54,6 +55,16 @@ const STEPS: &[fn(&mut Action)] = &[
     |action| {
         if let Action::Write(writes) = action {
             (writes.bytes, writes.confirmation) = (writes.bytes.and(Some(4)), None);
+        }
+    },
+    |action| {
+        if let Action::Search(search) | Action::ClientSearch { search, .. } = action {
+            (search.bytes, search.delay) = (1, Duration::ZERO);
+        }
+    },
+    |action| {
+        if let Action::ClientSearch { search, .. } = action {
+            *action = Action::Search(*search);
         }
     },
 ];

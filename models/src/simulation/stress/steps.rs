@@ -10,6 +10,7 @@ use rumormill_core::{Epoch, SocketPeer};
 
 use super::coverage::Counter;
 use super::ledger::Ledger;
+use super::overlay;
 use super::process::{Clock, Nat, Pid, Process, State};
 use super::queries::{ZONE, zone};
 use super::scenario::{Action, Burst, Step, Writes};
@@ -39,7 +40,12 @@ impl World<'_> {
         match (action, self.running(node)) {
             (Action::Start { moves }, _) => self.start_node(node, *moves)?,
             (Action::Client { is_behind_nat, burst }, _) => {
-                self.start_client(node, *is_behind_nat, *burst)
+                let pid = self.start_client(node, *is_behind_nat);
+                self.processes[pid].outbox.push_back(*burst);
+            }
+            (Action::ClientSearch { is_behind_nat, search }, _) => {
+                let pid = self.start_client(node, *is_behind_nat);
+                self.searches.waiting.insert(pid, *search);
             }
             (Action::Network(fault, length), _) => {
                 self.network.begin(node, fault.clone(), now + *length);
@@ -65,6 +71,8 @@ impl World<'_> {
             }
             (Action::Query { bytes, delay }, Some(pid)) => self.query(pid, *bytes, *delay),
             (Action::Collect, Some(pid)) => self.collect(pid)?,
+            (Action::Search(search), Some(pid)) => self.search(pid, *search)?,
+            (Action::SampleSize, Some(pid)) => self.sample_size(pid),
             (Action::Register, Some(pid)) => self.register(pid),
             (Action::SetClock(seconds), Some(pid)) => {
                 let time =
@@ -189,6 +197,9 @@ impl World<'_> {
         if self.scenario.steps.iter().any(|step| step.action == Action::Collect) {
             config.tags.insert(ZONE.into(), zone(node));
         }
+        if config.overlay.is_some() {
+            config.value = overlay::value(node);
+        }
         if self.has_small_node && node + 1 == self.scenario.nodes {
             config.map_capacity = SMALL_CAPACITY;
         }
@@ -210,7 +221,9 @@ impl World<'_> {
         if self.scenario.is_mapped(node, count) {
             self.hide_behind_nat(pid);
         }
-        self.offer_services(pid);
+        if self.scenario.config.overlay.is_none() {
+            self.offer_services(pid);
+        }
         self.judge_restored(node, &self.processes[pid].endpoint)?;
         self.processes[pid].map.shown =
             self.nodes[node].disk.contents().cloned().unwrap_or_default();
@@ -248,7 +261,7 @@ impl World<'_> {
         self.nodes[node].lives.last().map_or(address(node), |it| self.processes[*it].id().address())
     }
 
-    fn start_client(&mut self, seed: usize, is_behind_nat: bool, burst: Burst) {
+    fn start_client(&mut self, seed: usize, is_behind_nat: bool) -> Pid {
         let mut config = self.scenario.config.clone();
         (config.client, config.expected_size) = (true, None);
         let port = 10_000 + self.processes.len() as u16;
@@ -259,17 +272,21 @@ impl World<'_> {
             builder,
             ([10, 1, 0, 1], port).into(),
         );
-        self.processes[pid].outbox.push_back(burst);
         if is_behind_nat {
             self.hide_behind_nat(pid);
         }
         self.audiences.start_client(pid);
+        pid
     }
 
     fn hide_behind_nat(&mut self, pid: Pid) {
         let public = ([10, 2, 0, 1], 10_000 + pid as u16).into();
         self.processes[pid].nat = Some(Nat { public, open: Default::default() });
         self.addresses.insert(public, pid);
+        // A client is known by the source of its datagrams.
+        if self.processes[pid].is_client() {
+            self.pids.insert(SocketPeer::new(public, self.processes[pid].id().epoch()), pid);
+        }
     }
 
     fn spawn(

@@ -41,6 +41,10 @@ pub enum Invariant {
     Queries,
     /// Statistics are exact for the members that they cover, and cover those that are reachable.
     Statistics,
+    /// A search asks a node at most once, yields only true hits, and ends once. A flood without loss yields all.
+    Searches,
+    /// After the faults, the nodes of an overlay estimate its size and its aggregate. Each sampling has one result.
+    Size,
 }
 
 /// An invariant that does not hold.
@@ -90,6 +94,8 @@ impl fmt::Display for Invariant {
             Self::Topics => "a subscription gets each message once and in order, or its report",
             Self::Queries => "a query runs each handler at most once, and yields its true result",
             Self::Statistics => "statistics are exact for the members that they cover",
+            Self::Searches => "a search asks each node at most once, and yields its true results",
+            Self::Size => "an overlay estimates its size",
             Self::NoPanic => "the node does not panic",
         })
     }

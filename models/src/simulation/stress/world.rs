@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rumormill_core::SocketPeer;
-use rumormill_core::cluster::MAX_MESSAGE;
+use rumormill_core::cluster::{MAX_MESSAGE, Member};
 use rumormill_core::keys::{Key, KeyRing};
 use rumormill_core::rand::RngExt;
 
-use super::audience::Audiences;
+use super::audience::{Audiences, Pids};
 use super::coverage::{Counter, Coverage};
 use super::disk::Disk;
 use super::history::History;
@@ -20,6 +20,7 @@ use super::network::Network;
 use super::process::{Pid, Process, State};
 use super::queries::Queries;
 use super::scenario::Action;
+use super::searches::Searches;
 use super::topics::Topics;
 use super::violation::{Failure, Verdict, ensure};
 use super::writing::Confirmations;
@@ -62,6 +63,7 @@ pub(super) struct World<'a> {
     pub(super) confirming: Confirmations,
     pub(super) topics: Topics,
     pub(super) queries: Queries,
+    pub(super) searches: Searches,
     pub(super) has_small_node: bool,
     pub(super) audiences: Audiences,
     pub(super) settling: Duration,
@@ -119,8 +121,9 @@ impl<'a> World<'a> {
             confirming: Confirmations::new(),
             topics: Topics::default(),
             queries: Queries::default(),
+            searches: Searches::default(),
             has_small_node: scenario.has_small_node,
-            audiences: Audiences::new(settling),
+            audiences: Audiences::new(settling, scenario.config.overlay.is_some()),
             settling,
             last_churn: Duration::ZERO,
             unreachable_until: Duration::ZERO,
@@ -188,6 +191,12 @@ impl<'a> World<'a> {
             .get(&id)
             .copied()
             .ok_or_else(|| (Invariant::Delivery, format!("an event names {id}, which never ran")))
+    }
+
+    /// The members that a process takes for live.
+    pub(super) fn listed_by(&self, pid: Pid) -> Result<Pids, Failure> {
+        let live = self.processes[pid].endpoint.members().into_iter().filter(Member::is_live);
+        live.map(|member| self.pid(member.id())).collect()
     }
 
     /// Whether a fault may have kept a member from being heard, then or later.
@@ -275,6 +284,7 @@ impl<'a> World<'a> {
         self.use_topics(pid)?;
         self.use_queries(pid)?;
         self.handle_events(pid)?;
+        self.use_searches(pid)?;
         self.read(pid)?;
         self.transmit(pid);
 
@@ -283,6 +293,7 @@ impl<'a> World<'a> {
             && process.state == State::Running
             && process.outbox.is_empty()
             && self.ledgers[pid].open == 0
+            && !self.searches.is_searching(pid)
         {
             self.leave(pid);
         }
