@@ -30,7 +30,8 @@ impl Fixture {
     /// A founder whose list has these other members, and that has yet to announce itself.
     pub(crate) fn started(me: u16, others: &[u16]) -> Self {
         let (config, now) = (Config::default(), Duration::ZERO);
-        let mut node = config.node(peer(me), []).expect("the defaults are valid");
+        let profile = config.announced_profile().expect("the defaults are valid");
+        let mut node = config.node_with(profile, peer(me), []);
         others.iter().for_each(|it| node.neighborhood.add(peer(*it)).expect("it is new"));
         Host::new(TICK, 0).step(now, &mut node, crate::Event::Start).for_each(drop);
         let (mut view, (mut events, metrics)) = (View::new(config, node, now), Default::default());
