@@ -27,6 +27,7 @@ pub(super) fn suites() -> Vec<Suite> {
         "gauges: four nodes in a chain, with a timeout of one period that can pass at any time";
     let crash_about =
         "gauges: four nodes in a tree, in rounds; a node crashes, and one message is lost";
+    let removed_about = "gauges: four nodes in a tree, in rounds; one has removed its gauge";
     vec![
         Suite::new("gauges-late-4", late_about, late::<Machine>)
             .with_bugs(late::<Seeded>, &[("merges_every_report", EXACT)]),
@@ -36,6 +37,8 @@ pub(super) fn suites() -> Vec<Suite> {
             crash::<Seeded>,
             &[("gives_up_a_whole_branch", COVERED), ("delegates_once", COVERED)],
         ),
+        Suite::new("gauges-removed-4", removed_about, removed::<Machine>)
+            .with_bugs(removed::<Seeded>, &[("removes_by_zeroing", EXACT)]),
     ]
 }
 
@@ -73,7 +76,7 @@ fn case<X: Protocol<ModelPeer>>(
     timeout: u32,
     scheduler: Scheduler,
 ) -> Case<X, Asker> {
-    let (mut settings, name) = (Settings::every(Ticks(1)), Subject::new("a").expect("it is valid"));
+    let (mut settings, name) = (Settings::every(Ticks(1)), name());
     (settings.fanout, settings.patience) = (fanout, patience);
     let mut setting = Setting::new(group(4, &recast(&Machine::new(settings))), Asker, scheduler);
     let set = MEMBERS
@@ -83,8 +86,18 @@ fn case<X: Protocol<ModelPeer>>(
     setting.first_requests =
         set.into_iter().chain([collect]).map(|(node, it)| (node, recast(&it))).collect();
     setting.stop = Some(Box::new(|at| result(at).is_some()));
-    let exact = Property::new(EXACT, PropertyKind::Always, |at| result(at).is_none_or(is_exact));
-    Case { setting, properties: vec![exact] }
+    Case { setting, properties: vec![exact(&MEMBERS)] }
+}
+
+fn name() -> Subject {
+    Subject::new("a").expect("it is valid")
+}
+
+/// The `holders` have the gauge.
+fn exact<X: Protocol<ModelPeer>>(holders: &'static [ModelPeer]) -> Property<X, Asker> {
+    Property::new(EXACT, PropertyKind::Always, |at| {
+        result(at).is_none_or(|it| is_exact(it, holders))
+    })
 }
 
 fn result<'a, X: Protocol<ModelPeer>>(
@@ -93,11 +106,11 @@ fn result<'a, X: Protocol<ModelPeer>>(
     at.locals().next()?.application.as_ref()
 }
 
-fn is_exact(report: &Report<ModelPeer>) -> bool {
+fn is_exact(report: &Report<ModelPeer>, holders: &[ModelPeer]) -> bool {
     [0, 1].into_iter().all(|group| {
         let is_covered =
             |it: &ModelPeer| u32::from(it.0 % 2) == group && !report.silent.contains(it);
-        let covered = Vec::from_iter(MEMBERS.into_iter().filter(is_covered));
+        let covered = Vec::from_iter(holders.iter().copied().filter(is_covered));
         let extremes = covered
             .first()
             .zip(covered.last())
@@ -133,5 +146,13 @@ fn crash<X: Protocol<ModelPeer>>() -> Case<X, Asker> {
         !at.is_alive(MEMBERS[0])
             || result(at).is_some_and(|it| it.silent.iter().all(|it| !at.is_alive(*it)))
     }));
+    case
+}
+
+fn removed<X: Protocol<ModelPeer>>() -> Case<X, Asker> {
+    let mut case = case(2, 4, 16, Scheduler::Rounds);
+    let remove: Request<ModelPeer> = Request::Remove(name());
+    case.setting.first_requests.insert(MEMBERS.len(), (MEMBERS[3], recast(&remove)));
+    case.properties = vec![exact(&MEMBERS[..3])];
     case
 }

@@ -40,6 +40,10 @@ pub(super) fn suites() -> Vec<Suite> {
     let handover_about = "a key rotation between two members; its coordinator stops at any \
                           time, and the other member begins to coordinate at any time";
     let silent_about = "a key rotation between two members, one of which starts late, in rounds";
+    let replaced_about = "a key rotation between two members, in rounds; the keys of one are replaced by \
+                          its stored ones before it has stored the next";
+    let file_about = "a key rotation between two members, in rounds; one keeps its keys in a file, and the \
+                      other begins to at any time";
     vec![
         Suite::new("rotation-lossy-3", lossy_about, lossy::<Machine>).with_bugs(
             lossy::<Seeded>,
@@ -58,6 +62,10 @@ pub(super) fn suites() -> Vec<Suite> {
             .with_bugs(handover::<Seeded>, &[("shares_only_active_keys", POSSIBLE)]),
         Suite::new("rotation-silent-2", silent_about, silent::<Machine>)
             .with_bugs(silent::<Seeded>, &[("skips_silent_members", ACCEPTED)]),
+        Suite::new("rotation-replaced-2", replaced_about, replaced::<Machine>)
+            .with_bugs(replaced::<Seeded>, &[("replaces_only_stored_keys", ACCEPTED)]),
+        Suite::new("rotation-file-2", file_about, file::<Machine>)
+            .with_bugs(file::<Seeded>, &[("keeps_its_first_storage", POSSIBLE)]),
     ]
 }
 
@@ -74,6 +82,8 @@ struct Operator {
     members: u8,
     /// The requests to store keys that member 1 ignores, counted from 0.
     ignored: &'static [u8],
+    /// Whether it then replaces its keys by the stored ones.
+    resets: bool,
 }
 
 /// The ground truth about a member, whatever its protocol reports.
@@ -125,6 +135,9 @@ impl Operator {
                 if !fails {
                     host.disk.clone_from(&host.keys);
                     return Some(Request::Stored(host.disk.clone()));
+                } else if self.resets {
+                    host.keys.clone_from(&host.disk);
+                    return Some(Request::Replace(host.disk.clone()));
                 }
             }
             Notice::Finished(BEGIN, _) => return Some(self.advance()),
@@ -198,7 +211,7 @@ fn for_all_pairs<X: Protocol<ModelPeer>>(
 
 fn lossy<X: Protocol<ModelPeer>>() -> Case<X, Operator> {
     let claims = [ACCEPTED, REJOINS, DURABLE, TRUE, HEARD, POSSIBLE];
-    let mut case = case(Operator { members: 3, ignored: &[] }, &claims);
+    let mut case = case(Operator { members: 3, ignored: &[], resets: false }, &claims);
     case.setting.faults.loss = Fault::AtMost(1);
     case
 }
@@ -207,7 +220,7 @@ fn lossy<X: Protocol<ModelPeer>>() -> Case<X, Operator> {
 /// never can. Such a member rejoins with the old key, which is not retired.
 fn failing_store<X: Protocol<ModelPeer>>() -> Case<X, Operator> {
     let claims = [ACCEPTED, REJOINS, TRUE, HEARD, POSSIBLE];
-    let mut case = case(Operator { members: 2, ignored: &[0, 1, 3] }, &claims);
+    let mut case = case(Operator { members: 2, ignored: &[0, 1, 3], resets: false }, &claims);
     case.setting.faults.loss = Fault::AtMost(1);
     case.setting.faults.duplication = Fault::AtMost(1);
     case
@@ -216,7 +229,7 @@ fn failing_store<X: Protocol<ModelPeer>>() -> Case<X, Operator> {
 /// [`DURABLE`] does not hold here: a coordinator accepts the key before its command to itself has
 /// stored it, and the other coordinator may activate the key in between.
 fn handover<X: Protocol<ModelPeer>>() -> Case<X, Operator> {
-    let operator = Operator { members: 2, ignored: &[] };
+    let operator = Operator { members: 2, ignored: &[], resets: false };
     let requests = [(0, Request::Cancel(ADVANCE)), (1, operator.advance())];
     let mut case = case(operator, &[ACCEPTED, REJOINS, TRUE, POSSIBLE]);
     case.setting.scheduler = Scheduler::Prompt { in_flight: 1 };
@@ -225,7 +238,28 @@ fn handover<X: Protocol<ModelPeer>>() -> Case<X, Operator> {
 }
 
 fn silent<X: Protocol<ModelPeer>>() -> Case<X, Operator> {
-    let mut case = case(Operator { members: 2, ignored: &[] }, &[ACCEPTED, REJOINS, DURABLE, TRUE]);
+    let mut case = case(
+        Operator { members: 2, ignored: &[], resets: false },
+        &[ACCEPTED, REJOINS, DURABLE, TRUE],
+    );
     case.setting.latecomers = vec![ModelPeer(1)];
+    case
+}
+
+fn replaced<X: Protocol<ModelPeer>>() -> Case<X, Operator> {
+    let operator = Operator { members: 2, ignored: &[0], resets: true };
+    case(operator, &[ACCEPTED, REJOINS, DURABLE, TRUE, POSSIBLE])
+}
+
+/// The members start without storage, as those of a driver do.
+fn file<X: Protocol<ModelPeer>>() -> Case<X, Operator> {
+    let operator = Operator { members: 2, ignored: &[], resets: false };
+    let mut case = case(operator, &[ACCEPTED, REJOINS, DURABLE, TRUE, POSSIBLE]);
+    let set = |at, storage| {
+        (ModelPeer(at), recast::<Request<ModelPeer>, _>(&Request::SetStorage(storage)))
+    };
+    case.setting.nodes = group(2, &recast(&Machine::new(vec![old()], Storage::None)));
+    case.setting.first_requests.splice(..0, [set(0, Storage::File), set(1, Storage::Application)]);
+    case.setting.requests = vec![set(1, Storage::File)];
     case
 }

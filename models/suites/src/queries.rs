@@ -4,7 +4,7 @@ use rumormill_core::protocols::queries::{
     Answer, Message, Notice, Queries, QueryId, Request, Settings,
 };
 use rumormill_core::subject::Subject;
-use rumormill_core::{Protocol, Ticks};
+use rumormill_core::{Change, Protocol, Ticks};
 use rumormill_models::ModelPeer;
 use rumormill_models::explore::{Property, PropertyKind};
 use rumormill_models::world::{Fault, Scheduler, Setting, group};
@@ -28,6 +28,10 @@ const TRUE: &str =
     "a query yields at most one answer for each member, which is that member's, or its silence";
 const REPAIRED: &str = "a query yields the answer of every member, although messages are lost";
 const PACED: &str = "the long answers on the way to an asker are within its budget";
+const REMOVED: &str = "a handler that was removed does not run";
+const GIVEN_UP: &str = "no query waits for a member that is down";
+const UNBLOCKED: &str = "a closed query holds up no other";
+const FREED: &str = "the answers for a forgotten asker hold up no other query";
 
 pub(super) fn suites() -> Vec<Suite> {
     let repeated_about = "queries: two queries to one member, of which the first expires at any time; \
@@ -35,6 +39,12 @@ pub(super) fn suites() -> Vec<Suite> {
     let lossy_about = "queries: one member has a long answer, and another one no handler; in rounds; two \
                        messages are lost";
     let paced_about = "queries: two members have long answers, and the asker has a budget for one";
+    let changing_about =
+        "queries: at any time, the member removes its handler, and the asker takes it for failed";
+    let closed_about = "queries: two queries with long answers, and a budget for one; the first is closed \
+                        at any time; in rounds";
+    let forgotten_about = "queries: a member can keep one long answer, which is not fetched; it forgets the \
+                           asker at any time, and then asks itself; in rounds";
     vec![
         Suite::new("queries-2", repeated_about, repeated::<Machine>).with_bugs(
             repeated::<Seeded>,
@@ -50,6 +60,14 @@ pub(super) fn suites() -> Vec<Suite> {
         ),
         Suite::new("queries-paced-3", paced_about, paced::<Machine>)
             .with_bugs(paced::<Seeded>, &[("fetches_all_at_once", PACED)]),
+        Suite::new("queries-changing-2", changing_about, changing::<Machine>).with_bugs(
+            changing::<Seeded>,
+            &[("keeps_a_removed_handler", REMOVED), ("waits_for_a_failed_member", GIVEN_UP)],
+        ),
+        Suite::new("queries-closed-2", closed_about, closed::<Machine>)
+            .with_bugs(closed::<Seeded>, &[("closes_without_its_fetches", UNBLOCKED)]),
+        Suite::new("queries-forgotten-2", forgotten_about, forgotten::<Machine>)
+            .with_bugs(forgotten::<Seeded>, &[("forgets_without_releasing", FREED)]),
     ]
 }
 
@@ -61,12 +79,22 @@ enum Step {
     Ask(u8, Ticks),
     /// The first query.
     Expire,
+    /// The first query.
+    Close,
+    Unhandle,
+    /// Node 1 goes down.
+    Down,
+    /// Node 1 forgets node 0, if that has asked it, and asks itself.
+    Forget,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 struct User {
     answer: Option<u8>,
     handled: Vec<QueryId>,
+    /// How often the handler had run when it was removed.
+    removed_after: Option<usize>,
+    has_seen_failure: bool,
     /// In order.
     read: Vec<(QueryId, ModelPeer, Answer)>,
 }
@@ -83,23 +111,35 @@ impl Script for User {
 
     fn on_step(&mut self, step: Step) -> Vec<Request<ModelPeer>> {
         let name = Subject::new("a").expect("it is valid");
-        vec![match step {
+        match step {
             Step::Handle(answer) => {
                 self.answer = Some(answer);
-                Request::Handle(name)
+                vec![Request::Handle(name)]
             }
             Step::Ask(last, timeout) => {
                 let members = (1..=last).map(ModelPeer).collect();
-                Request::Ask {
-                    name,
-                    payload: Default::default(),
-                    members,
-                    failed: Vec::new(),
-                    timeout,
-                }
+                let (payload, failed) = Default::default();
+                vec![Request::Ask { name, payload, members, failed, timeout }]
             }
-            Step::Expire => Request::Expire(QueryId::default()),
-        }]
+            Step::Expire => vec![Request::Expire(QueryId::default())],
+            Step::Close => vec![Request::Close(QueryId::default())],
+            Step::Unhandle => {
+                self.removed_after = Some(self.handled.len());
+                vec![Request::Unhandle(name)]
+            }
+            Step::Down => {
+                self.has_seen_failure = true;
+                Vec::new()
+            }
+            Step::Forget if self.handled.is_empty() => Vec::new(),
+            Step::Forget => {
+                [vec![Request::Forget(ModelPeer(0))], self.on_step(Step::Ask(1, Ticks(2)))].concat()
+            }
+        }
+    }
+
+    fn change(&self, step: &Step) -> Option<Change<ModelPeer>> {
+        (*step == Step::Down).then_some(Change::Down(ModelPeer(1)))
     }
 
     fn on_notice(&mut self, notice: Notice<ModelPeer>) -> Option<Request<ModelPeer>> {
@@ -143,8 +183,11 @@ fn case<X: Protocol<ModelPeer>>(
     let is_true = Property::new(TRUE, PropertyKind::Always, |at: &At<'_, X, User>| {
         let read = &node(at, 0).script.read;
         read.array_windows().all(|[one, other]| (one.0, one.1) != (other.0, other.1))
-            && read.iter().all(|(_, from, it)| {
-                *it == Answer::Silent || *it == node(at, from.0.into()).script.answer()
+            && read.iter().all(|(id, from, it)| {
+                let member = &node(at, from.0.into()).script;
+                let is_late = member.removed_after.is_some() && !member.handled.contains(id);
+                *it == Answer::Silent
+                    || *it == if is_late { Answer::NoHandler } else { member.answer() }
             })
     });
     Case { setting, properties: vec![once, is_true] }
@@ -192,5 +235,46 @@ fn paced<X: Protocol<ModelPeer>>() -> World<X> {
         };
         [ModelPeer(1), ModelPeer(2)].iter().filter(|member| is_sending(member)).count() <= 1
     }));
+    case
+}
+
+fn changing<X: Protocol<ModelPeer>>() -> World<X> {
+    let first = [(1, Step::Handle(1)), (0, Step::Ask(1, Ticks(1)))];
+    let mut case = case(2, settings(), &first, Scheduler::Asynchronous { in_flight: 2 });
+    case.setting.requests = vec![(ModelPeer(1), Step::Unhandle), (ModelPeer(0), Step::Down)];
+    case.properties.push(Property::new(REMOVED, PropertyKind::Always, |at: &At<'_, X, User>| {
+        let member = &node(at, 1).script;
+        member.removed_after.is_none_or(|runs| runs == member.handled.len())
+    }));
+    case.properties.push(Property::new(GIVEN_UP, PropertyKind::Always, |at: &At<'_, X, User>| {
+        let asker = &node(at, 0).script;
+        !asker.has_seen_failure || !asker.read.is_empty()
+    }));
+    case
+}
+
+fn closed<X: Protocol<ModelPeer>>() -> World<X> {
+    let ask = (0, Step::Ask(1, Ticks(2)));
+    let mut case =
+        case(2, settings(), &[(1, Step::Handle(1)), ask.clone(), ask], Scheduler::Rounds);
+    case.setting.requests = vec![(ModelPeer(0), Step::Close)];
+    let has_second = |at: &At<'_, X, User>| {
+        node(at, 0).script.read.iter().any(|(id, ..)| *id != QueryId::default())
+    };
+    case.setting.stop = Some(Box::new(has_second));
+    case.properties.push(Property::new(UNBLOCKED, PropertyKind::Surely, has_second));
+    case
+}
+
+fn forgotten<X: Protocol<ModelPeer>>() -> World<X> {
+    let mut settings = settings();
+    settings.store = 1;
+    let first = [(1, Step::Handle(1)), (0, Step::Ask(1, Ticks(2))), (0, Step::Close)];
+    let mut case = case(2, settings, &first, Scheduler::Rounds);
+    case.setting.requests = vec![(ModelPeer(1), Step::Forget)];
+    case.properties = vec![Property::new(FREED, PropertyKind::Always, |at: &At<'_, X, User>| {
+        let member = &node(at, 1).script;
+        member.read.iter().all(|(.., answer)| *answer == member.answer())
+    })];
     case
 }

@@ -32,6 +32,16 @@ pub(super) trait Script: Value {
     fn on_step(&mut self, step: Self::Step) -> Vec<Request<Self>>;
 
     fn on_notice(&mut self, notice: Notice<Self>) -> Option<Request<Self>>;
+
+    /// The change of the member list that the machine learns of before the requests of a step.
+    fn change(&self, _: &Self::Step) -> Option<Change<ModelPeer>> {
+        None
+    }
+
+    /// What the machine is told before each of its timers fires.
+    fn before_timer(&self) -> Option<Request<Self>> {
+        None
+    }
 }
 
 type Request<S> = <<S as Script>::Machine as Protocol<ModelPeer>>::Request;
@@ -111,10 +121,12 @@ impl<X: Protocol<ModelPeer>, S: Script> Protocol<ModelPeer> for Scripted<X, S> {
     }
 
     fn on_timer(&mut self, context: &mut Context<'_, ModelPeer, Self>, timer: X::Timer) {
+        self.script.before_timer().inspect(|request| self.request(context, recast(request)));
         self.step(context, |machine, context| machine.on_timer(context, timer));
     }
 
     fn on_request(&mut self, context: &mut Context<'_, ModelPeer, Self>, step: S::Step) {
+        self.script.change(&step).inspect(|change| self.on_neighbor(context, *change));
         for request in self.script.on_step(step) {
             self.request(context, recast(&request));
         }

@@ -1,17 +1,19 @@
 //! Suites for the `Standard` stack, which `rumormill run` runs: with a partial view, and with the
 //! member list.
 
+mod requests;
+
 use rumormill_core::protocols::membership::{self, Membership, Profile};
 use rumormill_core::protocols::reach::{self, Among};
 use rumormill_core::protocols::rendezvous::Rendezvous;
 use rumormill_core::protocols::renyi_erdos::Fanout;
 use rumormill_core::protocols::search::{Mode, Search};
-use rumormill_core::protocols::streams;
+use rumormill_core::protocols::{neighbor_management, streams, system_size};
 use rumormill_core::reach::{Goal, Millionths, Outcome};
-use rumormill_core::stacks::census::SizeEstimator;
+use rumormill_core::stacks::census::{self, SizeEstimator};
 use rumormill_core::stacks::crowd::{self, PartialView};
 use rumormill_core::stacks::delivery::{self, Delivery};
-use rumormill_core::stacks::overlay::Overlay;
+use rumormill_core::stacks::overlay::{self, Overlay};
 use rumormill_core::stacks::provider::{self, Provider};
 use rumormill_core::stacks::standard::{Notice, Request, Standard};
 use rumormill_core::{Effect, Protocol, Ticks};
@@ -37,7 +39,8 @@ const PROVEN: &str = "the sender learns that every node has the message";
 const LISTED: &str = "broadcast uses the number of members";
 
 pub(super) fn suites() -> Vec<Suite> {
-    vec![overlay_suite(), overlay_join_suite(), overlay_count_suite(), list_suite()]
+    let suites = [overlay_suite(), overlay_join_suite(), overlay_count_suite(), list_suite()];
+    suites.into_iter().chain(requests::suites()).collect()
 }
 
 fn overlay_suite() -> Suite {
@@ -95,6 +98,10 @@ struct Known {
     is_proven: bool,
     /// How many others have joined.
     joined: u8,
+    /// Whether it was told that another node has left.
+    has_seen_leave: bool,
+    /// The greatest value of the cluster, in the latest estimate.
+    greatest: i64,
 }
 
 impl<X: Protocol<ModelPeer>> Application<X> for Caller {
@@ -122,7 +129,18 @@ impl<X: Protocol<ModelPeer>> Application<X> for Caller {
             }
             Notice::Neighbors(provider::Notice::Overlay(crowd::Notice::Census(notice))) => {
                 known.received.hear_census(&notice);
+                if let census::Notice::Size(system_size::Notice::Estimated { averaged, .. }) =
+                    notice
+                {
+                    known.greatest = averaged.greatest;
+                }
             }
+            Notice::Neighbors(
+                provider::Notice::List(membership::Notice::Left(_))
+                | provider::Notice::Overlay(crowd::Notice::Overlay(overlay::Notice::Neighbors(
+                    neighbor_management::Notice::Left(_),
+                ))),
+            ) => known.has_seen_leave = true,
             Notice::Neighbors(provider::Notice::List(membership::Notice::Joined(_))) => {
                 known.joined += 1;
                 if me == ModelPeer(0) && known.joined == 2 {

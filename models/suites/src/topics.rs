@@ -13,10 +13,11 @@ use super::case::Case;
 use crate::bugs;
 use crate::scripted::Scripted;
 use properties::{
-    ACCOUNTED, ESTABLISHED, GOES_ON, IN_ORDER, ISOLATED, PRIVATE, TRUTHFUL, properties,
+    ACCOUNTED, ESTABLISHED, FLUSHED, FORGOTTEN, GOES_ON, IN_ORDER, ISOLATED, LEFT_BEHIND, NOTICED,
+    PATIENT, PAUSED, PRIVATE, TRUTHFUL, properties,
 };
-use user::Step::{Publish, Read, Resubscribe, Subscribe};
-use user::{Machine, Step, User};
+use user::Step::{Flap, Flush, Publish, Read, Resubscribe, Subscribe};
+use user::{Machine, Report, Step, User};
 
 /// The copy of the protocol with seeded bugs.
 type Seeded = bugs::topics::Topics<ModelPeer>;
@@ -38,6 +39,15 @@ pub(super) fn suites() -> Vec<Suite> {
     let unread_about = "topics: a subscription that holds one message is read late or never, beside \
                         one to another topic; one message between the nodes is lost";
     let crash_about = "topics: the window holds one message, and a node crashes";
+    let failed_about = "topics: the publisher takes the subscriber for failed, and for recovered, at any \
+                        time among three messages; the window holds one";
+    let forgotten_about = "topics: the publisher forgets the subscriber, and meets it again, at any time \
+                           among three messages";
+    let draining_about = "topics: the window holds one message; messages between the nodes are delayed \
+                          without limit, and the transport reports progress in every period";
+    let working_about = "topics: a subscription holds one message, and its application reports progress \
+                         in every period; in rounds";
+    let flush_about = "topics: the publisher flushes at any time among two messages";
     vec![
         Suite::new("topics-2", lossy_about, lossy::<Machine>).with_bugs(
             lossy::<Seeded>,
@@ -70,6 +80,27 @@ pub(super) fn suites() -> Vec<Suite> {
         ),
         Suite::new("topics-crash-2", crash_about, crash::<Machine>)
             .with_bugs(crash::<Seeded>, &[("waits_for_a_silent_subscriber", GOES_ON)]),
+        Suite::new("topics-failed-2", failed_about, failed::<Machine>).with_bugs(
+            failed::<Seeded>,
+            &[
+                ("waits_for_a_failed_subscriber", LEFT_BEHIND),
+                ("forgets_a_failed_subscriber", IN_ORDER),
+            ],
+        ),
+        Suite::new("topics-forgotten-2", forgotten_about, forgotten::<Machine>).with_bugs(
+            forgotten::<Seeded>,
+            &[
+                ("keeps_a_forgotten_link", FORGOTTEN),
+                ("reports_no_gap_of_a_new_link", NOTICED),
+                ("numbers_a_new_link_from_zero", TRUTHFUL),
+            ],
+        ),
+        Suite::new("topics-draining-2", draining_about, draining::<Machine>)
+            .with_bugs(draining::<Seeded>, &[("takes_progress_for_an_answer", PATIENT)]),
+        Suite::new("topics-working-2", working_about, working::<Machine>)
+            .with_bugs(working::<Seeded>, &[("counts_only_reads", PAUSED)]),
+        Suite::new("topics-flush-2", flush_about, flush::<Machine>)
+            .with_bugs(flush::<Seeded>, &[("flushes_in_the_next_period", FLUSHED)]),
     ]
 }
 
@@ -79,7 +110,7 @@ fn settings() -> Settings {
     settings
 }
 
-/// The subscriber takes the first steps at its start. The others are taken at any time.
+/// The first steps are taken at the start. The others are taken at any time.
 fn case<X: Protocol<ModelPeer>>(
     settings: Settings,
     (first, later): (Vec<Step>, Vec<Step>),
@@ -88,7 +119,10 @@ fn case<X: Protocol<ModelPeer>>(
     let user = User { confirms: claims.contains(&TRUTHFUL), ..User::default() };
     let nodes = group(2, &Scripted::new(&Machine::new(settings), user));
     let mut setting = Setting::new(nodes, (), Scheduler::Prompt { in_flight: 1 });
-    let assign = |step| (if let Publish(_) = step { PUBLISHER } else { SUBSCRIBER }, step);
+    let assign = |step| match step {
+        Publish(_) | Flush | Flap { .. } | Step::Report(Report::Progress) => (PUBLISHER, step),
+        _ => (SUBSCRIBER, step),
+    };
     setting.first_requests =
         first.into_iter().map(assign).chain([(PUBLISHER, Step::Learn)]).collect();
     setting.requests = later.into_iter().map(assign).collect();
@@ -155,4 +189,46 @@ fn crash<X: Protocol<ModelPeer>>() -> World<X> {
     let mut case = case(settings, (vec![subscribe("a")], publish(["a", "a"])), &[GOES_ON]);
     case.setting.faults.crash = Fault::AtMost(1);
     case
+}
+
+/// Three messages, of which one is published just after the subscriber has gone down.
+fn outage(forgets: bool) -> Vec<Step> {
+    let flap = Flap { forgets, topic: "a".parse().expect("it is valid") };
+    [publish(["a", "a"]), vec![flap; 2]].concat()
+}
+
+fn failed<X: Protocol<ModelPeer>>() -> World<X> {
+    let mut settings = settings();
+    settings.window = 1;
+    let later = outage(false);
+    case(settings, (vec![subscribe("a")], later), &[IN_ORDER, ACCOUNTED, LEFT_BEHIND])
+}
+
+fn forgotten<X: Protocol<ModelPeer>>() -> World<X> {
+    let later = outage(true);
+    case(settings(), (vec![subscribe("a")], later), &[FORGOTTEN, NOTICED, TRUTHFUL])
+}
+
+fn draining<X: Protocol<ModelPeer>>() -> World<X> {
+    let mut settings = settings();
+    (settings.window, settings.patience) = (1, 1);
+    let first = vec![subscribe("a"), Step::Report(Report::Progress)];
+    let mut case = case(settings, (first, publish(["a", "a"])), &[IN_ORDER, PATIENT]);
+    case.setting.scheduler = Scheduler::Asynchronous { in_flight: 2 };
+    case
+}
+
+fn working<X: Protocol<ModelPeer>>() -> World<X> {
+    let mut settings = settings();
+    settings.backlog = 1;
+    let slow = Subscribe { pattern: "a".parse().expect("it is valid"), reads: false };
+    let first = vec![slow, Step::Report(Report::Working)];
+    let mut case = case(settings, (first, publish(["a"])), &[PAUSED]);
+    case.setting.scheduler = Scheduler::Rounds;
+    case
+}
+
+fn flush<X: Protocol<ModelPeer>>() -> World<X> {
+    let later = [publish(["a", "a"]), vec![Flush]].concat();
+    case(settings(), (vec![subscribe("a")], later), &[IN_ORDER, FLUSHED])
 }

@@ -21,6 +21,16 @@ pub(super) const ESTABLISHED: &str = "a node that can publish knows every establ
 pub(super) const ISOLATED: &str = "a subscription that is behind holds up no other topic";
 pub(super) const GOES_ON: &str =
     "no topic waits for ever for a subscriber that has crashed or does not read";
+pub(super) const LEFT_BEHIND: &str = "no topic waits for a member that is down";
+pub(super) const FORGOTTEN: &str = "nothing is kept for a forgotten member";
+pub(super) const NOTICED: &str =
+    "a subscription reports what was published while its node was forgotten, before it goes on";
+pub(super) const PATIENT: &str =
+    "a publisher waits for a subscriber to which the transport is still delivering";
+pub(super) const PAUSED: &str =
+    "a publisher waits for a subscription whose application is still working";
+pub(super) const FLUSHED: &str =
+    "after a flush, all messages arrive and are acknowledged without a timeout";
 
 type At<'a, X> = scripted::At<'a, X, User>;
 
@@ -33,8 +43,7 @@ pub(super) fn properties<X: Protocol<ModelPeer>>(
             subscriptions(at).iter().enumerate().all(|(index, it)| is_in_order(at, it, index > 0))
         }),
         Property::new(ACCOUNTED, PropertyKind::AgainIfFair, |at: &At<'_, X>| {
-            let owed = node(at, 0).script.published.iter().filter(|(_, is_known)| *is_known);
-            subscriptions(at)[0].yielded.len() == owed.count()
+            node(at, 0).script.is_down || subscriptions(at)[0].yielded.len() == owed(at)
         }),
         Property::new(TRUTHFUL, PropertyKind::Always, is_truthful),
         Property::new(PRIVATE, PropertyKind::Always, |at: &At<'_, X>| {
@@ -59,6 +68,27 @@ pub(super) fn properties<X: Protocol<ModelPeer>>(
         Property::new(GOES_ON, PropertyKind::AgainIfFair, |at: &At<'_, X>| {
             !at.is_alive(PUBLISHER) || can_publish(at, "a")
         }),
+        Property::new(LEFT_BEHIND, PropertyKind::Always, |at: &At<'_, X>| {
+            !node(at, 0).script.is_down || can_publish(at, "a")
+        }),
+        Property::new(FORGOTTEN, PropertyKind::Always, |at: &At<'_, X>| {
+            !node(at, 0).script.is_down || node(at, 0).machine().members().next().is_none()
+        }),
+        Property::new(NOTICED, PropertyKind::Always, is_noticed),
+        // For a window of one message.
+        Property::new(PATIENT, PropertyKind::Always, |at: &At<'_, X>| {
+            owed(at) <= subscriptions(at)[0].yielded.len() + 1
+        }),
+        // For a backlog of one message.
+        Property::new(PAUSED, PropertyKind::Always, |at: &At<'_, X>| {
+            owed(at) == 0 || at.in_flight().next().is_some() || !can_publish(at, "a")
+        }),
+        Property::new(FLUSHED, PropertyKind::Always, |at: &At<'_, X>| {
+            !node(at, 0).script.has_flushed
+                || at.in_flight().next().is_some()
+                || node(at, 0).machine().lagging().next().is_none()
+                    && subscriptions(at)[0].yielded.len() == owed(at)
+        }),
     ];
     properties.retain(|property| claims.contains(&property.name));
     properties
@@ -70,6 +100,11 @@ fn topic(name: &str) -> Subject {
 
 fn subscriptions<'a, X: Protocol<ModelPeer>>(at: &'a At<'_, X>) -> &'a [Subscription] {
     &node(at, 1).script.subscriptions
+}
+
+/// The number of messages for which a subscriber was known.
+fn owed<X: Protocol<ModelPeer>>(at: &At<'_, X>) -> usize {
+    node(at, 0).script.published.iter().filter(|(_, is_known)| *is_known).count()
 }
 
 fn can_publish<X: Protocol<ModelPeer>>(at: &At<'_, X>, name: &str) -> bool {
@@ -115,5 +150,15 @@ fn is_truthful<X: Protocol<ModelPeer>>(at: &At<'_, X>) -> bool {
         let mut matching =
             subscriptions(at).iter().filter(|it| it.pattern.matches(&published[index].0));
         matching.any(|it| !it.reads || it.yielded.iter().any(|(_, got)| *got == Some(index)))
+    })
+}
+
+/// Without a report, a subscription skips only what was published after its node had come up again,
+/// and before its table was known.
+fn is_noticed<X: Protocol<ModelPeer>>(at: &At<'_, X>) -> bool {
+    let User { published, while_down, .. } = &node(at, 0).script;
+    let is_owed = |index: usize| published[index].1 || while_down.contains(&index);
+    subscriptions(at)[0].yielded.array_windows().all(|[(_, one), (_, next)]| {
+        one.zip(*next).is_none_or(|(one, next)| one < next && !(one + 1..next).any(is_owed))
     })
 }

@@ -145,3 +145,39 @@ fn every_protocol_has_a_seeded_bug() {
         assert!(has_bug, "add a suite for {name} to models/suites/src, and its bugs to bugs/list/");
     }
 }
+
+/// The machines that the node runs beside its stack: where each defines its requests, and where its
+/// suites make them.
+const HOSTED: [(&str, &[&str]); 5] = [
+    ("gauges/settings.rs", &["gauges.rs"]),
+    ("key_rotation/messages.rs", &["key_rotation.rs"]),
+    ("map/settings.rs", &["map.rs", "map/host.rs"]),
+    ("queries/settings.rs", &["queries.rs"]),
+    ("topics/settings.rs", &["topics/user.rs"]),
+];
+
+/// A new request is not forgotten. This reads the sources; that a request matters in its world, a seeded
+/// bug has to show.
+#[test]
+fn every_request_of_a_hosted_machine_occurs_in_its_suites() {
+    let root = env!("CARGO_MANIFEST_DIR");
+    let read = |file| std::fs::read_to_string(format!("{root}/{file}")).expect("a source file");
+    for (machine, suites) in HOSTED {
+        let source = read(format!("core/protocols/{machine}"));
+        let suites = String::from_iter(suites.iter().map(|file| read(format!("src/{file}"))));
+        let made = BTreeSet::from_iter(suites.split("Request::").map(first_word));
+        let lines = source.lines().skip_while(|line| !line.starts_with("pub enum Request"));
+        let variants =
+            lines.take_while(|line| *line != "}").filter_map(|line| line.strip_prefix("    "));
+        let variants = Vec::from_iter(variants.map(first_word).filter(|word| !word.is_empty()));
+        let missing = Vec::from_iter(variants.iter().filter(|it| !made.contains(**it)));
+        assert!(
+            !variants.is_empty() && missing.is_empty(),
+            "no suite sends {missing:?} of {machine}"
+        );
+    }
+}
+
+fn first_word(text: &str) -> &str {
+    text.split(|it: char| !it.is_alphanumeric()).next().unwrap_or_default()
+}

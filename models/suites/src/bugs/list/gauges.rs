@@ -33,4 +33,11 @@ pub(super) const BUGS: &[Bug] = &[
         right: "self.send_branch(context, collection, &collection.branches[branch]);",
         wrong: "",
     },
+    Bug {
+        name: "removes_by_zeroing",
+        thought: "a gauge of zero adds nothing to the statistics",
+        file: GAUGES,
+        right: "self.values.remove(&name)",
+        wrong: "self.values.insert(name, Value::new(0.0).expect(\"it is finite\"))",
+    },
 ];

@@ -63,4 +63,18 @@ pub(super) const BUGS: &[Bug] = &[
         right: "keys.map_or(Progress::Silent,",
         wrong: "keys.map_or(Progress::Done,",
     },
+    Bug {
+        name: "replaces_only_stored_keys",
+        thought: "the sessions have the new keys, so only the stored ones are news",
+        file: KEY_ROTATION,
+        right: "self.keys = MemberKeys::at_start(keys)",
+        wrong: "self.keys.stored = keys",
+    },
+    Bug {
+        name: "keeps_its_first_storage",
+        thought: "the storage is set when the node is created",
+        file: KEY_ROTATION,
+        right: "self.storage = storage;",
+        wrong: "",
+    },
 ];

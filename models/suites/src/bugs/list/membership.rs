@@ -72,4 +72,18 @@ pub(super) const BUGS: &[Bug] = &[
         right: "!was_live && self.live >= most {",
         wrong: "!was_live && self.live > most {",
     },
+    Bug {
+        name: "describes_in_the_same_version",
+        thought: "a member is believed about itself in any version",
+        file: MEMBERSHIP,
+        right: "version: version.saturating_add(1)",
+        wrong: "version",
+    },
+    Bug {
+        name: "leaves_the_list_silently",
+        thought: "a departure is only the failure of a member that knows of it",
+        file: MEMBERSHIP,
+        right: "let message = self.message(Kind::News, Vec::from([record]));",
+        wrong: "let message = self.message(Kind::News, Vec::from([Record { state: State::Failed, ..record }]));",
+    },
 ];

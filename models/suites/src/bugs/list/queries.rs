@@ -49,4 +49,32 @@ pub(super) const BUGS: &[Bug] = &[
         right: "self.fetching < budget",
         wrong: "true",
     },
+    Bug {
+        name: "keeps_a_removed_handler",
+        thought: "the application ignores the queries of a handler that it has removed",
+        file: QUERIES,
+        right: "_ = self.handlers.remove(&name)",
+        wrong: "{}",
+    },
+    Bug {
+        name: "waits_for_a_failed_member",
+        thought: "a member that is down is silent when the query expires",
+        file: QUERIES,
+        right: "self.give_up(context, peer);",
+        wrong: "",
+    },
+    Bug {
+        name: "closes_without_its_fetches",
+        thought: "all that belongs to a query is dropped with it",
+        file: ASKING,
+        right: "self.expire(context, id);",
+        wrong: "",
+    },
+    Bug {
+        name: "forgets_without_releasing",
+        thought: "all that belongs to an asker is dropped with it",
+        file: RESPONDING,
+        right: "self.remove(peer, id);",
+        wrong: "self.askers.remove(&peer);",
+    },
 ];

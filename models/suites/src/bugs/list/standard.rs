@@ -50,4 +50,32 @@ pub(super) const BUGS: &[Bug] = &[
         right: "context.neighborhood().peers().len() as u32 + 1;",
         wrong: "context.neighborhood().peers().len() as u32;",
     },
+    Bug {
+        name: "gives_no_seeds_to_the_list",
+        thought: "a member list has its seeds from the start",
+        file: PROVIDER,
+        right: "(Self::List(it), Request::Contacts(peers)) =>",
+        wrong: "(Self::List(it), Request::Contacts(peers)) if false =>",
+    },
+    Bug {
+        name: "gives_no_seeds_to_the_overlay",
+        thought: "an overlay has its seeds from the start",
+        file: PROVIDER,
+        right: "(Self::Overlay(it), Request::Contacts(peers)) =>",
+        wrong: "(Self::Overlay(it), Request::Contacts(peers)) if false =>",
+    },
+    Bug {
+        name: "leaves_the_overlay_silently",
+        thought: "an overlay replaces a silent neighbour anyway",
+        file: PROVIDER,
+        right: "(Self::Overlay(it), Request::Leave) =>",
+        wrong: "(Self::Overlay(it), Request::Leave) if false =>",
+    },
+    Bug {
+        name: "keeps_its_first_value",
+        thought: "an overlay takes requests only from its own layers",
+        file: PROVIDER,
+        right: "overlay(context, |context| it.on_request(context, request));",
+        wrong: "",
+    },
 ];
