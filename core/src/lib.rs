@@ -117,4 +117,7 @@ pub mod unstable {
     pub mod lifecycle {
         pub use crate::protocols::lifecycle::*;
     }
+    pub mod path {
+        pub use crate::protocols::path::*;
+    }
 }

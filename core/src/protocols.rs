@@ -27,6 +27,7 @@ pub(crate) mod lifecycle;
 pub mod map;
 pub mod membership;
 pub mod neighbor_management;
+pub(crate) mod path;
 pub mod periodic_gossip;
 pub mod queries;
 pub mod random_walk;

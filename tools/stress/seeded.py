@@ -121,7 +121,7 @@ BUGS = {
         "protocols/sample_and_collide.rs", "census.seen.contains(&peer)", "false"
     ),
     "a-burst-is-a-black-hole": Bug(
-        "transport/path/sender.rs", "sent.serial >= self.next_round", "true", first_seed=19917
+        "protocols/path.rs", "sent.serial >= self.next_round", "true", first_seed=19917
     ),
 }
 

@@ -1,17 +1,11 @@
-//! The path to one peer: ordered delivery with retransmission, congestion control and pacing.
+//! The path to one peer: timeouts, congestion control and pacing for [its reliability](crate::protocols::path).
 //!
-//! The messages of the broadcast trees and [frames of any length](bulk) travel in numbered chunks,
-//! each in one datagram. Loss detection, the window and pacing follow RFC 9002, as RFC 8085 asks of
-//! bulk transfers over UDP. Small messages share a chunk, and a path that drops large datagrams gets
-//! them in fragments.
-//!
-//! A path has no handshake, and may give up. Each chunk carries the lowest number that its sender
-//! will still retransmit, and the receiver skips to that. The machine sees this as a loss, which it
-//! repairs as on any network. So either end can drop a path at any time.
+//! The messages of the broadcast trees and [frames of any length](Bulk) travel in chunks, each in one
+//! datagram. Loss detection, the window and pacing follow RFC 9002, as RFC 8085 asks of bulk transfers
+//! over UDP. Small messages share a chunk, and a path that drops large datagrams gets them in fragments.
+//! If a path gives up, the machines see a loss, which they repair as on any network.
 
-mod bulk;
 mod congestion;
-mod packet;
 mod queue;
 mod receiver;
 mod rtt;
@@ -19,20 +13,15 @@ mod sender;
 
 use core::time::Duration;
 
-pub(crate) use bulk::{Bulk, FRAGMENT, Fragment, Incoming};
-use packet::Chunk;
-pub(crate) use packet::Packet;
 pub(crate) use receiver::Receiver;
 pub(crate) use rtt::Rtt;
 pub(crate) use sender::{Scratch, Sender};
 
 use crate::SocketPeer;
+pub(crate) use crate::protocols::path::{Bulk, FRAGMENT, Fragment, Incoming, Packet};
 use crate::protocols::streams;
 
 pub(crate) type Message = streams::Message<SocketPeer>;
-
-/// The most chunks from the first unacknowledged one on. Our choice: the credit of four streams.
-const WINDOW: u64 = 1024;
 
 /// How long a single chunk waits for its acknowledgement. The machine's own acknowledgement is due a
 /// little earlier, and then carries it.

@@ -1,17 +1,16 @@
-//! The sending end of a path: it cuts chunks, and retransmits those that are lost (RFC 9002, 6).
+//! The sending end of a path: it fills chunks, and decides when they are sent or lost (RFC 9002, 6).
 
-use alloc::collections::VecDeque;
 use alloc::vec::Vec;
+use core::mem;
 use core::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 
-use super::bulk::{Bulk, Outgoing};
 use super::congestion::Congestion;
-use super::packet::{Ack, Data, OVERHEAD};
 use super::queue::Queue;
-use super::{ACK_DELAY, Chunk, Message, Packet, Rtt, WINDOW};
+use super::{ACK_DELAY, Message, Rtt};
 use crate::SocketPeer;
+use crate::protocols::path::{Ack, Bulk, OVERHEAD, Outgoing, Packet, SMALL, SendBuffer, Timer};
 use crate::wire::{Wire, encode_message};
 
 /// Probes are at most this far apart, unless a round trip takes longer.
@@ -23,13 +22,6 @@ const PERSISTENT: u8 = 3;
 /// After this number of probe timeouts the path is given up. That takes 2 to 8 seconds.
 const GIVE_UP: u8 = 8;
 
-/// A path drops large datagrams if they are lost in this many round trips in a row, while small ones
-/// arrive. At a loss of 30 %, chance does that once in two million times.
-const BLACK_HOLE: u8 = 12;
-
-/// Any path carries chunks of this length.
-const SMALL: usize = 400;
-
 /// After this time, chunks of full length are tried again (RFC 8899, 5.1.1).
 const RAISE_INTERVAL: Duration = Duration::from_secs(600);
 
@@ -40,55 +32,12 @@ pub(crate) struct Sender {
     pub(crate) bulk: Outgoing,
     /// Whether the peer is known to support paths. Until then, bulk frames wait.
     pub(crate) is_open: bool,
-    /// What is left of a message that is sent in fragments.
-    rest: Bytes,
-
-    /// The chunks from the first unacknowledged one on, and its number.
-    flight: VecDeque<Sent>,
-    floor: u64,
-    /// The bytes of those that are in flight, and the number of those that are lost.
-    in_flight: usize,
-    lost: usize,
-
-    /// The serial of the next transmission.
-    serial: u64,
+    buffer: SendBuffer<Duration>,
     sent_at: Duration,
-    /// A chunk is overtaken if it was sent before this serial, and has a number before this one.
-    overtaken: (u64, u64),
-    loss_deadline: Option<Duration>,
-    /// The probe timeouts since the latest acknowledgement.
-    timeouts: u8,
-    probe: Option<Probe>,
-
-    /// How often large chunks were lost since one arrived, and the first serial that counts again: a
-    /// full queue drops a whole burst.
-    large_losses: u8,
-    next_round: u64,
+    /// When the first overtaken chunk counts as lost.
+    loss_deadline: Duration,
     /// The longest chunk on a path that drops larger ones, and until when.
     reduced: Option<(usize, Duration)>,
-}
-
-struct Sent {
-    chunk: Chunk,
-    state: State,
-    /// Of the latest transmission.
-    serial: u64,
-    at: Duration,
-    is_repeated: bool,
-}
-
-#[derive(Clone, Copy, PartialEq)]
-enum State {
-    InFlight,
-    Lost,
-    Acknowledged,
-}
-
-/// What a probe timeout sends: the first chunk again, and after that a datagram small enough for any path.
-#[derive(Clone, Copy, PartialEq)]
-enum Probe {
-    Chunk,
-    Ping,
 }
 
 /// The buffers that all paths share.
@@ -123,22 +72,11 @@ impl Sender {
             rtt,
             congestion: Congestion::new(max_datagram),
             queue: Queue::default(),
-            // No chunk has more than 2¹⁶ bytes.
-            bulk: Outgoing::at(first << 16),
+            bulk: Outgoing::new(first),
             is_open: false,
-            rest: Bytes::new(),
-            flight: VecDeque::new(),
-            floor: first,
-            in_flight: 0,
-            lost: 0,
-            serial: 0,
+            buffer: SendBuffer::new(first),
             sent_at: Duration::ZERO,
-            overtaken: (0, 0),
-            loss_deadline: None,
-            timeouts: 0,
-            probe: None,
-            large_losses: 0,
-            next_round: 0,
+            loss_deadline: Duration::MAX,
             reduced: None,
         }
     }
@@ -159,25 +97,24 @@ impl Sender {
 
     /// Whether the peer may have failed.
     pub(crate) fn is_stalled(&self) -> bool {
-        !self.is_open || self.timeouts >= PERSISTENT
+        !self.is_open || self.buffer.timeouts >= PERSISTENT
     }
 
     /// The number of the next new chunk.
     pub(crate) fn next_number(&self) -> u64 {
-        self.floor + self.flight.len() as u64
+        self.buffer.next_number()
     }
 
     /// Drops all that is not acknowledged, and frees the memory.
     pub(crate) fn clear(&mut self) {
-        self.queue = Queue::default();
-        self.bulk.clear();
-        self.abandon();
+        self.buffer.dropped += (mem::take(&mut self.queue).len() + self.bulk.clear()) as u64;
+        self.buffer.abandon();
     }
 
-    fn abandon(&mut self) {
-        (self.floor, self.flight, self.rest) = (self.next_number(), VecDeque::new(), Bytes::new());
-        (self.in_flight, self.lost, self.timeouts, self.large_losses) = (0, 0, 0, 0);
-        (self.loss_deadline, self.probe) = (None, None);
+    /// The number of messages, frames and chunks that were dropped since the last call.
+    #[cfg_attr(not(test), expect(dead_code, reason = "the metrics do not have it yet"))]
+    pub(crate) fn take_dropped(&mut self) -> u64 {
+        mem::take(&mut self.buffer.dropped)
     }
 
     /// When there is something to do; `None` if all is acknowledged.
@@ -186,33 +123,33 @@ impl Sender {
     }
 
     fn timer(&self) -> Option<Duration> {
+        if let Timer::Loss = self.buffer.timer()? {
+            return Some(self.loss_deadline);
+        }
         let timeout = self.rtt.probe_timeout();
-        let backoff = (timeout * (1 << self.timeouts)).min(LONGEST_BACKOFF.max(timeout));
-        self.loss_deadline.or((self.in_flight > 0).then_some(self.sent_at + backoff))
+        let backoff = timeout * (1 << self.buffer.timeouts);
+        Some(self.sent_at + backoff.min(LONGEST_BACKOFF.max(timeout)))
     }
 
     /// When the next chunk may be sent, if there is one and the window allows it.
     fn release(&self) -> Option<Duration> {
-        let has_bulk = self.is_open && self.bulk.bytes() > 0;
-        let has_new = self.queue.len() > 0 || has_bulk || !self.rest.is_empty();
-        let has_chunk = self.lost > 0 || has_new && (self.flight.len() as u64) < WINDOW;
-        has_chunk.then(|| self.congestion.release(self.in_flight, self.rtt.smoothed()))?
+        let has_new = self.queue.len() > 0 || self.is_open && self.bulk.bytes() > 0;
+        let release = || self.congestion.release(self.buffer.in_flight, self.rtt.smoothed());
+        self.buffer.has_chunk(has_new).then(release)?
     }
 
     /// If the peer has stopped answering, the path is cleared and no longer open.
     pub(crate) fn handle_timeout(&mut self, now: Duration) {
         if self.timer().is_none_or(|deadline| deadline > now) {
             return;
-        } else if self.loss_deadline.is_some() {
-            return self.detect_losses(now);
         }
-        (self.timeouts, self.probe) = (self.timeouts + 1, Some(Probe::Chunk));
-        if self.timeouts == PERSISTENT && self.rtt.measured().is_some() {
-            self.congestion.on_persistent_congestion();
-        }
-        if self.timeouts > GIVE_UP {
+        if let Some(Timer::Loss) = self.buffer.timer() {
+            self.detect_losses(now);
+        } else if self.buffer.on_probe_timeout(GIVE_UP) {
             self.is_open = false;
             self.clear();
+        } else if self.buffer.timeouts == PERSISTENT && self.rtt.measured().is_some() {
+            self.congestion.on_persistent_congestion();
         }
     }
 
@@ -223,44 +160,27 @@ impl Sender {
         limit: usize,
         scratch: &mut Scratch,
     ) -> Option<Packet> {
-        let index = match self.probe.take() {
-            Some(Probe::Ping) => return Some(self.packet(now, None)),
-            Some(Probe::Chunk) => {
-                let first = self.flight.front()?;
-                let is_suspect = first.is_repeated && first.chunk.bytes.len() > SMALL;
-                self.probe = is_suspect.then_some(Probe::Ping);
-                0
-            }
+        let limit = self.chunk_limit(now, limit);
+        let (serial, data) = match self.buffer.probe(now) {
+            Some(probe) => probe,
             None if self.release()? > now => return None,
-            None if self.lost > 0 => self.flight.iter().position(|it| it.state == State::Lost)?,
-            None => {
-                let chunk = self.cut(self.chunk_limit(now, limit), scratch);
-                let state = State::Lost;
-                self.flight.push_back(Sent {
-                    chunk,
-                    state,
-                    serial: u64::MAX,
-                    at: now,
-                    is_repeated: false,
-                });
-                self.lost += 1;
-                self.flight.len() - 1
-            }
+            None => self.buffer.send(now, limit, |number| {
+                let encoded = &mut scratch.encoded;
+                encoded.clear();
+                // Messages and bulk frames take turns in coming first.
+                if number.is_multiple_of(2) {
+                    self.bulk.fill(encoded, limit);
+                }
+                while self.queue.pop_if(|message| append(message, encoded, limit)) {}
+                self.bulk.fill(encoded, limit);
+                scratch.freeze()
+            }),
         };
-        let sent = &mut self.flight[index];
-        if sent.state == State::Lost {
-            (self.in_flight, self.lost) = (self.in_flight + sent.chunk.size(), self.lost - 1);
+        if let Some(data) = &data {
+            self.congestion.on_sent(now, data.chunk.size(), self.rtt.smoothed());
         }
-        sent.is_repeated = sent.serial < self.serial;
-        (sent.state, sent.serial, sent.at) = (State::InFlight, self.serial, now);
-        self.congestion.on_sent(now, sent.chunk.size(), self.rtt.smoothed());
-        let (number, chunk) = (self.floor + index as u64, sent.chunk.clone());
-        Some(self.packet(now, Some(Data { number, floor: self.floor, chunk })))
-    }
-
-    fn packet(&mut self, now: Duration, data: Option<Data>) -> Packet {
-        (self.serial, self.sent_at) = (self.serial + 1, now);
-        Packet { ack: None, serial: Some(self.serial - 1), data }
+        self.sent_at = now;
+        Some(Packet { ack: None, serial: Some(serial), data })
     }
 
     fn chunk_limit(&self, now: Duration, limit: usize) -> usize {
@@ -274,112 +194,41 @@ impl Sender {
         length + ack.size() <= self.chunk_limit(now, limit)
     }
 
-    /// As many whole messages as fit, or the next fragment of one that does not.
-    fn cut(&mut self, limit: usize, scratch: &mut Scratch) -> Chunk {
-        let is_first = self.rest.is_empty();
-        if is_first {
-            let encoded = &mut scratch.encoded;
-            encoded.clear();
-            // Messages and bulk frames take turns in coming first.
-            if self.next_number().is_multiple_of(2) {
-                self.bulk.fill(encoded, limit);
-            }
-            while self.queue.pop_if(|message| append(message, encoded, limit)) {}
-            self.bulk.fill(encoded, limit);
-            self.rest = scratch.freeze();
-        }
-        let length = self.rest.len().min(limit);
-        let bytes = if length < self.rest.len() {
-            self.rest.split_to(length)
-        } else {
-            core::mem::take(&mut self.rest)
-        };
-        Chunk { is_first, is_last: self.rest.is_empty(), bytes }
-    }
-
     /// Returns the sample of the round-trip time, if there is one.
     pub(crate) fn on_ack(&mut self, now: Duration, ack: &Ack) -> Option<Duration> {
-        if ack.next > self.next_number() {
-            // The peer has had later chunks under this node's name, and would ignore these.
-            self.abandon();
-            self.floor = ack.next;
-        }
-        if ack.echo >= self.serial {
-            return None;
-        }
-        let (in_flight, mut sample) = (self.in_flight, None);
-        let (floor, end) = (self.floor, self.next_number());
-        for range in core::iter::once(&(0..ack.next)).chain(&ack.ranges) {
-            for number in range.start.max(floor)..range.end.min(end) {
-                let sent = &mut self.flight[(number - floor) as usize];
-                match core::mem::replace(&mut sent.state, State::Acknowledged) {
-                    State::Acknowledged => continue,
-                    State::Lost => self.lost -= 1,
-                    State::InFlight => self.in_flight -= sent.chunk.size(),
-                }
-                self.congestion.on_acknowledged(
-                    sent.serial,
-                    sent.chunk.size(),
-                    in_flight,
-                    &self.rtt,
-                );
-                if sent.chunk.bytes.len() > SMALL {
-                    self.large_losses = 0;
-                }
-                if sent.serial == ack.echo {
-                    sample = Some((now - sent.at).saturating_sub(ack.delay.min(2 * ACK_DELAY)));
-                }
+        let (in_flight, mut sample) = (self.buffer.in_flight, None);
+        let is_answer = self.buffer.on_ack(ack, |serial, at, size| {
+            self.congestion.on_acknowledged(serial, size, in_flight, &self.rtt);
+            if serial == ack.echo {
+                sample = Some((now - at).saturating_sub(ack.delay.min(2 * ACK_DELAY)));
             }
-        }
-        while self.flight.pop_front_if(|sent| sent.state == State::Acknowledged).is_some() {
-            self.floor += 1;
-        }
+        });
         sample.inspect(|sample| self.rtt.update(*sample));
-        if ack.echo >= self.overtaken.0 {
-            let reported = ack.ranges.last().filter(|_| ack.ranges.is_full());
-            self.overtaken = (ack.echo, reported.map_or(u64::MAX, |range| range.end));
+        if is_answer {
+            self.detect_losses(now);
         }
-        (self.timeouts, self.probe) = (0, None);
-        self.detect_losses(now);
         sample
     }
 
     /// A chunk is lost if a later transmission has arrived, and reordering would have ended by now.
     fn detect_losses(&mut self, now: Duration) {
-        let ((serial, end), delay) = (self.overtaken, self.rtt.loss_delay());
-        self.loss_deadline = None;
-        for (sent, _) in self.flight.iter_mut().zip(self.floor..end) {
-            if sent.serial >= serial && !sent.is_repeated {
-                break;
-            } else if sent.serial >= serial || sent.state != State::InFlight {
-                continue;
+        self.loss_deadline = Duration::MAX;
+        self.buffer.detect_losses(|at, serial, next| {
+            let deadline = at + self.rtt.loss_delay();
+            match deadline <= now {
+                true => self.congestion.on_lost(serial, next),
+                false => self.loss_deadline = self.loss_deadline.min(deadline),
             }
-            let deadline = sent.at + delay;
-            if deadline > now {
-                self.loss_deadline = Some(self.loss_deadline.unwrap_or(deadline).min(deadline));
-                continue;
-            }
-            sent.state = State::Lost;
-            (self.in_flight, self.lost) = (self.in_flight - sent.chunk.size(), self.lost + 1);
-            self.congestion.on_lost(sent.serial, self.serial);
-            if sent.chunk.bytes.len() > SMALL && sent.is_repeated && sent.serial >= self.next_round
-            {
-                (self.large_losses, self.next_round) =
-                    (self.large_losses.saturating_add(1), self.serial);
-            }
-        }
+            deadline <= now
+        });
     }
 
     /// If the path has turned out to drop large datagrams, switches to smaller ones. Returns the
     /// length of the chunk that does not arrive.
     pub(crate) fn reduce(&mut self, now: Duration) -> Option<usize> {
-        if self.large_losses < BLACK_HOLE {
-            return None;
-        }
-        let missing = self.flight.iter().filter(|sent| sent.state != State::Acknowledged);
-        let length = missing.map(|sent| sent.chunk.bytes.len()).max()?;
+        let length = self.buffer.black_hole()?;
         self.reduced = Some(((length * 9 / 16).max(SMALL), now + RAISE_INTERVAL));
-        self.abandon();
+        self.buffer.abandon();
         Some(length)
     }
 }

@@ -198,6 +198,30 @@ fn a_path_goes_on_after_either_end_has_forgotten_it() {
 }
 
 #[test]
+fn both_ends_count_what_they_drop() {
+    // The beginnings of a frame and of a message arrive, and then nothing until the sender gives up.
+    let mut link = Link::new([vec![Some(1); 2], vec![None; 30]].concat());
+    let frame = |length| Bulk::of(vec![1; length].into(), Bytes::new());
+    link.sender.bulk.push(frame(600));
+    link.sender.push(segment(1, 0, 600));
+    assert!(!link.run());
+    assert_eq!(link.sender.take_dropped(), 4, "no chunk was acknowledged");
+
+    link.sender.bulk.push(frame(1));
+    link.sender.push(segment(1, 1, 1));
+    link.sender.clear();
+    assert_eq!(link.sender.take_dropped(), 2);
+
+    link.fates.clear();
+    link.sender.bulk.push(frame(2));
+    assert!(link.run());
+    assert_eq!(link.frames, [[1, 1].as_slice()]);
+    let mut take =
+        || [link.sender.take_dropped(), link.receiver.take_dropped(), link.incoming.take_dropped()];
+    assert_eq!([take(), take()], [[0, 1, 1], [0; 3]]);
+}
+
+#[test]
 fn reordering_causes_no_retransmission() {
     let mut link = Link::new((0..2000).map(|number| Some(20 + number * 7 % 3)).collect());
     (0..500).for_each(|number| link.sender.push(segment(1, number, 400)));

@@ -11,7 +11,7 @@ use core::mem;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::rumor::MAX_PAYLOAD;
+use super::Chunk;
 use crate::wire::{Malformed, Reader, Wire, encode_message};
 
 /// Begins a fragment within a chunk. No message of the broadcast begins with it.
@@ -24,15 +24,15 @@ const MAX_FRAME: usize = 2 << 20;
 const OVERHEAD: usize = 1 + 1 + 10 + 3;
 
 /// An encoded frame. It may end with a payload that it shares with other frames.
-#[derive(Clone)]
-pub(crate) struct Bulk {
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct Bulk {
     head: Bytes,
     tail: Bytes,
     source: Source,
 }
 
 /// What limits the frames of a kind.
-#[derive(Clone, Copy, PartialEq)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 enum Source {
     /// Only the length of the queue.
     Any,
@@ -49,7 +49,8 @@ impl Bulk {
         Self::of(bytes.into(), Bytes::new())
     }
 
-    pub(super) fn of(head: Bytes, tail: Bytes) -> Self {
+    /// A frame that is encoded in these two parts.
+    pub fn of(head: Bytes, tail: Bytes) -> Self {
         Self { head, tail, source: Source::Any }
     }
 
@@ -89,16 +90,13 @@ struct Header(u8, u8, u64, u64);
 
 crate::wire_by_serde!(Header);
 
-pub(crate) struct Fragment {
-    position: u64,
-    is_first: bool,
-    is_last: bool,
-    bytes: Bytes,
-}
+/// A part of a frame, and its position.
+#[derive(Debug, Deserialize)]
+pub struct Fragment(u64, Chunk);
 
 /// The frames that wait for the congestion window.
-#[derive(Default)]
-pub(crate) struct Outgoing {
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+pub struct Outgoing {
     frames: VecDeque<Bulk>,
     /// How much of the first has been sent.
     offset: usize,
@@ -109,12 +107,14 @@ pub(crate) struct Outgoing {
 }
 
 impl Outgoing {
-    /// `position` must differ from those of all earlier paths to the same peer.
-    pub(super) fn at(position: u64) -> Self {
-        Self { position, ..Self::default() }
+    /// For a path that begins at the chunk `first`. No chunk has more than 2¹⁶ bytes, so its positions
+    /// follow those of all earlier paths.
+    pub fn new(first: u64) -> Self {
+        Self { position: first << 16, ..Self::default() }
     }
 
-    pub(crate) fn bytes(&self) -> usize {
+    /// The length of the frames that wait.
+    pub fn bytes(&self) -> usize {
         self.bytes
     }
 
@@ -122,17 +122,19 @@ impl Outgoing {
         self.paced
     }
 
-    pub(crate) fn push(&mut self, frame: Bulk) {
+    /// Appends a frame.
+    pub fn push(&mut self, frame: Bulk) {
         (self.bytes, self.paced) = (self.bytes + frame.len(), self.paced + frame.paced_len());
         self.frames.push_back(frame);
     }
 
-    pub(super) fn clear(&mut self) {
-        *self = Self::at(self.position);
+    /// Drops all frames, and returns their number.
+    pub fn clear(&mut self) -> usize {
+        mem::replace(self, Self { position: self.position, ..Self::default() }).frames.len()
     }
 
     /// Fills a chunk up to `limit`.
-    pub(super) fn fill(&mut self, chunk: &mut Vec<u8>, limit: usize) {
+    pub fn fill(&mut self, chunk: &mut Vec<u8>, limit: usize) {
         while let Some(frame) = self.frames.front()
             && chunk.len() + 2 * OVERHEAD <= limit
         {
@@ -152,46 +154,71 @@ impl Outgoing {
     }
 }
 
-/// The beginning of a frame.
-#[derive(Default)]
-pub(crate) struct Incoming {
-    bytes: Vec<u8>,
+/// The beginning of a message or a frame.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Reassembly {
+    pub(super) bytes: Vec<u8>,
+    /// Counts those that were not completed.
+    pub(super) dropped: u64,
+}
+
+impl Reassembly {
+    /// Appends the next part, and returns the whole if it is the last. That has at most `limit` bytes.
+    pub(super) fn join(&mut self, part: Chunk, limit: usize) -> Option<Bytes> {
+        let Chunk { is_first, is_last, bytes } = part;
+        if is_first || self.bytes.len() + bytes.len() > limit {
+            self.discard();
+        }
+        if is_first && is_last {
+            return Some(bytes);
+        } else if !is_first && self.bytes.is_empty() {
+            return None;
+        }
+        self.bytes.extend_from_slice(&bytes);
+        is_last.then(|| mem::take(&mut self.bytes).into())
+    }
+
+    pub(super) fn discard(&mut self) {
+        self.dropped += u64::from(!mem::take(&mut self.bytes).is_empty());
+    }
+}
+
+/// The frame that is arriving.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+pub struct Incoming {
+    frame: Reassembly,
     /// The position of the fragment that continues it.
     next: u64,
 }
 
 impl Incoming {
     pub(crate) fn buffered(&self) -> usize {
-        self.bytes.len()
+        self.frame.bytes.len()
+    }
+
+    /// The number of incomplete frames that were dropped since the last call.
+    pub fn take_dropped(&mut self) -> u64 {
+        mem::take(&mut self.frame.dropped)
     }
 
     /// Returns the frame that a fragment completes. Unless `may_wait`, an incomplete one is dropped.
-    pub(crate) fn join(&mut self, fragment: Fragment, may_wait: bool) -> Option<Bytes> {
-        let Fragment { position, is_first, is_last, bytes } = fragment;
-        let mut frame = mem::take(&mut self.bytes);
-        if is_first && is_last {
-            return Some(bytes);
-        } else if is_first {
-            frame.clear();
-        } else if frame.is_empty() || position != self.next || frame.len() + bytes.len() > MAX_FRAME
-        {
-            return None;
+    pub fn join(&mut self, Fragment(position, part): Fragment, may_wait: bool) -> Option<Bytes> {
+        if position != self.next {
+            self.frame.discard();
         }
-        frame.extend_from_slice(&bytes);
-        if is_last {
-            return Some(frame.into());
-        } else if may_wait {
-            (self.bytes, self.next) = (frame, position.wrapping_add(bytes.len() as u64));
+        self.next = position.wrapping_add(part.bytes.len() as u64);
+        let frame = self.frame.join(part, MAX_FRAME);
+        if !may_wait {
+            self.frame.discard();
         }
-        None
+        frame
     }
 }
 
 impl Fragment {
     /// Begins after the tag.
     pub(crate) fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let flags = Some(frame.byte()?).filter(|flags| *flags < 4).ok_or(Malformed::Garbled)?;
-        let (position, bytes) = (frame.number()?, frame.payload(MAX_PAYLOAD)?);
-        Ok(Self { position, is_first: flags & 1 != 0, is_last: flags & 2 != 0, bytes })
+        let flags = frame.byte()?;
+        Ok(Self(frame.number()?, Chunk::decode(flags, frame)?))
     }
 }

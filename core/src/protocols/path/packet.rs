@@ -7,70 +7,81 @@
 //! if flags & 4:  number, number − floor, fragment flags, bytes    a chunk
 //! ```
 
-use core::ops::Range;
 use core::time::Duration;
 
 use arrayvec::ArrayVec;
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use super::WINDOW;
 use crate::rumor::MAX_PAYLOAD;
 use crate::wire::{Malformed, Reader, Wire, Writer};
 
 /// The most ranges in an acknowledgement.
-pub(super) const RANGES: usize = 16;
+const RANGES: usize = 16;
 
 /// The most bytes besides those of a chunk and an acknowledgement, with the tag of the frame.
-pub(super) const OVERHEAD: usize = 1 + 1 + 9 + 9 + 2 + 1 + 3;
+pub(crate) const OVERHEAD: usize = 1 + 1 + 9 + 9 + 2 + 1 + 3;
 
 /// No path sends that many.
 const LAST: u64 = 1 << 62;
 
-#[derive(Clone, PartialEq, Debug, Default)]
-pub(crate) struct Packet {
-    pub(crate) ack: Option<Ack>,
+/// One datagram of a path.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default, Serialize, Deserialize)]
+pub struct Packet {
+    /// For the chunks of the other direction.
+    pub ack: Option<Ack>,
     /// Counts the transmissions, so that an acknowledgement shows which of them has arrived.
-    pub(crate) serial: Option<u64>,
-    pub(crate) data: Option<Data>,
+    pub serial: Option<u64>,
+    /// Only with a serial.
+    pub data: Option<Data>,
 }
 
-#[derive(Clone, PartialEq, Debug)]
-pub(crate) struct Ack {
+/// An acknowledgement.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub struct Ack {
     /// The chunks before this number have arrived, or were skipped.
     pub(super) next: u64,
     /// The serial of the latest packet, and the time since its arrival.
-    pub(super) echo: u64,
-    pub(super) delay: Duration,
-    /// Later chunks that have arrived, in order.
-    pub(super) ranges: ArrayVec<Range<u64>, RANGES>,
+    pub(crate) echo: u64,
+    pub(crate) delay: Duration,
+    /// Later chunks that have arrived, in order: each range from its start to before its end.
+    pub(super) ranges: ArrayVec<(u64, u64), RANGES>,
 }
 
-#[derive(Clone, PartialEq, Debug)]
-pub(crate) struct Data {
+/// A numbered chunk.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub struct Data {
     pub(super) number: u64,
     /// No chunk before this number will be sent again.
     pub(super) floor: u64,
-    pub(super) chunk: Chunk,
+    pub(crate) chunk: Chunk,
 }
 
-/// Encoded messages, or a fragment of one.
-#[derive(Clone, PartialEq, Debug)]
-pub(super) struct Chunk {
+/// Encoded messages, or a fragment of a message or a frame.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub(crate) struct Chunk {
     pub(super) is_first: bool,
     pub(super) is_last: bool,
-    pub(super) bytes: Bytes,
+    pub(crate) bytes: Bytes,
 }
 
 impl Chunk {
     /// What it costs on the way and in memory: with the headers of IP, UDP and a frame, about.
-    pub(super) fn size(&self) -> usize {
+    pub(crate) fn size(&self) -> usize {
         self.bytes.len() + 80
+    }
+
+    pub(super) fn decode(flags: u8, frame: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let flags = Some(flags).filter(|flags| *flags < 4).ok_or(Malformed::Garbled)?;
+        let bytes = frame.payload(MAX_PAYLOAD)?;
+        Ok(Self { is_first: flags & 1 != 0, is_last: flags & 2 != 0, bytes })
     }
 }
 
 impl Ack {
     /// The most bytes of its encoding.
-    pub(super) fn size(&self) -> usize {
+    pub(crate) fn size(&self) -> usize {
         let varint = |number: u64| (number.max(1).ilog2() / 7 + 1) as usize;
         varint(self.next) + varint(self.echo) + 5 + 1 + 4 * self.ranges.len()
     }
@@ -78,10 +89,10 @@ impl Ack {
     fn encode(&self, frame: &mut Writer<'_>) {
         let delay = u32::try_from(self.delay.as_micros()).unwrap_or(u32::MAX);
         frame.value(&(self.next, self.echo, delay));
-        let mut end = self.next;
-        frame.list(&self.ranges, |frame, range| {
-            frame.value(&((range.start - end) as u16, (range.end - range.start) as u16));
-            end = range.end;
+        let mut previous = self.next;
+        frame.list(&self.ranges, |frame, &(start, end)| {
+            frame.value(&((start - previous) as u16, (end - start) as u16));
+            previous = end;
         });
     }
 
@@ -92,7 +103,7 @@ impl Ack {
             let (gap, length): (u16, u16) = frame.value()?;
             let start = end + u64::from(gap);
             end = start + u64::from(length);
-            Ok(start..end)
+            Ok((start, end))
         })?;
         Ok(Self { next, echo, delay: Duration::from_micros(delay.into()), ranges })
     }
@@ -107,12 +118,10 @@ impl Data {
 
     fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
         let (number, lead, flags) = (number(frame)?, frame.number()?, frame.byte()?);
-        if lead > number || lead >= WINDOW || flags > 3 {
+        if lead > number || lead >= WINDOW {
             return Err(Malformed::Garbled);
         }
-        let bytes = frame.payload(MAX_PAYLOAD)?;
-        let chunk = Chunk { is_first: flags & 1 != 0, is_last: flags & 2 != 0, bytes };
-        Ok(Self { number, floor: number - lead, chunk })
+        Ok(Self { number, floor: number - lead, chunk: Chunk::decode(flags, frame)? })
     }
 }
 

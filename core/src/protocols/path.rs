@@ -1,0 +1,374 @@
+//! The reliability of a path: numbered chunks arrive in order and at most once, unless the sender gives up.
+//!
+//! There is no handshake. Each chunk carries the *floor*, the lowest number that its sender will still
+//! retransmit. Each transmission has a *serial*, which its acknowledgement echoes (RFC 9002, 6).
+//!
+//! ```text
+//!  1: function Send()                  ▷ When the congestion window allows
+//!  2:   send(next serial, number, floor, chunk) for the first lost chunk, or else for a new one
+//!  3: function Packet(serial, number, floor, chunk)
+//!  4:   keep the chunk, unless number < next
+//!  5:   while chunk `next` is there, or next < floor do
+//!  6:     if it is there then join it to its message, else drop the incomplete message
+//!  7:     next ← next + 1
+//!  8:   send(ACK, next, the later chunks that are there, serial)
+//!  9: function Ack(next, later, echo)
+//! 10:   these chunks are acknowledged; floor ← the first that is not
+//! 11:   a chunk that was sent before `echo` is overtaken, and lost after the loss timeout
+//! 12: on a probe timeout
+//! 13:   send the first chunk again; after too many in a row, count all as dropped; floor ← next number
+//! ```
+//!
+//! - **Checked** is this module, with its [frames](fragment). A node calls it from `transport::path`. The
+//!   suites `path-*` call the same methods, with abstract timers, a fixed window and fewer probes.
+//! - **Not checked** are the lengths of timeouts, congestion control, pacing, how messages are queued and
+//!   packed, when a black hole is declared, `WINDOW`, the wire format, and the node's table of paths.
+//! - **Forgetting.** A sender may forget an idle path, if the next one goes on with its numbers. A receiver
+//!   may once nothing is in flight or retransmitted; before that, a chunk can arrive twice, or be lost
+//!   without a count. A node that restarts must be a new peer.
+
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::vec::Vec;
+use core::mem;
+use core::time::Duration;
+
+use arrayvec::ArrayVec;
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use crate::endpoint::MAX_DATAGRAM;
+use crate::wire::DEFAULT_MAX_DATAGRAM;
+
+mod fragment;
+mod packet;
+
+pub(crate) use fragment::FRAGMENT;
+use fragment::Reassembly;
+pub use fragment::{Bulk, Fragment, Incoming, Outgoing};
+use packet::Chunk;
+pub(crate) use packet::OVERHEAD;
+pub use packet::{Ack, Data, Packet};
+
+/// The most chunks from the first unacknowledged one on. Our choice: the credit of four streams.
+const WINDOW: u64 = 1024;
+
+/// A path drops large datagrams if they are lost in this many round trips in a row, while small ones
+/// arrive. At a loss of 30 %, chance does that once in two million times.
+const BLACK_HOLE: u8 = 12;
+
+/// Any path carries chunks of this length.
+pub(crate) const SMALL: usize = 400;
+
+/// The serial of a packet, and its chunk unless it is a ping.
+type Transmission = (u64, Option<Data>);
+
+/// The sending end. `T` is the time of a transmission, which it only stores for the caller.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+pub struct SendBuffer<T> {
+    /// What is left of a message that is sent in fragments.
+    rest: Bytes,
+    /// The chunks from the first unacknowledged one on, and its number.
+    flight: VecDeque<Sent<T>>,
+    floor: u64,
+    /// The bytes of those that are in flight, and the number of those that are lost.
+    pub in_flight: usize,
+    lost: usize,
+
+    /// The serial of the next transmission.
+    serial: u64,
+    /// A chunk is overtaken if it was sent before this serial, and has a number before this one.
+    overtaken: (u64, u64),
+    /// Whether one that is overtaken is still in flight.
+    is_reordered: bool,
+    /// The probe timeouts since the latest acknowledgement.
+    pub(crate) timeouts: u8,
+    probe: Option<Probe>,
+
+    /// How often large chunks were lost since one arrived, and the first serial that counts again: a
+    /// full queue drops a whole burst.
+    large_losses: u8,
+    next_round: u64,
+    /// Counts the chunks and the rests of messages that were abandoned.
+    pub dropped: u64,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+struct Sent<T> {
+    chunk: Chunk,
+    state: State,
+    /// Of the latest transmission.
+    serial: u64,
+    at: T,
+    is_retransmitted: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+enum State {
+    InFlight,
+    Lost,
+    Acknowledged,
+}
+
+/// What a probe timeout sends: the first chunk again, and after that a datagram small enough for any path.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+enum Probe {
+    Chunk,
+    Ping,
+}
+
+/// What the sender waits for.
+#[derive(Clone, Copy, Debug)]
+pub enum Timer {
+    /// The end of reordering: [`SendBuffer::detect_losses`].
+    Loss,
+    /// Any acknowledgement: [`SendBuffer::on_probe_timeout`].
+    Probe,
+}
+
+impl<T: Copy + Default> SendBuffer<T> {
+    /// `first` must exceed the numbers of all earlier paths to the same peer.
+    pub fn new(first: u64) -> Self {
+        Self { floor: first, ..Self::default() }
+    }
+
+    /// The number of the next new chunk.
+    pub fn next_number(&self) -> u64 {
+        self.floor + self.flight.len() as u64
+    }
+
+    /// Whether there is a chunk to send. `has_new` says whether messages or frames wait.
+    pub fn has_chunk(&self, has_new: bool) -> bool {
+        self.lost > 0 || (has_new || !self.rest.is_empty()) && (self.flight.len() as u64) < WINDOW
+    }
+
+    /// The first lost chunk, or else a new one of at most `limit` bytes. `encode` gets its number, and
+    /// returns as many whole messages as fit, or one that does not.
+    pub fn send(&mut self, at: T, limit: usize, encode: impl FnOnce(u64) -> Bytes) -> Transmission {
+        if self.lost == 0 {
+            let (chunk, state, serial) = (self.cut(limit, encode), State::Lost, self.serial);
+            self.flight.push_back(Sent { chunk, state, serial, at, is_retransmitted: false });
+            self.lost += 1;
+            return self.transmit(self.flight.len() - 1, at);
+        }
+        self.transmit(self.flight.iter().take_while(|it| it.state != State::Lost).count(), at)
+    }
+
+    fn cut(&mut self, limit: usize, encode: impl FnOnce(u64) -> Bytes) -> Chunk {
+        let is_first = self.rest.is_empty();
+        if is_first {
+            self.rest = encode(self.next_number());
+        }
+        let is_last = self.rest.len() <= limit;
+        let bytes = if is_last { mem::take(&mut self.rest) } else { self.rest.split_to(limit) };
+        Chunk { is_first, is_last, bytes }
+    }
+
+    /// The next packet of a probe. It does not wait for the congestion window.
+    pub fn probe(&mut self, at: T) -> Option<Transmission> {
+        if self.probe.take()? == Probe::Ping {
+            return Some(self.with_serial(None));
+        }
+        let first = self.flight.front()?;
+        let is_suspect = first.is_retransmitted && first.chunk.bytes.len() > SMALL;
+        self.probe = is_suspect.then_some(Probe::Ping);
+        Some(self.transmit(0, at))
+    }
+
+    fn transmit(&mut self, index: usize, at: T) -> Transmission {
+        let sent = &mut self.flight[index];
+        if sent.state == State::Lost {
+            (self.in_flight, self.lost) = (self.in_flight + sent.chunk.size(), self.lost - 1);
+        }
+        sent.is_retransmitted = sent.serial < self.serial;
+        (sent.state, sent.serial, sent.at) = (State::InFlight, self.serial, at);
+        let (number, chunk) = (self.floor + index as u64, sent.chunk.clone());
+        self.with_serial(Some(Data { number, floor: self.floor, chunk }))
+    }
+
+    fn with_serial(&mut self, data: Option<Data>) -> Transmission {
+        self.serial += 1;
+        (self.serial - 1, data)
+    }
+
+    /// Passes the serial, the time and the size of each newly acknowledged chunk to `on_acknowledged`.
+    /// Returns whether it answers a packet of this path; the caller must then detect losses.
+    pub fn on_ack(&mut self, ack: &Ack, mut on_acknowledged: impl FnMut(u64, T, usize)) -> bool {
+        if ack.next > self.next_number() {
+            // The peer has had later chunks under this node's name, and would ignore these.
+            self.abandon();
+            self.floor = ack.next;
+        }
+        if ack.echo >= self.serial {
+            return false;
+        }
+        let (floor, next_number) = (self.floor, self.next_number());
+        for &(start, end) in core::iter::once(&(0, ack.next)).chain(&ack.ranges) {
+            for number in start.max(floor)..end.min(next_number) {
+                let sent = &mut self.flight[(number - floor) as usize];
+                match mem::replace(&mut sent.state, State::Acknowledged) {
+                    State::Acknowledged => continue,
+                    State::Lost => self.lost -= 1,
+                    State::InFlight => self.in_flight -= sent.chunk.size(),
+                }
+                if sent.chunk.bytes.len() > SMALL {
+                    self.large_losses = 0;
+                }
+                on_acknowledged(sent.serial, sent.at, sent.chunk.size());
+            }
+        }
+        while self.flight.pop_front_if(|sent| sent.state == State::Acknowledged).is_some() {
+            self.floor += 1;
+        }
+        if ack.echo >= self.overtaken.0 {
+            let reported = ack.ranges.last().filter(|_| ack.ranges.is_full());
+            self.overtaken = (ack.echo, reported.map_or(u64::MAX, |(_, end)| *end));
+        }
+        (self.timeouts, self.probe) = (0, None);
+        true
+    }
+
+    /// The timer that must be armed, if any.
+    pub fn timer(&self) -> Option<Timer> {
+        (self.in_flight > 0).then_some(if self.is_reordered { Timer::Loss } else { Timer::Probe })
+    }
+
+    /// An overtaken chunk is lost if `is_overdue` says so of its time and its serial. It also gets the
+    /// serial of the next transmission.
+    pub fn detect_losses(&mut self, mut is_overdue: impl FnMut(T, u64, u64) -> bool) {
+        let (serial, end) = self.overtaken;
+        self.is_reordered = false;
+        for (sent, _) in self.flight.iter_mut().zip(self.floor..end) {
+            if sent.serial >= serial && !sent.is_retransmitted {
+                break;
+            } else if sent.serial >= serial || sent.state != State::InFlight {
+                continue;
+            } else if !is_overdue(sent.at, sent.serial, self.serial) {
+                self.is_reordered = true;
+                continue;
+            }
+            sent.state = State::Lost;
+            (self.in_flight, self.lost) = (self.in_flight - sent.chunk.size(), self.lost + 1);
+            let is_suspect = sent.is_retransmitted && sent.chunk.bytes.len() > SMALL;
+            if is_suspect && sent.serial >= self.next_round {
+                self.large_losses = self.large_losses.saturating_add(1);
+                self.next_round = self.serial;
+            }
+        }
+    }
+
+    /// Probes, at most `most` times in a row. Returns true if it gives up instead.
+    pub fn on_probe_timeout(&mut self, most: u8) -> bool {
+        (self.timeouts, self.probe) = (self.timeouts + 1, Some(Probe::Chunk));
+        let gives_up = self.timeouts > most;
+        if gives_up {
+            self.abandon();
+        }
+        gives_up
+    }
+
+    /// If the path has turned out to drop large datagrams, the longest chunk that does not arrive.
+    pub(crate) fn black_hole(&self) -> Option<usize> {
+        let missing = self.flight.iter().filter(|sent| sent.state != State::Acknowledged);
+        let lengths = missing.map(|sent| sent.chunk.bytes.len());
+        (self.large_losses >= BLACK_HOLE).then(|| lengths.max())?
+    }
+
+    /// Drops all chunks from the floor on, and frees their memory. Those that are acknowledged count,
+    /// too: they may wait at the receiver for an earlier one.
+    pub fn abandon(&mut self) {
+        self.dropped += self.flight.len() as u64 + u64::from(!self.rest.is_empty());
+        (self.floor, self.flight, self.rest) = (self.next_number(), VecDeque::new(), Bytes::new());
+        (self.in_flight, self.lost, self.timeouts, self.large_losses) = (0, 0, 0, 0);
+        (self.is_reordered, self.probe) = (false, None);
+    }
+}
+
+/// The receiving end: it orders the chunks, and reassembles messages.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+pub struct ReceiveBuffer {
+    next: u64,
+    /// The chunks before this number are not waited for.
+    floor: u64,
+    /// The chunks that have not been read, and the sum of their lengths.
+    chunks: BTreeMap<u64, Chunk>,
+    buffered: usize,
+    message: Reassembly,
+}
+
+impl ReceiveBuffer {
+    /// Whether this chunk is the next, and no other waits.
+    pub(crate) fn is_in_order(&self, data: &Data) -> bool {
+        data.number == self.next.max(data.floor) && self.chunks.is_empty()
+    }
+
+    /// Returns the encoded messages that the chunk of a packet completes. Unless `may_wait`, a chunk
+    /// out of order is ignored, and a long incomplete message is dropped.
+    pub fn receive(
+        &mut self,
+        data: Option<Data>,
+        may_wait: bool,
+    ) -> impl Iterator<Item = Bytes> + use<> {
+        let first = data.and_then(|data| self.insert(data, may_wait));
+        let first = first.and_then(|chunk| self.message.join(chunk, MAX_DATAGRAM));
+        let mut later = Vec::new();
+        while let Some(chunk) = self.pop() {
+            later.extend(self.message.join(chunk, MAX_DATAGRAM));
+        }
+        if !may_wait && self.message.bytes.len() > DEFAULT_MAX_DATAGRAM {
+            self.message.discard();
+        }
+        first.into_iter().chain(later)
+    }
+
+    /// Keeps a chunk, unless it is a duplicate, or has to wait and `may_wait` is false. Returns it if
+    /// it is next, and the only one.
+    fn insert(&mut self, data: Data, may_wait: bool) -> Option<Chunk> {
+        let Data { number, floor, chunk } = data;
+        self.floor = self.floor.max(floor);
+        if number == self.next && self.chunks.is_empty() {
+            self.next += 1;
+            return Some(chunk);
+        }
+        if number >= self.next && (may_wait || number <= self.next.max(floor)) {
+            self.buffered += chunk.size();
+            self.buffered -= self.chunks.insert(number, chunk).map_or(0, |old| old.size());
+        }
+        None
+    }
+
+    /// The next chunk in order.
+    fn pop(&mut self) -> Option<Chunk> {
+        let first = self.chunks.first_key_value().map_or(u64::MAX, |(number, _)| *number);
+        if self.next < first.min(self.floor) {
+            self.next = first.min(self.floor);
+            self.message.discard();
+        }
+        let chunk = self.chunks.remove(&self.next)?;
+        self.next += 1;
+        self.buffered -= chunk.size();
+        Some(chunk)
+    }
+
+    /// The number of incomplete messages that were dropped since the last call.
+    pub fn take_dropped(&mut self) -> u64 {
+        mem::take(&mut self.message.dropped)
+    }
+
+    /// The bytes that wait for other chunks.
+    pub(crate) fn buffered(&self) -> usize {
+        self.buffered + self.message.bytes.len()
+    }
+
+    /// Acknowledges what is there. The latest packet had the serial `echo`, and arrived `delay` ago.
+    pub fn ack(&self, echo: u64, delay: Duration) -> Ack {
+        let mut ranges = ArrayVec::<(u64, u64), _>::new();
+        for &number in self.chunks.keys() {
+            if let Some((_, end)) = ranges.last_mut().filter(|(_, end)| *end == number) {
+                *end += 1;
+            } else if ranges.try_push((number, number + 1)).is_err() {
+                break;
+            }
+        }
+        Ack { next: self.next, echo, delay, ranges }
+    }
+}
