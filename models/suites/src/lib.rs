@@ -28,6 +28,7 @@ mod member;
 mod membership;
 mod mongering;
 mod neighbors;
+mod path;
 mod periodic_gossip;
 mod properties;
 mod queries;
@@ -100,6 +101,7 @@ pub fn catalogue() -> Vec<Suite> {
         mongering::suites(),
         broadcast_stack::suites(),
         streams::suites(),
+        path::suites(),
         stability::suites(),
         reach::suites(),
         neighbors::suites(),

@@ -14,6 +14,7 @@ mod map;
 mod member;
 mod membership;
 mod neighbors;
+mod path;
 mod periodic_gossip;
 mod queries;
 mod random_walk;
@@ -55,6 +56,7 @@ const BY_PROTOCOL: &[&[Bug]] = &[
     sampling::BUGS,
     member::BUGS,
     streams::BUGS,
+    path::BUGS,
     reach::BUGS,
     standard::BUGS,
     membership::BUGS,
