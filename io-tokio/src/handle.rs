@@ -1,46 +1,61 @@
-//! The application's side of a running node.
+//! The low-level driver, which runs any [`Protocol`] on a socket. This file is the application's side of it.
+
+mod config;
+mod notice_queue;
+pub mod rotation;
+pub mod sealing;
+mod sending;
+mod spawn;
+mod task;
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use rumormill_core::endpoint::Keys;
-use rumormill_core::protocols::key_rotation::Task;
+use rumormill_core::endpoint::session::KeyState;
+use rumormill_core::endpoint::{Counters, Keys};
+use rumormill_core::keys::KeyRefused;
+use rumormill_core::protocols::key_rotation::{Survey, Task};
 use rumormill_core::{Node, Protocol, SocketPeer};
 use tokio::sync::mpsc::{self, error::TrySendError};
-use tokio::sync::{Semaphore, oneshot, watch};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot, watch};
 use tokio::task::{JoinError, JoinHandle};
 
-use crate::driver::FLUSH_TIMEOUT;
-use crate::rotation::Caller;
-use crate::sealing::{KeyRefused, KeyState};
-use crate::sent::{Confirmations, ViewStatus};
-use crate::{Counters, Key, KeyId, KeyRing};
+pub use self::config::Config;
+pub use self::sending::{ConfirmDelivery, SendError};
+use self::sending::{Confirmations, ViewStatus};
+pub use self::spawn::{Bound, spawn};
+use crate::keys::{Key, KeyId, KeyRing};
 
-/// A handle to a node of the low-level API ([`spawn`](crate::spawn)). The node stops when its handle is dropped.
+/// How long a node that leaves or shuts down waits for the acknowledgements of its messages.
+///
+/// Our choice: enough to join and to repair a loss with periods of a second, and less than service managers wait.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A handle to a node of the low-level API ([`spawn`](fn@spawn)). The node stops when its handle is dropped.
 #[derive(Debug)]
 pub struct Handle<X: Protocol<SocketPeer>> {
-    pub(crate) peer: SocketPeer,
-    pub(crate) local_address: SocketAddr,
-    pub(crate) requests: mpsc::Sender<X::Request>,
-    pub(crate) commands: mpsc::Sender<Command<X>>,
-    pub(crate) notices: Option<Notices<X>>,
-    pub(crate) counters: watch::Receiver<Counters>,
+    peer: SocketPeer,
+    local_address: SocketAddr,
+    requests: mpsc::Sender<X::Request>,
+    commands: mpsc::Sender<Command<X>>,
+    notices: Option<Notices<X>>,
+    counters: watch::Receiver<Counters>,
     /// Whether the application has taken `notices`.
-    pub(crate) subscribed: Arc<AtomicBool>,
-    pub(crate) view: watch::Receiver<ViewStatus>,
-    pub(crate) confirmations: Weak<Confirmations<X>>,
-    /// Limits the operations of the coordinators.
-    pub(crate) key_operations: Arc<Semaphore>,
+    subscribed: Arc<AtomicBool>,
+    view: watch::Receiver<ViewStatus>,
+    confirmations: Weak<Confirmations<X>>,
+    /// One permit for each key operation that the node can coordinate, so that further callers wait.
+    key_operations: Arc<Semaphore>,
     /// The length of a tick.
-    pub(crate) tick: Duration,
-    pub(crate) task: JoinHandle<Result<Finished<X>, Aborted>>,
+    tick: Duration,
+    task: JoinHandle<Result<Finished<X>, Aborted>>,
 }
 
 /// A command from a handle, which the task executes between two events.
-pub(crate) enum Command<X: Protocol<SocketPeer>> {
-    Look(Look<X>),
+enum Command<X: Protocol<SocketPeer>> {
+    Inspect(Inspect<X>),
     /// Passes a request to the state machine, ahead of those that wait for capacity.
     Request(X::Request),
     /// Lets the node wait for acknowledgements before it stops.
@@ -53,17 +68,23 @@ pub(crate) enum Command<X: Protocol<SocketPeer>> {
 }
 
 /// Reads the state machine.
-type Look<X> = Box<dyn FnOnce(&Node<SocketPeer, X>) + Send>;
+type Inspect<X> = Box<dyn FnOnce(&Node<SocketPeer, X>) + Send>;
 
 /// Reads or changes the keys.
 type ChangeKeys = Box<dyn FnOnce(Option<&mut Keys<'_>>) + Send>;
 
-/// The notices of the state machine to the application, in order. [`Config::notices`](crate::Config::notices) says what
+/// Waits for the result of an operation of key rotation.
+struct Caller {
+    result: oneshot::Sender<Result<Survey, KeysError>>,
+    _slot: OwnedSemaphorePermit,
+}
+
+/// The notices of the state machine to the application, in order. [`Config::notices`] says what
 /// happens when the application is slow.
 #[derive(Debug)]
 pub struct Notices<X: Protocol<SocketPeer>> {
-    pub(crate) notices: mpsc::Receiver<X::Notice>,
-    pub(crate) counters: watch::Receiver<Counters>,
+    notices: mpsc::Receiver<X::Notice>,
+    counters: watch::Receiver<Counters>,
 }
 
 /// The final state of a node that has stopped.
@@ -124,10 +145,6 @@ enum Cause {
          check that it reaches its cluster"
     )]
     Unflushed,
-}
-
-impl Aborted {
-    pub(crate) const UNFLUSHED: Self = Self(Cause::Unflushed);
 }
 
 impl From<JoinError> for Aborted {
@@ -194,7 +211,11 @@ impl<X: Protocol<SocketPeer>> Handle<X> {
         &self,
         look: impl FnOnce(&Node<SocketPeer, X>) -> T + Send + 'static,
     ) -> Result<T, Stopped> {
-        Command::look(&self.commands, look).await
+        let (answer, answered) = oneshot::channel();
+        // The caller may have stopped waiting.
+        let inspect: Inspect<X> = Box::new(move |node| drop(answer.send(look(node))));
+        self.commands.send(Command::Inspect(inspect)).await.map_err(|_| Stopped)?;
+        answered.await.map_err(|_| Stopped)
     }
 
     /// The keys of the node, the active one first. [`KeyState::sessions`] shows which of them are still in use.
@@ -292,22 +313,8 @@ impl<X: Protocol<SocketPeer>> Handle<X> {
 }
 
 impl<X: Protocol<SocketPeer>> Command<X> {
-    /// As [`Handle::look`].
-    pub(crate) async fn look<T: Send + 'static>(
-        commands: &mpsc::Sender<Self>,
-        look: impl FnOnce(&Node<SocketPeer, X>) -> T + Send + 'static,
-    ) -> Result<T, Stopped> {
-        let (answer, answered) = oneshot::channel();
-        let look = move |node: &Node<SocketPeer, X>| {
-            // The caller may have stopped waiting.
-            let _unwanted = answer.send(look(node));
-        };
-        commands.send(Self::Look(Box::new(look))).await.map_err(|_| Stopped)?;
-        answered.await.map_err(|_| Stopped)
-    }
-
     /// Reads or changes the keys.
-    pub(crate) async fn keys<T: Send + 'static>(
+    async fn keys<T: Send + 'static>(
         commands: &mpsc::Sender<Self>,
         change: impl FnOnce(&mut Keys<'_>) -> Result<T, KeyRefused> + Send + 'static,
     ) -> Result<T, KeysError> {
@@ -315,7 +322,7 @@ impl<X: Protocol<SocketPeer>> Command<X> {
         let change = move |keys: Option<&mut Keys<'_>>| {
             let changed = keys.ok_or(KeysError::None).and_then(|keys| Ok(change(keys)?));
             // The caller may have stopped waiting.
-            let _unwanted = answer.send(changed);
+            let _closed = answer.send(changed);
         };
         commands.send(Self::Keys(Box::new(change))).await.map_err(|_| Stopped)?;
         answered.await.map_err(|_| Stopped)?

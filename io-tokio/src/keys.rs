@@ -1,4 +1,4 @@
-//! Key files and random numbers for [`rumormill_core::keys`].
+//! Key files for [`rumormill_core::keys`].
 
 mod file;
 mod secrecy;
@@ -16,11 +16,6 @@ pub(crate) use store::KeyFile;
 /// A [`keys::KeyRing`] that can be read from a file and written to one. `From` converts both ways.
 #[derive(Clone, Debug)]
 pub struct KeyRing(pub(crate) keys::KeyRing);
-
-/// Random bytes of the operating system.
-pub(crate) fn random() -> [u8; 32] {
-    *Key::generate().as_bytes()
-}
 
 impl KeyRing {
     /// A ring with a single key.

@@ -62,31 +62,30 @@
 mod bind;
 pub mod catalogue;
 pub mod cluster;
-mod config;
-mod driver;
 mod handle;
 mod keys;
-mod notice_queue;
-pub mod rotation;
-pub mod sealing;
+mod log;
 mod sent;
+mod system;
 mod text;
 mod udp;
-mod warnings;
 
-pub use bind::{Bound, SpawnError, spawn};
+pub use bind::SpawnError;
 pub use cluster::Cluster;
-pub use config::{Config, epoch_now};
-pub use handle::{Aborted, Finished, Handle, KeysError, Notices, RequestError, Stopped};
+#[doc(hidden)]
+pub use handle::ConfirmDelivery as Proving;
+pub use handle::{
+    Aborted, Bound, Config, ConfirmDelivery, Finished, Handle, KeysError, Notices, RequestError,
+    SendError, Stopped, rotation, sealing, spawn,
+};
 pub use keys::{
     Key, KeyError, KeyFileError, KeyId, KeyRing, MAX_KEYS, NotAnId, NotSecret, check_secrecy,
 };
+pub use log::warn_of_missing_key;
 pub use rumormill_core::endpoint::{
     Counters, Gate, Incoming, Loss, MAX_DATAGRAM, MIN_DATAGRAM, Outgoing, Recording, Refusals,
     Refused, SendFailures, Work,
 };
-#[doc(hidden)]
-pub use sent::ConfirmDelivery as Proving;
-pub use sent::{ConfirmDelivery, SendError, Sent};
+pub use sent::Sent;
+pub use system::epoch_now;
 pub use text::{NotText, decode_text};
-pub use warnings::warn_of_missing_key;

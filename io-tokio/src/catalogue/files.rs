@@ -105,7 +105,7 @@ fn scan_once(
     limits: Limits,
     publish: watch::Sender<Memory>,
 ) -> (PathBuf, watch::Sender<Memory>) {
-    let titles = scan(&directory, limits, || !publish.is_closed());
+    let titles = scan(&directory, limits, || publish.is_closed());
     let (files, left_out) = (titles.titles(), titles.left_out());
     tracing::debug!(directory = %directory.display(), files, ?left_out, "scanned");
     publish.send_replace(titles);

@@ -10,7 +10,7 @@ use super::{Catalogue, Found, QueryError};
 #[derive(Clone, Debug)]
 pub struct QueryResponder<C> {
     catalogue: C,
-    asked: QueryCounters,
+    counters: QueryCounters,
 }
 
 /// The counters of a [`QueryResponder`].
@@ -49,7 +49,7 @@ impl<C: Catalogue> QueryResponder<C> {
     /// Creates a responder that answers from this catalogue.
     #[must_use]
     pub fn of(catalogue: C) -> Self {
-        Self { catalogue, asked: QueryCounters::default() }
+        Self { catalogue, counters: QueryCounters::default() }
     }
 
     /// Handles a notice of the state machine. Returns the request to send to the state machine, if any.
@@ -72,21 +72,21 @@ impl<C: Catalogue> QueryResponder<C> {
 
     /// Counts results that the state machine did not send.
     pub(crate) fn leave_out(&mut self, results: u32) {
-        self.asked.left_out += u64::from(results);
+        self.counters.left_out += u64::from(results);
     }
 
     pub(crate) fn look_up(&mut self, query: &[u8]) -> Option<Found> {
-        let asked = &mut self.asked;
-        asked.queries += 1;
+        let counters = &mut self.counters;
+        counters.queries += 1;
         match self.catalogue.find(query) {
             Ok(found) => {
-                asked.answered += u64::from(!found.results.is_empty());
-                asked.results += found.results.len() as u64;
-                asked.left_out += found.more;
+                counters.answered += u64::from(!found.results.is_empty());
+                counters.results += found.results.len() as u64;
+                counters.left_out += found.more;
                 return Some(found);
             }
-            Err(QueryError::NotText) => asked.refused.not_text += 1,
-            Err(QueryError::NoWords) => asked.refused.no_words += 1,
+            Err(QueryError::NotText) => counters.refused.not_text += 1,
+            Err(QueryError::NoWords) => counters.refused.no_words += 1,
         }
         None
     }
@@ -94,7 +94,7 @@ impl<C: Catalogue> QueryResponder<C> {
     /// The current counters.
     #[must_use]
     pub fn asked(&self) -> QueryCounters {
-        self.asked
+        self.counters
     }
 }
 

@@ -7,19 +7,19 @@ use std::path::Path;
 use super::{Limits, Memory};
 
 /// Returns the paths of the files below the directory as sorted titles, with `/` between their parts. It stops
-/// early if `is_wanted` returns false.
+/// early if `is_cancelled` returns true.
 ///
 /// The number of open folders never exceeds the depth of nested folders.
-pub(super) fn scan(directory: &Path, limits: Limits, is_wanted: impl Fn() -> bool) -> Memory {
+pub(super) fn scan(directory: &Path, limits: Limits, is_cancelled: impl Fn() -> bool) -> Memory {
     let mut scan = Scan { limits, open: Vec::new(), titles: Memory::default() };
     scan.enter(directory, String::new());
     while let Some(folder) = scan.open.last_mut()
-        && is_wanted()
+        && !is_cancelled()
     {
         match folder.entries.next() {
             Some(Ok(entry)) => {
                 let below = folder.name.clone();
-                scan.look_at(&entry, below);
+                scan.visit(&entry, below);
             }
             Some(Err(_)) => {
                 scan.titles.left_out.unreadable += 1;
@@ -55,7 +55,7 @@ impl Scan {
         }
     }
 
-    fn look_at(&mut self, entry: &DirEntry, mut path: String) {
+    fn visit(&mut self, entry: &DirEntry, mut path: String) {
         let left_out = &mut self.titles.left_out;
         let Ok(kind) = entry.file_type() else {
             left_out.unreadable += 1;

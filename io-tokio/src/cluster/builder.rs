@@ -21,7 +21,7 @@ use super::resolver::Resolver;
 use super::shared::Shared;
 use super::task::Task;
 use super::{AddressError, AdvertiseError, Cluster, InvalidSeed, MemoryNetwork, Seed, moving};
-use crate::bind::refusal;
+use crate::bind::bind_error;
 use crate::catalogue::{Catalogue, Memory};
 use crate::{KeyFileError, KeyRing, SpawnError};
 
@@ -354,7 +354,7 @@ impl ClusterBuilder {
             // It has no NAT.
             bind = wanted.with(ip, bind.port());
         }
-        let mut socket = self.network.bind(bind).await.map_err(|error| refusal(bind, error))?;
+        let mut socket = self.network.bind(bind).await.map_err(|error| bind_error(bind, error))?;
 
         let (epoch, entropy) = self.network.new_epoch();
         let id = SocketPeer::new(wanted.with(ip, socket.address().port()), epoch);

@@ -12,7 +12,8 @@ use rumormill_core::cluster::{Event, EventQueue};
 use tokio::task::coop;
 
 use super::Cluster;
-use super::shared::{Shared, lock};
+use super::shared::Shared;
+use crate::system::lock;
 
 /// The limit of a queue without backpressure, in bytes: twice what the others store for a node that joins.
 const OBSERVED: usize = 16 << 20;

@@ -13,7 +13,7 @@ use rumormill_core::Epoch;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
-use super::shared::lock;
+use crate::system::lock;
 
 /// The system time at which every network begins: 1 January 2026.
 const BEGINNING: Duration = Duration::from_secs(1_767_225_600);

@@ -10,9 +10,9 @@ use rumormill_core::endpoint::{SendFailure, Transmit};
 use tokio::sync::oneshot;
 
 use super::memory::{MemoryNetwork, MemorySocket};
-use crate::keys::random;
+use crate::log::warn_of_missing_key;
+use crate::system::{epoch_now, random};
 use crate::udp::Udp;
-use crate::{epoch_now, warn_of_missing_key};
 
 #[derive(Clone, Default)]
 pub(super) enum Network {

@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout};
 
 use super::Cluster;
 use super::shared::State;
-use crate::Sent;
+use crate::sent::{Reporter, Sent};
 
 /// A message with a delivery requirement; see [`Cluster::send`]. Await it for the outcome.
 #[derive(Debug)]
@@ -150,13 +150,13 @@ impl ConfirmedSend {
             let shortest = limit.min(Duration::from_millis(1));
             requirement.timeout = limit.saturating_sub(begun.elapsed()).max(shortest);
             let progress = state.endpoint.send(now, payload.clone(), &requirement)?;
-            let (sent, reporter) = Sent::new(progress.number, progress.reach, requirement.timeout);
+            let (reporter, receiver) = Reporter::new(progress.number, progress.reach);
             // From time to time, so that a message costs no scan of the others.
             if state.confirmations.len().is_multiple_of(64) {
-                state.confirmations.retain(|_, reporter| reporter.is_wanted());
+                state.confirmations.retain(|_, reporter| !reporter.is_closed());
             }
             state.confirmations.insert(progress.number, reporter);
-            Ok(sent)
+            Ok(Sent::new(receiver, requirement.timeout, None))
         };
         let mut obstacle = SendError::Blocked;
         // While the node joins, this releases the lock between attempts, so that broadcasts can proceed.

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::Waker;
 use std::time::Duration;
 
@@ -24,6 +24,7 @@ use super::network::Network;
 use super::services::Services;
 use crate::catalogue::QueryCounters;
 use crate::sent::Reporter;
+use crate::system::lock;
 
 pub(super) struct Shared {
     pub(super) id: SocketPeer,
@@ -189,9 +190,4 @@ impl Shared {
         self.is_closed.send_replace(true);
         self.progress.notify_waiters();
     }
-}
-
-/// A panic of the task closes the node. The handles can still read it.
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

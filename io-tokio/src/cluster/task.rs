@@ -15,15 +15,13 @@ use super::keys::KeyStore;
 use super::map::Store;
 use super::network::Socket;
 use super::queries::{self, Handler, Query};
-use super::shared::{Shared, State, lock};
+use super::shared::{Shared, State};
 use crate::catalogue::{Catalogue, QueryResponder};
-use crate::rotation::log_change;
+use crate::log::{self, TARGET};
+use crate::system::lock;
 
 /// The maximum number of datagrams in a turn. Our choice: a turn takes a few hundred microseconds.
 const BATCH: usize = 64;
-
-/// The log target of both drivers. Released filters name it.
-const TARGET: &str = "rumormill_tokio::driver";
 
 pub(super) struct Task {
     /// Released before the handles learn that the node has stopped.
@@ -206,7 +204,7 @@ impl Task {
                 tracing::warn!(target: "rumormill_tokio::cluster::warning", "{warning}");
             } else if let Event::KeysChanged { by, .. } = event {
                 let ring = shared.lock().endpoint.key_ring().cloned();
-                ring.inspect(|ring| log_change(by, ring));
+                ring.inspect(|ring| log::keys_changed(by, ring));
             } else if let Event::SearchRequest { id, query, .. } = event {
                 let results = self.responder.look_up(&query).unwrap_or_default().results;
                 shared.update(|state, now| {

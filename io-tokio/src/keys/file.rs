@@ -8,7 +8,7 @@ use tempfile::Builder;
 use zeroize::Zeroizing;
 
 use super::{KeyError, KeyRing, NotSecret, check_secrecy};
-use crate::decode_text;
+use crate::text::decode_text;
 
 /// The maximum size of a key file, in bytes.
 const LARGEST: usize = 1 << 16;

@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
-use crate::{KeyId, KeyRing};
+use super::{KeyId, KeyRing};
 
 /// The time between two updates, so that a faulty member cannot keep the disk busy.
 const PAUSE: Duration = Duration::from_millis(5);
@@ -57,21 +57,21 @@ fn store(file: &Path, change: Option<Change>, ring: &KeyRing) -> Vec<KeyId> {
             return Vec::new();
         }
     };
-    let mut wanted = stored.clone();
+    let mut updated = stored.clone();
     // A key that is not in the file needs no retirement.
     let _unknown = match change {
-        Some(Change::Install(id)) => ring.key(id).map_or(Ok(()), |key| wanted.install(key)),
+        Some(Change::Install(id)) => ring.key(id).map_or(Ok(()), |key| updated.install(key)),
         Some(Change::Activate(id)) if ring.ids().first() == Some(&id) => {
-            wanted.install(&ring.keys()[0]).and_then(|()| wanted.activate(id))
+            updated.install(&ring.keys()[0]).and_then(|()| updated.activate(id))
         }
-        Some(Change::Retire(id)) if ring.key(id).is_none() => wanted.retire(id),
+        Some(Change::Retire(id)) if ring.key(id).is_none() => updated.retire(id),
         _ => Ok(()),
     };
-    if wanted.ids() == stored.ids() {
+    if updated.ids() == stored.ids() {
         return stored.ids();
     }
-    match wanted.write(file) {
-        Ok(()) => wanted.ids(),
+    match updated.write(file) {
+        Ok(()) => updated.ids(),
         Err(error) => {
             tracing::warn!(
                 "cannot store the keys in {path}: {error}; a restart would undo their change"

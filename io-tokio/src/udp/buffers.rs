@@ -9,9 +9,9 @@ use tokio::net::UdpSocket;
 /// The size that each buffer should have, in bytes.
 ///
 /// Our choice: a few thousand datagrams, more than a cluster sends while a node is briefly descheduled.
-const WANTED: usize = 4 << 20;
+const DESIRED: usize = 4 << 20;
 
-/// Makes both buffers as large as the system allows, up to [`WANTED`].
+/// Makes both buffers as large as the system allows, up to [`DESIRED`].
 pub(super) fn enlarge(socket: &Socket) {
     largest(|size| socket.set_recv_buffer_size(size), || socket.recv_buffer_size());
     largest(|size| socket.set_send_buffer_size(size), || socket.send_buffer_size());
@@ -22,8 +22,8 @@ pub(super) fn warn_of_limits(socket: &UdpSocket) {
     static CHECKED: Once = Once::new();
     CHECKED.call_once(|| {
         let socket = SockRef::from(socket);
-        let receive = usable(socket.recv_buffer_size().unwrap_or(WANTED));
-        let send = usable(socket.send_buffer_size().unwrap_or(WANTED));
+        let receive = usable(socket.recv_buffer_size().unwrap_or(DESIRED));
+        let send = usable(socket.send_buffer_size().unwrap_or(DESIRED));
         let limits =
             [("receive", "net.core.rmem_max", receive), ("send", "net.core.wmem_max", send)];
         for advice in limits.into_iter().filter_map(advice) {
@@ -36,7 +36,7 @@ pub(super) fn warn_of_limits(socket: &UdpSocket) {
 fn largest(set: impl Fn(usize) -> io::Result<()>, get: impl Fn() -> io::Result<usize>) {
     let before = usable(get().unwrap_or(0));
     // Linux clamps a size that is too large. Other systems refuse it.
-    let sizes = iter::successors(Some(WANTED), |size| Some(size / 2));
+    let sizes = iter::successors(Some(DESIRED), |size| Some(size / 2));
     let _allowed = sizes.take_while(|&size| size > before).find(|&size| set(size).is_ok());
 }
 
@@ -48,11 +48,11 @@ fn usable(reported: usize) -> usize {
 /// How to raise the limit of a buffer that is too small.
 fn advice((buffer, setting, size): (&str, &str, usize)) -> Option<String> {
     let remedy = if cfg!(any(target_os = "linux", target_os = "android")) {
-        format!("raise it with `sysctl -w {setting}={WANTED}`")
+        format!("raise it with `sysctl -w {setting}={DESIRED}`")
     } else {
-        format!("raise it to {WANTED} bytes")
+        format!("raise it to {DESIRED} bytes")
     };
-    (size < WANTED).then(|| {
+    (size < DESIRED).then(|| {
         format!(
             "the system limits the {buffer} buffer of a socket to {size} bytes, so bursts of messages may be lost; \
              {remedy}"
@@ -69,14 +69,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_socket_has_the_wanted_buffers_or_the_largest_that_are_allowed() -> io::Result<()> {
+    fn a_socket_has_the_desired_buffers_or_the_largest_that_are_allowed() -> io::Result<()> {
         let socket = || Socket::new(Domain::IPV4, Type::DGRAM, None);
         let (plain, enlarged) = (socket()?, socket()?);
         enlarge(&enlarged);
         assert!(enlarged.recv_buffer_size()? >= plain.recv_buffer_size()?);
         assert!(enlarged.send_buffer_size()? >= plain.send_buffer_size()?);
         let size = enlarged.recv_buffer_size()?;
-        let _refused = enlarged.set_recv_buffer_size(WANTED);
+        let _refused = enlarged.set_recv_buffer_size(DESIRED);
         assert!(enlarged.recv_buffer_size()? <= size, "a larger buffer was possible");
         Ok(())
     }
@@ -85,21 +85,21 @@ mod tests {
     #[test]
     fn a_smaller_size_is_tried_if_the_system_refuses_one() {
         let size = Cell::new(1000);
-        let set = |wanted| {
-            if wanted > WANTED / 3 {
+        let set = |desired| {
+            if desired > DESIRED / 3 {
                 return Err(io::ErrorKind::InvalidInput.into());
             }
-            size.set(wanted);
+            size.set(desired);
             Ok(())
         };
         largest(set, || Ok(size.get()));
-        assert_eq!(size.get(), WANTED / 4);
+        assert_eq!(size.get(), DESIRED / 4);
     }
 
     #[test]
     fn a_limit_that_is_too_small_is_named_with_its_remedy() {
         let limit = |size| advice(("receive", "net.core.rmem_max", size));
-        assert_eq!(limit(WANTED), None);
+        assert_eq!(limit(DESIRED), None);
         let advice = limit(212_992).expect("it is too small");
         assert!(advice.contains("212992 bytes") && advice.contains("4194304"), "{advice}");
         if cfg!(target_os = "linux") {

@@ -31,15 +31,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rumormill_core::endpoint::Driver;
-use rumormill_core::keys::{self, KeyRefused};
-use rumormill_core::protocols::key_rotation::{MAX_OPERATIONS, Notice, OperationId, Storage, Task};
+use rumormill_core::keys::KeyRefused;
+use rumormill_core::protocols::key_rotation::{Notice, OperationId, Storage, Task};
 use rumormill_core::wire::Wire;
 use rumormill_core::{Protocol, SocketPeer};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::sync::{Semaphore, mpsc, oneshot};
 
-use crate::handle::Command;
-use crate::keys::KeyFile;
-use crate::{Handle, Key, KeyId, KeysError, Stopped};
+use super::{Caller, Command, Handle, KeysError, Stopped};
+use crate::keys::{Key, KeyFile, KeyId};
+use crate::log;
 
 pub use rumormill_core::protocols::key_rotation::{MemberKeys, Progress, Survey, Undecided};
 
@@ -104,25 +104,14 @@ impl<X: Protocol<SocketPeer>> Coordinator<X> {
     }
 }
 
-/// One permit for each operation that a node can coordinate, so that further callers wait.
-pub(crate) fn slots() -> Arc<Semaphore> {
-    Arc::new(Semaphore::new(MAX_OPERATIONS))
-}
-
-/// Waits for the result of an operation.
-pub(crate) struct Caller {
-    result: oneshot::Sender<Result<Survey, KeysError>>,
-    _slot: OwnedSemaphorePermit,
-}
-
 /// Passes a driver's notices about keys to the log, the key file and the callers.
-pub(crate) struct Dispatcher {
+pub(super) struct Dispatcher {
     file: Option<KeyFile>,
     callers: Vec<(OperationId, Caller)>,
 }
 
 impl Dispatcher {
-    pub(crate) fn new<X: Protocol<SocketPeer, Message: Wire>>(
+    pub(super) fn new<X: Protocol<SocketPeer, Message: Wire>>(
         driver: &mut Driver<X>,
         file: Option<PathBuf>,
         commands: mpsc::WeakSender<Command<X>>,
@@ -141,14 +130,14 @@ impl Dispatcher {
     }
 
     /// Remembers who waits for an operation. A node without keys has started none.
-    pub(crate) fn register(&mut self, operation: Option<OperationId>, caller: Caller) {
+    pub(super) fn register(&mut self, operation: Option<OperationId>, caller: Caller) {
         match operation {
             Some(id) => self.callers.push((id, caller)),
             None => drop(caller.result.send(Err(KeysError::None))),
         }
     }
 
-    pub(crate) fn dispatch<X: Protocol<SocketPeer, Message: Wire>>(
+    pub(super) fn dispatch<X: Protocol<SocketPeer, Message: Wire>>(
         &mut self,
         driver: &mut Driver<X>,
     ) {
@@ -156,7 +145,7 @@ impl Dispatcher {
             && let Some(ring) = driver.key_ring()
         {
             match (notice, &self.file) {
-                (Notice::Changed { by, .. }, _) => log_change(by, ring),
+                (Notice::Changed { by, .. }, _) => log::keys_changed(by, ring),
                 (Notice::Store(change), Some(file)) => file.update(change, ring.clone().into()),
                 (Notice::Finished(id, survey), _) => self.finish(id, Ok(survey)),
                 (Notice::MissingKey(id, key), _) => {
@@ -172,9 +161,4 @@ impl Dispatcher {
             let _stopped_waiting = self.callers.swap_remove(index).1.result.send(result);
         }
     }
-}
-
-pub(crate) fn log_change(by: SocketPeer, ring: &keys::KeyRing) {
-    let keys = ring.ids();
-    tracing::info!(by = %by.address(), active = %keys[0], ?keys, "keys changed");
 }

@@ -12,10 +12,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use rumormill_core::endpoint::Counters;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{Instant, timeout_at};
 
-use crate::Counters;
 use crate::udp::Udp;
 
 /// The longest time that a datagram waits for the application.
@@ -33,12 +33,12 @@ const PROGRESS_DIVISOR: usize = 32;
 const OVERFLOW_NOTICES: usize = 1 << 17;
 const OVERFLOW_BYTES: usize = 16 << 20;
 
-pub(crate) struct NoticeQueue<N> {
+pub(super) struct NoticeQueue<N> {
     /// Its permits only measure the length of the queue.
     notices: mpsc::Sender<N>,
     capacity: usize,
     /// Whether the application has its end of the queue. Until then, it slows down no sender.
-    pub(crate) subscribed: Arc<AtomicBool>,
+    pub(super) subscribed: Arc<AtomicBool>,
     overflow: Option<Overflow>,
     /// Whether the latest notice was one of a reliable message.
     has_flow_control: bool,
@@ -62,7 +62,7 @@ struct Overflow {
 }
 
 impl<N> NoticeQueue<N> {
-    pub(crate) fn new(capacity: usize) -> (Self, mpsc::Receiver<N>) {
+    pub(super) fn new(capacity: usize) -> (Self, mpsc::Receiver<N>) {
         let (notices, receiver) = mpsc::channel(Semaphore::MAX_PERMITS);
         let queue = Self {
             notices,
@@ -79,14 +79,14 @@ impl<N> NoticeQueue<N> {
     }
 
     /// Whether the state machine may handle a reliable message of this length.
-    pub(crate) fn admit(&mut self, bytes: usize) -> bool {
+    pub(super) fn admit(&mut self, bytes: usize) -> bool {
         let Some(overflow) = &mut self.overflow else { return true };
         overflow.bytes = overflow.bytes.saturating_add(bytes);
         overflow.bytes <= OVERFLOW_BYTES && self.len() < self.capacity + OVERFLOW_NOTICES
     }
 
     /// Queues a notice, or counts it as missed.
-    pub(crate) fn push(&mut self, notice: N, is_reliable: bool) {
+    pub(super) fn push(&mut self, notice: N, is_reliable: bool) {
         self.has_flow_control = is_reliable;
         if self.len() < self.capacity || self.try_overflow(is_reliable) {
             self.queued += 1;
@@ -108,7 +108,7 @@ impl<N> NoticeQueue<N> {
     }
 
     /// Whether the queue has overflowed, and has not been half empty since.
-    pub(crate) fn needs_backpressure(&mut self) -> bool {
+    pub(super) fn needs_backpressure(&mut self) -> bool {
         if self.overflow.is_some() && self.is_half_empty() {
             self.overflow = None;
         }
@@ -116,14 +116,14 @@ impl<N> NoticeQueue<N> {
     }
 
     /// The driver's counters, with the notices as the application sees them.
-    pub(crate) fn count(&self, mut counters: Counters) -> Counters {
+    pub(super) fn count(&self, mut counters: Counters) -> Counters {
         counters.work.missed += self.missed;
         counters.work.notices = self.queued + counters.work.missed;
         counters
     }
 
     /// Waits until datagrams may be read, or backpressure may end.
-    pub(crate) async fn ready(&mut self, udp: &Udp) {
+    pub(super) async fn ready(&mut self, udp: &Udp) {
         tokio::select! {
             () = udp.readable() => {}
             () = self.half_empty(), if self.overflow.is_some() => return,
@@ -136,7 +136,7 @@ impl<N> NoticeQueue<N> {
     }
 
     /// The time until which datagrams wait for the application; `None` if they are read now.
-    pub(crate) fn wait_until(&mut self) -> Option<Instant> {
+    pub(super) fn wait_until(&mut self) -> Option<Instant> {
         if self.is_half_empty() {
             return None;
         }
@@ -157,7 +157,7 @@ impl<N> NoticeQueue<N> {
     }
 
     /// All datagrams that had arrived were read.
-    pub(crate) fn caught_up(&mut self) {
+    pub(super) fn caught_up(&mut self) {
         self.deadline = None;
     }
 

@@ -1,11 +1,23 @@
-//! The warning about a node that runs unencrypted on a network.
+//! What both drivers log. Filters name the targets, so they do not follow the modules.
 
 use std::net::SocketAddr;
+
+use rumormill_core::SocketPeer;
+use rumormill_core::keys::KeyRing;
+
+/// The target of a node's task.
+pub(crate) const TARGET: &str = "rumormill_tokio::driver";
+
+pub(crate) fn keys_changed(by: SocketPeer, ring: &KeyRing) {
+    let (by, keys) = (by.address(), ring.ids());
+    tracing::info!(target: "rumormill_tokio::rotation", %by, active = %keys[0], ?keys, "keys changed");
+}
 
 /// Logs a warning if other hosts can reach this address. A node without a key calls it when it starts.
 pub fn warn_of_missing_key(address: SocketAddr) {
     if is_on_network(address) {
         tracing::warn!(
+            target: "rumormill_tokio::warnings",
             "this node listens on {address} without a key, so any host that reaches it can read and forge messages; \
              start all nodes of the cluster with the same key"
         );

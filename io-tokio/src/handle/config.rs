@@ -2,13 +2,14 @@
 
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::net::SocketAddr;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use rumormill_core::Epoch;
 use rumormill_core::endpoint::{DriverConfig, Loss, Recording};
 use rumormill_core::wire::{DEFAULT_MAX_DATAGRAM, Label};
 
-use crate::KeyRing;
+use crate::keys::KeyRing;
+use crate::system::epoch_now;
 
 /// The settings of a node of the low-level API ([`spawn`](crate::spawn)). The settings of the protocol belong to its
 /// state machine.
@@ -78,7 +79,7 @@ impl Config {
     }
 
     /// The settings that do not concern I/O.
-    pub(crate) fn driver(&self, keys: Option<KeyRing>) -> DriverConfig {
+    pub(super) fn driver(&self, keys: Option<KeyRing>) -> DriverConfig {
         let mut driver = DriverConfig::default();
         driver.label = self.label;
         driver.tick = self.tick;
@@ -90,14 +91,6 @@ impl Config {
         driver.keys = keys.map(Into::into);
         driver
     }
-}
-
-/// The current time as an epoch: the milliseconds since 1970. It is greater than that of every earlier process at
-/// the same address, unless the clock of the host was set back.
-#[must_use]
-pub fn epoch_now() -> Epoch {
-    let since = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
-    Epoch(u64::try_from(since.as_millis()).unwrap_or(u64::MAX).max(1))
 }
 
 /// A random number from the operating system, by way of the keys of a new hash map.

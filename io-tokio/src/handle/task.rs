@@ -4,19 +4,19 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{future, io, mem};
 
-use rumormill_core::endpoint::Driver;
+use rumormill_core::endpoint::{Counters, Driver};
 use rumormill_core::wire::Wire;
 use rumormill_core::{Node, Protocol, SocketPeer, Ticks};
 use tokio::sync::{mpsc, watch};
 use tokio::task;
 use tokio::time::{Instant, sleep_until};
 
-use crate::handle::Command;
-use crate::notice_queue::NoticeQueue;
-use crate::rotation::Dispatcher;
-use crate::sent::{Confirmations, ViewStatus};
+use super::notice_queue::NoticeQueue;
+use super::rotation::Dispatcher;
+use super::sending::{Confirmations, ViewStatus};
+use super::{Aborted, Cause, Command, FLUSH_TIMEOUT, Finished};
+use crate::log::{TARGET, warn_of_missing_key};
 use crate::udp::Udp;
-use crate::{Aborted, Counters, Finished, warn_of_missing_key};
 
 /// How many datagrams or requests are handled in a row before the other kinds have their turn.
 ///
@@ -28,12 +28,7 @@ const BATCH: usize = 64;
 /// Our choice: a distant node answers in this time, also if a datagram is lost.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_millis(400);
 
-/// How long a node that leaves or shuts down waits for the acknowledgements of its messages.
-///
-/// Our choice: enough to join and to repair a loss with periods of a second, and less than service managers wait.
-pub(crate) const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
-
-pub(crate) struct Task<X: Protocol<SocketPeer>> {
+pub(super) struct Task<X: Protocol<SocketPeer>> {
     driver: Driver<X>,
     /// The origin of the driver's time.
     start: Instant,
@@ -53,20 +48,20 @@ pub(crate) struct Task<X: Protocol<SocketPeer>> {
 }
 
 /// The task's side of the channels to the handle.
-pub(crate) struct Channels<X: Protocol<SocketPeer>> {
-    pub(crate) requests: mpsc::Receiver<X::Request>,
-    pub(crate) commands: mpsc::Receiver<Command<X>>,
-    pub(crate) notices: NoticeQueue<X::Notice>,
-    pub(crate) confirmations: Arc<Confirmations<X>>,
-    pub(crate) counters: watch::Sender<Counters>,
+pub(super) struct Channels<X: Protocol<SocketPeer>> {
+    pub(super) requests: mpsc::Receiver<X::Request>,
+    pub(super) commands: mpsc::Receiver<Command<X>>,
+    pub(super) notices: NoticeQueue<X::Notice>,
+    pub(super) confirmations: Arc<Confirmations<X>>,
+    pub(super) counters: watch::Sender<Counters>,
     /// The length of a tick.
-    pub(crate) tick: Duration,
-    pub(crate) view: watch::Sender<ViewStatus>,
+    pub(super) tick: Duration,
+    pub(super) view: watch::Sender<ViewStatus>,
 }
 
 impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
     /// Takes a driver that was started at the time zero.
-    pub(crate) fn new(
+    pub(super) fn new(
         driver: Driver<X>,
         udp: Udp,
         channels: Channels<X>,
@@ -89,8 +84,8 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
     /// Runs the state machine until the handle is dropped and its last request is done.
     ///
     /// `select!` picks at random among the kinds that are ready, so a flood of one kind cannot delay the others.
-    pub(crate) async fn run(mut self) -> Result<Finished<X>, Aborted> {
-        tracing::info!(me = %self.driver.node().me(), "started");
+    pub(super) async fn run(mut self) -> Result<Finished<X>, Aborted> {
+        tracing::info!(target: TARGET, me = %self.driver.node().me(), "started");
         self.udp.warn_of_limits();
         if !self.driver.is_encrypted() {
             warn_of_missing_key(self.udp.address());
@@ -101,7 +96,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
             let mut busy = tokio::select! {
                 command = self.channels.commands.recv() => {
                     let Some(command) = command else { break };
-                    self.answer(command);
+                    self.execute(command);
                     false
                 }
                 Some(request) = self.channels.requests.recv(), if self.next_request.is_none() => {
@@ -136,11 +131,11 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
         timer.into_iter().chain(self.flush_deadline.filter(|_| is_leaving)).min()
     }
 
-    fn answer(&mut self, command: Command<X>) {
+    fn execute(&mut self, command: Command<X>) {
         // The requests that were made before it come first.
         self.take_requests(self.channels.requests.len());
         match command {
-            Command::Look(look) => look(self.driver.node()),
+            Command::Inspect(inspect) => inspect(self.driver.node()),
             Command::Request(request) => self.serve(request),
             Command::Flush => _ = self.begin_flush(),
             Command::Keys(change) if self.driver.is_encrypted() => {
@@ -216,7 +211,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
                         self.take_message(now, from, message, bytes);
                     }
                     if let Some(reason) = self.driver.last_dropped() {
-                        tracing::debug!(%source, %reason, "datagram dropped");
+                        tracing::debug!(target: TARGET, %source, %reason, "datagram dropped");
                     }
                     self.after_event();
                 }
@@ -226,7 +221,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
                 }
                 Err(error) => {
                     self.driver.receive_failed();
-                    tracing::debug!(%error, "receive failed");
+                    tracing::debug!(target: TARGET, %error, "receive failed");
                 }
             }
         }
@@ -236,7 +231,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
     fn take_message(&mut self, now: Duration, from: SocketPeer, message: X::Message, bytes: usize) {
         let is_reliable = X::is_reliable(&message);
         if is_reliable && !self.channels.notices.admit(bytes) {
-            return tracing::debug!(%from, "message left to retransmission: the application is behind");
+            return tracing::debug!(target: TARGET, %from, "message left to retransmission: the application is behind");
         }
         self.driver.handle_message(now, from, message);
         self.queue_notices(is_reliable);
@@ -301,7 +296,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
         self.after_event();
         self.transmit();
         while let Some((peer, mismatch)) = self.driver.poll_mismatch() {
-            tracing::warn!("{}", mismatch.describe(peer));
+            tracing::warn!(target: TARGET, "{}", mismatch.describe(peer));
         }
         let uptime = self.start.elapsed().div_duration_f64(self.channels.tick) as u32;
         let view = ViewStatus::of(self.driver.node(), Ticks(uptime));
@@ -310,7 +305,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
         let before = self.channels.counters.send_replace(counters);
         let messages = counters.outgoing.too_long - before.outgoing.too_long;
         if messages > 0 {
-            tracing::debug!(messages, "not sent: too long");
+            tracing::debug!(target: TARGET, messages, "not sent: too long");
         }
     }
 
@@ -345,15 +340,15 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Task<X> {
     fn finish(mut self) -> Result<Finished<X>, Aborted> {
         self.publish();
         if !self.is_flushed() {
-            tracing::warn!("stopped before its last messages were acknowledged; they may be lost");
+            tracing::warn!(target: TARGET, "stopped before its last messages were acknowledged; they may be lost");
         }
         let (trace, work) = (self.driver.take_trace(), self.counters().work);
         let (node, counters) = self.driver.finish();
         let counters = Counters { work, ..counters };
         self.channels.counters.send_replace(counters);
-        tracing::info!(me = %node.me(), "stopped");
+        tracing::info!(target: TARGET, me = %node.me(), "stopped");
         if self.left_unflushed && !node.protocol.is_flushed(&node.neighborhood) {
-            return Err(Aborted::UNFLUSHED);
+            return Err(Aborted(Cause::Unflushed));
         }
         Ok(Finished { node, counters, trace })
     }

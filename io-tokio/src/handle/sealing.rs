@@ -9,8 +9,8 @@ use rumormill_core::SocketPeer;
 use rumormill_core::endpoint::session::{Due, Sessions};
 use rumormill_core::wire::Label;
 
-use crate::keys::random;
-use crate::{Key, KeyId, KeyRing};
+use crate::keys::{Key, KeyId, KeyRing};
+use crate::system::random;
 
 pub use rumormill_core::endpoint::session::{
     HandshakeDatagram, KeyState, OVERHEAD, OpenError, Opened, Sealed,

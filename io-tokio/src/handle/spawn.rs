@@ -1,0 +1,190 @@
+//! Binds a socket and spawns a node.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use rumormill_core::endpoint::{Counters, Driver, DriverError};
+use rumormill_core::protocols::key_rotation::MAX_OPERATIONS;
+use rumormill_core::wire::Wire;
+use rumormill_core::{Node, Protocol, SocketPeer, Ticks};
+use tokio::runtime;
+use tokio::sync::{Semaphore, mpsc, watch};
+
+use super::config::Config;
+use super::notice_queue::NoticeQueue;
+use super::rotation::Dispatcher;
+use super::sending::{Confirmations, ViewStatus};
+use super::task::{Channels, Task};
+use super::{Handle, Notices};
+use crate::bind::{SpawnError, bind_error};
+use crate::keys::KeyRing;
+use crate::system::random;
+use crate::udp::Udp;
+
+/// Binds a socket, builds the node for its identity with `machine`, and starts it.
+///
+/// Await it within a tokio runtime that has its I/O and time drivers enabled.
+///
+/// # Errors
+/// When the configuration is invalid, or the socket cannot be bound.
+pub async fn spawn<X: Protocol<SocketPeer>>(
+    config: Config,
+    machine: impl FnOnce(SocketPeer) -> Node<SocketPeer, X>,
+) -> Result<Handle<X>, SpawnError>
+where
+    X::Message: Wire,
+{
+    let bound = Bound::bind(config).await?;
+    let node = machine(bound.peer());
+    bound.spawn(node)
+}
+
+/// A bound socket without a state machine. Use it for clusters in which each node knows the addresses of the others
+/// before it starts. Datagrams that arrive before the start wait in the socket's buffer.
+#[derive(Debug)]
+pub struct Bound {
+    config: Config,
+    keys: Option<KeyRing>,
+    key_file: Option<PathBuf>,
+    udp: Udp,
+    peer: SocketPeer,
+    runtime: runtime::Handle,
+}
+
+impl Bound {
+    /// Listens on the configured address.
+    ///
+    /// Await it within a tokio runtime that has its I/O and time drivers enabled. The node will run on
+    /// this runtime.
+    ///
+    /// # Errors
+    /// When the configuration is invalid, or the socket cannot be bound.
+    pub async fn bind(config: Config) -> Result<Self, SpawnError> {
+        check(&config, None)?;
+        let address = config.bind;
+        let bound = Udp::bind(address).await;
+        let mut udp = bound.map_err(|source| bind_error(address, source))?;
+        let advertised = config.advertise.unwrap_or(udp.address());
+        if advertised.ip().is_unspecified() {
+            return Err(SpawnError::NothingToAdvertise { address });
+        }
+        let peer = SocketPeer::new(advertised, config.epoch);
+        if peer.is_nowhere() {
+            return Err(SpawnError::Nowhere { advertised });
+        }
+        udp.send_from(advertised.ip());
+        let runtime = runtime::Handle::current();
+        Ok(Self { config, keys: None, key_file: None, udp, peer, runtime })
+    }
+
+    /// Encrypts all datagrams of the future node, and refuses others ([`sealing`](crate::sealing)). All nodes of a
+    /// cluster need the same keys, or none.
+    ///
+    /// # Errors
+    /// When the largest encrypted datagram would be longer than [`MAX_DATAGRAM`](crate::MAX_DATAGRAM).
+    pub fn with_keys(self, keys: impl Into<Option<KeyRing>>) -> Result<Self, SpawnError> {
+        let keys = keys.into();
+        check(&self.config, keys.clone())?;
+        Ok(Self { keys, ..self })
+    }
+
+    /// Sets the key file. [`spawn`](Self::spawn) [reads](KeyRing::read) it, unless [`with_keys`](Self::with_keys) has
+    /// given the keys. When a [`Coordinator`](crate::rotation::Coordinator) rotates the cluster's key, the node updates
+    /// this file, so that it can rejoin after a restart.
+    #[must_use]
+    pub fn with_key_file(self, file: impl Into<Option<PathBuf>>) -> Self {
+        Self { key_file: file.into(), ..self }
+    }
+
+    /// The identity of the future node.
+    #[must_use]
+    pub fn peer(&self) -> SocketPeer {
+        self.peer
+    }
+
+    /// Starts the node.
+    ///
+    /// # Errors
+    /// When the state machine was built for another identity than [`peer`](Self::peer), or the key file cannot be read.
+    pub fn spawn<X: Protocol<SocketPeer>>(
+        self,
+        node: Node<SocketPeer, X>,
+    ) -> Result<Handle<X>, SpawnError>
+    where
+        X::Message: Wire,
+    {
+        let Self { config, keys, key_file, udp, peer, runtime } = self;
+        if node.me() != peer {
+            return Err(SpawnError::Identity { machine: node.me(), bound: peer });
+        }
+        let keys = match (keys, &key_file) {
+            (None, Some(file)) => Some(read_keys(&config, file)?),
+            (keys, _) => keys,
+        };
+        let (requests, request_queue) = mpsc::channel(queue(config.requests));
+        let (commands, command_queue) = mpsc::channel(queue(config.requests));
+        let (notify, notices) = NoticeQueue::new(queue(config.notices));
+        let subscribed = Arc::clone(&notify.subscribed);
+        let (report_view, view) = watch::channel(ViewStatus::of(&node, Ticks(0)));
+        let (count, counters) = watch::channel(Counters::default());
+        let channels = Channels {
+            requests: request_queue,
+            commands: command_queue,
+            notices: notify,
+            view: report_view,
+            tick: config.tick,
+            confirmations: Arc::new(Confirmations::new()),
+            counters: count,
+        };
+        let (confirmations, tick) = (Arc::downgrade(&channels.confirmations), config.tick);
+        let weak_commands = commands.downgrade();
+        let local_address = udp.address();
+        let config = config.driver(keys);
+        // The state machine starts within the task, so that `Handle::shutdown` reports its panic.
+        let task = runtime.spawn(async move {
+            let driver = Driver::new(&config, node, &random(), Duration::ZERO);
+            let mut driver = driver.expect("the settings were checked");
+            let keys = Dispatcher::new(&mut driver, key_file, weak_commands);
+            Task::new(driver, udp, channels, keys).run().await
+        });
+        let notices = Some(Notices { notices, counters: counters.clone() });
+        Ok(Handle {
+            peer,
+            local_address,
+            requests,
+            commands,
+            notices,
+            counters,
+            subscribed,
+            view,
+            confirmations,
+            key_operations: Arc::new(Semaphore::new(MAX_OPERATIONS)),
+            tick,
+            task,
+        })
+    }
+}
+
+fn read_keys(config: &Config, file: &Path) -> Result<KeyRing, SpawnError> {
+    let failed =
+        |error| SpawnError::Socket { address: config.bind, source: io::Error::other(error) };
+    let keys = KeyRing::read(file).map_err(failed)?;
+    check(config, Some(keys.clone()))?;
+    Ok(keys)
+}
+
+fn check(config: &Config, keys: Option<KeyRing>) -> Result<(), SpawnError> {
+    config.driver(keys).validate(config.epoch).map_err(|error| match error {
+        DriverError::MaxDatagram { given } => SpawnError::MaxDatagram { given },
+        DriverError::Epoch => SpawnError::Epoch,
+        DriverError::Tick => SpawnError::Tick,
+        other => SpawnError::Socket { address: config.bind, source: io::Error::other(other) },
+    })
+}
+
+/// Clamps a queue length to what tokio allows.
+fn queue(length: usize) -> usize {
+    length.clamp(1, Semaphore::MAX_PERMITS)
+}

@@ -1,0 +1,25 @@
+//! The clock, the entropy and the locks of the operating system.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::SystemTime;
+
+use rumormill_core::Epoch;
+use rumormill_core::keys::Key;
+
+/// The current time as an epoch: the milliseconds since 1970. It is greater than that of every earlier process at
+/// the same address, unless the clock of the host was set back.
+#[must_use]
+pub fn epoch_now() -> Epoch {
+    let since = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    Epoch(u64::try_from(since.as_millis()).unwrap_or(u64::MAX).max(1))
+}
+
+/// Random bytes of the operating system.
+pub(crate) fn random() -> [u8; 32] {
+    *Key::generate().as_bytes()
+}
+
+/// Ignores poisoning: a panic of its task stops a node, and the handles can still read it.
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
