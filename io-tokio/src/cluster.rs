@@ -25,6 +25,7 @@ mod advertise;
 mod builder;
 mod events;
 pub mod gauges;
+mod handlers;
 mod keys;
 pub mod map;
 mod memory;
@@ -35,10 +36,11 @@ mod resolver;
 mod search;
 mod seed;
 mod sending;
-mod services;
 mod shared;
+mod subscribers;
 mod task;
 pub mod topics;
+mod waiters;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -252,7 +254,7 @@ impl Cluster {
     /// The seeds that are host names, with the usable addresses to which each last resolved.
     #[must_use]
     pub fn resolved_seeds(&self) -> BTreeMap<String, Vec<SocketAddr>> {
-        self.shared.lock().resolved.clone()
+        self.shared.lock().seeds.resolved.clone()
     }
 
     /// Replaces the seeds.
@@ -301,9 +303,7 @@ impl Cluster {
     /// Waits until the node has stopped, and has released its socket and its data directory. The future does not keep
     /// the node running.
     pub fn closed(&self) -> impl Future<Output = ()> + Send + use<> {
-        let mut is_closed = self.shared.is_closed.subscribe();
-        // The sender is gone only if the task is.
-        async move { drop(is_closed.wait_for(|is_closed| *is_closed).await) }
+        self.shared.closed()
     }
 }
 

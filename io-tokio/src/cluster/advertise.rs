@@ -5,6 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::str::FromStr;
 
 use super::network::{Interface, Network};
+use super::seed::Seed;
 
 /// What the user has said about the address.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -22,7 +23,7 @@ pub(super) enum Advertise {
 /// Why a node has no address to advertise. Its message lists the candidates.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct AdvertiseError {
-    wanted: Advertise,
+    advertise: Advertise,
     bind: IpAddr,
     is_ambiguous: bool,
     candidates: Vec<Interface>,
@@ -70,7 +71,7 @@ impl Advertise {
         let is_ambiguous = !candidates.is_empty();
         let candidates =
             if is_ambiguous { candidates.into_iter().cloned().collect() } else { host.into() };
-        Err(AdvertiseError { wanted: self.clone(), bind: bind.ip(), is_ambiguous, candidates })
+        Err(AdvertiseError { advertise: self.clone(), bind: bind.ip(), is_ambiguous, candidates })
     }
 
     /// A link-local address is ambiguous without its interface, which the identity of a node does not have.
@@ -81,7 +82,7 @@ impl Advertise {
         };
         let matches = match self {
             Self::Subnet(network, prefix) => common_prefix(*network, *ip) >= Some(*prefix),
-            Self::Interface(wanted) => wanted == name,
+            Self::Interface(interface) => interface == name,
             _ => true,
         };
         is_bound && matches && !matches!(ip, IpAddr::V6(ip) if ip.is_unicast_link_local())
@@ -116,7 +117,7 @@ impl FromStr for Advertise {
 
     fn from_str(text: &str) -> Result<Self, ()> {
         let unbracketed = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
-        if let Ok(super::Seed::Address(address)) = text.parse() {
+        if let Ok(Seed::Address(address)) = text.parse() {
             Ok(Self::Address(address))
         } else if let Ok(ip) = unbracketed.unwrap_or(text).parse() {
             Ok(Self::Ip(ip))
@@ -132,8 +133,8 @@ impl FromStr for Advertise {
 
 impl fmt::Display for AdvertiseError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { wanted, bind, is_ambiguous, candidates } = self;
-        let place = match wanted {
+        let Self { advertise, bind, is_ambiguous, candidates } = self;
+        let scope = match advertise {
             Advertise::Subnet(network, prefix) => format!("the subnet {network}/{prefix}"),
             Advertise::Interface(name) => format!("the interface {}", name.escape_debug()),
             _ => "this host".into(),
@@ -143,12 +144,12 @@ impl fmt::Display for AdvertiseError {
         match is_ambiguous {
             true => write!(
                 f,
-                "the node must advertise one address, and {place} has several: {listed}; choose it, its interface or \
+                "the node must advertise one address, and {scope} has several: {listed}; choose it, its interface or \
                  its subnet"
             ),
             false => write!(
                 f,
-                "the node must advertise an address, and finds none for {place} that others can reach through a socket \
+                "the node must advertise an address, and finds none for {scope} that others can reach through a socket \
                  on {bind}; the host has {listed}"
             ),
         }
@@ -170,12 +171,12 @@ mod tests {
         ("wg0", "fd01::3"),
     ];
 
-    fn choose(wanted: &str, bind: &str, host: &[(&str, &str)], routes: &[&str]) -> String {
+    fn choose(advertise: &str, bind: &str, host: &[(&str, &str)], routes: &[&str]) -> String {
         let ip = |text: &str| text.parse::<IpAddr>().expect("an address");
         let host =
             Vec::from_iter(host.iter().map(|it| Interface { name: it.0.into(), ip: ip(it.1) }));
         let routes = Vec::from_iter(routes.iter().map(|it| ip(it)));
-        let chosen = wanted.parse::<Advertise>().unwrap_or_default().choose(
+        let chosen = advertise.parse::<Advertise>().unwrap_or_default().choose(
             (ip(bind), 1).into(),
             &host,
             &routes,
@@ -185,7 +186,7 @@ mod tests {
 
     #[test]
     fn the_address_is_the_only_one_that_matches_and_leads_to_the_seeds() {
-        for (wanted, bind, routes, expected) in [
+        for (advertise, bind, routes, expected) in [
             ("", "0.0.0.0", &["192.168.1.3"][..], "192.168.1.3"),
             ("", "0.0.0.0", &["127.0.0.1"], "127.0.0.1"),
             ("", "0.0.0.0", &["127.0.0.1", "10.0.0.3"], "10.0.0.3"),
@@ -198,7 +199,11 @@ mod tests {
             ("192.168.0.0/16", "0.0.0.0", &[], "192.168.1.3"),
             ("fd01::/16", "::", &[], "fd01::3"),
         ] {
-            assert_eq!(choose(wanted, bind, &HOST, routes), expected, "{wanted} {bind} {routes:?}");
+            assert_eq!(
+                choose(advertise, bind, &HOST, routes),
+                expected,
+                "{advertise} {bind} {routes:?}"
+            );
         }
         assert_eq!(choose("", "0.0.0.0", &HOST[..4], &[]), "10.0.0.3");
     }
@@ -212,14 +217,14 @@ mod tests {
                 "{error}"
             );
         }
-        for (wanted, bind, host) in [
+        for (advertise, bind, host) in [
             ("", "0.0.0.0", &HOST[..1]),
             ("eth9", "0.0.0.0", &HOST),
             ("wg0", "0.0.0.0", &HOST),
             ("eth0", "127.0.0.1", &HOST),
             ("fe80::/10", "::", &HOST),
         ] {
-            let error = choose(wanted, bind, host, &[]);
+            let error = choose(advertise, bind, host, &[]);
             assert!(
                 error.contains("finds none") && error.contains("the host has 127.0.0.1 (lo)"),
                 "{error}"
@@ -237,9 +242,9 @@ mod tests {
     proptest::proptest! {
         #[test]
         fn a_subnet_contains_its_own_address(text in r"[0-9]{1,3}(\.[0-9]{1,3}){3}/[0-9]{1,3}|[0-9a-f:]{2,9}/[0-9]{1,3}") {
-            if let Ok(wanted @ Advertise::Subnet(ip, _)) = text.parse() {
+            if let Ok(advertise @ Advertise::Subnet(ip, _)) = text.parse() {
                 let is_link_local = matches!(ip, IpAddr::V6(ip) if ip.is_unicast_link_local());
-                let admitted = wanted.admits([0; 16].into(), &Interface { name: String::new(), ip });
+                let admitted = advertise.admits([0; 16].into(), &Interface { name: String::new(), ip });
                 assert_eq!(admitted, !is_link_local);
             }
         }

@@ -214,8 +214,8 @@ impl ClusterBuilder {
 
     /// Lets the node take the place of one that has stopped after it has [moved](Cluster::moved). It joins through that
     /// one's members, too, announces its departure, and delivers no message again.
-    pub fn succeed(self, forerunner: &Cluster) -> Self {
-        Self { endpoint: self.endpoint.succeed(&forerunner.shared.lock().endpoint), ..self }
+    pub fn succeed(self, predecessor: &Cluster) -> Self {
+        Self { endpoint: self.endpoint.succeed(&predecessor.shared.lock().endpoint), ..self }
     }
 
     /// Limits the wait for DNS and for the seeds. Default: ten seconds.
@@ -255,7 +255,7 @@ impl ClusterBuilder {
     pub fn validate(&self) -> Result<(), JoinError> {
         self.effective_config().validate().map_err(StartError::from)?;
         self.parsed_seeds()?;
-        self.wanted()?;
+        self.parsed_advertise()?;
         parse(&self.bind)?.map_or(Ok(()), |bind| self.check_addresses(bind))
     }
 
@@ -348,24 +348,24 @@ impl ClusterBuilder {
             (endpoint, data) = (endpoint.storage(snapshot), Some(store));
         }
 
-        let (mut resolver, wanted) = (self.resolver()?, self.wanted()?);
+        let (mut resolver, advertise) = (self.resolver()?, self.parsed_advertise()?);
         let (mut bind, ip) = self.locate(&mut resolver, resolves_first).await?;
         if let Network::Memory(_) = self.network {
             // It has no NAT.
-            bind = wanted.with(ip, bind.port());
+            bind = advertise.with(ip, bind.port());
         }
         let mut socket = self.network.bind(bind).await.map_err(|error| bind_error(bind, error))?;
 
         let (epoch, entropy) = self.network.new_epoch();
-        let id = SocketPeer::new(wanted.with(ip, socket.address().port()), epoch);
+        let id = SocketPeer::new(advertise.with(ip, socket.address().port()), epoch);
         let endpoint = endpoint.seeds(resolver.addresses(Some(bind)));
         let mut endpoint = endpoint.start(id, &entropy, Duration::ZERO)?;
-        if wanted.fixed(bind).is_some() && id.address() != socket.address() {
+        if advertise.fixed(bind).is_some() && id.address() != socket.address() {
             endpoint.check_address(Duration::ZERO);
         }
         socket.prepare(id.address(), endpoint.key_ring().is_some());
         let given = parse(&self.bind)?.unwrap_or(ANYWHERE);
-        let choice = wanted.fixed(given).is_none().then_some((wanted, given));
+        let choice = advertise.fixed(given).is_none().then_some((advertise, given));
         let shared = Shared::new(endpoint, socket.address(), choice, self.network.clone());
         moving::watch(&shared);
         resolver.follow(&shared);
@@ -382,10 +382,10 @@ impl ClusterBuilder {
         resolver: &mut Resolver,
         resolves_first: bool,
     ) -> Result<(SocketAddr, IpAddr), JoinError> {
-        let (given, wanted) = (parse(&self.bind)?, self.wanted()?);
+        let (given, advertise) = (parse(&self.bind)?, self.parsed_advertise()?);
         let needs_seeds = |bind| {
-            wanted.fixed(bind).is_none()
-                && self.network.interfaces().is_ok_and(|host| wanted.needs_routes(bind, &host))
+            advertise.fixed(bind).is_none()
+                && self.network.interfaces().is_ok_and(|host| advertise.needs_routes(bind, &host))
         };
         if resolves_first || given.is_some_and(needs_seeds) {
             let found = resolver.find_any(given, self.join_timeout).await;
@@ -395,7 +395,7 @@ impl ClusterBuilder {
             }
         }
         let seeds = resolver.addresses(given);
-        let bind = match (given, wanted) {
+        let bind = match (given, advertise) {
             (Some(bind), _) => bind,
             (None, Advertise::Subnet(..) | Advertise::Interface(_)) => {
                 (self.choose(ANYWHERE, &seeds)?, 0).into()
@@ -407,15 +407,15 @@ impl ClusterBuilder {
     }
 
     fn choose(&self, bind: SocketAddr, seeds: &[SocketAddr]) -> Result<IpAddr, JoinError> {
-        let wanted = self.wanted()?;
-        if let Some(ip) = wanted.fixed(bind) {
+        let advertise = self.parsed_advertise()?;
+        if let Some(ip) = advertise.fixed(bind) {
             return Ok(ip);
         }
         let host = self.network.interfaces().map_err(JoinError::Interfaces)?;
-        Ok(wanted.choose(bind, &host, &routes(&self.network, bind, seeds))?)
+        Ok(advertise.choose(bind, &host, &routes(&self.network, bind, seeds))?)
     }
 
-    fn wanted(&self) -> Result<Advertise, JoinError> {
+    fn parsed_advertise(&self) -> Result<Advertise, JoinError> {
         let parse =
             |text: &String| text.parse().map_err(|()| JoinError::InvalidAdvertise(text.clone()));
         self.advertise.as_ref().map_or(Ok(Advertise::Any), parse)
@@ -443,7 +443,7 @@ impl ClusterBuilder {
             seeds.retain(|it| !matches!(it, Seed::Address(it) if it.is_ipv4() != bind.is_ipv4()));
         }
         seeds.iter().try_for_each(|seed| seed.check(bind))?;
-        match self.wanted()? {
+        match self.parsed_advertise()? {
             Advertise::Address(address) => Ok(check_advertised(address, bind)?),
             Advertise::Ip(ip) => Ok(check_advertised_ip(ip, bind)?),
             _ => Ok(()),

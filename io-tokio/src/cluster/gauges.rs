@@ -29,13 +29,11 @@ use std::time::Duration;
 
 use futures_core::Stream;
 pub use rumormill_core::cluster::gauges::*;
-use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
-use super::services::TIMEOUT;
+use super::shared::TIMEOUT;
+use super::waiters::BoxFuture;
 use super::{Cluster, Recipients, ServiceError};
-
-type Collecting = Pin<Box<dyn Future<Output = Result<Stats, ServiceError>> + Send>>;
 
 /// A gauge of this node; see [`Cluster::gauge`]. It exists from its first value on, and outlives this handle, which does not
 /// keep the node running.
@@ -65,7 +63,7 @@ pub struct StatsWatch {
     interval: Duration,
     /// When the latest collection began.
     began: Option<Instant>,
-    collecting: Option<Collecting>,
+    collecting: Option<BoxFuture<Result<Stats, ServiceError>>>,
 }
 
 impl Cluster {
@@ -143,21 +141,16 @@ impl PendingStats {
 
 impl IntoFuture for PendingStats {
     type Output = Result<Stats, ServiceError>;
-    type IntoFuture = Collecting;
+    type IntoFuture = BoxFuture<Self::Output>;
 
-    fn into_future(self) -> Collecting {
+    fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
-            let Self { cluster, name, of, by, timeout } = self;
-            let starting = cluster.shared.retry_within(
-                timeout,
-                ServiceError::is_transient,
-                |state, now, left| {
-                    let id = state.endpoint.collect_stats(now, &name, &of, by.as_deref(), left)?;
-                    let (report, stats) = oneshot::channel();
-                    state.services.collections.insert(id, report);
-                    Ok(stats)
-                },
-            );
+            let Self { cluster: Cluster { shared, .. }, name, of, by, timeout } = &self;
+            let starting =
+                shared.retry_within(*timeout, ServiceError::is_transient, |state, now, left| {
+                    let id = state.endpoint.collect_stats(now, name, of, by.as_deref(), left)?;
+                    Ok(state.waiters.collections.add(id))
+                });
             starting.await?.await.or(Err(ServiceError::Closed))
         })
     }

@@ -1,10 +1,8 @@
 //! Listing, rotating and storing the keys of a cluster.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::pin::Pin;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -12,17 +10,13 @@ use rumormill_core::protocols::key_rotation::{Change, OperationId, Storage};
 use tokio::sync::watch;
 
 use super::shared::Shared;
+use super::waiters::BoxFuture;
 use super::{Cluster, Endpoint, Event, KeyList, NextKey, RotateOptions, Rotation, RotationError};
 use crate::keys::KeyFile;
 use crate::{Key, KeyId, KeyRing};
 
-type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
-
 /// The application's function that stores keys.
 pub(super) type StoreKeys = Arc<dyn Fn(KeyRing) -> BoxFuture<io::Result<()>> + Send + Sync>;
-
-/// The operations that a caller waits for, each with its final event once there is one.
-pub(super) type KeyOperations = BTreeMap<OperationId, Option<Event>>;
 
 impl Cluster {
     /// The keys of this node, if it has any.

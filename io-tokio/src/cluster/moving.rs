@@ -38,10 +38,10 @@ impl Cluster {
     /// The address is part of a node's identity. So to move, [leave](Self::leave), and start a node with the same
     /// settings that [succeeds](super::ClusterBuilder::succeed) this one.
     pub async fn moved(&self) -> IpAddr {
-        let Some((wanted, bind)) = &self.shared.choice else { return pending().await };
+        let Some((advertise, bind)) = &self.shared.choice else { return pending().await };
         loop {
             if let Err(NotReady::AddressLost(_)) = self.readiness()
-                && let Some(ip) = self.successor(wanted, *bind)
+                && let Some(ip) = self.successor(advertise, *bind)
             {
                 return ip;
             }
@@ -50,12 +50,13 @@ impl Cluster {
     }
 
     /// The only address that is left may be that of another network, such as a bridge for containers.
-    fn successor(&self, wanted: &Advertise, bind: SocketAddr) -> Option<IpAddr> {
-        let (network, mut peers) = (&self.shared.network, self.shared.lock().seeds.clone());
+    fn successor(&self, advertise: &Advertise, bind: SocketAddr) -> Option<IpAddr> {
+        let (network, mut peers) =
+            (&self.shared.network, self.shared.lock().seeds.addresses.clone());
         peers.extend(self.members().iter().map(Member::address));
         let routes = routes(network, bind, &peers);
-        let ip = wanted.choose(bind, &network.interfaces().ok()?, &routes).ok()?;
-        (ip != self.address().ip() && (routes.contains(&ip) || *wanted != Advertise::Any))
+        let ip = advertise.choose(bind, &network.interfaces().ok()?, &routes).ok()?;
+        (ip != self.address().ip() && (routes.contains(&ip) || *advertise != Advertise::Any))
             .then_some(ip)
     }
 }

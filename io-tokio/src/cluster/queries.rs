@@ -35,15 +35,12 @@ pub use rumormill_core::cluster::queries::*;
 use tokio::task::{JoinSet, coop};
 use tokio::time::timeout;
 
-use super::services::TIMEOUT;
-use super::shared::Shared;
+use super::handlers::Handler;
+use super::shared::{Shared, TIMEOUT};
 use super::{Cluster, Recipients, ServiceError};
 
 /// The error of a handler. The asker gets its text.
 pub type HandlerError = Box<dyn Error + Send + Sync>;
-
-type Handling = Pin<Box<dyn Future<Output = Result<Bytes, HandlerError>> + Send>>;
-pub(super) type Handler = Arc<dyn Fn(Query) -> Handling + Send + Sync>;
 
 /// A query; see [`Cluster::query`]. Await it for the stream of replies. An error means that no member was asked.
 #[derive(Debug)]
@@ -92,13 +89,12 @@ impl Cluster {
     {
         let handler: Handler = Arc::new(move |query| {
             let handling = handler(query);
-            Box::pin(async { handling.await.map(T::into) })
+            Box::pin(async { handling.await.map(T::into).map_err(|error| error.to_string()) })
         });
         let mut state = self.shared.lock();
         let added = state.endpoint.add_handler(name);
-        let _former =
-            added.map(|()| state.services.handlers.insert(name.into(), Arc::clone(&handler)));
-        // A handler may own handles of the node, which take the lock when they are dropped.
+        let _former = added.map(|()| state.handlers.insert(name.into(), Arc::clone(&handler)));
+        // Before the handlers are dropped.
         drop(state);
         added
     }
@@ -107,23 +103,23 @@ impl Cluster {
     pub fn stop_responding(&self, name: &str) {
         let _former = self.shared.update(|state, _| {
             state.endpoint.remove_handler(name);
-            state.services.handlers.remove(name)
+            state.handlers.remove(name)
         });
     }
 }
 
 /// Runs a handler, and answers with its result.
-pub(super) async fn handle(cluster: Cluster, handler: Handler, query: Query) {
+pub(super) async fn handle(shared: Arc<Shared>, handler: Handler, query: Query) {
     // The set aborts the task when it is dropped, and reports a panic.
     let (id, limit, mut task) = (query.id, query.timeout, JoinSet::new());
-    task.spawn(async move { handler(query).await.map_err(|error| error.to_string()) });
+    task.spawn(async move { handler(query).await });
     tokio::select! {
         biased;
         Ok(Some(result)) = timeout(limit, task.join_next()) => {
             let result = result.unwrap_or_else(|_| Err("the handler has panicked".into()));
-            cluster.shared.update(|state, now| state.endpoint.answer(now, id, result));
+            shared.update(|state, now| state.endpoint.answer(now, id, result));
         }
-        _ = timeout(limit, cluster.closed()) => {}
+        _ = timeout(limit, shared.closed()) => {}
     }
 }
 
@@ -179,8 +175,7 @@ impl Stream for Replies {
         let mut state = self.shared.lock();
         let reply = state.endpoint.poll_reply(self.shared.start.elapsed(), self.id);
         if reply.is_none() && state.endpoint.is_query_open(self.id) {
-            state.services.queries.insert(self.id, context.waker().clone());
-            return Poll::Pending;
+            return state.waiters.queries.wait(self.id, context.waker());
         }
         self.shared.work.notify_one();
         budget.made_progress();
@@ -192,7 +187,7 @@ impl Drop for Replies {
     fn drop(&mut self) {
         self.shared.update(|state, now| {
             state.endpoint.close_query(now, self.id);
-            state.services.queries.remove(&self.id);
+            state.waiters.queries.remove(self.id);
         });
     }
 }

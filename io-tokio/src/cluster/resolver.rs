@@ -8,9 +8,9 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use super::Seed;
 use super::addresses::check_seed;
 use super::network::Network;
+use super::seed::Seed;
 use super::shared::{Shared, State};
 
 /// The initial backoff between lookups. It doubles after each one.
@@ -81,7 +81,7 @@ impl Resolver {
         let (node, bind) = (Arc::clone(shared), Some(shared.local_address));
         shared.update(|state, now| {
             self.apply(state, now, bind);
-            state.resolver = JoinSet::new();
+            state.seeds.resolver = JoinSet::new();
             if self.names.is_empty() || state.is_closed() {
                 return;
             }
@@ -97,7 +97,7 @@ impl Resolver {
                     pause = LONGEST_PAUSE.min(2 * pause);
                 }
             };
-            state.resolver.spawn_on(following, &shared.runtime);
+            state.seeds.resolver.spawn_on(following, &shared.runtime);
         });
     }
 
@@ -105,9 +105,10 @@ impl Resolver {
         let usable = |name: &Name| {
             name.addresses.iter().copied().filter(|&it| is_usable(it, bind)).collect()
         };
-        state.resolved = self.names.iter().map(|name| (name.text.clone(), usable(name))).collect();
-        state.seeds = self.addresses(bind);
-        state.endpoint.set_seeds(now, &state.seeds);
+        state.seeds.resolved =
+            self.names.iter().map(|name| (name.text.clone(), usable(name))).collect();
+        state.seeds.addresses = self.addresses(bind);
+        state.endpoint.set_seeds(now, &state.seeds.addresses);
         if self.names.iter().any(|name| name.addresses.is_empty()) {
             state.endpoint.expect_seeds();
         }

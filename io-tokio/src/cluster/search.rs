@@ -36,7 +36,7 @@ impl Cluster {
     pub fn search_with(&self, query: impl Into<Bytes>, mode: Mode) -> Result<Search, Failure> {
         self.shared.update(|state, now| {
             let (found, hits) = mpsc::unbounded_channel();
-            state.searches.insert(state.endpoint.search(now, query, mode)?, found);
+            state.waiters.searches.insert(state.endpoint.search(now, query, mode)?, found);
             Ok(Search(hits))
         })
     }
@@ -44,7 +44,7 @@ impl Cluster {
     /// The counters of the queries that this node has received.
     #[must_use]
     pub fn catalogue_metrics(&self) -> QueryCounters {
-        self.shared.lock().asked
+        self.shared.lock().catalogue_metrics
     }
 }
 

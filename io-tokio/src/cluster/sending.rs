@@ -151,11 +151,7 @@ impl ConfirmedSend {
             requirement.timeout = limit.saturating_sub(begun.elapsed()).max(shortest);
             let progress = state.endpoint.send(now, payload.clone(), &requirement)?;
             let (reporter, receiver) = Reporter::new(progress.number, progress.reach);
-            // From time to time, so that a message costs no scan of the others.
-            if state.confirmations.len().is_multiple_of(64) {
-                state.confirmations.retain(|_, reporter| !reporter.is_closed());
-            }
-            state.confirmations.insert(progress.number, reporter);
+            state.waiters.add_message(progress.number, reporter);
             Ok(Sent::new(receiver, requirement.timeout, None))
         };
         let mut obstacle = SendError::Blocked;

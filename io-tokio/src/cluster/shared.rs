@@ -4,27 +4,29 @@
 //! none is in a channel when its future is dropped.
 
 use std::collections::BTreeMap;
+use std::mem;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::task::Waker;
 use std::time::Duration;
 
 use rumormill_core::SocketPeer;
-use rumormill_core::cluster::map::{WatchId, WriteId};
-use rumormill_core::cluster::{Endpoint, Hit, Outcome, SearchId};
+use rumormill_core::cluster::{Endpoint, Event};
+use rumormill_core::protocols::key_rotation::OperationId;
 use tokio::runtime;
-use tokio::sync::{self, Notify, mpsc, oneshot, watch};
+use tokio::sync::{self, Notify, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
 use super::advertise::Advertise;
-use super::events::Subscribers;
-use super::keys::KeyOperations;
+use super::handlers::Handlers;
 use super::network::Network;
-use super::services::Services;
+use super::subscribers::Subscribers;
+use super::waiters::Waiters;
 use crate::catalogue::QueryCounters;
-use crate::sent::Reporter;
 use crate::system::lock;
+
+/// The default timeout of a query and of statistics: that of a confirmation.
+pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) struct Shared {
     pub(super) id: SocketPeer,
@@ -46,25 +48,26 @@ pub(super) struct Shared {
     pub(super) work: Notify,
     /// Wakes the handles after each turn of the task.
     pub(super) progress: Notify,
-    pub(super) is_closed: watch::Sender<bool>,
+    is_closed: watch::Sender<bool>,
 }
 
 pub(super) struct State {
     pub(super) endpoint: Endpoint,
-    /// The confirmed messages by their sequence numbers.
-    pub(super) confirmations: BTreeMap<u64, Reporter>,
-    /// The confirmed writes, and the watches that wait for a change.
-    pub(super) writes: BTreeMap<WriteId, oneshot::Sender<Outcome<SocketPeer>>>,
-    pub(super) watchers: BTreeMap<WatchId, Waker>,
-    /// The protocol limits the hits of a search.
-    pub(super) searches: BTreeMap<SearchId, mpsc::UnboundedSender<Hit>>,
-    pub(super) services: Services,
-    pub(super) key_operations: KeyOperations,
-    pub(super) asked: QueryCounters,
-    /// The task that resolves the seeds, if any has a host name. It ends when this is dropped.
-    pub(super) resolver: JoinSet<()>,
-    pub(super) seeds: Vec<SocketAddr>,
+    pub(super) waiters: Waiters,
+    pub(super) handlers: Handlers,
+    /// The key operations that a caller waits for, each with its final event once there is one.
+    pub(super) key_operations: BTreeMap<OperationId, Option<Event>>,
+    pub(super) catalogue_metrics: QueryCounters,
+    pub(super) seeds: Seeds,
+}
+
+#[derive(Default)]
+pub(super) struct Seeds {
+    pub(super) addresses: Vec<SocketAddr>,
+    /// The addresses of each host name.
     pub(super) resolved: BTreeMap<String, Vec<SocketAddr>>,
+    /// The task that resolves the host names, if there are any. It ends when this is dropped.
+    pub(super) resolver: JoinSet<()>,
 }
 
 impl State {
@@ -90,16 +93,11 @@ impl Shared {
             start: Instant::now(),
             state: Mutex::new(State {
                 endpoint,
-                confirmations: BTreeMap::new(),
-                writes: BTreeMap::new(),
-                watchers: BTreeMap::new(),
-                searches: BTreeMap::new(),
-                services: Services::default(),
-                key_operations: KeyOperations::new(),
-                asked: QueryCounters::default(),
-                resolver: JoinSet::new(),
-                seeds: Vec::new(),
-                resolved: BTreeMap::new(),
+                waiters: Waiters::default(),
+                handlers: Handlers::new(),
+                key_operations: BTreeMap::new(),
+                catalogue_metrics: QueryCounters::default(),
+                seeds: Seeds::default(),
             }),
             subscribers: Mutex::default(),
             turn: sync::Mutex::default(),
@@ -174,18 +172,20 @@ impl Shared {
             .unwrap_or_else(|_| Err(obstacle.expect("the first attempt comes before the timeout")))
     }
 
+    pub(super) fn closed(&self) -> impl Future<Output = ()> + Send + use<> {
+        let mut is_closed = self.is_closed.subscribe();
+        // The sender is gone only if the task is.
+        async move { drop(is_closed.wait_for(|is_closed| *is_closed).await) }
+    }
+
     /// Ends everything that waits for the node.
     pub(super) fn close(&self) {
         let mut state = self.lock();
         state.endpoint.abort();
-        state.confirmations.clear();
-        state.writes.clear();
-        std::mem::take(&mut state.watchers).into_values().for_each(Waker::wake);
-        state.searches.clear();
-        state.resolver.abort_all();
-        let services = std::mem::take(&mut state.services);
+        state.seeds.resolver.abort_all();
+        let ended = (mem::take(&mut state.waiters), mem::take(&mut state.handlers));
         drop(state);
-        services.close();
+        drop(ended);
         lock(&self.subscribers).close();
         self.is_closed.send_replace(true);
         self.progress.notify_waiters();

@@ -10,11 +10,11 @@ use rumormill_core::cluster::{Endpoint, Event};
 use tokio::task::{coop, yield_now};
 use tokio::time::sleep_until;
 
-use super::Cluster;
+use super::handlers::{Handler, poll_query};
 use super::keys::KeyStore;
 use super::map::Store;
 use super::network::Socket;
-use super::queries::{self, Handler, Query};
+use super::queries::{self, Query};
 use super::shared::{Shared, State};
 use crate::catalogue::{Catalogue, QueryResponder};
 use crate::log::{self, TARGET};
@@ -97,8 +97,8 @@ impl Task {
         state.endpoint.set_system_time(now, shared.network.system_time());
         let has_more = self.receive(&mut state.endpoint, now);
         state.endpoint.handle_timeout(now);
-        let State { endpoint, services, .. } = &mut *state;
-        self.queries.extend(iter::from_fn(|| services.poll_query(endpoint, now)));
+        let State { endpoint, handlers, .. } = &mut *state;
+        self.queries.extend(iter::from_fn(|| poll_query(handlers, endpoint, now)));
         self.transmit(&mut state.endpoint);
         self.dispatch(&mut state, shared);
         let deadline = state.endpoint.poll_timeout();
@@ -138,43 +138,11 @@ impl Task {
 
     /// Passes each event to the call that waits for it, or to the subscribers.
     fn dispatch(&mut self, state: &mut State, shared: &Shared) {
-        let State {
-            endpoint,
-            confirmations,
-            searches,
-            key_operations,
-            writes,
-            watchers,
-            services,
-            ..
-        } = state;
+        let State { endpoint, waiters, key_operations, .. } = state;
         let mut subscribers = lock(&shared.subscribers);
         while let Some(event) = endpoint.poll_event() {
+            let Some(event) = waiters.dispatch(event) else { continue };
             match event {
-                Event::Acknowledged { sequence, by, .. } => {
-                    confirmations.entry(sequence).and_modify(|sent| sent.acknowledge(&by));
-                }
-                Event::Outcome { sequence, ref outcome, .. } => {
-                    confirmations.entry(sequence).and_modify(|sent| sent.end(outcome));
-                    subscribers.publish(event);
-                }
-                Event::WriteOutcome { write, outcome, .. } => {
-                    // The application may have dropped the future.
-                    drop(writes.remove(&write).map(|report| report.send(outcome)));
-                }
-                Event::PublicationOutcome { publication, outcome, .. } => {
-                    drop(services.publications.remove(&publication).map(|it| it.send(outcome)));
-                }
-                Event::Stats { id, stats, .. } => {
-                    if let Some(report) = services.collections.remove(&id) {
-                        let _dropped = report.send(*stats);
-                    }
-                }
-                Event::SearchHit(id, hit) => {
-                    // The application may have dropped the search.
-                    searches.entry(id).and_modify(|search| drop(search.send(hit)));
-                }
-                Event::SearchEnded(id) => drop(searches.remove(&id)),
                 Event::SearchRequest { .. } => self.deferred.push(event),
                 Event::StoreKeys { change, .. } => self.key_store.update(endpoint, change),
                 Event::KeysListed(id, _) | Event::RotationEnded(id, _) => {
@@ -188,16 +156,12 @@ impl Task {
             }
         }
         endpoint.set_backlog(subscribers.wake());
-        services.wake(endpoint);
-        watchers
-            .extract_if(.., |id, _| endpoint.has_changes(*id))
-            .for_each(|(_, waker)| waker.wake());
+        waiters.wake(endpoint);
     }
 
     fn handle_deferred(&mut self, shared: &Shared) {
         for (handler, query) in self.queries.drain(..) {
-            let cluster = Cluster { shared: Arc::clone(&self.closer.0), _owner: None };
-            tokio::spawn(queries::handle(cluster, handler, query));
+            tokio::spawn(queries::handle(Arc::clone(&self.closer.0), handler, query));
         }
         for event in self.deferred.drain(..) {
             if let Event::Warning(warning) = event {
@@ -211,7 +175,7 @@ impl Task {
                     if !results.is_empty() {
                         self.responder.leave_out(state.endpoint.answer_search(now, id, results));
                     }
-                    state.asked = self.responder.asked();
+                    state.catalogue_metrics = self.responder.asked();
                 });
             }
         }

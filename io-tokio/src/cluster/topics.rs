@@ -105,8 +105,7 @@ impl Subscription {
             self.shared.work.notify_one();
         }
         if delivery.is_none() && !state.is_closed() {
-            state.services.subscriptions.insert(self.id, waker.clone());
-            return Poll::Pending;
+            return state.waiters.subscriptions.wait(self.id, waker);
         }
         Poll::Ready(delivery)
     }
@@ -127,7 +126,7 @@ impl Drop for Subscription {
     fn drop(&mut self) {
         self.shared.update(|state, now| {
             state.endpoint.unsubscribe(now, self.id);
-            state.services.subscriptions.remove(&self.id);
+            state.waiters.subscriptions.remove(self.id);
         });
     }
 }

@@ -43,8 +43,7 @@ impl<T> Watch<T> {
         let mut state = self.shared.lock();
         let change = state.endpoint.poll_watch(self.id);
         if change.is_none() && !state.is_closed() {
-            state.watchers.insert(self.id, waker.clone());
-            return Poll::Pending;
+            return state.waiters.watches.wait(self.id, waker);
         }
         drop(state);
         Poll::Ready(change.map(|change| change.map(self.convert)))
@@ -66,7 +65,7 @@ impl<T> Drop for Watch<T> {
     fn drop(&mut self) {
         let mut state = self.shared.lock();
         state.endpoint.map_unwatch(self.id);
-        state.watchers.remove(&self.id);
+        state.waiters.watches.remove(self.id);
     }
 }
 

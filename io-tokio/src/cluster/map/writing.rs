@@ -7,7 +7,6 @@ use rumormill_core::SocketPeer;
 use rumormill_core::cluster::map::{Write, WriteError};
 use rumormill_core::cluster::{Recipients, Requirement};
 use rumormill_core::reach::{Millionths, Outcome, Reach};
-use tokio::sync::oneshot;
 use tokio::task::coop;
 
 use crate::cluster::Cluster;
@@ -109,9 +108,7 @@ impl ConfirmedWrite {
             cluster.shared.retry_within(limit, WriteError::is_transient, |state, now, left| {
                 requirement.timeout = left;
                 let id = state.endpoint.map_write_confirmed(now, &write, &requirement)?;
-                let (report, outcome) = oneshot::channel();
-                state.writes.insert(id, report);
-                Ok(outcome)
+                Ok(state.waiters.writes.add(id))
             });
         let outcome = writing.await?;
         // The node's task has ended without a report.

@@ -6,7 +6,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use rumormill_core::SocketPeer;
 use rumormill_core::cluster::{Outcome, Recipients, Requirement, ServiceError};
-use tokio::sync::oneshot;
 use tokio::task::coop;
 
 use crate::cluster::Cluster;
@@ -92,9 +91,7 @@ impl ConfirmedPublish {
                 requirement.timeout = left;
                 let id =
                     state.endpoint.publish_confirmed(now, &topic, payload.clone(), &requirement)?;
-                let (report, outcome) = oneshot::channel();
-                state.services.publications.insert(id, report);
-                Ok(outcome)
+                Ok(state.waiters.publications.add(id))
             });
         publishing.await?.await.or(Err(ServiceError::Closed))
     }

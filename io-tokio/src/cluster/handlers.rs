@@ -1,0 +1,31 @@
+//! The application's handlers of queries.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use rumormill_core::cluster::Endpoint;
+use rumormill_core::cluster::queries::Query;
+
+use super::waiters::BoxFuture;
+
+pub(super) type Handler = Arc<dyn Fn(Query) -> BoxFuture<Result<Bytes, String>> + Send + Sync>;
+
+/// A handler may own handles of the node, which take the lock when they are dropped. So none is dropped under the lock.
+pub(super) type Handlers = BTreeMap<String, Handler>;
+
+/// The next query, with its handler. One whose handler has just been removed is answered here.
+pub(super) fn poll_query(
+    handlers: &Handlers,
+    endpoint: &mut Endpoint,
+    now: Duration,
+) -> Option<(Handler, Query)> {
+    loop {
+        let query = endpoint.poll_query()?;
+        match handlers.get(query.name.as_str()) {
+            Some(handler) => return Some((Arc::clone(handler), query)),
+            None => endpoint.answer(now, query.id, Err("the handler was removed".into())),
+        }
+    }
+}

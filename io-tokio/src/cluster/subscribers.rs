@@ -1,0 +1,112 @@
+//! A queue for each stream of events.
+
+use std::collections::BTreeMap;
+use std::task::{Poll, Waker};
+
+use rumormill_core::cluster::{Event, EventQueue};
+use tokio::sync::Notify;
+
+/// The limit of a queue without backpressure, in bytes: twice what the others store for a node that joins.
+const OBSERVED: usize = 16 << 20;
+
+/// The node's task is woken each time a backlog shrinks by this many bytes.
+const STEP: usize = 1 << 18;
+
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Role {
+    Consumer,
+    Observer,
+    /// An observer that gets no messages.
+    Monitor,
+}
+
+struct Subscriber {
+    role: Role,
+    queue: EventQueue,
+    waker: Option<Waker>,
+}
+
+pub(super) struct Subscribers {
+    all: BTreeMap<u64, Subscriber>,
+    last_key: u64,
+    is_closed: bool,
+}
+
+/// The key of the queue that collects events for the first consumer.
+const FIRST: u64 = 0;
+
+impl Default for Subscribers {
+    fn default() -> Self {
+        let all = BTreeMap::from([(FIRST, Subscriber::new(Role::Observer))]);
+        Self { all, last_key: FIRST, is_closed: false }
+    }
+}
+
+impl Subscribers {
+    /// Returns the key of a new queue.
+    pub(super) fn add(&mut self, role: Role) -> u64 {
+        let mut new = Subscriber::new(role);
+        match role {
+            Role::Consumer => new.queue = self.all.remove(&FIRST).map_or(new.queue, |it| it.queue),
+            Role::Monitor => {
+                let mut earlier = self.all.get(&FIRST).map(|first| first.queue.clone());
+                while let Some(event) = earlier.as_mut().and_then(EventQueue::pop) {
+                    new.push(&event);
+                }
+            }
+            Role::Observer => {}
+        }
+        self.last_key += 1;
+        self.all.insert(self.last_key, new);
+        self.last_key
+    }
+
+    /// The caller frees the queue, outside the lock.
+    pub(super) fn remove(&mut self, key: u64) -> Option<EventQueue> {
+        self.all.remove(&key).map(|subscriber| subscriber.queue)
+    }
+
+    pub(super) fn pop(&mut self, key: u64, waker: &Waker, task: &Notify) -> Poll<Option<Event>> {
+        let subscriber = self.all.get_mut(&key).expect("only its stream removes a queue");
+        let (before, event) = (subscriber.queue.bytes(), subscriber.queue.pop());
+        if before / STEP != subscriber.queue.bytes() / STEP {
+            task.notify_one();
+        }
+        if event.is_some() || self.is_closed {
+            return Poll::Ready(event);
+        }
+        subscriber.waker = Some(waker.clone());
+        Poll::Pending
+    }
+
+    pub(super) fn publish(&mut self, event: Event) {
+        self.all.values_mut().for_each(|subscriber| subscriber.push(&event));
+    }
+
+    /// Wakes the streams that have something to yield. Returns the backlog of the slowest consumer, in bytes.
+    pub(super) fn wake(&mut self) -> usize {
+        let ready = self.all.values_mut().filter(|it| self.is_closed || it.queue.bytes() > 0);
+        ready.filter_map(|subscriber| subscriber.waker.take()).for_each(Waker::wake);
+        let consumers = self.all.values().filter(|it| it.role == Role::Consumer);
+        consumers.map(|consumer| consumer.queue.bytes()).max().unwrap_or_default()
+    }
+
+    pub(super) fn close(&mut self) {
+        self.is_closed = true;
+        self.wake();
+    }
+}
+
+impl Subscriber {
+    fn new(role: Role) -> Self {
+        Self { role, queue: EventQueue::default(), waker: None }
+    }
+
+    fn push(&mut self, event: &Event) {
+        match self.role {
+            Role::Monitor if matches!(event, Event::Message { .. } | Event::Missed { .. }) => {}
+            Role::Monitor | Role::Observer => self.queue.push(event.clone(), OBSERVED),
+            Role::Consumer => self.queue.push(event.clone(), EventQueue::LIMIT),
+        }
+    }
+}

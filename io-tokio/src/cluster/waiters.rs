@@ -1,0 +1,128 @@
+//! The calls and streams that wait for the endpoint.
+
+use std::collections::BTreeMap;
+use std::mem;
+use std::pin::Pin;
+use std::task::{Poll, Waker};
+
+use rumormill_core::SocketPeer;
+use rumormill_core::cluster::gauges::{CollectionId, Stats};
+use rumormill_core::cluster::map::{WatchId, WriteId};
+use rumormill_core::cluster::queries::QueryId;
+use rumormill_core::cluster::topics::{PublicationId, SubscriptionId};
+use rumormill_core::cluster::{Endpoint, Event, Hit, Outcome, SearchId};
+use tokio::sync::{mpsc, oneshot};
+
+use crate::sent::Reporter;
+
+pub(super) type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+
+/// Dropping this ends all of them.
+#[derive(Default)]
+pub(super) struct Waiters {
+    /// The confirmed messages by their sequence numbers.
+    messages: BTreeMap<u64, Reporter>,
+    pub(super) writes: Calls<WriteId, Outcome<SocketPeer>>,
+    pub(super) watches: Streams<WatchId>,
+    /// The protocol limits the hits of a search.
+    pub(super) searches: BTreeMap<SearchId, mpsc::UnboundedSender<Hit>>,
+    pub(super) subscriptions: Streams<SubscriptionId>,
+    pub(super) queries: Streams<QueryId>,
+    pub(super) publications: Calls<PublicationId, Outcome<SocketPeer>>,
+    pub(super) collections: Calls<CollectionId, Stats>,
+}
+
+/// Calls that wait for one result each.
+pub(super) struct Calls<K, T>(BTreeMap<K, oneshot::Sender<T>>);
+
+/// Streams that wait for their next item.
+pub(super) struct Streams<K>(BTreeMap<K, Waker>);
+
+impl Waiters {
+    pub(super) fn add_message(&mut self, sequence: u64, reporter: Reporter) {
+        // From time to time, so that a message costs no scan of the others.
+        if self.messages.len().is_multiple_of(64) {
+            self.messages.retain(|_, reporter| !reporter.is_closed());
+        }
+        self.messages.insert(sequence, reporter);
+    }
+
+    /// Passes an event to the call that waits for it. Returns it if it concerns others.
+    pub(super) fn dispatch(&mut self, event: Event) -> Option<Event> {
+        match event {
+            Event::Acknowledged { sequence, by, .. } => {
+                self.messages.entry(sequence).and_modify(|sent| sent.acknowledge(&by));
+            }
+            Event::Outcome { sequence, ref outcome, .. } => {
+                self.messages.entry(sequence).and_modify(|sent| sent.end(outcome));
+                return Some(event);
+            }
+            Event::WriteOutcome { write, outcome, .. } => self.writes.complete(write, outcome),
+            Event::PublicationOutcome { publication, outcome, .. } => {
+                self.publications.complete(publication, outcome);
+            }
+            Event::Stats { id, stats, .. } => self.collections.complete(id, *stats),
+            Event::SearchHit(id, hit) => {
+                // The application may have dropped the search.
+                self.searches.entry(id).and_modify(|search| drop(search.send(hit)));
+            }
+            Event::SearchEnded(id) => drop(self.searches.remove(&id)),
+            _ => return Some(event),
+        }
+        None
+    }
+
+    /// Wakes the streams that have something to yield.
+    pub(super) fn wake(&mut self, endpoint: &mut Endpoint) {
+        while let Some(id) = endpoint.poll_readable() {
+            self.subscriptions.remove(id).into_iter().for_each(Waker::wake);
+        }
+        while let Some(id) = endpoint.poll_replied() {
+            self.queries.remove(id).into_iter().for_each(Waker::wake);
+        }
+        let changed = self.watches.0.extract_if(.., |id, _| endpoint.has_changes(*id));
+        changed.for_each(|(_, waker)| waker.wake());
+    }
+}
+
+impl<K: Ord, T> Calls<K, T> {
+    pub(super) fn add(&mut self, id: K) -> oneshot::Receiver<T> {
+        let (sender, receiver) = oneshot::channel();
+        self.0.insert(id, sender);
+        receiver
+    }
+
+    fn complete(&mut self, id: K, result: T) {
+        // The application may have dropped the future.
+        drop(self.0.remove(&id).map(|call| call.send(result)));
+    }
+}
+
+impl<K, T> Default for Calls<K, T> {
+    fn default() -> Self {
+        Self(BTreeMap::new())
+    }
+}
+
+impl<K: Ord> Streams<K> {
+    pub(super) fn wait<T>(&mut self, id: K, waker: &Waker) -> Poll<T> {
+        self.0.insert(id, waker.clone());
+        Poll::Pending
+    }
+
+    pub(super) fn remove(&mut self, id: K) -> Option<Waker> {
+        self.0.remove(&id)
+    }
+}
+
+impl<K> Default for Streams<K> {
+    fn default() -> Self {
+        Self(BTreeMap::new())
+    }
+}
+
+impl<K> Drop for Streams<K> {
+    fn drop(&mut self) {
+        mem::take(&mut self.0).into_values().for_each(Waker::wake);
+    }
+}
