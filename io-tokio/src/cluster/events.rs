@@ -1,21 +1,17 @@
 //! Streams of events, each with a queue of its own.
 
-use std::fmt;
-use std::future::poll_fn;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker, ready};
+use std::task::{Poll, Waker};
 
-use futures_core::Stream;
 use rumormill_core::cluster::Event;
-use tokio::task::coop;
 
 use super::Cluster;
 use super::shared::Shared;
+use super::stream::impl_stream;
 use super::subscribers::Role;
 use crate::system::lock;
 
-/// The events of a node, as a [`Stream`]. It ends when the node has stopped, and all events are read.
+/// The events of a node, as a [`Stream`](futures_core::Stream). It ends when the node has stopped, and all events are read.
 #[must_use = "a stream that is dropped discards its events"]
 pub struct Events {
     shared: Arc<Shared>,
@@ -54,19 +50,6 @@ impl Cluster {
 }
 
 impl Events {
-    /// Waits for the next event. Cancel safe.
-    pub async fn next(&mut self) -> Option<Event> {
-        poll_fn(|context| Pin::new(&mut *self).poll_next(context)).await
-    }
-
-    /// The next event, if one is waiting.
-    pub fn try_next(&mut self) -> Option<Event> {
-        match self.pop(Waker::noop()) {
-            Poll::Ready(event) => event,
-            Poll::Pending => None,
-        }
-    }
-
     /// Reports that the application is still working on the events that it has read. Like reading an event, this makes
     /// the senders wait for another [stall timeout](super::Config::stall_timeout).
     pub fn report_progress(&self) {
@@ -78,27 +61,11 @@ impl Events {
     }
 }
 
-impl Stream for Events {
-    type Item = Event;
-
-    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Event>> {
-        // A long backlog must not starve the node's task on a single-threaded runtime.
-        let budget = ready!(coop::poll_proceed(context));
-        let event = ready!(self.pop(context.waker()));
-        budget.made_progress();
-        Poll::Ready(event)
-    }
-}
+impl_stream!(Events, Event, "event", try_next);
 
 impl Drop for Events {
     fn drop(&mut self) {
         let _queue = lock(&self.shared.subscribers).remove(self.key);
         self.shared.work.notify_one();
-    }
-}
-
-impl fmt::Debug for Events {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Events").field("node", &self.shared.id).finish_non_exhaustive()
     }
 }

@@ -22,21 +22,19 @@
 //! ```
 
 use std::error::Error;
-use std::fmt;
-use std::future::poll_fn;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, ready};
+use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_core::Stream;
 pub use rumormill_core::cluster::queries::*;
-use tokio::task::{JoinSet, coop};
+use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::handlers::Handler;
 use super::shared::{Shared, TIMEOUT};
+use super::stream::impl_stream;
+use super::waiters::BoxFuture;
 use super::{Cluster, Recipients, ServiceError};
 
 /// The error of a handler. The asker gets its text.
@@ -53,7 +51,7 @@ pub struct PendingQuery {
     timeout: Duration,
 }
 
-/// One reply for each member that a query has addressed, as a [`Stream`], in the order of their arrival. The members that
+/// One reply for each member that a query has addressed, as a [`Stream`](futures_core::Stream), in the order of their arrival. The members that
 /// are [silent](Answer::Silent) at the timeout come last. It does not keep the node running.
 ///
 /// Long replies are fetched only as fast as they are read, and the timeout includes that.
@@ -137,7 +135,7 @@ impl PendingQuery {
 
 impl IntoFuture for PendingQuery {
     type Output = Result<Replies, ServiceError>;
-    type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
+    type IntoFuture = BoxFuture<Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
@@ -152,11 +150,6 @@ impl IntoFuture for PendingQuery {
 }
 
 impl Replies {
-    /// Waits for the next reply. Cancel safe.
-    pub async fn next(&mut self) -> Option<Reply> {
-        poll_fn(|context| Pin::new(&mut *self).poll_next(context)).await
-    }
-
     /// Waits for all replies.
     pub async fn all(mut self) -> Vec<Reply> {
         let mut replies = Vec::new();
@@ -165,23 +158,19 @@ impl Replies {
         }
         replies
     }
-}
 
-impl Stream for Replies {
-    type Item = Reply;
-
-    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Reply>> {
-        let budget = ready!(coop::poll_proceed(context));
+    fn pop(&self, waker: &Waker) -> Poll<Option<Reply>> {
         let mut state = self.shared.lock();
         let reply = state.endpoint.poll_reply(self.shared.start.elapsed(), self.id);
         if reply.is_none() && state.endpoint.is_query_open(self.id) {
-            return state.waiters.queries.wait(self.id, context.waker());
+            return state.waiters.queries.wait(self.id, waker);
         }
         self.shared.work.notify_one();
-        budget.made_progress();
         Poll::Ready(reply)
     }
 }
+
+impl_stream!(Replies, Reply, "reply");
 
 impl Drop for Replies {
     fn drop(&mut self) {
@@ -189,11 +178,5 @@ impl Drop for Replies {
             state.endpoint.close_query(now, self.id);
             state.waiters.queries.remove(self.id);
         });
-    }
-}
-
-impl fmt::Debug for Replies {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Replies").field("node", &self.shared.id).finish_non_exhaustive()
     }
 }

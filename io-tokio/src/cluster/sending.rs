@@ -1,17 +1,18 @@
 //! Broadcasts and confirmed sends that wait for capacity.
 
 use std::ops::RangeInclusive;
-use std::pin::Pin;
 use std::time::Duration;
 
 use bytes::Bytes;
 use rumormill_core::SocketPeer;
 use rumormill_core::cluster::{Recipients, Requirement, SendError};
 use rumormill_core::reach::Outcome;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
 use super::Cluster;
-use super::shared::State;
+use super::requirement::requirement_setters;
+use super::shared::{State, countdown};
+use super::waiters::BoxFuture;
 use crate::sent::{Reporter, Sent};
 
 /// A message with a delivery requirement; see [`Cluster::send`]. Await it for the outcome.
@@ -95,28 +96,15 @@ impl ConfirmedSend {
         self
     }
 
-    /// Requires this share of the recipients, above 0 and up to 1. Default: 1.
-    pub fn share(mut self, share: f64) -> Self {
-        self.requirement.share = share;
-        self
-    }
-
-    /// Requires this number of the recipients instead of a share. The sender is one of them if it matches.
-    pub fn at_least(mut self, members: u32) -> Self {
-        self.requirement.at_least = Some(members);
-        self
+    requirement_setters! {
+        recipients: "recipients",
+        sender: "sender",
+        trusted_even_if: "the node has not joined, or the list",
     }
 
     /// Counts a member only when its application has [acknowledged](Cluster::acknowledge) the message.
     pub fn processed(mut self) -> Self {
         self.requirement.processed = true;
-        self
-    }
-
-    /// Counts the recipients on the member list even if the node has not joined, or the list [may be
-    /// incomplete](super::Uncertainty).
-    pub fn trust_member_list(mut self) -> Self {
-        self.requirement.trust_member_list = true;
         self
     }
 
@@ -131,12 +119,6 @@ impl ConfirmedSend {
         self
     }
 
-    /// Limits the whole time: for the join, for capacity, and for the acknowledgements. Default: ten seconds.
-    pub fn timeout(mut self, timeout: Duration) -> Self {
-        self.requirement.timeout = timeout;
-        self
-    }
-
     /// Sends the message, and returns its progress instead of waiting for the outcome.
     ///
     /// If the future is dropped before it completes, the message was not sent.
@@ -145,10 +127,10 @@ impl ConfirmedSend {
     /// If the message was not sent: a [transient](SendError::is_transient) error after the timeout, others at once.
     pub async fn start(self) -> Result<Sent, SendError> {
         let Self { cluster, payload, mut requirement } = self;
-        let (begun, limit) = (Instant::now(), requirement.timeout);
+        let limit = requirement.timeout;
+        let time_left = countdown(limit);
         let mut attempt = |state: &mut State, now| {
-            let shortest = limit.min(Duration::from_millis(1));
-            requirement.timeout = limit.saturating_sub(begun.elapsed()).max(shortest);
+            requirement.timeout = time_left();
             let progress = state.endpoint.send(now, payload.clone(), &requirement)?;
             let (reporter, receiver) = Reporter::new(progress.number, progress.reach);
             state.waiters.add_message(progress.number, reporter);
@@ -174,7 +156,7 @@ impl ConfirmedSend {
 /// If the future is dropped, the message may have been sent.
 impl IntoFuture for ConfirmedSend {
     type Output = Result<Outcome<SocketPeer>, SendError>;
-    type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
+    type IntoFuture = BoxFuture<Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async { Ok(self.start().await?.outcome().await) })

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use rumormill_core::SocketPeer;
-use rumormill_core::cluster::{Endpoint, Event};
+use rumormill_core::cluster::{Endpoint, Event, Requirement};
 use rumormill_core::protocols::key_rotation::OperationId;
 use tokio::runtime;
 use tokio::sync::{self, Notify, watch};
@@ -161,15 +161,27 @@ impl Shared {
         is_transient: fn(&E) -> bool,
         mut attempt: impl FnMut(&mut State, Duration, Duration) -> Result<T, E>,
     ) -> Result<T, E> {
-        let (begun, shortest, mut obstacle) =
-            (Instant::now(), limit.min(Duration::from_millis(1)), None);
+        let (time_left, mut obstacle) = (countdown(limit), None);
         let retrying = self.retry(is_transient, |state, now| {
-            let left = limit.saturating_sub(begun.elapsed()).max(shortest);
-            attempt(state, now, left).inspect_err(|error| obstacle = Some(error.clone()))
+            attempt(state, now, time_left()).inspect_err(|error| obstacle = Some(error.clone()))
         });
         let result = timeout(limit, retrying).await;
         result
             .unwrap_or_else(|_| Err(obstacle.expect("the first attempt comes before the timeout")))
+    }
+
+    /// Retries until a confirmation has begun. The wait counts towards the timeout of the requirement.
+    pub(super) async fn confirm<T, E: Clone + PartialEq>(
+        &self,
+        mut requirement: Requirement,
+        is_transient: fn(&E) -> bool,
+        mut attempt: impl FnMut(&mut State, Duration, &Requirement) -> Result<T, E>,
+    ) -> Result<T, E> {
+        let retrying = self.retry_within(requirement.timeout, is_transient, |state, now, left| {
+            requirement.timeout = left;
+            attempt(state, now, &requirement)
+        });
+        retrying.await
     }
 
     pub(super) fn closed(&self) -> impl Future<Output = ()> + Send + use<> {
@@ -190,4 +202,10 @@ impl Shared {
         self.is_closed.send_replace(true);
         self.progress.notify_waiters();
     }
+}
+
+/// Returns a function that says how much of `limit` is left. The last attempt still gets a millisecond.
+pub(super) fn countdown(limit: Duration) -> impl Fn() -> Duration {
+    let (begun, shortest) = (Instant::now(), limit.min(Duration::from_millis(1)));
+    move || limit.saturating_sub(begun.elapsed()).max(shortest)
 }

@@ -24,21 +24,17 @@
 
 mod publishing;
 
-use std::fmt;
-use std::future::poll_fn;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker, ready};
+use std::task::{Poll, Waker};
 
-use futures_core::Stream;
 pub use rumormill_core::cluster::topics::*;
-use tokio::task::coop;
 
 pub use self::publishing::{ConfirmedPublish, Publish};
 use super::shared::Shared;
+use super::stream::impl_stream;
 use super::{Cluster, Member, ServiceError};
 
-/// The messages and gaps of the topics that match a pattern, as a [`Stream`]; see [`Cluster::subscribe`].
+/// The messages and gaps of the topics that match a pattern, as a [`Stream`](futures_core::Stream); see [`Cluster::subscribe`].
 ///
 /// Dropping it unsubscribes. It ends when the node has stopped and all is read, and does not keep the node running.
 #[must_use = "a subscription that is dropped ends"]
@@ -71,19 +67,6 @@ impl Cluster {
 }
 
 impl Subscription {
-    /// Waits for the next message or gap. Cancel safe.
-    pub async fn next(&mut self) -> Option<Delivery> {
-        poll_fn(|context| Pin::new(&mut *self).poll_next(context)).await
-    }
-
-    /// The next message or gap, if one is waiting.
-    pub fn try_next(&mut self) -> Option<Delivery> {
-        match self.pop(Waker::noop()) {
-            Poll::Ready(delivery) => delivery,
-            Poll::Pending => None,
-        }
-    }
-
     /// Reports that the application is still working on what it has read. Like reading, this makes the publishers wait for
     /// another [stall timeout](super::Config::stall_timeout).
     pub fn report_progress(&self) {
@@ -111,16 +94,7 @@ impl Subscription {
     }
 }
 
-impl Stream for Subscription {
-    type Item = Delivery;
-
-    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Delivery>> {
-        let budget = ready!(coop::poll_proceed(context));
-        let delivery = ready!(self.pop(context.waker()));
-        budget.made_progress();
-        Poll::Ready(delivery)
-    }
-}
+impl_stream!(Subscription, Delivery, "message or gap", try_next);
 
 impl Drop for Subscription {
     fn drop(&mut self) {
@@ -128,11 +102,5 @@ impl Drop for Subscription {
             state.endpoint.unsubscribe(now, self.id);
             state.waiters.subscriptions.remove(self.id);
         });
-    }
-}
-
-impl fmt::Debug for Subscription {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Subscription").field("node", &self.shared.id).finish_non_exhaustive()
     }
 }

@@ -1,18 +1,14 @@
 //! A watch of the map as a stream.
 
-use std::fmt;
-use std::future::poll_fn;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker, ready};
+use std::task::{Poll, Waker};
 
-use futures_core::Stream;
 use rumormill_core::cluster::map::{Change, Item, WatchId};
-use tokio::task::coop;
 
 use crate::cluster::shared::Shared;
+use crate::cluster::stream::impl_stream;
 
-/// A snapshot of a prefix and then its changes, as a [`Stream`]; see [`Map::watch`](super::Map::watch). It ends when the
+/// A snapshot of a prefix and then its changes, as a [`Stream`](futures_core::Stream); see [`Map::watch`](super::Map::watch). It ends when the
 /// node has stopped, and does not keep it running.
 #[must_use = "a watch does nothing unless it is read"]
 pub struct Watch<T = Item> {
@@ -26,19 +22,6 @@ impl<T> Watch<T> {
         Self { id: shared.lock().endpoint.map_watch(prefix), shared: Arc::clone(shared), convert }
     }
 
-    /// Waits for the next change. Cancel safe.
-    pub async fn next(&mut self) -> Option<Change<T>> {
-        poll_fn(|context| Pin::new(&mut *self).poll_next(context)).await
-    }
-
-    /// The next change, if one is waiting.
-    pub fn try_next(&mut self) -> Option<Change<T>> {
-        match self.pop(Waker::noop()) {
-            Poll::Ready(change) => change,
-            Poll::Pending => None,
-        }
-    }
-
     fn pop(&self, waker: &Waker) -> Poll<Option<Change<T>>> {
         let mut state = self.shared.lock();
         let change = state.endpoint.poll_watch(self.id);
@@ -50,27 +33,12 @@ impl<T> Watch<T> {
     }
 }
 
-impl<T> Stream for Watch<T> {
-    type Item = Change<T>;
-
-    fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Change<T>>> {
-        let budget = ready!(coop::poll_proceed(context));
-        let change = ready!(self.pop(context.waker()));
-        budget.made_progress();
-        Poll::Ready(change)
-    }
-}
+impl_stream!(Watch<T>, Change<T>, "change", try_next);
 
 impl<T> Drop for Watch<T> {
     fn drop(&mut self) {
         let mut state = self.shared.lock();
         state.endpoint.map_unwatch(self.id);
         state.waiters.watches.remove(self.id);
-    }
-}
-
-impl<T> fmt::Debug for Watch<T> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Watch").field("node", &self.shared.id).finish_non_exhaustive()
     }
 }

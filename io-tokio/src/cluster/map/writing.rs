@@ -1,8 +1,5 @@
 //! Writes that wait for capacity, and for their confirmation.
 
-use std::pin::Pin;
-use std::time::Duration;
-
 use rumormill_core::SocketPeer;
 use rumormill_core::cluster::map::{Write, WriteError};
 use rumormill_core::cluster::{Recipients, Requirement};
@@ -10,6 +7,8 @@ use rumormill_core::reach::{Millionths, Outcome, Reach};
 use tokio::task::coop;
 
 use crate::cluster::Cluster;
+use crate::cluster::requirement::requirement_setters;
+use crate::cluster::waiters::BoxFuture;
 
 /// A put or a delete. Await it to apply it to the local replica, from which it spreads; this waits only while the
 /// cluster or the disk is slower than the writer.
@@ -76,40 +75,23 @@ impl ConfirmedWrite {
         self
     }
 
-    /// Requires this share of the recipients, above 0 and up to 1. Default: 1.
-    pub fn share(mut self, share: f64) -> Self {
-        self.requirement.share = share;
-        self
-    }
-
-    /// Requires this number of the recipients instead of a share. The writer is one of them if it matches.
-    pub fn at_least(mut self, members: u32) -> Self {
-        self.requirement.at_least = Some(members);
-        self
-    }
-
-    /// Counts the recipients on the member list even if the node has not joined, or the list [may be
-    /// incomplete](crate::cluster::Uncertainty).
-    pub fn trust_member_list(mut self) -> Self {
-        self.requirement.trust_member_list = true;
-        self
-    }
-
-    /// Limits the whole time: for the join, for capacity, and for the acknowledgements. Default: ten seconds.
-    pub fn timeout(mut self, timeout: Duration) -> Self {
-        self.requirement.timeout = timeout;
-        self
+    requirement_setters! {
+        recipients: "recipients",
+        sender: "writer",
+        trusted_even_if: "the node has not joined, or the list",
     }
 
     async fn outcome(self) -> Result<Outcome<SocketPeer>, WriteError> {
-        let Self { write: PendingWrite { cluster, write }, mut requirement } = self;
-        let (write, limit) = (write?, requirement.timeout);
-        let writing =
-            cluster.shared.retry_within(limit, WriteError::is_transient, |state, now, left| {
-                requirement.timeout = left;
-                let id = state.endpoint.map_write_confirmed(now, &write, &requirement)?;
+        let Self { write: PendingWrite { cluster, write }, requirement } = self;
+        let write = write?;
+        let writing = cluster.shared.confirm(
+            requirement,
+            WriteError::is_transient,
+            |state, now, requirement| {
+                let id = state.endpoint.map_write_confirmed(now, &write, requirement)?;
                 Ok(state.waiters.writes.add(id))
-            });
+            },
+        );
         let outcome = writing.await?;
         // The node's task has ended without a report.
         let unknown = Reach { have: 0, of: 1, doubt: Millionths::ZERO, silent: Vec::new() };
@@ -119,7 +101,7 @@ impl ConfirmedWrite {
 
 impl IntoFuture for PendingWrite {
     type Output = Result<(), WriteError>;
-    type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
+    type IntoFuture = BoxFuture<Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
@@ -136,7 +118,7 @@ impl IntoFuture for PendingWrite {
 /// If the future is dropped, the write may have been made.
 impl IntoFuture for ConfirmedWrite {
     type Output = Result<Outcome<SocketPeer>, WriteError>;
-    type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
+    type IntoFuture = BoxFuture<Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(self.outcome())

@@ -1,14 +1,13 @@
 //! Publications that wait for capacity, and for their confirmation.
 
-use std::pin::Pin;
-use std::time::Duration;
-
 use bytes::Bytes;
 use rumormill_core::SocketPeer;
 use rumormill_core::cluster::{Outcome, Recipients, Requirement, ServiceError};
 use tokio::task::coop;
 
 use crate::cluster::Cluster;
+use crate::cluster::requirement::requirement_setters;
+use crate::cluster::waiters::BoxFuture;
 
 /// A message for a topic; see [`Cluster::publish`]. Await it for the number of members that subscribe.
 ///
@@ -59,47 +58,29 @@ impl Publish {
 }
 
 impl ConfirmedPublish {
-    /// Requires this share of the subscribers, above 0 and up to 1. Default: 1.
-    pub fn share(mut self, share: f64) -> Self {
-        self.requirement.share = share;
-        self
-    }
-
-    /// Requires this number of the subscribers instead of a share.
-    pub fn at_least(mut self, members: u32) -> Self {
-        self.requirement.at_least = Some(members);
-        self
-    }
-
-    /// Counts the subscribers on the member list even if it [may be incomplete](crate::cluster::Uncertainty).
-    pub fn trust_member_list(mut self) -> Self {
-        self.requirement.trust_member_list = true;
-        self
-    }
-
-    /// Limits the whole time: for the join, for capacity, and for the acknowledgements. Default: ten seconds.
-    pub fn timeout(mut self, timeout: Duration) -> Self {
-        self.requirement.timeout = timeout;
-        self
+    requirement_setters! {
+        recipients: "subscribers",
+        trusted_even_if: "it",
     }
 
     async fn outcome(self) -> Result<Outcome<SocketPeer>, ServiceError> {
-        let Self { publish: Publish { cluster, topic, payload }, mut requirement } = self;
-        let limit = requirement.timeout;
-        let publishing =
-            cluster.shared.retry_within(limit, ServiceError::is_transient, |state, now, left| {
-                requirement.timeout = left;
+        let Self { publish: Publish { cluster, topic, payload }, requirement } = self;
+        let publishing = cluster.shared.confirm(
+            requirement,
+            ServiceError::is_transient,
+            |state, now, requirement| {
                 let id =
-                    state.endpoint.publish_confirmed(now, &topic, payload.clone(), &requirement)?;
+                    state.endpoint.publish_confirmed(now, &topic, payload.clone(), requirement)?;
                 Ok(state.waiters.publications.add(id))
-            });
+            },
+        );
         publishing.await?.await.or(Err(ServiceError::Closed))
     }
 }
 
 impl IntoFuture for Publish {
     type Output = Result<u32, ServiceError>;
-    type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
+    type IntoFuture = BoxFuture<Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
@@ -117,7 +98,7 @@ impl IntoFuture for Publish {
 /// If the future is dropped, the message may have been sent.
 impl IntoFuture for ConfirmedPublish {
     type Output = Result<Outcome<SocketPeer>, ServiceError>;
-    type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
+    type IntoFuture = BoxFuture<Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(self.outcome())

@@ -1,0 +1,51 @@
+//! What the streams of a node have in common.
+
+/// Makes a stream of a type with the field `shared` and the method `pop`, which takes a waker and polls for an item.
+/// The documentation calls the item `$noun`. The last argument adds a method that does not wait.
+macro_rules! impl_stream {
+    ($name:ident $(<$T:ident>)?, $item:ty, $noun:literal $(, $try_next:ident)?) => {
+        const _: () = {
+            use std::pin::Pin;
+            use std::task::{Context, Poll, ready};
+            use std::{fmt, future};
+
+            use futures_core::Stream;
+            use tokio::task::coop;
+
+            impl $(<$T>)? $name $(<$T>)? {
+                #[doc = concat!("Waits for the next ", $noun, ". Cancel safe.")]
+                pub async fn next(&mut self) -> Option<$item> {
+                    future::poll_fn(|context| Pin::new(&mut *self).poll_next(context)).await
+                }
+
+                $(#[doc = concat!("The next ", $noun, ", if one is waiting.")]
+                pub fn $try_next(&mut self) -> Option<$item> {
+                    match self.pop(std::task::Waker::noop()) {
+                        Poll::Ready(item) => item,
+                        Poll::Pending => None,
+                    }
+                })?
+            }
+
+            impl $(<$T>)? Stream for $name $(<$T>)? {
+                type Item = $item;
+
+                fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<$item>> {
+                    // A long backlog must not starve the node's task on a single-threaded runtime.
+                    let budget = ready!(coop::poll_proceed(context));
+                    let item = ready!(self.pop(context.waker()));
+                    budget.made_progress();
+                    Poll::Ready(item)
+                }
+            }
+
+            impl $(<$T>)? fmt::Debug for $name $(<$T>)? {
+                fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                    f.debug_struct(stringify!($name)).field("node", &self.shared.id).finish_non_exhaustive()
+                }
+            }
+        };
+    };
+}
+
+pub(super) use impl_stream;
