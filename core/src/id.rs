@@ -4,8 +4,7 @@ use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::Peer;
-use crate::wire::{Malformed, Reader, Wire, Writer};
+use crate::{Peer, wire_by_serde};
 
 /// The id of a broadcast message: its origin and its sequence number.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -24,12 +23,4 @@ impl<P: Peer> fmt::Debug for Id<P> {
     }
 }
 
-impl<P: Peer> Wire for Id<P> {
-    fn encode(&self, frame: &mut Writer<'_>) {
-        frame.value(self);
-    }
-
-    fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
-        frame.value()
-    }
-}
+wire_by_serde!(<P> Id<P>);

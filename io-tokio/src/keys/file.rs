@@ -86,7 +86,8 @@ impl KeyRing {
         }
         file.as_file().sync_all()?;
         file.persist(&path)?;
-        sync_folder(folder)
+        // This makes the rename survive a crash of the host. Other systems cannot open a directory.
+        if cfg!(unix) { File::open(folder)?.sync_all() } else { Ok(()) }
     }
 }
 
@@ -126,18 +127,6 @@ fn is_of_same_user(one: &Metadata, other: &Metadata) -> bool {
 #[cfg(not(unix))]
 fn is_of_same_user(_: &Metadata, _: &Metadata) -> bool {
     true
-}
-
-/// Makes the rename durable across a crash of the host.
-#[cfg(unix)]
-fn sync_folder(folder: &Path) -> io::Result<()> {
-    File::open(folder)?.sync_all()
-}
-
-/// Other systems cannot open a directory.
-#[cfg(not(unix))]
-fn sync_folder(_: &Path) -> io::Result<()> {
-    Ok(())
 }
 
 #[cfg(all(test, unix))]

@@ -116,19 +116,14 @@ impl<P: Peer> Wire for Message<P> {
     fn encode(&self, frame: &mut Writer<'_>) {
         match self {
             Self::Push { time, number, held } => {
-                frame.byte(PUSH);
-                frame.value(&(time, number));
+                frame.value(&(PUSH, time, number));
                 held.encode(frame);
             }
             Self::Answer { epoch, number, held } => {
-                frame.byte(ANSWER);
-                frame.value(&(epoch, number));
+                frame.value(&(ANSWER, epoch, number));
                 held.encode(frame);
             }
-            Self::Declined { epoch, number, time } => {
-                frame.byte(DECLINED);
-                frame.value(&(epoch, number, time));
-            }
+            Self::Declined { epoch, number, time } => frame.value(&(DECLINED, epoch, number, time)),
         }
     }
 
@@ -154,12 +149,12 @@ impl<P: Peer> Wire for Message<P> {
 impl<P: Peer> Wire for Held<P> {
     fn encode(&self, frame: &mut Writer<'_>) {
         frame.value(&(self.value, self.least, self.greatest, self.cut));
-        frame.list(&self.counts, |frame, count| frame.value(count));
+        frame.list(&self.counts, Writer::value);
     }
 
     fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
         let (value, least, greatest, cut) = frame.value()?;
-        let counts = frame.list(MAX_COUNTS, |frame| frame.value())?;
+        let counts = frame.list(MAX_COUNTS, Reader::value)?;
         Ok(Self { value, least, greatest, cut, counts })
     }
 }

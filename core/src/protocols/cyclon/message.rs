@@ -76,9 +76,8 @@ impl<P: Peer> Wire for Message<P> {
             Self::Shuffle { number, entries } => (SHUFFLE, number, entries),
             Self::Answer { number, entries } => (ANSWER, number, entries),
         };
-        frame.byte(kind);
-        frame.value(number);
-        frame.list(entries, |frame, entry| frame.value(entry));
+        frame.value(&(kind, number));
+        frame.list(entries, Writer::value);
     }
 
     fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
@@ -87,7 +86,7 @@ impl<P: Peer> Wire for Message<P> {
             return Err(Malformed::UnknownKind { tag: kind });
         }
         let number = frame.value()?;
-        let entries = frame.short_list(|frame| frame.value())?;
+        let entries = frame.short_list(Reader::value)?;
         Ok(match kind {
             SHUFFLE => Self::Shuffle { number, entries },
             _ => Self::Answer { number, entries },

@@ -103,49 +103,31 @@ impl<P: Peer> Wire for Kind<P> {
     fn encode(&self, frame: &mut Writer<'_>) {
         match self {
             Self::News => frame.byte(NEWS),
-            Self::Ping { number, prober: None } => tagged(frame, PING, number),
-            Self::Ack { number, prober: None } => tagged(frame, ACK, number),
-            Self::Ping { number, prober: Some(it) } => tagged(frame, RELAYED_PING, &(number, it)),
-            Self::Ack { number, prober: Some(it) } => tagged(frame, RELAYED_ACK, &(number, it)),
-            Self::Relay { number, to } => tagged(frame, RELAY, &(number, to)),
-            Self::Nack { number } => tagged(frame, NACK, number),
-            Self::Ask { at } => tagged(frame, ASK, at),
-            Self::Piece { at, next } => tagged(frame, PIECE, &(at, next)),
+            Self::Ping { number, prober: None } => frame.value(&(PING, number)),
+            Self::Ack { number, prober: None } => frame.value(&(ACK, number)),
+            Self::Ping { number, prober: Some(it) } => frame.value(&(RELAYED_PING, number, it)),
+            Self::Ack { number, prober: Some(it) } => frame.value(&(RELAYED_ACK, number, it)),
+            Self::Relay { number, to } => frame.value(&(RELAY, number, to)),
+            Self::Nack { number } => frame.value(&(NACK, number)),
+            Self::Ask { at } => frame.value(&(ASK, at)),
+            Self::Piece { at, next } => frame.value(&(PIECE, at, next)),
         }
     }
 
     fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let relayed = |(number, prober)| (number, Some(prober));
         Ok(match frame.byte()? {
             NEWS => Self::News,
             PING => Self::Ping { number: frame.value()?, prober: None },
             ACK => Self::Ack { number: frame.value()?, prober: None },
-            RELAYED_PING => {
-                let (number, prober) = relayed(frame.value()?);
-                Self::Ping { number, prober }
-            }
-            RELAYED_ACK => {
-                let (number, prober) = relayed(frame.value()?);
-                Self::Ack { number, prober }
-            }
-            RELAY => {
-                let (number, to) = frame.value()?;
-                Self::Relay { number, to }
-            }
+            RELAYED_PING => Self::Ping { number: frame.value()?, prober: Some(frame.value()?) },
+            RELAYED_ACK => Self::Ack { number: frame.value()?, prober: Some(frame.value()?) },
+            RELAY => Self::Relay { number: frame.value()?, to: frame.value()? },
             NACK => Self::Nack { number: frame.value()? },
             ASK => Self::Ask { at: frame.value()? },
-            PIECE => {
-                let (at, next) = frame.value()?;
-                Self::Piece { at, next }
-            }
+            PIECE => Self::Piece { at: frame.value()?, next: frame.value()? },
             tag => return Err(Malformed::UnknownKind { tag }),
         })
     }
-}
-
-fn tagged(frame: &mut Writer<'_>, tag: u8, fields: &impl Serialize) {
-    frame.byte(tag);
-    frame.value(fields);
 }
 
 impl<P: Peer> Wire for Message<P> {

@@ -4,9 +4,9 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::Peer;
 use crate::rumor::{Id, Rumor};
 use crate::wire::{Malformed, Reader, Wire, Writer};
+use crate::{Peer, wire_by_serde};
 
 /// The maximum number of rumors, of rumor ids, and of verdicts in one message.
 ///
@@ -98,15 +98,7 @@ impl<P: Peer> Wire for Message<P> {
     }
 }
 
-impl<P: Peer> Wire for Verdict<P> {
-    fn encode(&self, frame: &mut Writer<'_>) {
-        frame.value(self);
-    }
-
-    fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
-        frame.value()
-    }
-}
+wire_by_serde!(<P> Verdict<P>);
 
 fn write<T: Wire>(frame: &mut Writer<'_>, list: &[T]) {
     frame.list(list, |frame, item| item.encode(frame));

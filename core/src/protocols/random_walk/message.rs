@@ -84,27 +84,16 @@ impl<P: Peer> Wire for Message<P> {
     fn encode(&self, frame: &mut Writer<'_>) {
         match self {
             Self::Walk(Walk { hop, mode, degree, path }) => {
-                frame.byte(WALK);
-                frame.value(&(hop, mode, degree));
-                write(frame, path);
+                frame.value(&(WALK, hop, mode, degree));
+                frame.list(path, Writer::value);
             }
-            Self::Taken(hop) => {
-                frame.byte(TAKEN);
-                frame.value(hop);
-            }
-            Self::Stays(hop) => {
-                frame.byte(STAYS);
-                frame.value(hop);
-            }
+            Self::Taken(hop) => frame.value(&(TAKEN, hop)),
+            Self::Stays(hop) => frame.value(&(STAYS, hop)),
             Self::End { number, left, path } => {
-                frame.byte(END);
-                frame.value(&(number, left));
-                write(frame, path);
+                frame.value(&(END, number, left));
+                frame.list(path, Writer::value);
             }
-            Self::Heard { number } => {
-                frame.byte(HEARD);
-                frame.value(number);
-            }
+            Self::Heard { number } => frame.value(&(HEARD, number)),
         }
     }
 
@@ -112,24 +101,21 @@ impl<P: Peer> Wire for Message<P> {
         match frame.byte()? {
             WALK => {
                 let (hop, mode, degree) = frame.value()?;
-                Ok(Self::Walk(Walk { hop, mode, degree, path: read(frame)? }))
+                Ok(Self::Walk(Walk {
+                    hop,
+                    mode,
+                    degree,
+                    path: frame.list(MAX_PATH, Reader::value)?,
+                }))
             }
             TAKEN => Ok(Self::Taken(frame.value()?)),
             STAYS => Ok(Self::Stays(frame.value()?)),
             END => {
                 let (number, left) = frame.value()?;
-                Ok(Self::End { number, left, path: read(frame)? })
+                Ok(Self::End { number, left, path: frame.list(MAX_PATH, Reader::value)? })
             }
             HEARD => Ok(Self::Heard { number: frame.value()? }),
             tag => Err(Malformed::UnknownKind { tag }),
         }
     }
-}
-
-fn write<P: Peer>(frame: &mut Writer<'_>, path: &[P]) {
-    frame.list(path, |frame, peer| frame.value(peer));
-}
-
-fn read<P: Peer>(frame: &mut Reader<'_>) -> Result<Vec<P>, Malformed> {
-    frame.list(MAX_PATH, |frame| frame.value())
 }

@@ -69,23 +69,14 @@ impl<P: Peer> Wire for Message<P> {
         match self {
             Self::Query { id, left, ring, way, text } => {
                 match way {
-                    Way::Flood { degree } => {
-                        frame.byte(FLOOD);
-                        frame.byte(*degree);
-                    }
-                    Way::Walk => frame.byte(WALK),
+                    Way::Flood { degree } => frame.value(&(FLOOD, degree, id, left, ring)),
+                    Way::Walk => frame.value(&(WALK, id, left, ring)),
                 }
-                id.encode(frame);
-                frame.byte(*left);
-                frame.byte(*ring);
                 frame.payload(text);
             }
             Self::Hit { id, server, hops, results } => {
-                frame.byte(HIT);
-                id.encode(frame);
-                frame.value(server);
-                frame.byte(*hops);
-                frame.list(results, |frame, result| frame.payload(result));
+                frame.value(&(HIT, id, server, hops));
+                frame.list(results, Writer::payload);
             }
         }
     }
@@ -97,13 +88,13 @@ impl<P: Peer> Wire for Message<P> {
             HIT => return hit(frame),
             tag => return Err(Malformed::UnknownKind { tag }),
         };
-        let (id, left, ring) = (Id::decode(frame)?, frame.byte()?, frame.byte()?);
+        let (id, left, ring) = frame.value()?;
         Ok(Self::Query { id, left, ring, way, text: frame.payload(MAX_QUERY)? })
     }
 }
 
 fn hit<P: Peer>(frame: &mut Reader<'_>) -> Result<Message<P>, Malformed> {
-    let (id, server, hops) = (Id::decode(frame)?, frame.value()?, frame.byte()?);
+    let (id, server, hops) = frame.value()?;
     let results = frame.list(MAX_RESULTS, |frame| frame.payload(MAX_RESULT))?;
     Ok(Message::Hit { id, server, hops, results })
 }

@@ -89,32 +89,23 @@ const HEADS: u8 = 4;
 impl<P: Peer> Wire for Message<P> {
     fn encode(&self, frame: &mut Writer<'_>) {
         match self {
-            Self::Part { origin, number, silence, part: Part { sequence, key, content } } => {
-                match content {
-                    Content::Messages(bytes) => {
-                        frame.byte(MESSAGES);
-                        frame.value(&(origin, number, silence, sequence, key));
-                        frame.payload(bytes);
-                    }
-                    Content::Piece { index, count, bytes } => {
-                        frame.byte(PIECE);
-                        frame.value(&(origin, number, silence, sequence, key, index, count));
-                        frame.payload(bytes);
+            Self::Part { origin, number, silence, part } => {
+                let header = (origin, number, silence, part.sequence, part.key);
+                match part.content {
+                    Content::Messages(_) => frame.value(&(MESSAGES, header)),
+                    Content::Piece { index, count, .. } => {
+                        frame.value(&(PIECE, header, index, count));
                     }
                 }
+                frame.payload(part.bytes());
             }
             Self::Want { origin, next, credit, lost } => {
-                frame.byte(WANT);
-                frame.value(&(origin, next, credit, lost));
+                frame.value(&(WANT, origin, next, credit, lost));
             }
-            Self::Stop { origin } => {
-                frame.byte(STOP);
-                frame.value(origin);
-            }
+            Self::Stop { origin } => frame.value(&(STOP, origin)),
             Self::Heads { heads, answer } => {
-                frame.byte(HEADS);
-                frame.value(answer);
-                frame.list(heads, |frame, head| frame.value(head));
+                frame.value(&(HEADS, answer));
+                frame.list(heads, Writer::value);
             }
         }
     }
