@@ -25,15 +25,15 @@ impl Index {
         let slots = if length == 0 { 0 } else { (SPARSE * length).next_power_of_two() };
         self.slots.clear();
         self.slots.resize(slots, FREE);
-        (0..length).for_each(|place| self.put(hash_of(place), place));
+        (0..length).for_each(|position| self.put(hash_of(position), position));
     }
 
-    /// Indexes a new item, which is the last of the list, at `place`.
-    pub(crate) fn insert(&mut self, place: usize, hash_of: impl Fn(usize) -> u64) {
-        if SPARSE * (place + 1) > self.slots.len() {
-            self.rebuild(place + 1, hash_of);
+    /// Indexes a new item, which is the last of the list, at `position`.
+    pub(crate) fn insert(&mut self, position: usize, hash_of: impl Fn(usize) -> u64) {
+        if SPARSE * (position + 1) > self.slots.len() {
+            self.rebuild(position + 1, hash_of);
         } else {
-            self.put(hash_of(place), place);
+            self.put(hash_of(position), position);
         }
     }
 
@@ -41,23 +41,23 @@ impl Index {
     pub(crate) fn find(&self, hash: u64, is_it: impl Fn(usize) -> bool) -> Option<usize> {
         let mut slot = self.first_slot(hash);
         loop {
-            let place = *self.slots.get(slot)?;
-            if place == FREE {
+            let position = *self.slots.get(slot)?;
+            if position == FREE {
                 return None;
             }
-            if is_it(place as usize) {
-                return Some(place as usize);
+            if is_it(position as usize) {
+                return Some(position as usize);
             }
             slot = self.after(slot);
         }
     }
 
-    fn put(&mut self, hash: u64, place: usize) {
+    fn put(&mut self, hash: u64, position: usize) {
         let mut slot = self.first_slot(hash);
         while self.slots[slot] != FREE {
             slot = self.after(slot);
         }
-        self.slots[slot] = place as u32;
+        self.slots[slot] = position as u32;
     }
 
     /// Mixes both halves of the hash, since either may be regular for regular items.

@@ -47,7 +47,7 @@ pub struct Neighborhood<P: Peer> {
     failed: Vec<P>,
     /// Indexes the peers by address, to find an earlier epoch of a message's sender.
     #[serde(skip)]
-    places: PeerIndex,
+    by_address: PeerIndex,
 }
 
 /// Why a peer was not added to a neighbourhood.
@@ -78,7 +78,7 @@ impl<P: Peer> Neighborhood<P> {
     #[must_use]
     pub fn new(me: P, capacity: u32) -> Self {
         let (peers, failed) = (List::default(), Vec::new());
-        Self { me, capacity, peers, failed, places: PeerIndex::default() }
+        Self { me, capacity, peers, failed, by_address: PeerIndex::default() }
     }
 
     /// A full view that holds `peers` without `me`. If several of them share an address, it holds
@@ -102,13 +102,13 @@ impl<P: Peer> Neighborhood<P> {
         let mut peers = peers.into_iter();
         let of_first = peers.next().map(|first| Self::of(first, peers));
         of_first.into_iter().flat_map(|Self { me, capacity, peers, .. }| {
-            let mut group = Vec::from([me]);
-            group.extend_from_slice(peers.as_slice());
-            let ring = ring(&group);
-            group.into_iter().enumerate().map(move |(place, me)| {
-                let peers = List::all_but(&ring, place);
-                let places = PeerIndex::of(peers.as_slice());
-                Self { me, capacity, peers, failed: Vec::new(), places }
+            let mut cluster = Vec::from([me]);
+            cluster.extend_from_slice(peers.as_slice());
+            let ring = ring(&cluster);
+            cluster.into_iter().enumerate().map(move |(index, me)| {
+                let peers = List::all_but(&ring, index);
+                let by_address = PeerIndex::of(peers.as_slice());
+                Self { me, capacity, peers, failed: Vec::new(), by_address }
             })
         })
     }
@@ -138,21 +138,21 @@ impl<P: Peer> Neighborhood<P> {
     }
 
     pub(crate) fn position(&self, peer: &P) -> Option<usize> {
-        let place = self.places.position(self.peers(), peer)?;
-        (self.peers()[place] == *peer).then_some(place)
+        let index = self.by_address.position(self.peers(), peer)?;
+        (self.peers()[index] == *peer).then_some(index)
     }
 
     /// Whether the view holds a peer at this address, in any epoch.
     #[must_use]
     pub fn knows(&self, peer: &P) -> bool {
-        self.contains(peer) || self.places.other_life(self.peers(), peer).is_some()
+        self.contains(peer) || self.by_address.other_life(self.peers(), peer).is_some()
     }
 
     /// Whether the view holds a later epoch of the peer's address.
     #[must_use]
     pub fn knows_later(&self, peer: &P) -> bool {
-        let other = self.places.other_life(self.peers(), peer);
-        other.is_some_and(|place| self.peers()[place].supersedes(peer))
+        let other = self.by_address.other_life(self.peers(), peer);
+        other.is_some_and(|index| self.peers()[index].supersedes(peer))
     }
 
     /// Whether the peer has this node's own address, in any epoch.
@@ -197,7 +197,7 @@ impl<P: Peer> Neighborhood<P> {
     fn add_absent(&mut self, peer: P) -> Result<(), NotAdded> {
         if self.is_oneself(&peer) {
             Err(NotAdded::Oneself)
-        } else if self.places.other_life(self.peers(), &peer).is_some() {
+        } else if self.by_address.other_life(self.peers(), &peer).is_some() {
             Err(NotAdded::Present)
         } else if self.has_failed(&peer) && !self.peers().is_empty() {
             Err(NotAdded::Failed)
@@ -207,17 +207,17 @@ impl<P: Peer> Neighborhood<P> {
             self.failed.retain(|failed| *failed != peer);
             let peers = self.peers.to_mut();
             peers.push(peer);
-            self.places.insert_last(peers);
+            self.by_address.insert_last(peers);
             Ok(())
         }
     }
 
     /// Removes a peer. Returns whether it was in the view.
     pub fn remove(&mut self, peer: &P) -> bool {
-        let Some(place) = self.position(peer) else { return false };
+        let Some(index) = self.position(peer) else { return false };
         let peers = self.peers.to_mut();
-        peers.remove(place);
-        self.places.rebuild(peers);
+        peers.remove(index);
+        self.by_address.rebuild(peers);
         true
     }
 
@@ -252,9 +252,9 @@ impl<P: Peer> Neighborhood<P> {
     /// Replaces an earlier epoch of `sender`, or the contact for it, by `sender`. Returns what it
     /// replaced.
     pub(crate) fn renew(&mut self, sender: P) -> Option<P> {
-        let place = self.places.other_life(self.peers(), &sender)?;
-        let is_later = sender.supersedes(&self.peers()[place]);
-        is_later.then(|| core::mem::replace(&mut self.peers.to_mut()[place], sender))
+        let index = self.by_address.other_life(self.peers(), &sender)?;
+        let is_later = sender.supersedes(&self.peers()[index]);
+        is_later.then(|| core::mem::replace(&mut self.peers.to_mut()[index], sender))
     }
 }
 

@@ -165,11 +165,11 @@ impl SocketPeer {
     #[must_use]
     pub fn is_nowhere(&self) -> bool {
         let address = self.address();
-        let is_group = match address.ip() {
+        let is_one_to_many = match address.ip() {
             IpAddr::V4(v4) => v4.is_broadcast() || v4.is_multicast(),
             IpAddr::V6(v6) => v6.is_multicast(),
         };
-        address.port() == 0 || address.ip().is_unspecified() || is_group
+        address.port() == 0 || address.ip().is_unspecified() || is_one_to_many
     }
 
     /// The epoch of the node; [`Epoch::UNKNOWN`] for a contact.

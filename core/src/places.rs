@@ -20,9 +20,9 @@ impl PeerIndex {
     /// Indexes a list of peers.
     #[must_use]
     pub fn of<P: Peer>(peers: &[P]) -> Self {
-        let mut places = Self::default();
-        places.rebuild(peers);
-        places
+        let mut index = Self::default();
+        index.rebuild(peers);
+        index
     }
 
     /// Indexes the list again after a change. Peers without hints are not indexed.
@@ -54,8 +54,8 @@ impl PeerIndex {
             return peers.iter().position(is_other);
         };
         // A view holds one epoch of each address, so the first match is the only one.
-        let shares_place = |at: usize| peers[at].shares_place_with(peer);
-        self.0.find(spread(hint), shares_place).filter(|&at| peers[at] != *peer)
+        let shares_address = |at: usize| peers[at].shares_place_with(peer);
+        self.0.find(spread(hint), shares_address).filter(|&at| peers[at] != *peer)
     }
 }
 

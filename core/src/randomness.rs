@@ -235,9 +235,9 @@ impl<R: Rng> Randomness for FromRng<R> {
 }
 
 /// The positions of the bits that are set, in ascending order; at most [`MAX_FANOUT`].
-fn push_ones(mut word: u64, places: &mut Positions) {
+fn push_ones(mut word: u64, positions: &mut Positions) {
     while word != 0 {
-        places.push(word.trailing_zeros());
+        positions.push(word.trailing_zeros());
         word &= word - 1;
     }
 }

@@ -187,10 +187,10 @@ impl<P: PartialEq> Reach<P> {
     /// Records the acknowledgement of a silent member. Returns whether it was silent. If the bound
     /// comes from a sample, it may already include the member, so it stays.
     pub fn add(&mut self, member: &P) -> bool {
-        let Some(place) = self.silent.iter().position(|silent| silent == member) else {
+        let Some(index) = self.silent.iter().position(|silent| silent == member) else {
             return false;
         };
-        self.silent.swap_remove(place);
+        self.silent.swap_remove(index);
         if self.doubt == Millionths::ZERO {
             self.have = self.have.saturating_add(1).min(self.of);
         }

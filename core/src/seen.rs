@@ -65,7 +65,7 @@ pub struct Seen<P: Peer> {
     /// In the order in which they were first seen.
     origins: Vec<Origin<P>>,
     /// The position of each origin. It is used once a linear search would be slower.
-    places: Index,
+    positions: Index,
     hasher: DefaultHashBuilder,
 }
 
@@ -125,7 +125,7 @@ impl<P: Peer> Seen<P> {
         Self {
             memory,
             origins: Vec::new(),
-            places: Index::default(),
+            positions: Index::default(),
             hasher: DefaultHashBuilder::default(),
         }
     }
@@ -133,8 +133,8 @@ impl<P: Peer> Seen<P> {
     /// Whether the message was accepted. It is false for messages that are older than the window.
     #[must_use]
     pub fn contains(&self, id: &Id<P>) -> bool {
-        let Some(place) = self.find(&id.origin) else { return false };
-        let origin = &self.origins[place];
+        let Some(index) = self.find(&id.origin) else { return false };
+        let origin = &self.origins[index];
         id.sequence <= origin.latest
             && origin
                 .age_within_window(id.sequence)
@@ -146,8 +146,8 @@ impl<P: Peer> Seen<P> {
     /// # Errors
     /// If it was accepted before, or if the filter cannot tell.
     pub fn insert(&mut self, id: Id<P>) -> Result<(), Refusal> {
-        if let Some(place) = self.find(&id.origin) {
-            return self.origins[place].insert(id.sequence);
+        if let Some(index) = self.find(&id.origin) {
+            return self.origins[index].insert(id.sequence);
         }
         if self.is_full() {
             self.evict_silent_origin()?;
@@ -174,8 +174,8 @@ impl<P: Peer> Seen<P> {
         if self.origins.len() <= MAX_LINEAR_SEARCH {
             return self.origins.iter().position(|origin| origin.peer == *peer);
         }
-        let is_it = |place: usize| self.origins[place].peer == *peer;
-        self.places.find(self.hasher.hash_one(peer), is_it)
+        let is_it = |index: usize| self.origins[index].peer == *peer;
+        self.positions.find(self.hasher.hash_one(peer), is_it)
     }
 
     fn is_full(&self) -> bool {
@@ -193,23 +193,23 @@ impl<P: Peer> Seen<P> {
 
     fn evict_silent_origin(&mut self) -> Result<(), Refusal> {
         let limit = self.memory.forget_after.ok_or(Refusal::NoRoom)?;
-        let place = self.origins.iter().position(|origin| origin.silent >= limit);
-        self.origins.remove(place.ok_or(Refusal::NoRoom)?);
+        let index = self.origins.iter().position(|origin| origin.silent >= limit);
+        self.origins.remove(index.ok_or(Refusal::NoRoom)?);
         self.index_all();
         Ok(())
     }
 
     fn index_last(&mut self) {
         if self.origins.len() > MAX_LINEAR_SEARCH {
-            let Self { origins, places, hasher, .. } = self;
-            places.insert(origins.len() - 1, |place| hasher.hash_one(origins[place].peer));
+            let Self { origins, positions, hasher, .. } = self;
+            positions.insert(origins.len() - 1, |index| hasher.hash_one(origins[index].peer));
         }
     }
 
     fn index_all(&mut self) {
-        let Self { origins, places, hasher, .. } = self;
+        let Self { origins, positions, hasher, .. } = self;
         let indexed = if origins.len() > MAX_LINEAR_SEARCH { origins.len() } else { 0 };
-        places.rebuild(indexed, |place| hasher.hash_one(origins[place].peer));
+        positions.rebuild(indexed, |index| hasher.hash_one(origins[index].peer));
     }
 }
 

@@ -82,10 +82,10 @@ impl Pattern {
     #[must_use]
     pub fn matches(&self, subject: &Subject) -> bool {
         let mut tokens = subject.as_str().split('.');
-        for wanted in self.as_str().split('.') {
+        for expected in self.as_str().split('.') {
             match tokens.next() {
-                Some(_) if wanted == ">" => return true,
-                Some(token) if wanted == "*" || wanted == token => {}
+                Some(_) if expected == ">" => return true,
+                Some(token) if expected == "*" || expected == token => {}
                 _ => return false,
             }
         }

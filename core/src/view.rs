@@ -24,14 +24,14 @@ pub(crate) enum List<P> {
 /// it.
 pub(crate) type Ring<P> = Arc<[P]>;
 
-pub(crate) fn ring<P: Peer>(group: &[P]) -> Ring<P> {
-    group.iter().chain(group).copied().collect()
+pub(crate) fn ring<P: Peer>(cluster: &[P]) -> Ring<P> {
+    cluster.iter().chain(cluster).copied().collect()
 }
 
 impl<P: Peer> List<P> {
-    /// All peers on the ring but the one at `place`.
-    pub(crate) fn all_but(ring: &Ring<P>, place: usize) -> Self {
-        Self::Shared { ring: Arc::clone(ring), first: place as u32 + 1 }
+    /// All peers on the ring but the one at `index`.
+    pub(crate) fn all_but(ring: &Ring<P>, index: usize) -> Self {
+        Self::Shared { ring: Arc::clone(ring), first: index as u32 + 1 }
     }
 
     #[inline]

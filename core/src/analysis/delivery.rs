@@ -85,28 +85,28 @@ const MARGIN: f64 = 2.0;
 /// # Errors
 /// If the cluster cannot meet it: too many members have crashed, or the timeout is shorter than a
 /// round trip.
-pub fn plan(wanted: &DeliveryRequirement, group: &Group) -> Result<Plan, Refused> {
-    let goal = wanted.in_ticks(Duration::from_nanos(1)).map_err(|_| Refused::OutOfRange)?;
-    let &Group { size, crashed, loss, latency, period } = group;
+pub fn plan(requirement: &DeliveryRequirement, cluster: &Group) -> Result<Plan, Refused> {
+    let goal = requirement.in_ticks(Duration::from_nanos(1)).map_err(|_| Refused::OutOfRange)?;
+    let &Group { size, crashed, loss, latency, period } = cluster;
     let is_share = |number: f64| (0.0..1.0).contains(&number);
     if size == 0 || !is_share(crashed) || !is_share(loss) {
         return Err(Refused::OutOfRange);
     }
     let (others, alive) = (size - 1, f64::from(size) * (1.0 - crashed));
     let shortest = 2 * latency;
-    let tries = tries(wanted.within.saturating_sub(shortest), period);
+    let tries = tries(requirement.within.saturating_sub(shortest), period);
     let lost = 1.0 - (1.0 - loss) * (1.0 - loss);
     let silence = crashed + (1.0 - crashed) * libm::pow(lost, tries.into());
     let needed = goal.share.of(size);
-    let shown = question(others, needed.saturating_sub(1), wanted.doubt, silence, others);
-    let is_possible = f64::from(needed) <= libm::ceil(alive) && wanted.within >= shortest;
+    let shown = question(others, needed.saturating_sub(1), requirement.doubt, silence, others);
+    let is_possible = f64::from(needed) <= libm::ceil(alive) && requirement.within >= shortest;
     let Some(question) = shown.filter(|_| is_possible) else {
         let most = (libm::floor(alive) as u32).max(1);
-        let most = most.min(1 + most_shown(others, wanted.doubt, silence, others));
-        let share = wanted.share.min(f64::from(most) / f64::from(size));
-        let within = wanted.within.max(shortest);
+        let most = most.min(1 + most_shown(others, requirement.doubt, silence, others));
+        let share = requirement.share.min(f64::from(most) / f64::from(size));
+        let within = requirement.within.max(shortest);
         return Err(Refused::Infeasible {
-            nearest: DeliveryRequirement { share, within, ..*wanted },
+            nearest: DeliveryRequirement { share, within, ..*requirement },
         });
     };
     let message_asks = question.asked == others;
@@ -203,17 +203,17 @@ mod tests {
 
     const MILLISECOND: Duration = Duration::from_millis(1);
 
-    fn group(size: u32, loss: f64, crashed: f64) -> Group {
+    fn cluster(size: u32, loss: f64, crashed: f64) -> Group {
         Group { size, crashed, loss, latency: MILLISECOND, period: 200 * MILLISECOND }
     }
 
-    fn wanted(share: f64, doubt: f64) -> DeliveryRequirement {
+    fn requirement(share: f64, doubt: f64) -> DeliveryRequirement {
         DeliveryRequirement { share, doubt, within: Duration::from_secs(10) }
     }
 
     #[test]
     fn without_losses_each_member_answers_once() {
-        let plan = plan(&wanted(1.0, 0.0), &group(1000, 0.0, 0.0)).expect("a plan");
+        let plan = plan(&requirement(1.0, 0.0), &cluster(1000, 0.0, 0.0)).expect("a plan");
         assert_eq!((plan.question, plan.tries), (SampleSize { asked: 999, silent: 0 }, 16));
         assert!((plan.proof - 999.0).abs() < 1e-9, "{plan:?}");
         assert!((plan.fanout - 8.907_755).abs() < 1e-5, "{plan:?}");
@@ -222,7 +222,7 @@ mod tests {
 
     #[test]
     fn losses_cost_time_and_messages() {
-        let of = |loss| plan(&wanted(0.9, 0.001), &group(1000, loss, 0.0)).expect("a plan");
+        let of = |loss| plan(&requirement(0.9, 0.001), &cluster(1000, loss, 0.0)).expect("a plan");
         let (sound, lossy) = (of(0.0), of(0.2));
         assert_eq!(sound.question, SampleSize { asked: 63, silent: 0 });
         assert!(lossy.time > sound.time && lossy.proof > sound.proof, "{sound:?} {lossy:?}");
@@ -231,14 +231,15 @@ mod tests {
 
     #[test]
     fn a_requirement_that_the_cluster_cannot_meet_is_refused_with_the_nearest() {
-        let refused = plan(&wanted(0.9, 0.0), &group(1000, 0.0, 0.2)).expect_err("a fifth is gone");
-        assert_eq!(refused, Refused::Infeasible { nearest: wanted(0.8, 0.0) });
-        assert!(plan(&wanted(0.8, 0.0), &group(1000, 0.0, 0.2)).is_ok());
-        let hasty = DeliveryRequirement { within: MILLISECOND, ..wanted(1.0, 0.0) };
+        let refused =
+            plan(&requirement(0.9, 0.0), &cluster(1000, 0.0, 0.2)).expect_err("a fifth is gone");
+        assert_eq!(refused, Refused::Infeasible { nearest: requirement(0.8, 0.0) });
+        assert!(plan(&requirement(0.8, 0.0), &cluster(1000, 0.0, 0.2)).is_ok());
+        let hasty = DeliveryRequirement { within: MILLISECOND, ..requirement(1.0, 0.0) };
         let nearest = DeliveryRequirement { within: 2 * MILLISECOND, ..hasty };
-        let refused = plan(&hasty, &group(10, 0.0, 0.0)).expect_err("no time for an answer");
+        let refused = plan(&hasty, &cluster(10, 0.0, 0.0)).expect_err("no time for an answer");
         assert_eq!(refused, Refused::Infeasible { nearest });
-        let nonsense = plan(&wanted(2.0, 0.0), &group(10, 0.0, 0.0));
+        let nonsense = plan(&requirement(2.0, 0.0), &cluster(10, 0.0, 0.0));
         assert_eq!(nonsense, Err(Refused::OutOfRange));
     }
 

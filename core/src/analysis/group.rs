@@ -82,7 +82,7 @@ impl<T: Number> Group<T> {
         let others = self.size as usize - 1;
         let arriving = self.targets.arriving(others, reached);
         let certain_others = 0..(self.size - self.crashed) as usize;
-        certain_others.map(|among| hits(&arriving, others, among)).collect()
+        certain_others.map(|given| hits(&arriving, others, given)).collect()
     }
 }
 
@@ -178,16 +178,16 @@ fn is_probability<T: Number>(number: T) -> bool {
 }
 
 /// The distribution of the number of elements that a uniform random subset of `others` has among
-/// `among` given ones. `sizes` contains the probability of each size of the subset, so this is a
+/// `given` fixed ones. `sizes` contains the probability of each size of the subset, so this is a
 /// mixture of hypergeometric distributions. Lost messages only make the subset smaller: if each
 /// element stays with the same probability, the rest is uniform among the subsets of its size.
-fn hits<T: Number>(sizes: &[T], others: usize, among: usize) -> Vec<T> {
+fn hits<T: Number>(sizes: &[T], others: usize, given: usize) -> Vec<T> {
     let mut hits = vec![T::from(0); sizes.len()];
     let mut drawn = hits.clone();
     drawn[0] = T::from(1);
     for (size, &probability) in sizes.iter().enumerate() {
         if size > 0 {
-            draw_one_more(&mut drawn, size - 1, others, among);
+            draw_one_more(&mut drawn, size - 1, others, given);
         }
         for (total, &hit) in hits.iter_mut().zip(&drawn) {
             *total = *total + probability * hit;
@@ -198,10 +198,10 @@ fn hits<T: Number>(sizes: &[T], others: usize, among: usize) -> Vec<T> {
 
 /// Draws one more element after `before` draws without replacement. It is one of the remaining
 /// given ones, or one of the rest. Impossible numbers of hits keep the probability 0.
-fn draw_one_more<T: Number>(drawn: &mut [T], before: usize, others: usize, among: usize) {
+fn draw_one_more<T: Number>(drawn: &mut [T], before: usize, others: usize, given: usize) {
     let left = others - before;
-    for hit in (0..=before.min(among)).rev() {
-        let to_hit = among - hit;
+    for hit in (0..=before.min(given)).rev() {
+        let to_hit = given - hit;
         let to_miss = left.saturating_sub(to_hit);
         let here = drawn[hit] / count(left);
         drawn[hit + 1] = drawn[hit + 1] + here * count(to_hit);
@@ -210,6 +210,6 @@ fn draw_one_more<T: Number>(drawn: &mut [T], before: usize, others: usize, among
 }
 
 /// Converts a number of nodes, which is at most [`MAX_SIZE`].
-pub(super) fn count<T: Number>(processes: usize) -> T {
-    T::from(processes as u32)
+pub(super) fn count<T: Number>(nodes: usize) -> T {
+    T::from(nodes as u32)
 }

@@ -21,9 +21,9 @@ use super::{Group, Number, Reached, Refused};
 ///
 /// # Errors
 /// If the cluster is invalid or too large.
-pub fn final_size<T: Number>(group: &Group<T>) -> Result<Reached<T>, Refused> {
-    let alive = group.alive()?;
-    let sender = Sender::new(group);
+pub fn final_size<T: Number>(cluster: &Group<T>) -> Result<Reached<T>, Refused> {
+    let alive = cluster.alive()?;
+    let sender = Sender::new(cluster);
     let mut over = vec![T::from(0); alive + 1];
     let mut informed = over.clone();
     informed[1] = T::from(1);

@@ -73,13 +73,13 @@ impl<T: Number> Lockstep<T> {
     ///
     /// # Errors
     /// If the cluster is invalid or too large.
-    pub fn new(mode: Mode, group: &Group<T>) -> Result<Self, Refused> {
-        let alive = group.alive()?;
-        let push = (mode != Mode::Pull).then(|| Sender::new(group));
+    pub fn new(mode: Mode, cluster: &Group<T>) -> Result<Self, Refused> {
+        let alive = cluster.alive()?;
+        let push = (mode != Mode::Pull).then(|| Sender::new(cluster));
         let pulls = match mode {
             Mode::Push => Vec::new(),
             Mode::Pull | Mode::PushPull => {
-                let answers = group.hits(group.arrives() * group.arrives());
+                let answers = cluster.hits(cluster.arrives() * cluster.arrives());
                 answers.iter().map(|answers| Pull::of(answers)).collect()
             }
         };

@@ -161,16 +161,16 @@ impl<T: Number> Drawn<T> {
     fn draw(&mut self) {
         let left = T::from(self.others - self.drawn);
         let without = self.others - self.informed;
-        for place in (0..self.lacking.len()).rev() {
-            let lacking = place as u32;
+        for index in (0..self.lacking.len()).rev() {
+            let lacking = index as u32;
             let with = self.drawn.checked_sub(lacking);
             let has = with.map_or(0, |with| self.informed.saturating_sub(with));
-            let mut chance = self.lacking[place] * T::from(has) / left;
+            let mut chance = self.lacking[index] * T::from(has) / left;
             if let Some(fewer) = lacking.checked_sub(1) {
                 let lacks = T::from(without.saturating_sub(fewer));
-                chance = chance + self.lacking[place - 1] * lacks / left;
+                chance = chance + self.lacking[index - 1] * lacks / left;
             }
-            self.lacking[place] = chance;
+            self.lacking[index] = chance;
         }
         self.drawn += 1;
     }

@@ -60,8 +60,8 @@ impl RequiredRecall {
     /// Converts a delivery requirement: its share becomes the recall, and its confidence the
     /// probability. The timeout is ignored.
     #[must_use]
-    pub fn of_holders(wanted: &reach::DeliveryRequirement, replicated: f64) -> Self {
-        Self { recall: wanted.share, probability: 1.0 - wanted.doubt, replicated }
+    pub fn of_holders(required: &reach::DeliveryRequirement, replicated: f64) -> Self {
+        Self { recall: required.share, probability: 1.0 - required.doubt, replicated }
     }
 }
 
@@ -148,8 +148,12 @@ impl Plan {
 ///
 /// # Errors
 /// If no flood within the limits reaches the goal, there is no holder, or the overlay is invalid.
-pub fn plan(wanted: RequiredRecall, overlay: Overlay, limits: Limits) -> Result<Plan, Infeasible> {
-    let task = Task::new(wanted, overlay, limits)?;
+pub fn plan(
+    required: RequiredRecall,
+    overlay: Overlay,
+    limits: Limits,
+) -> Result<Plan, Infeasible> {
+    let task = Task::new(required, overlay, limits)?;
     let widest = limits.degree.min(crate::MAX_FANOUT as u8);
     let widest = u32::from(widest).min(overlay.view) as u8;
     let mut best = 0.0;
@@ -170,7 +174,7 @@ pub fn plan(wanted: RequiredRecall, overlay: Overlay, limits: Limits) -> Result<
 
 /// The goal and the cluster of a plan.
 struct Task {
-    wanted: RequiredRecall,
+    required: RequiredRecall,
     overlay: Overlay,
     limits: Limits,
     /// The number of holders.
@@ -180,8 +184,8 @@ struct Task {
 }
 
 impl Task {
-    fn new(wanted: RequiredRecall, overlay: Overlay, limits: Limits) -> Result<Self, Infeasible> {
-        let RequiredRecall { recall, probability, replicated } = wanted;
+    fn new(required: RequiredRecall, overlay: Overlay, limits: Limits) -> Result<Self, Infeasible> {
+        let RequiredRecall { recall, probability, replicated } = required;
         let is_positive = recall > 0.0 && probability > 0.0;
         let is_possible = recall <= 1.0 && probability < 1.0 && (0.0..=1.0).contains(&replicated);
         if !is_positive || !is_possible {
@@ -192,7 +196,7 @@ impl Task {
         if holders == 0 {
             return Err(Infeasible::NobodyHasIt { size, replicated });
         }
-        let task = Self { wanted, overlay, limits, holders, needed: needed(holders, recall) };
+        let task = Self { required, overlay, limits, holders, needed: needed(holders, recall) };
         task.flood(1).check()?;
         Ok(task)
     }
@@ -204,7 +208,7 @@ impl Task {
 
     /// The probability that the lower bounds of the flood may fail.
     fn spread(&self) -> f64 {
-        SPREAD * (1.0 - self.wanted.probability)
+        SPREAD * (1.0 - self.required.probability)
     }
 
     /// The shortest flood of this degree that reaches the goal. If there is none, the greatest
@@ -217,7 +221,7 @@ impl Task {
             hits.add(asked);
             let found = hits.of_at_least(self.needed, self.holders) - self.spread();
             best = f64::max(best, found);
-            if found >= self.wanted.probability {
+            if found >= self.required.probability {
                 return Ok(self.expected(flood, ttl, found));
             }
         }
@@ -436,10 +440,10 @@ mod tests {
 
     #[test]
     fn a_search_can_be_wanted_like_any_reach() {
-        let wanted =
+        let required =
             reach::DeliveryRequirement { share: 0.9, doubt: 0.25, within: Default::default() };
         let same = RequiredRecall { recall: 0.9, probability: 0.75, replicated: 0.1 };
-        assert_eq!(RequiredRecall::of_holders(&wanted, 0.1), same);
+        assert_eq!(RequiredRecall::of_holders(&required, 0.1), same);
     }
 
     /// Of ten, four special, three are drawn: 1/30, 3/10, 1/2 and 1/6 by hand.

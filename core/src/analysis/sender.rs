@@ -13,8 +13,8 @@ pub(super) struct Sender<T> {
 }
 
 impl<T: Number> Sender<T> {
-    pub(super) fn new(group: &Group<T>) -> Self {
-        Self { hits: group.hits(group.arrives()) }
+    pub(super) fn new(cluster: &Group<T>) -> Self {
+        Self { hits: cluster.hits(cluster.arrives()) }
     }
 
     /// Applies the sender to the distribution of the number of informed nodes, which is at least 1

@@ -22,12 +22,12 @@ pub struct Size {
 }
 
 impl Size {
-    /// Whether the interval is precise enough: its lower end is at least `wanted.share` of its
-    /// upper end, and its error probability is at most `wanted.doubt`.
+    /// Whether the interval is precise enough: its lower end is at least `requirement.share` of its
+    /// upper end, and its error probability is at most `requirement.doubt`.
     #[must_use]
-    pub fn is_precise(&self, wanted: &DeliveryRequirement) -> bool {
-        let is_narrow = |high| self.low as f64 >= wanted.share * high as f64;
-        self.high.is_some_and(is_narrow) && 1.0 - self.confidence <= wanted.doubt
+    pub fn is_precise(&self, requirement: &DeliveryRequirement) -> bool {
+        let is_narrow = |high| self.low as f64 >= requirement.share * high as f64;
+        self.high.is_some_and(is_narrow) && 1.0 - self.confidence <= requirement.doubt
     }
 }
 
@@ -202,11 +202,13 @@ mod tests {
     #[test]
     fn an_interval_is_precise_if_its_ends_and_its_error_probability_are_small_enough() {
         let size = Size { low: 90, likely: 95.0, high: Some(100), confidence: 0.99 };
-        let wanted =
+        let requirement =
             |share, doubt| DeliveryRequirement { share, doubt, within: Default::default() };
-        assert!(size.is_precise(&wanted(0.9, 0.02)));
-        assert!(!size.is_precise(&wanted(0.91, 0.02)) && !size.is_precise(&wanted(0.9, 0.0)));
-        assert!(!Size { high: None, ..size }.is_precise(&wanted(0.1, 0.02)));
+        assert!(size.is_precise(&requirement(0.9, 0.02)));
+        assert!(
+            !size.is_precise(&requirement(0.91, 0.02)) && !size.is_precise(&requirement(0.9, 0.0))
+        );
+        assert!(!Size { high: None, ..size }.is_precise(&requirement(0.1, 0.02)));
     }
 
     #[test]

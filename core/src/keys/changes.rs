@@ -57,8 +57,8 @@ impl KeyRing {
     /// # Errors
     /// When it is not in the ring.
     pub fn activate(&mut self, id: KeyId) -> Result<(), KeyRefused> {
-        let place = self.place(id)?;
-        self.0[..=place].rotate_right(1);
+        let index = self.position(id)?;
+        self.0[..=index].rotate_right(1);
         Ok(())
     }
 
@@ -67,16 +67,16 @@ impl KeyRing {
     /// # Errors
     /// When it is not in the ring, or is active.
     pub fn retire(&mut self, id: KeyId) -> Result<(), KeyRefused> {
-        match self.place(id)? {
+        match self.position(id)? {
             0 => Err(KeyRefused::Active { id }),
-            place => {
-                self.0.remove(place);
+            index => {
+                self.0.remove(index);
                 Ok(())
             }
         }
     }
 
-    fn place(&self, id: KeyId) -> Result<usize, KeyRefused> {
+    fn position(&self, id: KeyId) -> Result<usize, KeyRefused> {
         self.0.iter().position(|key| key.id() == id).ok_or(KeyRefused::Unknown { id })
     }
 }

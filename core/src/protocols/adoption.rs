@@ -181,8 +181,8 @@ impl<P: Peer> Adoption<P> {
         from: P,
         instead: Option<P>,
     ) -> Result<(), Refusal> {
-        let place = self.asked.iter().position(|asked| from.answers_for(&asked.peer));
-        self.asked.remove(place.ok_or(Refusal::Unasked)?);
+        let index = self.asked.iter().position(|asked| from.answers_for(&asked.peer));
+        self.asked.remove(index.ok_or(Refusal::Unasked)?);
         if self.asked.is_empty() {
             context.cancel_timer(Period);
         }

@@ -452,10 +452,10 @@ impl<P: Peer> Part<P> {
     }
 
     /// Drops cached replies whose requests can no longer be retransmitted.
-    fn forget(&mut self, patience: u8) {
+    fn forget(&mut self, lifetime: u8) {
         self.kept.retain_mut(|kept| {
             kept.periods = kept.periods.saturating_add(1);
-            kept.periods <= patience
+            kept.periods <= lifetime
         });
     }
 
@@ -479,12 +479,12 @@ fn check_held<P: Peer>(held: &Held<P>, settings: &Settings) -> Result<(), Refusa
     let Held { value, least, greatest, cut, ref counts } = *held;
     let is_between = (least..=greatest).contains(&value);
     let is_few = counts.len() <= settings.most_counts();
-    let is_part = |count: &Count<P>| count.part <= settings.unit && count.ticket < cut;
-    let is_new = |(place, count): (usize, &Count<P>)| {
-        !counts[..place].iter().any(|before| before.is_of(count))
+    let is_share = |count: &Count<P>| count.part <= settings.unit && count.ticket < cut;
+    let is_new = |(index, count): (usize, &Count<P>)| {
+        !counts[..index].iter().any(|before| before.is_of(count))
     };
-    let are_parts = || counts.iter().all(is_part) && counts.iter().enumerate().all(is_new);
-    if !(is_between && is_few && are_parts()) {
+    let are_shares = || counts.iter().all(is_share) && counts.iter().enumerate().all(is_new);
+    if !(is_between && is_few && are_shares()) {
         return Err(Refusal::Held);
     }
     let is_unusable = |count: &Count<P>| count.leader.names_no_process();

@@ -287,9 +287,9 @@ impl<P: Peer> Cyclon<P> {
         let in_view = |peers: &[P]| -> Peers<P> {
             peers.iter().copied().filter(|peer| view.contains(peer)).collect()
         };
-        let (room, first, given) = (view.room(), in_view(first), in_view(given));
-        let new = context.choose(&usable, room + first.len() + given.len());
-        let mut leaving = new.len().saturating_sub(room);
+        let (free, first, given) = (view.room(), in_view(first), in_view(given));
+        let new = context.choose(&usable, free + first.len() + given.len());
+        let mut leaving = new.len().saturating_sub(free);
         for list in [first, given] {
             for gone in context.choose(&list, leaving) {
                 leaving -= 1;
@@ -355,10 +355,10 @@ fn refusal<P: Peer>(
     peer: &P,
     entries: &[Entry<P>],
 ) -> Option<Refusal> {
-    let is_at_its_place = |other: &&Entry<P>| peer.shares_place_with(&other.peer);
+    let shares_address = |other: &&Entry<P>| peer.shares_place_with(&other.peer);
     if *peer == view.me() {
         Some(Refusal::NamesReceiver)
-    } else if entries.iter().filter(is_at_its_place).count() > 1 {
+    } else if entries.iter().filter(shares_address).count() > 1 {
         Some(Refusal::Repeated)
     } else if peer.names_no_process() {
         Some(Refusal::NamesNobody)
@@ -372,14 +372,14 @@ fn refusal<P: Peer>(
 /// Moves the matching entries to the front, and returns them. The order of entries has no meaning.
 fn to_front<P: Peer>(
     entries: &mut [Entry<P>],
-    is_wanted: impl Fn(&Entry<P>) -> bool,
+    is_selected: impl Fn(&Entry<P>) -> bool,
 ) -> &[Entry<P>] {
-    let mut wanted = 0;
-    for place in 0..entries.len() {
-        if is_wanted(&entries[place]) {
-            entries.swap(wanted, place);
-            wanted += 1;
+    let mut selected = 0;
+    for index in 0..entries.len() {
+        if is_selected(&entries[index]) {
+            entries.swap(selected, index);
+            selected += 1;
         }
     }
-    &entries[..wanted]
+    &entries[..selected]
 }

@@ -94,7 +94,8 @@ pub struct Membership<P: Peer> {
     health: LocalHealth,
     news: News<P>,
     exchange: Exchange<P>,
-    contacts: Contacts<P>,
+    #[serde(rename = "contacts")]
+    seeds: Contacts<P>,
     /// The backoff before the next attempt to reach a failed member.
     recall: Pause,
     /// The length of the current period, in probe intervals.
@@ -135,20 +136,15 @@ pub enum Timer {
 }
 
 /// The most suspicions in a ping. The ack can hold a correction for each.
-const MAX_QUESTIONS: usize = 12;
+const MAX_SUSPICIONS: usize = 12;
 
 /// The most changes of the neighbourhood in one step. A restarted neighbour takes two more.
 const CHANGES: usize = MAX_CHANGES - 2;
 
 impl<P: Peer> Membership<P> {
-    /// Creates a node that will join through the seeds in `contacts`. Its initial neighbours are
-    /// members, too.
+    /// Creates a node that will join through these seeds. Its initial neighbours are members, too.
     #[must_use]
-    pub fn new(
-        settings: Settings,
-        profile: Profile,
-        contacts: impl IntoIterator<Item = P>,
-    ) -> Self {
+    pub fn new(settings: Settings, profile: Profile, seeds: impl IntoIterator<Item = P>) -> Self {
         Self {
             settings,
             profile,
@@ -157,7 +153,7 @@ impl<P: Peer> Membership<P> {
             health: LocalHealth::default(),
             news: News::new(),
             exchange: Exchange::new(),
-            contacts: Contacts::new(contacts),
+            seeds: Contacts::new(seeds),
             recall: Pause::default(),
             stretch: 1,
             changes: VecDeque::new(),
@@ -261,13 +257,13 @@ impl<P: Peer> Membership<P> {
         context: &mut Context<'_, P, Self>,
         from: P,
         digest: u32,
-        (is_new, has_news): (bool, bool),
+        (is_new, has_updates): (bool, bool),
     ) {
         let Exchange { is_complete, copying, rest } = &self.exchange;
         let differs = digest != 0 && digest != self.members.digest();
-        let has_time = !has_news && self.news.is_empty() || self.news.is_flooded();
-        let is_wanted = !is_complete || differs && *rest == 0 && (is_new || has_time);
-        if is_wanted && copying.is_none() && self.members.is_live(&from) {
+        let has_time = !has_updates && self.news.is_empty() || self.news.is_flooded();
+        let is_needed = !is_complete || differs && *rest == 0 && (is_new || has_time);
+        if is_needed && copying.is_none() && self.members.is_live(&from) {
             let is_news = *is_complete && is_new && self.members.live() > 2;
             self.exchange.copying = Some(Copying { from, at: 0, waited: 0, is_news });
             self.ask(context, 0, from);
@@ -287,10 +283,10 @@ impl<P: Peer> Membership<P> {
 
     /// The suspicions that are about to expire. A ping carries them, so that its ack can correct
     /// outdated ones.
-    fn questions(&self, context: &mut Context<'_, P, Self>) -> Vec<Record<P>> {
+    fn urgent_suspicions(&self, context: &mut Context<'_, P, Self>) -> Vec<Record<P>> {
         let mut urgent = self.members.questions(&self.settings);
-        if urgent.len() > MAX_QUESTIONS {
-            urgent = context.choose(&urgent, MAX_QUESTIONS).to_vec();
+        if urgent.len() > MAX_SUSPICIONS {
+            urgent = context.choose(&urgent, MAX_SUSPICIONS).to_vec();
         }
         let record = |(peer, incarnation, state)| Record::new(peer, incarnation, state);
         urgent.into_iter().map(record).collect()
@@ -304,16 +300,15 @@ impl<P: Peer> Membership<P> {
         }
         let most = if self.exchange.is_complete { 1 } else { MAX_FANOUT };
         let members = &self.members;
-        let is_member =
-            |contact: &P| members.at_place_of(contact).is_some_and(|it| it.state.is_live());
-        let due = self.contacts.pass_period(is_member);
+        let is_member = |seed: &P| members.at_place_of(seed).is_some_and(|it| it.state.is_live());
+        let due = self.seeds.pass_period(is_member);
         if !due.is_empty() {
             let tried = context.choose(&due, most);
-            for contact in &tried {
-                self.ask(context, 0, *contact);
+            for seed in &tried {
+                self.ask(context, 0, *seed);
             }
-            for contact in self.contacts.tried(&tried, pause) {
-                context.notify(Notice::SilentContact(contact));
+            for seed in self.seeds.tried(&tried, pause) {
+                context.notify(Notice::SilentContact(seed));
             }
         }
         let failed = |it: &&Member<P>| it.state == State::Failed;
@@ -322,8 +317,8 @@ impl<P: Peer> Membership<P> {
             self.recall = Pause::default();
         } else if self.recall.pass_period() {
             self.recall.begin(pause);
-            let place = context.random(count) as usize;
-            if let Some(member) = self.members().iter().filter(failed).nth(place) {
+            let index = context.random(count) as usize;
+            if let Some(member) = self.members().iter().filter(failed).nth(index) {
                 let (to, record) = (member.peer.to_contact(), member.record(false));
                 context.send(self.message(Kind::News, Vec::from([record])), &[to]);
             }
@@ -378,8 +373,8 @@ impl<P: Peer> Protocol<P> for Membership<P> {
         for record in core::iter::once(own).chain(others.filter(|it| !it.peer.is_contact())) {
             let _no_limit_yet = self.members.merge(&record, u32::MAX / 2, &self.settings);
         }
-        self.contacts.remove(|contact| contact.shares_place_with(&me));
-        self.exchange.is_complete = self.contacts.is_empty();
+        self.seeds.remove(|seed| seed.shares_place_with(&me));
+        self.exchange.is_complete = self.seeds.is_empty();
         self.news.learn(me, true);
         context.set_timer(self.settings.period, Timer::Period);
     }
@@ -392,7 +387,7 @@ impl<P: Peer> Protocol<P> for Membership<P> {
         }
         let was_member = self.meet(context, from);
         let Message { kind, digest, records } = message;
-        let piece = match kind {
+        let page = match kind {
             Kind::Piece { at, next } => {
                 let knows_others = self.members.live() > 1 + u32::from(was_member);
                 let is_news = match &self.exchange.copying {
@@ -403,7 +398,7 @@ impl<P: Peer> Protocol<P> for Membership<P> {
             }
             _ => None,
         };
-        let has_news = !records.is_empty();
+        let has_updates = !records.is_empty();
         let mut lacks_record = false;
         let mut corrections = Vec::new();
         for mut record in records {
@@ -419,13 +414,13 @@ impl<P: Peer> Protocol<P> for Membership<P> {
                 if record.incarnation == u32::MAX && !self.admit_last(from, &record) {
                     continue;
                 }
-                if piece.is_some()
+                if page.is_some()
                     && record.state == State::Failed
                     && self.members.is_live(&record.peer)
                 {
                     record.state = State::Suspected { confirmations: 0 };
                 }
-                let spreads = piece.is_none_or(|(copying, _)| copying.is_news);
+                let spreads = page.is_none_or(|(copying, _)| copying.is_news);
                 self.take(context, &record, Cause::Report, spreads);
             }
         }
@@ -439,7 +434,7 @@ impl<P: Peer> Protocol<P> for Membership<P> {
                 answer.append(&mut corrections);
                 self.send(context, Kind::Ack { number, prober }, from, answer);
             }
-            Kind::Ask { at } if !has_left => self.send_piece(context, at, from),
+            Kind::Ask { at } if !has_left => self.send_page(context, at, from),
             _ if lacks_record || has_left && matches!(kind, Kind::Ping { .. }) => {
                 let own = self.introduction(&me);
                 self.send(context, Kind::News, from, own);
@@ -459,12 +454,12 @@ impl<P: Peer> Protocol<P> for Membership<P> {
             Kind::Nack { number } => self.probing.confirm(number),
             _ => {}
         }
-        if let Some((piece, next)) = piece {
-            if self.exchange.arrived(piece, next, self.settings.rest) {
+        if let Some((page, next)) = page {
+            if self.exchange.arrived(page, next, self.settings.rest) {
                 self.ask(context, next, from);
             }
         } else if !has_left {
-            self.compare(context, from, digest, (!was_member, has_news));
+            self.compare(context, from, digest, (!was_member, has_updates));
         }
         self.settle(context);
     }
@@ -484,8 +479,8 @@ impl<P: Peer> Protocol<P> for Membership<P> {
                 }
                 if let Some(probe) = self.probing.begin(context, numbers, patience) {
                     let ping = Kind::Ping { number: probe.number, prober: None };
-                    let questions = self.questions(context);
-                    self.send(context, ping, probe.peer, questions);
+                    let suspicions = self.urgent_suspicions(context);
+                    self.send(context, ping, probe.peer, suspicions);
                     let time_out = self.health.stretched(self.settings.time_out);
                     context.set_timer(time_out, Timer::TimeOut);
                 }
@@ -505,7 +500,7 @@ impl<P: Peer> Protocol<P> for Membership<P> {
             Timer::Beat => {
                 self.is_beating = false;
                 let mut records = Vec::new();
-                self.add_news(&mut records, self.settings.fanout);
+                self.add_updates(&mut records, self.settings.fanout);
                 if !records.is_empty() {
                     let message = self.message(Kind::News, records);
                     context.send_to_neighbors(message, self.settings.fanout.into());
@@ -536,9 +531,9 @@ impl<P: Peer> Protocol<P> for Membership<P> {
                 }
                 self.news.learn(me, true);
             }
-            Request::Contacts(contacts) => {
-                self.contacts = Contacts::new(contacts);
-                self.contacts.remove(|contact| contact.shares_place_with(&me));
+            Request::Contacts(seeds) => {
+                self.seeds = Contacts::new(seeds);
+                self.seeds.remove(|seed| seed.shares_place_with(&me));
             }
             Request::Leave => {
                 let record = Record::new(me, incarnation, State::Left);
@@ -560,7 +555,7 @@ impl<P: Peer> Protocol<P> for Membership<P> {
 
     fn is_joining(&self, _: &Neighborhood<P>) -> bool {
         if self.members().len() <= 1 {
-            return !self.contacts.is_empty();
+            return !self.seeds.is_empty();
         }
         !self.exchange.is_complete || !self.changes.is_empty()
     }
@@ -572,8 +567,8 @@ impl<P: Peer> Protocol<P> for Membership<P> {
         if has_just_started && self.members().len() <= 1 {
             return Some(Uncertainty::JustStarted);
         }
-        let profiles = |is_wanted: fn(State) -> bool| {
-            self.members().iter().filter(move |it| is_wanted(it.state)).map(|it| &it.profile)
+        let profiles = |is_needed: fn(State) -> bool| {
+            self.members().iter().filter(move |it| is_needed(it.state)).map(|it| &it.profile)
         };
         let (live, failed) = (profiles(|it| it.is_live()), profiles(|it| it == State::Failed));
         (self.members.failed() >= self.size()).then(|| majority::check(live, failed))?

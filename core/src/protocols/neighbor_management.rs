@@ -59,8 +59,8 @@ use crate::{Change, Context, Peer, Peers, Protocol, Ticks, as_set, wire_by_serde
 pub struct NeighborManagement<P: Peer> {
     settings: Settings,
     /// The seeds.
-    #[serde(serialize_with = "as_set")]
-    contacts: Vec<P>,
+    #[serde(rename = "contacts", serialize_with = "as_set")]
+    seeds: Vec<P>,
     /// The neighbours, and for how many periods each has not answered.
     #[serde(serialize_with = "as_set")]
     neighbors: Vec<Silence<P>>,
@@ -196,7 +196,7 @@ impl<P: Peer> Protocol<P> for NeighborManagement<P> {
     fn on_start(&mut self, context: &mut Context<'_, P, Self>) {
         let first = context.neighborhood().peers().iter();
         self.neighbors = first.map(|&peer| Silence::new(peer)).collect();
-        self.add_contacts(context);
+        self.add_seeds(context);
         context.set_timer(self.settings.period, Period);
     }
 
@@ -205,7 +205,7 @@ impl<P: Peer> Protocol<P> for NeighborManagement<P> {
         self.asked.clear();
         self.ping_a_failed_peer(context);
         self.ping_an_acquaintance(context);
-        self.add_contacts(context);
+        self.add_seeds(context);
         self.heartbeat(context);
         self.forget_watchers();
         self.search(context);
@@ -241,8 +241,8 @@ impl<P: Peer> Protocol<P> for NeighborManagement<P> {
                 self.neighbors.push(Silence::new(peer));
             }
             Change::Down(gone) => {
-                let place = self.neighbors.iter().position(|known| known.peer == gone);
-                let known = place.map(|place| self.neighbors.remove(place));
+                let index = self.neighbors.iter().position(|known| known.peer == gone);
+                let known = index.map(|index| self.neighbors.remove(index));
                 if known.is_some_and(|known| known.has_answered) {
                     self.remember_acquaintance(context, gone);
                 }
@@ -254,10 +254,10 @@ impl<P: Peer> Protocol<P> for NeighborManagement<P> {
 impl<P: Peer> NeighborManagement<P> {
     /// Creates the protocol with seeds, which are added whenever the view is empty.
     #[must_use]
-    pub fn new(settings: Settings, contacts: Vec<P>) -> Self {
+    pub fn new(settings: Settings, seeds: Vec<P>) -> Self {
         Self {
             settings,
-            contacts,
+            seeds,
             neighbors: Vec::new(),
             watchers: Vec::new(),
             searches: 0,
@@ -320,8 +320,8 @@ impl<P: Peer> NeighborManagement<P> {
     }
 
     fn on_pong(&mut self, context: &mut Context<'_, P, Self>, from: P) -> Result<(), Refusal> {
-        if let Some(place) = self.asked.iter().position(|asked| from.answers_for(asked)) {
-            self.asked.remove(place);
+        if let Some(index) = self.asked.iter().position(|asked| from.answers_for(asked)) {
+            self.asked.remove(index);
             self.add_answering(context, from);
             return Ok(());
         }
@@ -339,7 +339,7 @@ impl<P: Peer> NeighborManagement<P> {
         instead: Option<P>,
     ) -> Result<(), Refusal> {
         let watcher = self.watchers.iter().position(|known| known.peer == from);
-        watcher.map(|place| self.watchers.remove(place));
+        watcher.map(|index| self.watchers.remove(index));
         if context.remove_failed(from) {
             context.notify(Notice::Left(from));
             match instead {
@@ -377,7 +377,7 @@ impl<P: Peer> NeighborManagement<P> {
             context.notify(Notice::Wanted);
         }
         if searches_fail {
-            self.ping_a_contact(context);
+            self.ping_a_seed(context);
         }
     }
 
@@ -387,25 +387,25 @@ impl<P: Peer> NeighborManagement<P> {
 
     fn missing(&self, context: &Context<'_, P, Self>) -> u32 {
         let view = context.neighborhood();
-        let wanted = self.settings.degree.min(view.capacity());
-        wanted.saturating_sub(view.peers().len() as u32)
+        let degree = self.settings.degree.min(view.capacity());
+        degree.saturating_sub(view.peers().len() as u32)
     }
 
     /// Adds seeds if the view is empty.
-    fn add_contacts(&mut self, context: &mut Context<'_, P, Self>) {
+    fn add_seeds(&mut self, context: &mut Context<'_, P, Self>) {
         if context.neighborhood().peers().is_empty() {
-            let chosen: Peers<P> = context.choose(&self.contacts, self.settings.degree as usize);
-            for contact in chosen {
-                let _oneself_or_twice = context.add_neighbor(contact);
+            let chosen: Peers<P> = context.choose(&self.seeds, self.settings.degree as usize);
+            for seed in chosen {
+                let _oneself_or_twice = context.add_neighbor(seed);
             }
         }
     }
 
     /// Pings a seed: it may know the rest of the cluster if searches find no peer.
-    fn ping_a_contact(&mut self, context: &mut Context<'_, P, Self>) {
+    fn ping_a_seed(&mut self, context: &mut Context<'_, P, Self>) {
         let view = context.neighborhood();
-        let may_help = |contact: &P| !view.knows(contact) && !view.is_oneself(contact);
-        let others: Vec<P> = self.contacts.iter().copied().filter(may_help).collect();
+        let may_help = |seed: &P| !view.knows(seed) && !view.is_oneself(seed);
+        let others: Vec<P> = self.seeds.iter().copied().filter(may_help).collect();
         self.ping_one_of(context, &others);
     }
 

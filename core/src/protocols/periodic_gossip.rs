@@ -58,8 +58,8 @@ pub struct PeriodicGossip<P: Peer> {
     seen: Seen<P>,
     buffer: VecDeque<Hot<P>>,
     /// The peers to which rumors were sent in this period. They may send feedback.
-    #[serde(serialize_with = "as_set")]
-    contacts: Vec<P>,
+    #[serde(rename = "contacts", serialize_with = "as_set")]
+    recipients: Vec<P>,
 }
 
 /// A rumor that this node spreads.
@@ -149,7 +149,7 @@ impl<P: Peer> PeriodicGossip<P> {
     #[must_use]
     pub fn new(settings: Settings) -> Self {
         let seen = Seen::new(settings.memory);
-        Self { settings, started: 0, seen, buffer: VecDeque::new(), contacts: Vec::new() }
+        Self { settings, started: 0, seen, buffer: VecDeque::new(), recipients: Vec::new() }
     }
 
     /// Whether the rumor was delivered here.
@@ -193,12 +193,12 @@ impl<P: Peer> PeriodicGossip<P> {
         if lacking.is_empty() {
             return;
         }
-        let room = self.settings.room();
-        if fitting(&lacking, room) < lacking.len() {
+        let capacity = self.settings.room();
+        if fitting(&lacking, capacity) < lacking.len() {
             let first = context.random(lacking.len() as u32);
             lacking.rotate_left(first as usize);
         }
-        let rumors = take_fitting(&mut lacking, room);
+        let rumors = take_fitting(&mut lacking, capacity);
         self.record_sending(&[asker], |id| rumors.iter().any(|rumor| rumor.id == *id));
         context.send(Message::Push { rumors }, &[asker]);
     }
@@ -213,8 +213,8 @@ impl<P: Peer> PeriodicGossip<P> {
             hot.outcome = hot.outcome.max(Outcome::Unheard);
         }
         for peer in to.iter().filter(|_| self.settings.hot.has_feedback()) {
-            if self.contacts.len() < MAX_CONTACTS && !self.contacts.contains(peer) {
-                self.contacts.push(*peer);
+            if self.recipients.len() < MAX_CONTACTS && !self.recipients.contains(peer) {
+                self.recipients.push(*peer);
             }
         }
     }
@@ -263,7 +263,7 @@ impl<P: Peer> PeriodicGossip<P> {
         from: P,
         verdicts: &[Verdict<P>],
     ) {
-        if !self.contacts.iter().any(|peer| from.answers_for(peer)) {
+        if !self.recipients.iter().any(|peer| from.answers_for(peer)) {
             return context.notify(Notice::FeedbackRefused(from));
         }
         for Verdict { id, needed } in verdicts {
@@ -278,7 +278,7 @@ impl<P: Peer> PeriodicGossip<P> {
     /// At the end of a period, removes the rumors in which this node has lost interest.
     fn judge_rumors(&mut self, context: &mut Context<'_, P, Self>) {
         let Interest::Mongering(mongering) = self.settings.hot else { return };
-        self.contacts.clear();
+        self.recipients.clear();
         self.buffer.retain_mut(|hot| {
             hot.fresh = false;
             hot.stays_hot(mongering, context)
@@ -300,9 +300,9 @@ impl<P: Peer> PeriodicGossip<P> {
         match accepted {
             Ok(()) => {
                 let delivered = rumor.clone();
-                let crowded_out = self.keep(rumor);
+                let evicted = self.keep(rumor);
                 context.notify(Notice::Delivered(delivered));
-                if let Some(id) = crowded_out {
+                if let Some(id) = evicted {
                     context.notify(Notice::CrowdedOut(id));
                 }
             }
@@ -318,13 +318,13 @@ impl<P: Peer> PeriodicGossip<P> {
         if PayloadTooLong::check(&rumor.payload, self.settings.max_payload()).is_err() {
             return Some(rumor.id);
         }
-        let mut crowded_out = None;
+        let mut evicted = None;
         if self.buffer.len() >= usize::from(self.settings.buffer.max(1)) {
-            crowded_out = self.buffer.pop_front().map(|oldest| oldest.rumor.id);
+            evicted = self.buffer.pop_front().map(|oldest| oldest.rumor.id);
         }
         let fresh = self.settings.hot.has_feedback();
         self.buffer.push_back(Hot { rumor, periods: 0, fresh, outcome: Outcome::Unsent });
-        crowded_out
+        evicted
     }
 
     /// Counts a period for each rumor, and removes those that are no longer hot.

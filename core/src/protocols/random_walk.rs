@@ -202,7 +202,8 @@ struct Awaited {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 struct Carried<P: Peer> {
-    letter: Message<P>,
+    #[serde(rename = "letter")]
+    message: Message<P>,
     to: P,
     /// The number of retransmissions to the same neighbour.
     retried: u8,
@@ -284,8 +285,8 @@ impl<P: Peer> RandomWalk<P> {
         }
         let number = self.next;
         let is_in_use = self.awaited.iter().any(|awaited| awaited.number == number);
-        let is_crowded = self.acknowledges(mode) && self.has_no_room();
-        if is_in_use || is_crowded || self.awaited.len() >= usize::from(self.settings.started) {
+        let is_full = self.acknowledges(mode) && self.is_full();
+        if is_in_use || is_full || self.awaited.len() >= usize::from(self.settings.started) {
             return Err(Failure::TooMany);
         }
         self.next = number.wrapping_add(1) % self.settings.numbers;
@@ -342,7 +343,7 @@ impl<P: Peer> RandomWalk<P> {
         let known = self.taken.iter().find(|(sender, hop, _)| *sender == from && *hop == walk.hop);
         let (is_new, accepted) = match known {
             Some(&(_, _, accepted)) => (false, accepted),
-            None if self.has_no_room() => return Err(Refusal::NoRoom),
+            None if self.is_full() => return Err(Refusal::NoRoom),
             None => (true, accepts(context, &walk)),
         };
         let answer = if accepted { Message::Taken(walk.hop) } else { Message::Stays(walk.hop) };
@@ -417,8 +418,8 @@ impl<P: Peer> RandomWalk<P> {
         left: u8,
         path: Vec<P>,
     ) -> Result<(), Refusal> {
-        let place = self.awaited.iter().position(|awaited| awaited.number == number);
-        let tag = self.awaited.remove(place.ok_or(Refusal::Unasked)?).tag;
+        let index = self.awaited.iter().position(|awaited| awaited.number == number);
+        let tag = self.awaited.remove(index.ok_or(Refusal::Unasked)?).tag;
         context.notify(Notice::Ended { tag, at, left, path });
         Ok(())
     }
@@ -426,14 +427,14 @@ impl<P: Peer> RandomWalk<P> {
     fn on_heard(&mut self, from: P, heard: u16) -> Result<(), Refusal> {
         self.take_sent(
             from,
-            |letter| matches!(letter, Message::End { number, .. } if *number == heard),
+            |message| matches!(message, Message::End { number, .. } if *number == heard),
         )
         .map(|_| ())
     }
 
     /// A hop was answered. Returns the message that was sent.
     fn acknowledged(&mut self, from: P, hop: Hop<P>) -> Result<Message<P>, Refusal> {
-        self.take_sent(from, |letter| matches!(letter, Message::Walk(walk) if walk.hop == hop))
+        self.take_sent(from, |message| matches!(message, Message::Walk(walk) if walk.hop == hop))
     }
 
     /// Removes the message that `from` has answered. If two copies of a walk have met here, both
@@ -444,20 +445,20 @@ impl<P: Peer> RandomWalk<P> {
         is_it: impl Fn(&Message<P>) -> bool,
     ) -> Result<Message<P>, Refusal> {
         let is_answered =
-            |carried: &mut Carried<P>| from.answers_for(&carried.to) && is_it(&carried.letter);
+            |carried: &mut Carried<P>| from.answers_for(&carried.to) && is_it(&carried.message);
         let closed = self.carried.extract_if(.., is_answered).last();
-        Ok(closed.ok_or(Refusal::Unasked)?.letter)
+        Ok(closed.ok_or(Refusal::Unasked)?.message)
     }
 
-    fn carry(&mut self, context: &mut Context<'_, P, Self>, letter: Message<P>, to: P) {
-        let waits = match &letter {
+    fn carry(&mut self, context: &mut Context<'_, P, Self>, message: Message<P>, to: P) {
+        let waits = match &message {
             Message::Walk(walk) => self.acknowledges(walk.mode),
             _ => self.settings.retries > 0,
         };
-        context.send(letter.clone(), &[to]);
+        context.send(message.clone(), &[to]);
         if waits {
             let (retried, detours, overdue) = (0, 0, false);
-            self.carried.push(Carried { letter, to, retried, detours, overdue });
+            self.carried.push(Carried { message, to, retried, detours, overdue });
         }
     }
 
@@ -472,14 +473,14 @@ impl<P: Peer> RandomWalk<P> {
         } else if !self.choose_detour(context, carried) {
             return false;
         }
-        context.send(carried.letter.clone(), &[carried.to]);
+        context.send(carried.message.clone(), &[carried.to]);
         true
     }
 
     /// Chooses another neighbour for the message, if there is one. A report can only go to the
     /// origin.
     fn choose_detour(&self, context: &mut Context<'_, P, Self>, carried: &mut Carried<P>) -> bool {
-        let is_a_walk = matches!(carried.letter, Message::Walk(_));
+        let is_a_walk = matches!(carried.message, Message::Walk(_));
         if !is_a_walk || carried.detours >= self.settings.detours {
             return false;
         }
@@ -516,7 +517,7 @@ impl<P: Peer> RandomWalk<P> {
         self.settings.retries > 0 || mode == Mode::Metropolis
     }
 
-    fn has_no_room(&self) -> bool {
+    fn is_full(&self) -> bool {
         self.carried.len() >= usize::from(self.settings.carried)
     }
 

@@ -171,10 +171,10 @@ impl<P: Peer> Prover<P> {
         context: &mut Context<'_, P, Self>,
         ticket: u64,
         payload: Bytes,
-        (among, goal): (Among<P>, Goal),
+        (recipients, goal): (Among<P>, Goal),
     ) {
         let drawn = if self.has_room() {
-            self.draw(context, ticket, among, &goal)
+            self.draw(context, ticket, recipients, &goal)
         } else {
             Err(Refusal::NoRoom)
         };
@@ -192,12 +192,12 @@ impl<P: Peer> Prover<P> {
         &self,
         context: &mut Context<'_, P, Self>,
         ticket: u64,
-        among: Among<P>,
+        recipients: Among<P>,
         goal: &Goal,
     ) -> Result<(Poll<P>, Followed<P>), Refusal> {
         let (me, view) = (context.me(), context.neighborhood().peers());
-        let of_view = among == Among::Members;
-        let (size, members) = match among {
+        let of_view = recipients == Among::Members;
+        let (size, members) = match recipients {
             Among::Members => (view.len() as u32 + 1, view.to_vec()),
             Among::Sample(size) => (size.max(view.len() as u32 + 1), view.to_vec()),
             Among::These(mut list) => {
@@ -288,9 +288,9 @@ impl<P: Peer> Prover<P> {
         if self.leaving.is_some() || !self.polls.is_empty() {
             self.tick_later(context);
         }
-        for place in 0..self.origins.len() {
-            self.origins[place].wait = self.origins[place].wait.saturating_sub(1);
-            self.answer(context, place);
+        for index in 0..self.origins.len() {
+            self.origins[index].wait = self.origins[index].wait.saturating_sub(1);
+            self.answer(context, index);
         }
     }
 
@@ -302,14 +302,14 @@ impl<P: Peer> Prover<P> {
 
     /// The index of an origin, which is added if it is new. In a full table it evicts a random one,
     /// which is restored by its next message or request.
-    fn place_of(&mut self, context: &mut Context<'_, P, Self>, peer: P) -> usize {
+    fn index_of(&mut self, context: &mut Context<'_, P, Self>, peer: P) -> usize {
         self.positions.update(&self.origins, |origin| origin.peer);
-        if let Some(place) = self.positions.find(&self.origins, |origin| origin.peer, peer) {
-            return place;
+        if let Some(index) = self.positions.find(&self.origins, |origin| origin.peer, peer) {
+            return index;
         }
         if self.origins.len() >= usize::from(self.settings.origins).max(1) {
-            let place = context.random(self.origins.len() as u32);
-            self.origins.swap_remove(place as usize);
+            let index = context.random(self.origins.len() as u32);
+            self.origins.swap_remove(index as usize);
             self.positions = Positions::default();
         }
         self.origins.push(Origin { peer, first: 0, next: 0, question: None, wait: 0 });
@@ -318,9 +318,9 @@ impl<P: Peer> Prover<P> {
 
     /// Lines 8 and 9.
     fn on_ask(&mut self, context: &mut Context<'_, P, Self>, from: P, key: u64, number: u64) {
-        let place = self.place_of(context, from);
-        self.origins[place].question = Some((key, number));
-        self.answer(context, place);
+        let index = self.index_of(context, from);
+        self.origins[index].question = Some((key, number));
+        self.answer(context, index);
     }
 
     /// Lines 10 and 11.
@@ -331,8 +331,8 @@ impl<P: Peer> Prover<P> {
         (first, next): (u64, u64),
         key: Option<u64>,
     ) {
-        let place = self.place_of(context, peer);
-        let origin = &mut self.origins[place];
+        let index = self.index_of(context, peer);
+        let origin = &mut self.origins[index];
         if next <= origin.next {
             return;
         }
@@ -346,12 +346,12 @@ impl<P: Peer> Prover<P> {
             let members = context.neighborhood().peers().len();
             origin.wait = context.random(self.settings.ticks(members));
         }
-        self.answer(context, place);
+        self.answer(context, index);
     }
 
     /// Lines 12 to 14. A delayed acknowledgement is sent at a later tick.
-    fn answer(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
-        let Origin { peer, first, next, question, wait } = &mut self.origins[place];
+    fn answer(&mut self, context: &mut Context<'_, P, Self>, index: usize) {
+        let Origin { peer, first, next, question, wait } = &mut self.origins[index];
         if *wait > 0 {
             return self.tick_later(context);
         }
@@ -385,9 +385,9 @@ fn subset<P: Peer>(
     size: usize,
 ) -> Vec<P> {
     if size < list.len() {
-        for place in 0..size {
-            let other = context.random((list.len() - place) as u32);
-            list.swap(place, place + other as usize);
+        for index in 0..size {
+            let other = context.random((list.len() - index) as u32);
+            list.swap(index, index + other as usize);
         }
         list.truncate(size);
     }
@@ -426,8 +426,8 @@ impl<P: Peer> Protocol<P> for Prover<P> {
 
     fn on_request(&mut self, context: &mut Context<'_, P, Self>, request: Request<P>) {
         match request {
-            Request::Send { ticket, payload, among, goal } => {
-                self.send(context, ticket, payload, (among, goal));
+            Request::Send { ticket, payload, among: recipients, goal } => {
+                self.send(context, ticket, payload, (recipients, goal));
             }
             Request::Has { origin, next, .. } if origin == context.me() => {
                 self.follow(context, next.saturating_sub(1));

@@ -43,8 +43,8 @@ const SILENT_AFTER_CALLS: u8 = 3;
 #[serde(bound = "")]
 pub struct Rendezvous<P: Peer> {
     period: Ticks,
-    #[serde(serialize_with = "as_set")]
-    contacts: Vec<Contact<P>>,
+    #[serde(rename = "contacts", serialize_with = "as_set")]
+    seeds: Vec<Seed<P>>,
     /// The maximum backoff, in periods.
     longest: u32,
     /// Whether a caller has replaced a neighbour within the last period.
@@ -53,7 +53,7 @@ pub struct Rendezvous<P: Peer> {
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
-struct Contact<P: Peer> {
+struct Seed<P: Peer> {
     peer: P,
     /// The mean number of periods until the next call.
     pause: u32,
@@ -125,9 +125,9 @@ impl<P: Peer> Protocol<P> for Rendezvous<P> {
                 context.send(Message::Answer, &[from]);
             }
             Message::Answer => {
-                let called = self.contacts.iter_mut().find(|it| from.answers_for(&it.peer));
-                let Some(contact) = called else { return };
-                contact.calls = None;
+                let called = self.seeds.iter_mut().find(|it| from.answers_for(&it.peer));
+                let Some(seed) = called else { return };
+                seed.calls = None;
                 if context.neighborhood().peers().iter().all(P::is_contact) {
                     self.admit(context, from);
                 }
@@ -138,7 +138,7 @@ impl<P: Peer> Protocol<P> for Rendezvous<P> {
     fn on_request(&mut self, context: &mut Context<'_, P, Self>, request: Request<P>) {
         match request {
             Request::Contacts(peers) => {
-                self.contacts = contacts(peers);
+                self.seeds = seeds(peers);
                 self.call(context);
             }
             Request::Size(size) => {
@@ -149,7 +149,7 @@ impl<P: Peer> Protocol<P> for Rendezvous<P> {
     }
 
     fn is_joining(&self, view: &Neighborhood<P>) -> bool {
-        let has_seeds = self.contacts.iter().any(|seed| !view.is_oneself(&seed.peer));
+        let has_seeds = self.seeds.iter().any(|seed| !view.is_oneself(&seed.peer));
         has_seeds && view.peers().iter().all(P::is_contact)
     }
 }
@@ -158,11 +158,11 @@ impl<P: Peer> Rendezvous<P> {
     /// Creates the protocol with these seeds. `period` must be longer than a round trip.
     #[must_use]
     pub fn new(period: Ticks, peers: impl IntoIterator<Item = P>) -> Self {
-        Self { period, contacts: contacts(peers), longest: PAUSE, is_resting: false }
+        Self { period, seeds: seeds(peers), longest: PAUSE, is_resting: false }
     }
 
     fn call(&mut self, context: &mut Context<'_, P, Self>) {
-        for Contact { peer, pause, calls } in &mut self.contacts {
+        for Seed { peer, pause, calls } in &mut self.seeds {
             let view = context.neighborhood();
             let is_it = |known: &P| !known.is_contact() && known.answers_for(peer);
             if view.is_oneself(peer) || view.peers().iter().any(is_it) {
@@ -179,7 +179,7 @@ impl<P: Peer> Rendezvous<P> {
                 *calls = calls.map(|calls| calls + 1);
             }
         }
-        if !self.contacts.is_empty() {
+        if !self.seeds.is_empty() {
             context.set_timer(self.period, Timer::Period);
         }
     }
@@ -197,17 +197,17 @@ impl<P: Peer> Rendezvous<P> {
             self.is_resting = true;
             context.set_timer(self.period, Timer::Rested);
         }
-        let _no_room = context.add_neighbor(peer);
+        let _full = context.add_neighbor(peer);
     }
 }
 
 /// The initial state of these seeds, without duplicates.
-fn contacts<P: Peer>(peers: impl IntoIterator<Item = P>) -> Vec<Contact<P>> {
-    let mut contacts = Vec::new();
-    for contact in peers.into_iter().map(|peer| Contact { peer, pause: 1, calls: Some(0) }) {
-        if !contacts.contains(&contact) {
-            contacts.push(contact);
+fn seeds<P: Peer>(peers: impl IntoIterator<Item = P>) -> Vec<Seed<P>> {
+    let mut seeds = Vec::new();
+    for seed in peers.into_iter().map(|peer| Seed { peer, pause: 1, calls: Some(0) }) {
+        if !seeds.contains(&seed) {
+            seeds.push(seed);
         }
     }
-    contacts
+    seeds
 }

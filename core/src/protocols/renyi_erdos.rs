@@ -160,8 +160,8 @@ impl Fanout {
     #[must_use]
     pub fn reaching(size: u32, margin: i16) -> Self {
         let logarithm = libm::log(f64::from(size.max(1))) * f64::from(Self::ONE);
-        let wanted = libm::ceil(logarithm) as i32 + i32::from(margin);
-        Self(wanted.clamp(0, i32::from(Self::ONE) * MAX_FANOUT as i32) as u16)
+        let fanout = libm::ceil(logarithm) as i32 + i32::from(margin);
+        Self(fanout.clamp(0, i32::from(Self::ONE) * MAX_FANOUT as i32) as u16)
     }
 
     /// The whole number of targets.
@@ -173,7 +173,7 @@ impl Fanout {
     /// The probability of one more target.
     #[must_use]
     pub fn fraction(self) -> Bias {
-        let part = u32::from(self.0 % Self::ONE);
-        Bias::new(part, u32::from(Self::ONE)).unwrap_or(Bias::NEVER)
+        let fraction = u32::from(self.0 % Self::ONE);
+        Bias::new(fraction, u32::from(Self::ONE)).unwrap_or(Bias::NEVER)
     }
 }

@@ -32,7 +32,8 @@ pub struct SampleAndCollide<P: Peer> {
     settings: Settings,
     /// How many walks are running.
     walks: u8,
-    census: Option<Census<P>>,
+    #[serde(rename = "census")]
+    estimate: Option<Estimate<P>>,
 }
 
 /// The limits of sampling.
@@ -54,7 +55,7 @@ pub struct Settings {
 /// The state of an estimate.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
-struct Census<P: Peer> {
+struct Estimate<P: Peer> {
     #[serde(serialize_with = "as_set")]
     seen: Vec<P>,
     collisions: u16,
@@ -116,12 +117,12 @@ impl<P: Peer> Protocol<P> for SampleAndCollide<P> {
 
     fn on_request(&mut self, context: &mut Context<'_, P, Self>, request: Request<P>) {
         match request {
-            Request::Estimate if self.census.is_some() => {
+            Request::Estimate if self.estimate.is_some() => {
                 context.notify(Notice::Failed(Failure::Busy));
             }
             Request::Estimate => {
                 let (seen, collisions, failures) = (Vec::new(), 0, 0);
-                self.census = Some(Census { seen, collisions, failures });
+                self.estimate = Some(Estimate { seen, collisions, failures });
                 self.start_walks(context);
             }
             Request::Sampled(peer) => {
@@ -144,13 +145,13 @@ impl<P: Peer> SampleAndCollide<P> {
     /// Creates an idle estimator.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
-        Self { settings, walks: 0, census: None }
+        Self { settings, walks: 0, estimate: None }
     }
 
     /// The number of different nodes and of collisions so far; `None` if no estimate is running.
     #[must_use]
     pub fn drawn(&self) -> Option<(usize, u16)> {
-        self.census.as_ref().map(|census| (census.seen.len(), census.collisions))
+        self.estimate.as_ref().map(|estimate| (estimate.seen.len(), estimate.collisions))
     }
 
     /// `x ← RandomNode()`: starts as many walks as are missing.
@@ -165,30 +166,30 @@ impl<P: Peer> SampleAndCollide<P> {
 
     /// `if x ∈ Seen then collisions ← collisions + 1 else Seen ← Seen ∪ {x}`
     fn record(&mut self, context: &mut Context<'_, P, Self>, peer: P) {
-        let Some(census) = &mut self.census else { return };
-        if census.seen.contains(&peer) {
-            census.collisions += 1;
+        let Some(estimate) = &mut self.estimate else { return };
+        if estimate.seen.contains(&peer) {
+            estimate.collisions += 1;
         } else {
-            census.seen.push(peer);
+            estimate.seen.push(peer);
         }
-        let Settings { collisions: wanted, seen: most, .. } = self.settings;
-        let Census { ref seen, collisions, .. } = *census;
-        if collisions >= wanted.max(1) || seen.len() >= usize::from(most) {
+        let Settings { collisions: enough, seen: most, .. } = self.settings;
+        let Estimate { ref seen, collisions, .. } = *estimate;
+        if collisions >= enough.max(1) || seen.len() >= usize::from(most) {
             let samples = seen.len() as u32 + u32::from(collisions);
             self.end(context, Notice::Collided { samples, collisions });
         }
     }
 
     fn fail(&mut self, context: &mut Context<'_, P, Self>) {
-        let Some(census) = &mut self.census else { return };
-        census.failures = census.failures.saturating_add(1);
-        if census.failures > self.settings.failures {
+        let Some(estimate) = &mut self.estimate else { return };
+        estimate.failures = estimate.failures.saturating_add(1);
+        if estimate.failures > self.settings.failures {
             self.end(context, Notice::Failed(Failure::Walks));
         }
     }
 
     fn end(&mut self, context: &mut Context<'_, P, Self>, notice: Notice) {
-        self.census = None;
+        self.estimate = None;
         context.cancel_timer(Period);
         context.notify(notice);
     }

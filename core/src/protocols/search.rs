@@ -142,8 +142,8 @@ impl<P: Peer> Protocol<P> for Search<P> {
     }
 
     fn on_timer(&mut self, context: &mut Context<'_, P, Self>, Period: Period) {
-        let patience = self.settings.patience;
-        self.received.retain(|received| received.periods < patience);
+        let lifetime = self.settings.patience;
+        self.received.retain(|received| received.periods < lifetime);
         self.received.iter_mut().for_each(|received| received.periods += 1);
         self.continue_searches(context);
         self.start_period(context, true);

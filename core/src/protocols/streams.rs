@@ -75,7 +75,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::protocols::renyi_erdos::Fanout;
-use crate::protocols::streams::limits::{exceeded_by, max_part, max_pieces};
+use crate::protocols::streams::limits::{exceeded_by, max_fragments, max_segment};
 use crate::protocols::streams::poll::Status;
 use crate::protocols::streams::stability::Stability;
 use crate::protocols::streams::stored::Stored;
@@ -130,7 +130,7 @@ pub struct Streams<P: Peer> {
     /// Whether [`Timer::Tick`] is armed.
     ticking: bool,
     /// The index of the first stream in the next digest ([`Message::Heads`]).
-    first_told: u32,
+    digest_start: u32,
 }
 
 impl<P: Peer> Streams<P> {
@@ -147,7 +147,7 @@ impl<P: Peer> Streams<P> {
             stability: None,
             age: 0,
             ticking: false,
-            first_told: 0,
+            digest_start: 0,
         }
     }
 
@@ -172,7 +172,7 @@ impl<P: Peer> Streams<P> {
     pub fn has_room(&self, length: usize) -> bool {
         let Some(own) = self.streams.first() else { return false };
         let parts = self.settings.parts(length);
-        own.needed() + parts < self.free() && self.members_have_room(parts)
+        own.needed() + parts < self.free() && self.members_have_capacity(parts)
     }
 
     /// The number of neighbours to which the first segment of a stream is flooded.
@@ -190,7 +190,7 @@ impl<P: Peer> Streams<P> {
     /// The stream of this origin.
     #[must_use]
     pub fn stream(&self, origin: P) -> Option<&Stream<P>> {
-        self.streams.find(origin).map(|place| &self.streams[place])
+        self.streams.find(origin).map(|slot| &self.streams[slot])
     }
 
     fn free(&self) -> u64 {
@@ -216,8 +216,8 @@ impl<P: Peer> Streams<P> {
         }
         self.streams[OWN].key = key.or(self.streams[OWN].key);
         if LENGTH + message.len() > size {
-            for piece in pieces(message, size) {
-                self.take_own(context, piece);
+            for fragment in pieces(message, size) {
+                self.take_own(context, fragment);
             }
         } else {
             append(&mut self.draft, message);
@@ -252,163 +252,163 @@ impl<P: Peer> Streams<P> {
     }
 
     /// Lines 4 to 8. Returns whether the store had capacity for the segment.
-    fn take(&mut self, context: &mut Context<'_, P, Self>, place: usize, part: Part) -> bool {
-        let room = match part.content {
+    fn take(&mut self, context: &mut Context<'_, P, Self>, slot: usize, segment: Part) -> bool {
+        let needed = match segment.content {
             Content::Messages(_) => 1,
-            Content::Piece { index: 0, count, .. } => count.min(max_pieces(&self.settings)),
+            Content::Piece { index: 0, count, .. } => count.min(max_fragments(&self.settings)),
             Content::Piece { .. } => 0,
         };
         let usage = self.streams.usage();
-        if usage.free(&self.settings) < room.into() || !self.make_room(place, usage) {
-            self.streams[place].supply.lacking = room.max(1);
+        if usage.free(&self.settings) < needed.into() || !self.make_capacity(slot, usage) {
+            self.streams[slot].supply.lacking = needed.max(1);
             return false;
         }
-        let stream = &mut self.streams[place];
+        let stream = &mut self.streams[slot];
         let Stream { origin, next: number, silence, .. } = *stream;
-        stream.push(part.clone());
-        if place != OWN {
-            (stream.copied, stream.key) = (stream.next, part.key.or(stream.key));
+        stream.push(segment.clone());
+        if slot != OWN {
+            (stream.copied, stream.key) = (stream.next, segment.key.or(stream.key));
         }
         if number == 0 {
             let fanout = self.fanout.whole() + usize::from(context.flip(self.fanout.fraction()));
-            let part = part.clone();
-            context.send_to_neighbors(Message::Part { origin, number, silence, part }, fanout);
+            let first = Message::Part { origin, number, silence, part: segment.clone() };
+            context.send_to_neighbors(first, fanout);
         }
-        self.send_parts(context, place);
-        self.deliver(context, place, &part);
+        self.send_segments(context, slot);
+        self.deliver(context, slot, &segment);
         true
     }
 
     /// Evicts a segment if the store or the cache is full. Returns whether another one fits.
-    fn make_room(&mut self, place: usize, usage: Usage) -> bool {
+    fn make_capacity(&mut self, slot: usize, usage: Usage) -> bool {
         let cache = self.stability.as_ref().map_or(u64::MAX, |it| it.cache.into());
-        let has_room = usage.stored < self.settings.store.into();
-        if has_room && usage.cached < cache {
+        let fits = usage.stored < self.settings.store.into();
+        if fits && usage.cached < cache {
             return true;
         }
-        let has_evicted = self.streams.evict(place, usage, &self.settings);
+        let has_evicted = self.streams.evict(slot, usage, &self.settings);
         // Segments become stable in batches. The cache then shrinks with each new segment.
         if usage.cached > cache.max(1) {
-            self.streams.evict(place, self.streams.usage(), &self.settings);
+            self.streams.evict(slot, self.streams.usage(), &self.settings);
         }
-        has_room || has_evicted
+        fits || has_evicted
     }
 
     /// Sends stored segments to the children that have granted credit for them.
-    fn send_parts(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
-        let (stream, mut to) = (&mut self.streams[place], Peers::new());
-        while let Some(number) = stream.select_subscribers(&mut to) {
-            send_part(context, stream, number, &to);
+    fn send_segments(&mut self, context: &mut Context<'_, P, Self>, slot: usize) {
+        let (stream, mut to) = (&mut self.streams[slot], Peers::new());
+        while let Some(number) = stream.select_children(&mut to) {
+            send_segment(context, stream, number, &to);
         }
     }
 
     /// Lines 9 to 14.
-    fn on_part(
+    fn on_segment(
         &mut self,
         context: &mut Context<'_, P, Self>,
         from: P,
         (origin, number): (P, u64),
         silence: u16,
-        part: Part,
+        segment: Part,
     ) {
-        if origin == context.me() || number >= LAST || part.sequence >= LAST {
+        if origin == context.me() || number >= LAST || segment.sequence >= LAST {
             return;
         }
-        if part.bytes().len() > max_part(&self.settings) {
-            if let Some(place) = self.streams.find(origin).filter(|_| self.stability.is_some()) {
-                self.streams[place].tracking.is_rejected = true;
+        if segment.bytes().len() > max_segment(&self.settings) {
+            if let Some(slot) = self.streams.find(origin).filter(|_| self.stability.is_some()) {
+                self.streams[slot].tracking.is_rejected = true;
             }
             return context.notify(Notice::TurnedAway(origin));
         }
         let first_message = (number == 0).then_some(0);
-        let Some(place) = self.place_of(context, origin, number, first_message) else { return };
-        let stream = &mut self.streams[place];
-        let source = *stream.supply.source.get_or_insert(from);
-        if source != from && number > 0 {
+        let Some(slot) = self.slot_of(context, origin, number, first_message) else { return };
+        let stream = &mut self.streams[slot];
+        let parent = *stream.supply.source.get_or_insert(from);
+        if parent != from && number > 0 {
             context.send(Message::Stop { origin }, &[from]);
         }
         if number < stream.next {
-            if source == from {
-                self.want(context, place, false);
+            if parent == from {
+                self.want(context, slot, false);
             }
             return;
         }
         stream.silence = silence;
         if number == stream.next {
             let before = stream.sequence;
-            self.take_all(context, place, part);
-            if self.streams[place].sequence != before {
-                self.notify_progress(context, place);
+            self.take_all(context, slot, segment);
+            if self.streams[slot].sequence != before {
+                self.notify_progress(context, slot);
             }
         } else if number - stream.next < self.settings.credit.into() {
             if !stream.has_gap() {
                 stream.supply.pace = (stream.supply.pace / 2).max(1);
             }
-            if self.make_room(place, self.streams.usage()) {
-                self.streams[place].keep_ahead(number, part);
+            if self.make_capacity(slot, self.streams.usage()) {
+                self.streams[slot].keep_ahead(number, segment);
             }
         }
-        if self.streams[place].next > number && !self.streams[place].has_gap() {
-            self.acknowledge(context, place);
+        if self.streams[slot].next > number && !self.streams[slot].has_gap() {
+            self.acknowledge(context, slot);
         } else {
-            self.ask_again(context, place, from);
+            self.ask_again(context, slot, from);
         }
     }
 
     /// Takes the next segment, and the buffered ones that follow it.
-    fn take_all(&mut self, context: &mut Context<'_, P, Self>, place: usize, part: Part) {
-        let mut next = Some(part);
-        while next.is_some_and(|part| self.take(context, place, part)) {
-            self.note_progress(context, place);
-            next = self.streams[place].take_ahead();
+    fn take_all(&mut self, context: &mut Context<'_, P, Self>, slot: usize, segment: Part) {
+        let mut next = Some(segment);
+        while next.is_some_and(|segment| self.take(context, slot, segment)) {
+            self.note_progress(context, slot);
+            next = self.streams[slot].take_ahead();
         }
     }
 
     /// Line 12.
-    fn acknowledge(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
-        let Stream { next, supply, .. } = &mut self.streams[place];
+    fn acknowledge(&mut self, context: &mut Context<'_, P, Self>, slot: usize) {
+        let Stream { next, supply, .. } = &mut self.streams[slot];
         if 2 * (*next - supply.acknowledged) >= supply.limit - supply.acknowledged {
             let raised = supply.pace.saturating_add(supply.pace / 4 + 1);
             supply.pace = raised.min(self.settings.credit);
-            self.want(context, place, false);
+            self.want(context, slot, false);
         } else {
             self.tick_later(context);
         }
     }
 
     /// Lines 13 and 14.
-    fn ask_again(&mut self, context: &mut Context<'_, P, Self>, place: usize, from: P) {
-        let Stream { next, supply, .. } = &mut self.streams[place];
+    fn ask_again(&mut self, context: &mut Context<'_, P, Self>, slot: usize, from: P) {
+        let Stream { next, supply, .. } = &mut self.streams[slot];
         supply.offer.get_or_insert(Offer { from, oldest: *next });
         if supply.gap == 0 {
             supply.gap = 1;
-            self.want(context, place, true);
+            self.want(context, slot, true);
             self.tick_later(context);
         }
     }
 
     /// Sends an acknowledgement and new credit to the parent.
-    fn want(&mut self, context: &mut Context<'_, P, Self>, place: usize, again: bool) {
-        let (credit, wants_any) = (self.credit(place), self.wants_any(place));
-        let stream = &self.streams[place];
+    fn want(&mut self, context: &mut Context<'_, P, Self>, slot: usize, again: bool) {
+        let (credit, wants_any) = (self.credit(slot), self.wants_any(slot));
+        let stream = &self.streams[slot];
         let asks_again = credit > 0 && (again || stream.supply.lacking > 0);
         let lost = if asks_again { stream.missing() } else { 0 };
-        let Stream { origin, next, supply, .. } = &mut self.streams[place];
-        let Some(source) = supply.source else { return };
+        let Stream { origin, next, supply, .. } = &mut self.streams[slot];
+        let Some(parent) = supply.source else { return };
         (supply.acknowledged, supply.limit) = (*next, *next + u64::from(credit));
         let next = if wants_any { ANY } else { *next };
-        context.send(Message::Want { origin: *origin, next, credit, lost }, &[source]);
+        context.send(Message::Want { origin: *origin, next, credit, lost }, &[parent]);
     }
 
     /// The credit for a stream: an equal share of the free capacity among the active streams, or
     /// its reservation, capped by its window (`pace`).
-    fn credit(&self, place: usize) -> u16 {
+    fn credit(&self, slot: usize) -> u16 {
         if !self.accepts {
             return 0;
         }
         let usage = self.streams.usage();
         let free = usage.free(&self.settings);
-        let Stream { reserved, supply, .. } = &self.streams[place];
+        let Stream { reserved, supply, .. } = &self.streams[slot];
         if free < supply.lacking.into() {
             return 0;
         }
@@ -425,8 +425,8 @@ impl<P: Peer> Streams<P> {
         credit: u16,
         lost: u16,
     ) {
-        let Some(place) = self.streams.find(origin) else { return };
-        let stream = &mut self.streams[place];
+        let Some(slot) = self.streams.find(origin) else { return };
+        let stream = &mut self.streams[slot];
         let has_none = next == stream.next && lost > 0;
         if next > stream.next || next < stream.oldest() || has_none {
             let heads = Vec::from([stream.head()]);
@@ -437,33 +437,33 @@ impl<P: Peer> Streams<P> {
             return;
         }
         let most = usize::from(self.settings.subscribers).min(MAX_FANOUT);
-        if place == OWN && next < stream.next && self.stability.is_some() {
+        if slot == OWN && next < stream.next && self.stability.is_some() {
             self.make_slot(context, from, most);
         }
-        let stream = &mut self.streams[place];
-        let Some(subscriber) = stream.subscriber(from, next, most) else { return };
+        let stream = &mut self.streams[slot];
+        let Some(child) = stream.subscriber(from, next, most) else { return };
         let credit = credit.min(self.settings.credit);
-        let Some(lost) = subscriber.acknowledge(next, credit, lost) else { return };
+        let Some(lost) = child.acknowledge(next, credit, lost) else { return };
         stream.copied = stream.copied.max(next);
-        lost.for_each(|number| send_part(context, stream, number, &[from]));
-        self.send_parts(context, place);
-        self.renew_credit(context, place);
+        lost.for_each(|number| send_segment(context, stream, number, &[from]));
+        self.send_segments(context, slot);
+        self.renew_credit(context, slot);
     }
 
     /// Grants new credit to a parent that has none left. The parent did not cause the delay, so
     /// earlier offers are no reason to switch parents.
-    fn renew_credit(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
-        let stream = &self.streams[place];
-        if stream.next >= stream.supply.limit && self.credit(place) > 0 {
-            self.streams[place].supply.offer = None;
-            self.want(context, place, false);
+    fn renew_credit(&mut self, context: &mut Context<'_, P, Self>, slot: usize) {
+        let stream = &self.streams[slot];
+        if stream.next >= stream.supply.limit && self.credit(slot) > 0 {
+            self.streams[slot].supply.offer = None;
+            self.want(context, slot, false);
         }
     }
 
     fn on_stop(&mut self, context: &mut Context<'_, P, Self>, from: P, origin: P) {
-        if let Some(place) = self.streams.find(origin) {
-            self.streams[place].subscribers.retain(|subscriber| subscriber.peer != from);
-            self.renew_credit(context, place);
+        if let Some(slot) = self.streams.find(origin) {
+            self.streams[slot].subscribers.retain(|child| child.peer != from);
+            self.renew_credit(context, slot);
         }
     }
 
@@ -471,46 +471,46 @@ impl<P: Peer> Streams<P> {
     fn on_period(&mut self, context: &mut Context<'_, P, Self>) {
         let patience = self.settings.patience;
         self.age = self.settings.young.min(self.age.saturating_add(1));
-        for place in 0..self.streams.len() {
+        for slot in 0..self.streams.len() {
             let is_crowded =
-                self.streams[place].pieces > 0 && self.free() < self.settings.most_pieces().into();
-            let stream = &mut self.streams[place];
+                self.streams[slot].pieces > 0 && self.free() < self.settings.most_pieces().into();
+            let stream = &mut self.streams[slot];
             stream.count_period(&self.settings);
             stream.subscribers.retain(|it| it.stalled / 2 <= u16::from(patience));
             if is_crowded && stream.quiet >= patience {
                 stream.drop_pieces();
             }
-            self.repeat_first(context, place);
-            self.renew_credit(context, place);
-            self.catch_up(context, place);
-            self.ask_to_wait(context, place);
+            self.repeat_first(context, slot);
+            self.renew_credit(context, slot);
+            self.catch_up(context, slot);
+            self.ask_to_wait(context, slot);
             if self.stability.is_some() {
-                self.track_period(context, place);
+                self.track_period(context, slot);
             }
         }
         self.await_members(context);
-        let heads = self.next_heads();
+        let heads = self.next_digest();
         context.send_to_neighbors(Message::Heads { heads, answer: false }, 1);
         context.set_timer(self.settings.period, Timer::Period);
     }
 
     /// Asks a parent without credit to wait until the store has capacity. Each `Want` renews the
     /// subscription, so these must end: otherwise nodes could take turns in blocking the parent.
-    fn ask_to_wait(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
-        let Stream { next, quiet, supply, .. } = &self.streams[place];
-        let expects_room = self.accepts && *quiet < self.settings.patience;
-        if *next >= supply.limit && expects_room {
-            self.want(context, place, false);
+    fn ask_to_wait(&mut self, context: &mut Context<'_, P, Self>, slot: usize) {
+        let Stream { next, quiet, supply, .. } = &self.streams[slot];
+        let expects_capacity = self.accepts && *quiet < self.settings.patience;
+        if *next >= supply.limit && expects_capacity {
+            self.want(context, slot, false);
         }
     }
 
     /// Retransmits the first unacknowledged segment to each stalled child. If only the
     /// acknowledgement was lost, the child repeats it.
-    fn repeat_first(&self, context: &mut Context<'_, P, Self>, place: usize) {
-        let stream = &self.streams[place];
+    fn repeat_first(&self, context: &mut Context<'_, P, Self>, slot: usize) {
+        let stream = &self.streams[slot];
         let silent = stream.subscribers.iter().filter(|it| it.stalled > 0);
-        for subscriber in silent.filter(|it| it.acknowledged < it.sent) {
-            send_part(context, stream, subscriber.acknowledged, &[subscriber.peer]);
+        for child in silent.filter(|it| it.acknowledged < it.sent) {
+            send_segment(context, stream, child.acknowledged, &[child.peer]);
         }
     }
 
@@ -523,12 +523,12 @@ impl<P: Peer> Streams<P> {
         self.poll(context);
         let is_due = |it: &Stream<P>| it.supply.gap > 0 || it.next > it.supply.acknowledged;
         for index in 0..self.streams.select(is_due) {
-            let place = self.streams.due(index);
-            let Stream { next, supply, .. } = &mut self.streams[place];
+            let slot = self.streams.due(index);
+            let Stream { next, supply, .. } = &mut self.streams[slot];
             if supply.gap > 0 && supply.gap < self.settings.patience {
                 supply.gap += 1;
                 if supply.gap.is_power_of_two() {
-                    self.want(context, place, true);
+                    self.want(context, slot, true);
                 }
                 self.tick_later(context);
             } else if *next > supply.acknowledged {
@@ -538,7 +538,7 @@ impl<P: Peer> Streams<P> {
                     let raise = (*next / 2 - supply.acknowledged / 2).min(u16::MAX.into()) as u16;
                     supply.pace = supply.pace.saturating_add(raise).min(self.settings.credit);
                 }
-                self.want(context, place, false);
+                self.want(context, slot, false);
             }
         }
     }
@@ -551,7 +551,7 @@ impl<P: Peer> Streams<P> {
 }
 
 /// Sends a segment if it is stored.
-fn send_part<P: Peer>(
+fn send_segment<P: Peer>(
     context: &mut Context<'_, P, Streams<P>>,
     stream: &Stream<P>,
     number: u64,
@@ -587,13 +587,13 @@ impl<P: Peer> Protocol<P> for Streams<P> {
         }
         match message {
             Message::Part { origin, number, silence, part } => {
-                self.on_part(context, from, (origin, number), silence, part);
+                self.on_segment(context, from, (origin, number), silence, part);
             }
             Message::Want { origin, next, credit, lost } => {
                 self.on_want(context, from, (origin, next), credit, lost);
             }
             Message::Stop { origin } => self.on_stop(context, from, origin),
-            Message::Heads { heads, answer } => self.on_heads(context, from, &heads, answer),
+            Message::Heads { heads, answer } => self.on_digest(context, from, &heads, answer),
         }
     }
 
@@ -625,7 +625,7 @@ impl<P: Peer> Protocol<P> for Streams<P> {
                     stability.reading = if accepts || self.accepts { 0 } else { 2 };
                 }
                 self.accepts = accepts;
-                (0..self.streams.len()).for_each(|place| self.renew_credit(context, place));
+                (0..self.streams.len()).for_each(|slot| self.renew_credit(context, slot));
             }
         }
     }

@@ -33,7 +33,7 @@ stack! {
     pub struct PartialView<P> notifies Notice<P> {
         overlay: Overlay(Overlay<P>) => route_overlay,
         size: Size(FixedSize) => route_size,
-        census: Census(SizeEstimator<P>) => route_census,
+        census: Census(SizeEstimator<P>) => route_estimator,
         rendezvous: Rendezvous(Rendezvous<P>) => route_rendezvous,
     }
 }
@@ -95,8 +95,8 @@ impl<P: Peer> Request<P> {
 
     /// Replaces the seeds that the rendezvous contacts.
     #[must_use]
-    pub fn contacts(contacts: Vec<P>) -> Self {
-        Self::Rendezvous(rendezvous::Request::Contacts(contacts))
+    pub fn contacts(seeds: Vec<P>) -> Self {
+        Self::Rendezvous(rendezvous::Request::Contacts(seeds))
     }
 
     /// Leaves the cluster, and announces it to the nodes that know this one. Stop the node
@@ -122,7 +122,7 @@ fn route_size<P: Peer>(size: fixed_size::Notice) -> Route<Request<P>, Notice<P>>
     Route::Application(Notice::AtMost(size.0))
 }
 
-fn route_census<P: Peer>(notice: census::Notice<P>) -> Route<Request<P>, Notice<P>> {
+fn route_estimator<P: Peer>(notice: census::Notice<P>) -> Route<Request<P>, Notice<P>> {
     match notice {
         census::Notice::Size(system_size::Notice::AtMost(size)) => {
             Route::Layer(Request::Rendezvous(rendezvous::Request::Size(size)))
@@ -137,7 +137,7 @@ fn route_census<P: Peer>(notice: census::Notice<P>) -> Route<Request<P>, Notice<
 fn route_rendezvous<P: Peer>(notice: rendezvous::Notice<P>) -> Route<Request<P>, Notice<P>> {
     match notice {
         rendezvous::Notice::Size(size) => Route::Application(Notice::AtMost(size)),
-        rendezvous::Notice::Silent(contact) => Route::Application(Notice::SilentContact(contact)),
+        rendezvous::Notice::Silent(seed) => Route::Application(Notice::SilentContact(seed)),
     }
 }
 

@@ -57,8 +57,8 @@ impl<P: Peer> Request<P> {
     /// Broadcasts a message, and collects acknowledgements until the goal is met or times out. Each
     /// notice about the message carries the ticket.
     #[must_use]
-    pub fn send(ticket: u64, payload: Bytes, among: Among<P>, goal: Goal) -> Self {
-        Self::Reach(reach::Request::Send { ticket, payload, among, goal })
+    pub fn send(ticket: u64, payload: Bytes, recipients: Among<P>, goal: Goal) -> Self {
+        Self::Reach(reach::Request::Send { ticket, payload, among: recipients, goal })
     }
 }
 

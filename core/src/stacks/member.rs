@@ -43,7 +43,7 @@ stack! {
         overlay: Overlay(Overlay<P>) => route_overlay,
         broadcast: Broadcast(Broadcast<P>) => route_broadcast,
         search: Search(Search<P>) => route_search,
-        census: Census(SizeEstimator<P>) => route_census,
+        census: Census(SizeEstimator<P>) => route_estimator,
     }
 }
 
@@ -147,7 +147,7 @@ fn route_search<P: Peer>(notice: search::Notice<P>) -> Route<Request<P>, Notice<
     Route::Application(Notice::Search(notice))
 }
 
-fn route_census<P: Peer>(notice: census::Notice<P>) -> Route<Request<P>, Notice<P>> {
+fn route_estimator<P: Peer>(notice: census::Notice<P>) -> Route<Request<P>, Notice<P>> {
     match notice {
         census::Notice::Size(system_size::Notice::AtMost(size)) => {
             let size = renyi_erdos::Request::Size(size);

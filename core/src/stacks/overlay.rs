@@ -131,11 +131,11 @@ impl<P: Peer> Overlay<P> {
     /// A node that begins with these seeds if its view is empty. It runs at most [`MAX_SEARCHES`]
     /// searches at the same time, even if `neighbors.searches` is greater.
     #[must_use]
-    pub fn new(settings: Settings, contacts: Vec<P>) -> Self {
+    pub fn new(settings: Settings, seeds: Vec<P>) -> Self {
         let Settings { mut neighbors, walk, adoption, shuffle } = settings;
         neighbors.searches = neighbors.searches.min(MAX_SEARCHES);
         Self {
-            neighbors: NeighborManagement::new(neighbors, contacts),
+            neighbors: NeighborManagement::new(neighbors, seeds),
             walk: RandomWalk::new(walk),
             adoption: Adoption::new(adoption),
             shuffle: Cyclon::new(shuffle),

@@ -138,7 +138,7 @@ fn overlay<P: Peer>(
     context.layer(&mut Pending::new(), wiring, act);
 }
 
-fn guest<P: Peer>(
+fn client<P: Peer>(
     context: &mut Context<'_, P, Provider<P>>,
     act: impl FnOnce(&mut Context<'_, P, Guest<P>>),
 ) {
@@ -172,7 +172,7 @@ impl<P: Peer> Protocol<P> for Provider<P> {
         match self {
             Self::List(it) => list(context, |context| it.on_start(context)),
             Self::Overlay(it) => overlay(context, |context| it.on_start(context)),
-            Self::Guest(it) => guest(context, |context| it.on_start(context)),
+            Self::Guest(it) => client(context, |context| it.on_start(context)),
         }
     }
 
@@ -185,7 +185,7 @@ impl<P: Peer> Protocol<P> for Provider<P> {
                 overlay(context, |context| it.on_message(context, from, message));
             }
             (Self::Guest(it), Message::List(message)) => {
-                guest(context, |context| it.on_message(context, from, message));
+                client(context, |context| it.on_message(context, from, message));
             }
             (this, message) => {
                 this.drop_other_provider(context, from, message == Message::OtherProvider)
@@ -202,7 +202,7 @@ impl<P: Peer> Protocol<P> for Provider<P> {
                 overlay(context, |context| it.on_timer(context, timer));
             }
             (Self::Guest(it), Timer::Guest(timer)) => {
-                guest(context, |context| it.on_timer(context, timer));
+                client(context, |context| it.on_timer(context, timer));
             }
             _ => {}
         }
@@ -248,7 +248,7 @@ impl<P: Peer> Protocol<P> for Provider<P> {
             Self::Overlay(it) => {
                 return overlay(context, |context| it.on_neighbor(context, change));
             }
-            Self::Guest(it) => guest(context, |context| it.on_neighbor(context, change)),
+            Self::Guest(it) => client(context, |context| it.on_neighbor(context, change)),
         }
         let size = context.neighborhood().peers().len() as u32 + 1;
         context.notify(Notice::Size(size));

@@ -72,8 +72,8 @@ impl<P: Peer> Request<P> {
     /// Broadcasts a message, and collects acknowledgements until the goal is met or times out. Each
     /// notice about the message carries the ticket.
     #[must_use]
-    pub fn send(ticket: u64, payload: Bytes, among: Among<P>, goal: Goal) -> Self {
-        Self::Delivery(delivery::Request::send(ticket, payload, among, goal))
+    pub fn send(ticket: u64, payload: Bytes, recipients: Among<P>, goal: Goal) -> Self {
+        Self::Delivery(delivery::Request::send(ticket, payload, recipients, goal))
     }
 
     /// Whether the application accepts messages ([`streams::Request::Accept`]).
@@ -103,8 +103,8 @@ impl<P: Peer> Request<P> {
 
     /// Replaces the seeds, for example after their host names were resolved again.
     #[must_use]
-    pub fn contacts(contacts: Vec<P>) -> Self {
-        Self::Neighbors(provider::Request::Contacts(contacts))
+    pub fn contacts(seeds: Vec<P>) -> Self {
+        Self::Neighbors(provider::Request::Contacts(seeds))
     }
 
     /// With the overlay: sets the value of this node ([`crowd::Request::supply`]).

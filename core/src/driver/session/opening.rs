@@ -27,17 +27,17 @@ impl Sessions {
         datagram: &mut [u8],
         arrival: &Arrival,
     ) -> Result<Opened, OpenError> {
-        let (from, greeting) = (arrival.sender(), |reply| Opened::Greeting { reply });
+        let (from, handshake) = (arrival.sender(), |reply| Opened::Greeting { reply });
         let frame = match Kind::of(datagram)? {
             Kind::Sealed if !self.can_decrypt() => return Err(OpenError::Encrypted),
             Kind::Plain if !self.accepts_plaintext() => return Err(OpenError::NotEncrypted),
             Kind::Sealed => self.open_sealed(datagram, from)?,
             Kind::Plain => self.open_plain(datagram, from)?,
             Kind::Hello | Kind::Challenge | Kind::Answer | Kind::Reject => {
-                return self.on_packet(datagram, arrival).map(greeting);
+                return self.on_packet(datagram, arrival).map(handshake);
             }
-            Kind::Unknown => return self.on_unknown(datagram, from).map(greeting),
-            Kind::Hint => return self.on_hint(datagram).map(greeting),
+            Kind::Unknown => return self.on_unknown(datagram, from).map(handshake),
+            Kind::Hint => return self.on_hint(datagram).map(handshake),
         };
         self.follow_frame(from, arrival);
         Ok(frame)

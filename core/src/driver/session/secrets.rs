@@ -22,12 +22,12 @@ pub(super) struct Secrets {
     /// The accepted keys, bound to the label. The first one is active.
     keys: Vec<(KeyId, Mac)>,
     /// The key of tokens. Only this process knows it.
-    process: Mac,
+    token_key: Mac,
 }
 
 impl Secrets {
     pub(super) fn new(ring: &KeyRing, label: Label, secret: &[u8; 32]) -> Self {
-        let mut secrets = Self { label, keys: Vec::new(), process: Mac::new(secret) };
+        let mut secrets = Self { label, keys: Vec::new(), token_key: Mac::new(secret) };
         secrets.set_keys(ring, Encryption::Require);
         secrets
     }
@@ -81,14 +81,14 @@ impl Crypto for Secrets {
     fn token(&self, number: u64, bound_to: Option<(Token, SocketPeer)>) -> Token {
         let number = number.to_be_bytes();
         let code = match bound_to {
-            None => self.process.sign(&[&number]),
+            None => self.token_key.sign(&[&number]),
             Some((a, peer)) => {
                 let address = peer.address();
                 let ip = match address.ip() {
                     IpAddr::V4(ip) => ip.to_ipv6_mapped(),
                     IpAddr::V6(ip) => ip,
                 };
-                self.process.sign(&[&number, &a, &ip.octets(), &address.port().to_be_bytes()])
+                self.token_key.sign(&[&number, &a, &ip.octets(), &address.port().to_be_bytes()])
             }
         };
         let mut token = [0; 16];

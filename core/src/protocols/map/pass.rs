@@ -97,9 +97,9 @@ impl<P: Peer> Map<P> {
             let held = tree.range(&range).filter_map(dot).collect();
             return Vec::from([(range, Probe::Fetch(held))]);
         }
-        let probe = |part| {
-            let fingerprint = tree.fingerprint_of(&part);
-            (part, Probe::Compare(fingerprint))
+        let probe = |subrange| {
+            let fingerprint = tree.fingerprint_of(&subrange);
+            (subrange, Probe::Compare(fingerprint))
         };
         tree.split(&range, branching).into_iter().map(probe).collect()
     }
@@ -107,21 +107,21 @@ impl<P: Peer> Map<P> {
     /// Line 18, at the other node. A fetch that no longer fits into the answer is asked again.
     pub(super) fn answer(&self, query: Query) -> Answer {
         let (entries, intervals) = (&self.replica.entries, &self.replica.seen().intervals);
-        let mut room = u64::from(self.settings.batch).max(1);
+        let mut capacity = u64::from(self.settings.batch).max(1);
         let reply = |(range, probe): (Range, Probe)| match (probe, query.table) {
             (Probe::Compare(theirs), Table::Seen) => compare(intervals, &range, theirs),
             (Probe::Compare(theirs), Table::Entries) => compare(entries, &range, theirs),
-            (Probe::Fetch(_), _) if room == 0 => Reply::Differs,
+            (Probe::Fetch(_), _) if capacity == 0 => Reply::Differs,
             (Probe::Fetch(_), Table::Seen) => {
                 let size = |_: &Interval| Interval::LENGTH as u64;
-                let (intervals, rest) = take(intervals.range(&range), size, &mut room);
+                let (intervals, rest) = take(intervals.range(&range), size, &mut capacity);
                 Reply::Intervals { intervals, rest }
             }
             (Probe::Fetch(mut dots), Table::Entries) => {
                 let is_new =
                     |entry: &&Entry| dots.extract_if(.., |dot| *dot == entry.dot()).count() == 0;
                 let new = entries.range(&range).filter(is_new);
-                let (entries, rest) = take(new, Entry::size, &mut room);
+                let (entries, rest) = take(new, Entry::size, &mut capacity);
                 let (dead, unknown) =
                     dots.iter().partition(|dot| self.replica.seen().contains(**dot));
                 Reply::Entries { entries, dead, unknown, rest }
@@ -153,9 +153,10 @@ impl<P: Peer> Map<P> {
                 Reply::Equal => None,
                 Reply::Differs => Some(range.start),
                 Reply::Intervals { intervals, rest } => {
-                    let room = (self.settings.intervals as usize).saturating_sub(pass.staged.len());
+                    let capacity =
+                        (self.settings.intervals as usize).saturating_sub(pass.staged.len());
                     let new = intervals.into_iter().filter(|it| !self.replica.seen().covers(it));
-                    pass.staged.extend(new.take(room));
+                    pass.staged.extend(new.take(capacity));
                     rest
                 }
                 Reply::Entries { entries, dead, unknown, rest } => {
@@ -258,16 +259,16 @@ fn compare<T: Item>(tree: &Tree<T>, range: &Range, theirs: u128) -> Reply {
 fn take<'a, T: Item + Clone + 'a>(
     mut items: impl Iterator<Item = &'a T>,
     size: fn(&T) -> u64,
-    room: &mut u64,
+    capacity: &mut u64,
 ) -> (Vec<T>, Option<Vec<u8>>) {
     let mut taken = Vec::new();
-    while *room > 0
+    while *capacity > 0
         && let Some(item) = items.next()
     {
-        *room = room.saturating_sub(size(item));
+        *capacity = capacity.saturating_sub(size(item));
         taken.push(item);
     }
-    let rest = if *room == 0 { items.next() } else { None };
+    let rest = if *capacity == 0 { items.next() } else { None };
     // In the loop, the atomic operation of each clone would wait for one cache miss at a time.
     (taken.into_iter().cloned().collect(), rest.map(|item| item.key().to_vec()))
 }

@@ -23,12 +23,12 @@ use crate::{Peer, as_set};
 #[doc(alias = "seeds")]
 pub struct Contacts<P: Peer> {
     #[serde(serialize_with = "as_set")]
-    list: Vec<Contact<P>>,
+    list: Vec<Seed<P>>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
-struct Contact<P: Peer> {
+struct Seed<P: Peer> {
     peer: P,
     pause: Pause,
 }
@@ -64,8 +64,8 @@ impl<P: Peer> Contacts<P> {
     /// Creates a list of seeds that have not been tried yet.
     #[must_use]
     pub fn new(peers: impl IntoIterator<Item = P>) -> Self {
-        let contact = |peer| Contact { peer, pause: Pause::default() };
-        Self { list: peers.into_iter().map(contact).collect() }
+        let seed = |peer| Seed { peer, pause: Pause::default() };
+        Self { list: peers.into_iter().map(seed).collect() }
     }
 
     /// Whether there are no seeds.
@@ -76,17 +76,17 @@ impl<P: Peer> Contacts<P> {
 
     /// Removes the seeds that match the predicate.
     pub fn remove(&mut self, is_needless: impl Fn(&P) -> bool) {
-        self.list.retain(|contact| !is_needless(&contact.peer));
+        self.list.retain(|seed| !is_needless(&seed.peer));
     }
 
     /// Advances by one period. Returns the seeds that are due for a retry.
     pub fn pass_period(&mut self, is_member: impl Fn(&P) -> bool) -> Vec<P> {
         let mut due = Vec::new();
-        for contact in &mut self.list {
-            if is_member(&contact.peer) {
-                contact.pause = Pause::default();
-            } else if contact.pause.pass_period() {
-                due.push(contact.peer);
+        for seed in &mut self.list {
+            if is_member(&seed.peer) {
+                seed.pause = Pause::default();
+            } else if seed.pause.pass_period() {
+                due.push(seed.peer);
             }
         }
         due
@@ -96,9 +96,9 @@ impl<P: Peer> Contacts<P> {
     /// maximum, to be reported to the application.
     pub fn tried(&mut self, tried: &[P], longest: u8) -> Vec<P> {
         let mut silent = Vec::new();
-        for contact in &mut self.list {
-            if tried.contains(&contact.peer) && contact.pause.begin(longest) {
-                silent.push(contact.peer);
+        for seed in &mut self.list {
+            if tried.contains(&seed.peer) && seed.pause.begin(longest) {
+                silent.push(seed.peer);
             }
         }
         silent

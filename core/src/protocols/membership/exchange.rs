@@ -62,27 +62,27 @@ impl<P: Peer> Exchange<P> {
     }
 
     /// Handles a received page. Returns whether to request the next one.
-    pub fn arrived(&mut self, piece: Copying<P>, next: u32, rest: u8) -> bool {
+    pub fn arrived(&mut self, page: Copying<P>, next: u32, rest: u8) -> bool {
         if let Some(current) = &self.copying
-            && (current.at != piece.at || !piece.from.answers_for(&current.from))
+            && (current.at != page.at || !page.from.answers_for(&current.from))
         {
             return false;
         }
-        let goes_on = next > piece.at;
+        let goes_on = next > page.at;
         if !goes_on {
             (self.is_complete, self.rest) = (true, rest);
         }
-        self.copying = goes_on.then_some(Copying { at: next, waited: 0, ..piece });
+        self.copying = goes_on.then_some(Copying { at: next, waited: 0, ..page });
         goes_on
     }
 
-    /// Advances by one period. Returns the transfer if its page is overdue. After `patience`
+    /// Advances by one period. Returns the transfer if its page is overdue. After `timeout`
     /// periods the transfer is abandoned.
-    pub fn pass_period(&mut self, patience: u8) -> Option<Copying<P>> {
+    pub fn pass_period(&mut self, timeout: u8) -> Option<Copying<P>> {
         self.rest = self.rest.saturating_sub(1);
         let copying = self.copying.as_mut()?;
         copying.waited += 1;
-        if copying.waited > patience {
+        if copying.waited > timeout {
             self.copying = None;
         }
         self.copying.filter(|copying| copying.waited > 1)

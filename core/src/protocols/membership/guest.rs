@@ -34,8 +34,8 @@ use crate::{Context, Neighborhood, Never, Peer, Protocol, Ticks, as_set};
 #[doc(alias = "client")]
 pub struct Guest<P: Peer> {
     period: Ticks,
-    #[serde(serialize_with = "as_set")]
-    contacts: Vec<P>,
+    #[serde(rename = "contacts", serialize_with = "as_set")]
+    seeds: Vec<P>,
     /// The member that sends its list.
     source: Option<P>,
     /// The offset of the next page.
@@ -58,10 +58,10 @@ pub struct Period;
 impl<P: Peer> Guest<P> {
     /// Creates a client that asks these seeds, and retries after each `period`.
     #[must_use]
-    pub fn new(period: Ticks, contacts: impl IntoIterator<Item = P>) -> Self {
+    pub fn new(period: Ticks, seeds: impl IntoIterator<Item = P>) -> Self {
         Self {
             period,
-            contacts: contacts.into_iter().collect(),
+            seeds: seeds.into_iter().collect(),
             source: None,
             at: 0,
             has_progress: false,
@@ -90,12 +90,12 @@ impl<P: Peer> Guest<P> {
     }
 
     fn ask(&self, context: &mut Context<'_, P, Self>) {
-        let question = Message { kind: Kind::Ask { at: self.at }, digest: 0, records: Vec::new() };
+        let request = Message { kind: Kind::Ask { at: self.at }, digest: 0, records: Vec::new() };
         match self.source {
-            Some(source) => context.send(question, &[source]),
+            Some(source) => context.send(request, &[source]),
             None => {
-                let contacts = context.choose(&self.contacts, self.contacts.len());
-                context.send(question, &contacts);
+                let seeds = context.choose(&self.seeds, self.seeds.len());
+                context.send(request, &seeds);
             }
         }
     }

@@ -76,7 +76,7 @@ pub struct Members<P: Peer> {
     list: Vec<Member<P>>,
     /// The peers of the list, and an index of them.
     peers: Vec<P>,
-    places: PeerIndex,
+    by_address: PeerIndex,
     /// How many are alive or suspected.
     live: u32,
     suspected: u32,
@@ -108,7 +108,7 @@ impl<P: Peer> Members<P> {
         Self {
             list: Vec::new(),
             peers: Vec::new(),
-            places: PeerIndex::default(),
+            by_address: PeerIndex::default(),
             live: 0,
             suspected: 0,
             failed: 0,
@@ -150,7 +150,7 @@ impl<P: Peer> Members<P> {
     #[must_use]
     #[inline]
     pub fn at_place_of(&self, peer: &P) -> Option<&Member<P>> {
-        self.places.position(&self.peers, peer).map(|place| &self.list[place])
+        self.by_address.position(&self.peers, peer).map(|index| &self.list[index])
     }
 
     /// Whether `peer` is alive or suspected.
@@ -177,8 +177,8 @@ impl<P: Peer> Members<P> {
         most: u32,
         settings: &Settings,
     ) -> Result<Option<Merged<P>>, Full> {
-        let place = self.places.position(&self.peers, &record.peer);
-        let before = place.map(|place| &self.list[place]);
+        let index = self.by_address.position(&self.peers, &record.peer);
+        let before = index.map(|index| &self.list[index]);
         let is_news = before
             .is_none_or(|held| record.is_newer_than(&held.peer, held.incarnation, held.state));
         let known = before.filter(|held| held.peer == record.peer).map_or(0, |held| held.version);
@@ -197,8 +197,8 @@ impl<P: Peer> Members<P> {
         if is_news && record.state.is_live() && !was_live && self.live >= most {
             return Err(Full);
         }
-        let place = match place {
-            Some(place) => place,
+        let index = match index {
+            Some(index) => index,
             None if self.list.len() < most.saturating_add(settings.remembered) as usize => {
                 self.push(record.peer)
             }
@@ -208,7 +208,7 @@ impl<P: Peer> Members<P> {
             }
             None => return Ok(None),
         };
-        self.change(place, |member| {
+        self.change(index, |member| {
             if !is_same {
                 *member = Member::new(record.peer);
             }
@@ -226,15 +226,15 @@ impl<P: Peer> Members<P> {
     /// Lets a record with the maximum incarnation replace the entry for this address, unless that
     /// is alive.
     pub(super) fn make_refutable(&mut self, peer: &P) {
-        let place = self.places.position(&self.peers, peer);
-        if let Some(place) = place.filter(|&place| self.list[place].state != State::Alive) {
-            self.change(place, |member| member.incarnation = member.incarnation.min(u32::MAX - 1));
+        let index = self.by_address.position(&self.peers, peer);
+        if let Some(index) = index.filter(|&index| self.list[index].state != State::Alive) {
+            self.change(index, |member| member.incarnation = member.incarnation.min(u32::MAX - 1));
         }
     }
 
     /// Changes an entry, and updates the counters and the digest.
-    fn change(&mut self, place: usize, change: impl FnOnce(&mut Member<P>)) {
-        let member = &mut self.list[place];
+    fn change(&mut self, index: usize, change: impl FnOnce(&mut Member<P>)) {
+        let member = &mut self.list[index];
         self.digest = self.digest.wrapping_sub(member.digest());
         let before = member.state;
         change(member);
@@ -245,14 +245,14 @@ impl<P: Peer> Members<P> {
         count(&mut self.live, State::is_live);
         count(&mut self.suspected, |state| matches!(state, State::Suspected { .. }));
         count(&mut self.failed, |state| state == State::Failed);
-        self.peers[place] = member.peer;
+        self.peers[index] = member.peer;
     }
 
     /// Adds an entry. It counts as failed until it is changed.
     fn push(&mut self, peer: P) -> usize {
         self.list.push(Member { state: State::Failed, ..Member::new(peer) });
         self.peers.push(peer);
-        self.places.insert_last(&self.peers);
+        self.by_address.insert_last(&self.peers);
         self.failed += 1;
         self.list.len() - 1
     }
@@ -315,15 +315,15 @@ impl<P: Peer> Members<P> {
         self.list.retain(|member| member.state.is_live() || !is_needless(member));
         self.peers.clear();
         self.peers.extend(self.list.iter().map(|member| member.peer));
-        self.places.rebuild(&self.peers);
+        self.by_address.rebuild(&self.peers);
         self.failed = self.list.iter().filter(|it| it.state == State::Failed).count() as u32;
     }
 
     /// Records whether a probe of `peer` was acknowledged directly. Returns whether it has just
     /// reached `limit` indirect acks in a row.
     pub fn note_route(&mut self, peer: &P, is_direct: bool, limit: u8) -> bool {
-        let Some(place) = self.places.position(&self.peers, peer) else { return false };
-        let detours = &mut self.list[place].detours;
+        let Some(index) = self.by_address.position(&self.peers, peer) else { return false };
+        let detours = &mut self.list[index].detours;
         let before = *detours;
         *detours = if is_direct { 0 } else { limit.min(before.saturating_add(1)) };
         before < limit && *detours == limit
@@ -363,8 +363,8 @@ impl<P: Peer> From<Vec<Member<P>>> for Members<P> {
         let mut members = Self::new();
         for member in list {
             if members.at_place_of(&member.peer).is_none() {
-                let place = members.push(member.peer);
-                members.change(place, |entry| *entry = member);
+                let index = members.push(member.peer);
+                members.change(index, |entry| *entry = member);
             }
         }
         members

@@ -77,7 +77,7 @@ pub enum Kind<P: Peer> {
     },
 }
 
-const NEWS: u8 = 0;
+const GOSSIP: u8 = 0;
 const PING: u8 = 1;
 const ACK: u8 = 2;
 const RELAYED_PING: u8 = 3;
@@ -85,7 +85,7 @@ const RELAYED_ACK: u8 = 4;
 const RELAY: u8 = 5;
 const NACK: u8 = 6;
 const ASK: u8 = 7;
-const PIECE: u8 = 8;
+const PAGE: u8 = 8;
 
 impl<P: Peer> Kind<P> {
     /// Whether it belongs to an indirect probe.
@@ -102,7 +102,7 @@ impl<P: Peer> Kind<P> {
 impl<P: Peer> Wire for Kind<P> {
     fn encode(&self, frame: &mut Writer<'_>) {
         match self {
-            Self::News => frame.byte(NEWS),
+            Self::News => frame.byte(GOSSIP),
             Self::Ping { number, prober: None } => frame.value(&(PING, number)),
             Self::Ack { number, prober: None } => frame.value(&(ACK, number)),
             Self::Ping { number, prober: Some(it) } => frame.value(&(RELAYED_PING, number, it)),
@@ -110,13 +110,13 @@ impl<P: Peer> Wire for Kind<P> {
             Self::Relay { number, to } => frame.value(&(RELAY, number, to)),
             Self::Nack { number } => frame.value(&(NACK, number)),
             Self::Ask { at } => frame.value(&(ASK, at)),
-            Self::Piece { at, next } => frame.value(&(PIECE, at, next)),
+            Self::Piece { at, next } => frame.value(&(PAGE, at, next)),
         }
     }
 
     fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
         Ok(match frame.byte()? {
-            NEWS => Self::News,
+            GOSSIP => Self::News,
             PING => Self::Ping { number: frame.value()?, prober: None },
             ACK => Self::Ack { number: frame.value()?, prober: None },
             RELAYED_PING => Self::Ping { number: frame.value()?, prober: Some(frame.value()?) },
@@ -124,7 +124,7 @@ impl<P: Peer> Wire for Kind<P> {
             RELAY => Self::Relay { number: frame.value()?, to: frame.value()? },
             NACK => Self::Nack { number: frame.value()? },
             ASK => Self::Ask { at: frame.value()? },
-            PIECE => Self::Piece { at: frame.value()?, next: frame.value()? },
+            PAGE => Self::Piece { at: frame.value()?, next: frame.value()? },
             tag => return Err(Malformed::UnknownKind { tag }),
         })
     }

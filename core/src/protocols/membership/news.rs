@@ -76,29 +76,29 @@ impl<P: Peer> News<P> {
         }
     }
 
-    /// Appends at most `room` bytes of updates to the records of a message that goes to `copies`
-    /// members. An update is dropped after `limit` transmissions.
+    /// Appends at most `capacity` bytes of updates to the records of a message that goes to
+    /// `copies` members. An update is dropped after `limit` transmissions.
     pub fn take(
         &mut self,
         members: &Members<P>,
         records: &mut Vec<Record<P>>,
-        mut room: usize,
+        mut capacity: usize,
         (copies, limit): (u8, u8),
     ) {
         let mut taken = 0;
         for item in &self.queue {
             let Some(member) = members.get(&item.peer) else { break };
             let record = member.record(item.with_profile);
-            if record.length() > room || records.len() >= MAX_RECORDS {
+            if record.length() > capacity || records.len() >= MAX_RECORDS {
                 break;
             }
-            room -= record.length();
+            capacity -= record.length();
             records.push(record);
             taken += 1;
         }
         // From the last to the first: each item moves behind those that are still to be moved.
-        for place in (0..taken).rev() {
-            if let Some(item) = self.queue.remove(place) {
+        for index in (0..taken).rev() {
+            if let Some(item) = self.queue.remove(index) {
                 self.insert_again(item, copies, limit);
             }
         }
@@ -110,8 +110,8 @@ impl<P: Peer> News<P> {
     }
 
     fn remove(&mut self, peer: &P) -> Option<Item<P>> {
-        let place = self.queue.iter().position(|item| item.peer == *peer)?;
-        self.queue.remove(place)
+        let index = self.queue.iter().position(|item| item.peer == *peer)?;
+        self.queue.remove(index)
     }
 
     fn insert_again(&mut self, item: Item<P>, copies: u8, limit: u8) {
@@ -122,8 +122,8 @@ impl<P: Peer> News<P> {
     }
 
     fn insert(&mut self, item: Item<P>) {
-        let place = self.queue.partition_point(|other| other.sent <= item.sent);
-        self.queue.insert(place, item);
+        let index = self.queue.partition_point(|other| other.sent <= item.sent);
+        self.queue.insert(index, item);
     }
 }
 

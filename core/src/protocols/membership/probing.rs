@@ -86,8 +86,8 @@ impl<P: Peer> Probing<P> {
     /// Removes a member, and cancels its probes.
     pub fn remove(&mut self, peer: &P) {
         self.excuse(peer);
-        if let Some(place) = self.waiting.iter().position(|waiting| waiting == peer) {
-            self.waiting.swap_remove(place);
+        if let Some(index) = self.waiting.iter().position(|waiting| waiting == peer) {
+            self.waiting.swap_remove(index);
         }
     }
 
@@ -96,9 +96,9 @@ impl<P: Peer> Probing<P> {
         &mut self,
         context: &mut Context<'_, P, X>,
         numbers: u16,
-        patience: u8,
+        lifetime: u8,
     ) -> Option<Probe<P>> {
-        let peer = match self.silent(patience) {
+        let peer = match self.silent(lifetime) {
             Some(silent) => silent,
             None => self.draw(context)?,
         };
@@ -111,9 +111,9 @@ impl<P: Peer> Probing<P> {
     }
 
     /// The member that will be suspected after this period if it does not answer.
-    fn silent(&self, patience: u8) -> Option<P> {
+    fn silent(&self, lifetime: u8) -> Option<P> {
         let oldest = self.probes.front().filter(|probe| !probe.is_answered)?;
-        (self.probes.len() + 1 >= patience.into()).then_some(oldest.peer)
+        (self.probes.len() + 1 >= lifetime.into()).then_some(oldest.peer)
     }
 
     /// Draws a member that has not been probed in this round.
@@ -124,14 +124,14 @@ impl<P: Peer> Probing<P> {
         if self.waiting.is_empty() {
             return None;
         }
-        let place = context.random(self.waiting.len() as u32) as usize;
-        Some(self.waiting.swap_remove(place))
+        let index = context.random(self.waiting.len() as u32) as usize;
+        Some(self.waiting.swap_remove(index))
     }
 
-    /// Ends the probe that has lasted `patience` periods. If it has no ack, returns it and cancels
+    /// Ends the probe that has lasted `lifetime` periods. If it has no ack, returns it and cancels
     /// the later probes of its member.
-    pub fn end_oldest(&mut self, patience: u8) -> Option<Probe<P>> {
-        if self.probes.len() < usize::from(patience.max(1)) {
+    pub fn end_oldest(&mut self, lifetime: u8) -> Option<Probe<P>> {
+        if self.probes.len() < usize::from(lifetime.max(1)) {
             return None;
         }
         let silent = self.probes.pop_front().filter(|probe| !probe.is_answered)?;
@@ -150,9 +150,9 @@ impl<P: Peer> Probing<P> {
     /// unless it has ended or was already acknowledged.
     pub fn answer(&mut self, number: u16) -> Option<Probe<P>> {
         let is_it = |probe: &Probe<P>| probe.number == number && !probe.is_answered;
-        let place = self.probes.iter().rposition(is_it)?;
-        let probe = self.probes[place];
-        for earlier in self.probes.iter_mut().take(place + 1) {
+        let index = self.probes.iter().rposition(is_it)?;
+        let probe = self.probes[index];
+        for earlier in self.probes.iter_mut().take(index + 1) {
             earlier.is_answered |= earlier.peer == probe.peer;
         }
         Some(probe)

@@ -24,15 +24,15 @@ impl<P: Peer> Membership<P> {
         if let Some(record) = self.record_to_refute(&to) {
             records.insert(0, record);
         }
-        let mut room = self.settings.room();
+        let mut capacity = self.settings.room();
         let mut fits = |record: &Record<P>| {
-            let rest = room.checked_sub(record.length());
-            room = rest.unwrap_or_default();
+            let rest = capacity.checked_sub(record.length());
+            capacity = rest.unwrap_or_default();
             rest.is_some()
         };
         let fitting = records.iter().take(MAX_RECORDS).take_while(|record| fits(record)).count();
         records.truncate(fitting);
-        self.add_news(&mut records, 1);
+        self.add_updates(&mut records, 1);
         context.send(self.message(kind, records), &[to]);
     }
 
@@ -43,12 +43,12 @@ impl<P: Peer> Membership<P> {
 
     /// Fills a message that goes to `copies` members with queued updates.
     #[inline]
-    pub(super) fn add_news(&mut self, records: &mut Vec<Record<P>>, copies: u8) {
+    pub(super) fn add_updates(&mut self, records: &mut Vec<Record<P>>, copies: u8) {
         if !self.news.is_empty() {
             let used: usize = records.iter().map(Record::length).sum();
-            let room = self.settings.room().saturating_sub(used);
+            let capacity = self.settings.room().saturating_sub(used);
             let limit = self.settings.copies(self.members.live());
-            self.news.take(&self.members, records, room, (copies, limit));
+            self.news.take(&self.members, records, capacity, (copies, limit));
         }
     }
 
@@ -62,21 +62,21 @@ impl<P: Peer> Membership<P> {
     }
 
     /// Sends a page of the member list. Every page begins with this node's own record.
-    pub(super) fn send_piece(&mut self, context: &mut Context<'_, P, Self>, at: u32, to: P) {
+    pub(super) fn send_page(&mut self, context: &mut Context<'_, P, Self>, at: u32, to: P) {
         let me = context.me();
         let mut records = self.introduction(&me);
         records.extend(self.record_to_refute(&to));
         let used: usize = records.iter().map(Record::length).sum();
-        let mut room = self.settings.room().saturating_sub(used);
+        let mut capacity = self.settings.room().saturating_sub(used);
         let mut next = at;
         for member in self.members().iter().skip(at as usize) {
             let record = member.record(true);
-            if record.length() > room || records.len() >= MAX_RECORDS {
+            if record.length() > capacity || records.len() >= MAX_RECORDS {
                 break;
             }
             next += 1;
             if record.peer != me && record.peer != to {
-                room -= record.length();
+                capacity -= record.length();
                 records.push(record);
             }
         }

@@ -154,14 +154,14 @@ impl<P: Peer> Poll<P> {
     pub fn follow(&mut self, number: u64, message: Followed<P>, mut report: impl FnMut(Notice<P>)) {
         let ticket = message.ticket;
         self.messages.push_back(Followed { number, ..message });
-        let place = self.messages.len() - 1;
-        report(Notice::Sent { ticket, number, reach: self.reach(place) });
-        self.end_if_met(place, &mut report);
+        let index = self.messages.len() - 1;
+        report(Notice::Sent { ticket, number, reach: self.reach(index) });
+        self.end_if_met(index, &mut report);
     }
 
     /// The current delivery bound of a message.
-    fn reach(&self, place: usize) -> Reach<P> {
-        let message = &self.messages[place];
+    fn reach(&self, index: usize) -> Reach<P> {
+        let message = &self.messages[index];
         let counted = self.own + message.answers;
         let is_shown = message.stage == Stage::Met && message.shown > counted;
         let (have, doubt) =
@@ -171,11 +171,11 @@ impl<P: Peer> Poll<P> {
         Reach { have, of: self.size, doubt, silent: silent.collect() }
     }
 
-    fn end_if_met(&mut self, place: usize, report: &mut impl FnMut(Notice<P>)) {
-        let message = &mut self.messages[place];
+    fn end_if_met(&mut self, index: usize, report: &mut impl FnMut(Notice<P>)) {
+        let message = &mut self.messages[index];
         if message.stage == Stage::Pending && message.answers >= message.enough {
             message.stage = Stage::Met;
-            let (ticket, outcome) = (message.ticket, Outcome::Met(self.reach(place)));
+            let (ticket, outcome) = (message.ticket, Outcome::Met(self.reach(index)));
             report(Notice::Ended { ticket, outcome });
         }
     }
@@ -219,13 +219,13 @@ impl<P: Peer> Poll<P> {
         tick: Ticks,
         is_crowded: bool,
     ) {
-        for place in 0..self.messages.len() {
-            let message = &mut self.messages[place];
+        for index in 0..self.messages.len() {
+            let message = &mut self.messages[index];
             message.left = Ticks(message.left.0.saturating_sub(tick.0));
             if message.left == Ticks(0) && message.stage == Stage::Pending {
                 (message.stage, message.left) = (Stage::Late, message.within);
                 let ticket = message.ticket;
-                let outcome = self.late_outcome(place, context.neighborhood());
+                let outcome = self.late_outcome(index, context.neighborhood());
                 context.notify(Notice::Ended { ticket, outcome });
             }
         }
@@ -234,9 +234,9 @@ impl<P: Peer> Poll<P> {
     }
 
     /// The outcome of a message that has timed out.
-    fn late_outcome(&self, place: usize, view: &Neighborhood<P>) -> Outcome<P> {
-        let reach = self.reach(place);
-        let message = &self.messages[place];
+    fn late_outcome(&self, index: usize, view: &Neighborhood<P>) -> Outcome<P> {
+        let reach = self.reach(index);
+        let message = &self.messages[index];
         let is_gone = |peer: &P| {
             let has_left = self.of_view && !view.contains(peer);
             has_left
@@ -258,15 +258,15 @@ impl<P: Peer> Poll<P> {
         member.next = known.max(next);
         let begin = self.messages.partition_point(|message| message.number < known);
         let end = self.messages.partition_point(|message| message.number < next);
-        for place in begin..end.max(begin) {
-            let message = &mut self.messages[place];
+        for index in begin..end.max(begin) {
+            let message = &mut self.messages[index];
             if message.number < first {
                 message.lost.push(from);
                 continue;
             }
             message.answers += 1;
             report(Notice::Has { ticket: message.ticket, member: from });
-            self.end_if_met(place, &mut report);
+            self.end_if_met(index, &mut report);
         }
         let all = self.asked.len();
         self.messages.retain(|message| {

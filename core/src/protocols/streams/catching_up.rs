@@ -22,31 +22,31 @@ const MAX_ANSWERS: usize = 256;
 
 impl<P: Peer> Streams<P> {
     /// Lines 22 to 24.
-    pub(super) fn catch_up(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
-        let Stream { supply, quiet, .. } = &self.streams[place];
+    pub(super) fn catch_up(&mut self, context: &mut Context<'_, P, Self>, slot: usize) {
+        let Stream { supply, quiet, .. } = &self.streams[slot];
         // With stability nothing is lost by waiting, so a slow parent is kept.
         let is_flowing = self.stability.is_some() && *quiet < self.settings.patience.min(2);
-        if supply.offer.is_none() || is_flowing || self.credit(place) == 0 {
+        if supply.offer.is_none() || is_flowing || self.credit(slot) == 0 {
             return;
         }
         let most = self.most_failures();
-        let Stream { next, supply, .. } = &mut self.streams[place];
+        let Stream { next, supply, .. } = &mut self.streams[slot];
         let Some(Offer { from, oldest }) = supply.offer.take() else { return };
         let is_stored = oldest <= *next;
         supply.failures = if is_stored { 0 } else { most.min(supply.failures.saturating_add(1)) };
         let asks_origin = supply.source == Some(from) || !is_stored;
-        let asks_origin = asks_origin && !self.wants_any(place);
-        let stream = &mut self.streams[place];
-        let source = if asks_origin { stream.origin } else { from };
-        if let Some(former) = stream.supply.source.replace(source).filter(|it| *it != source) {
+        let asks_origin = asks_origin && !self.wants_any(slot);
+        let stream = &mut self.streams[slot];
+        let parent = if asks_origin { stream.origin } else { from };
+        if let Some(former) = stream.supply.source.replace(parent).filter(|it| *it != parent) {
             context.send(Message::Stop { origin: stream.origin }, &[former]);
         }
-        self.want(context, place, true);
+        self.want(context, slot, true);
     }
 
     /// Whether the node has given up on the next segment, and accepts any later one.
-    pub(super) fn wants_any(&self, place: usize) -> bool {
-        self.streams[place].supply.failures >= self.most_failures()
+    pub(super) fn wants_any(&self, slot: usize) -> bool {
+        self.streams[slot].supply.failures >= self.most_failures()
     }
 
     /// After how many periods without the next segment a node gives up on it.
@@ -55,24 +55,24 @@ impl<P: Peer> Streams<P> {
     }
 
     /// The next digest. If not all streams fit, they are listed round-robin.
-    pub(super) fn next_heads(&mut self) -> Vec<Head<P>> {
-        let told = self.streams.iter().filter(|stream| stream.is_told(&self.settings));
-        let (count, most) = (told.clone().count(), self.settings.heads());
-        let first = if count > most { self.first_told as usize % count } else { 0 };
-        let heads = told.cycle().skip(first).take(count.min(most)).map(Stream::head).collect();
-        self.first_told = if count > most { (first + most) as u32 } else { 0 };
+    pub(super) fn next_digest(&mut self) -> Vec<Head<P>> {
+        let announced = self.streams.iter().filter(|stream| stream.is_told(&self.settings));
+        let (count, most) = (announced.clone().count(), self.settings.heads());
+        let first = if count > most { self.digest_start as usize % count } else { 0 };
+        let heads = announced.cycle().skip(first).take(count.min(most)).map(Stream::head).collect();
+        self.digest_start = if count > most { (first + most) as u32 } else { 0 };
         heads
     }
 
     /// Lines 25 to 29.
-    pub(super) fn on_heads(
+    pub(super) fn on_digest(
         &mut self,
         context: &mut Context<'_, P, Self>,
         from: P,
         heads: &[Head<P>],
         answer: bool,
     ) {
-        heads.iter().for_each(|head| self.on_head(context, from, head));
+        heads.iter().for_each(|head| self.on_digest_entry(context, from, head));
         if answer {
             return;
         }
@@ -82,8 +82,8 @@ impl<P: Peer> Streams<P> {
             let listed = heads.iter().find(|head| head.origin == stream.origin);
             listed.map_or(names_all || is_recent(stream), |head| head.next < stream.next)
         };
-        let told = self.streams.iter().filter(|stream| stream.is_told(&self.settings));
-        let mut more: Vec<_> = told.filter(has_more).collect();
+        let announced = self.streams.iter().filter(|stream| stream.is_told(&self.settings));
+        let mut more: Vec<_> = announced.filter(has_more).collect();
         let answers = if context.neighborhood().contains(&from) { MAX_ANSWERS } else { 1 };
         if more.len() > answers * self.settings.heads() {
             more.sort_by_key(|stream| stream.quiet);
@@ -94,7 +94,7 @@ impl<P: Peer> Streams<P> {
         }
     }
 
-    fn on_head(&mut self, context: &mut Context<'_, P, Self>, from: P, head: &Head<P>) {
+    fn on_digest_entry(&mut self, context: &mut Context<'_, P, Self>, from: P, head: &Head<P>) {
         let Head { origin, age, oldest, next } = *head;
         if origin == context.me() {
             return self.on_report(context, from, next, false);
@@ -103,12 +103,12 @@ impl<P: Peer> Streams<P> {
         }
         let is_older = age > self.age.saturating_add(self.settings.patience);
         let (begin, first_message) = if is_older { (next, None) } else { (0, Some(0)) };
-        let Some(place) = self.place_of(context, origin, begin, first_message) else { return };
-        let Stream { next: mine, supply, .. } = &self.streams[place];
+        let Some(slot) = self.slot_of(context, origin, begin, first_message) else { return };
+        let Stream { next: mine, supply, .. } = &self.streams[slot];
         if supply.source == Some(from) && next > oldest && oldest > *mine {
-            self.pass_over(context, place, Offer { from, oldest });
+            self.pass_over(context, slot, Offer { from, oldest });
         }
-        let Stream { next: mine, supply, .. } = &mut self.streams[place];
+        let Stream { next: mine, supply, .. } = &mut self.streams[slot];
         if next > *mine && next > oldest {
             let oldest = oldest.max(*mine);
             if supply.offer.is_none_or(|known| oldest <= known.oldest) {
@@ -120,21 +120,21 @@ impl<P: Peer> Streams<P> {
         if supply.source.is_none() {
             supply.source = Some(if oldest > *mine { origin } else { from });
             let again = next > *mine;
-            self.want(context, place, again);
+            self.want(context, slot, again);
         }
     }
 
     /// Lines 26 to 28, for one stream whose parent has only later segments.
-    fn pass_over(&mut self, context: &mut Context<'_, P, Self>, place: usize, later: Offer<P>) {
-        let (wants_any, most) = (self.wants_any(place), self.most_failures());
-        let Stream { origin, next, sequence, supply, tracking, .. } = &mut self.streams[place];
+    fn pass_over(&mut self, context: &mut Context<'_, P, Self>, slot: usize, later: Offer<P>) {
+        let (wants_any, most) = (self.wants_any(slot), self.most_failures());
+        let Stream { origin, next, sequence, supply, tracking, .. } = &mut self.streams[slot];
         let is_released = tracking.held > Some(*next);
         if wants_any {
-            self.streams[place].skip_to(later.oldest);
+            self.streams[slot].skip_to(later.oldest);
         } else if later.from == *origin && (*sequence == Some(0) || is_released) {
             let best = supply.offer.filter(|known| known.oldest <= later.oldest);
             (supply.offer, supply.failures) = (best.or(Some(later)), most);
-            self.catch_up(context, place);
+            self.catch_up(context, slot);
         }
     }
 }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use crate::protocols::streams::Streams;
-use crate::protocols::streams::limits::{max_joined, max_pieces};
+use crate::protocols::streams::limits::{max_fragments, max_joined};
 use crate::protocols::streams::part::{Content, Part, messages};
 use crate::protocols::streams::settings::Notice;
 use crate::protocols::streams::stream::Stream;
@@ -15,30 +15,30 @@ impl<P: Peer> Streams<P> {
     pub(super) fn deliver(
         &mut self,
         context: &mut Context<'_, P, Self>,
-        place: usize,
-        part: &Part,
+        slot: usize,
+        segment: &Part,
     ) {
-        let stream = &mut self.streams[place];
-        let is_next = |stream: &Stream<P>| stream.sequence == Some(part.sequence);
-        match &part.content {
+        let stream = &mut self.streams[slot];
+        let is_next = |stream: &Stream<P>| stream.sequence == Some(segment.sequence);
+        match &segment.content {
             Content::Messages(block) => {
                 stream.end_message();
-                report_missed(context, stream, part.sequence);
-                for (sequence, message) in (part.sequence..).zip(messages(block)) {
+                report_missed(context, stream, segment.sequence);
+                for (sequence, message) in (segment.sequence..).zip(messages(block)) {
                     deliver_next(context, stream, sequence, message);
                 }
             }
             Content::Piece { index, count, .. } => {
                 if *index == 0 {
                     stream.end_message();
-                    report_missed(context, stream, part.sequence);
+                    report_missed(context, stream, segment.sequence);
                 }
                 if !is_next(stream)
                     || *index != stream.pieces
-                    || *count > max_pieces(&self.settings)
+                    || *count > max_fragments(&self.settings)
                 {
                     stream.end_message();
-                    return report_missed(context, stream, part.sequence + 1);
+                    return report_missed(context, stream, segment.sequence + 1);
                 }
                 stream.pieces += 1;
                 stream.reserved = count.saturating_sub(stream.pieces);
@@ -46,17 +46,17 @@ impl<P: Peer> Streams<P> {
                     let message = stream.joined();
                     stream.end_message();
                     if message.len() > max_joined(&self.settings) {
-                        return report_missed(context, stream, part.sequence + 1);
+                        return report_missed(context, stream, segment.sequence + 1);
                     }
-                    deliver_next(context, stream, part.sequence, message);
+                    deliver_next(context, stream, segment.sequence, message);
                 }
             }
         }
     }
 
     /// Emits [`Notice::Has`], if progress reports are enabled.
-    pub(super) fn notify_progress(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
-        let Stream { origin, sequence, unbroken, key, .. } = &mut self.streams[place];
+    pub(super) fn notify_progress(&mut self, context: &mut Context<'_, P, Self>, slot: usize) {
+        let Stream { origin, sequence, unbroken, key, .. } = &mut self.streams[slot];
         if let Some(next) = sequence.filter(|_| self.reported.is_some()) {
             context.notify(Notice::Has {
                 origin: *origin,

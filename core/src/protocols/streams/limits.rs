@@ -8,18 +8,18 @@ use crate::protocols::streams::part::{Content, Part};
 use crate::protocols::streams::settings::Settings;
 
 /// The most bytes in the content of a segment.
-pub(super) fn max_part(settings: &Settings) -> usize {
+pub(super) fn max_segment(settings: &Settings) -> usize {
     settings.part().saturating_add(settings.part() / 4)
 }
 
 /// The smallest fragment size that an origin may use for the longest message.
-fn min_part(settings: &Settings) -> usize {
+fn min_segment(settings: &Settings) -> usize {
     settings.part() - settings.part() / 5
 }
 
 /// The most fragments of a message.
-pub(super) fn max_pieces(settings: &Settings) -> u32 {
-    settings.max_payload.div_ceil(min_part(settings) as u32).max(1)
+pub(super) fn max_fragments(settings: &Settings) -> u32 {
+    settings.max_payload.div_ceil(min_segment(settings) as u32).max(1)
 }
 
 /// The most bytes in a reassembled message: `max_payload`, rounded up to whole segments.
@@ -28,17 +28,17 @@ pub(super) fn max_joined(settings: &Settings) -> usize {
 }
 
 /// The setting that this segment, or its message, exceeds.
-pub(super) fn exceeded_by(settings: &Settings, part: &Part) -> Option<&'static str> {
-    let size = part.bytes().len();
-    match part.content {
-        _ if size > max_part(settings) => Some("max_message"),
+pub(super) fn exceeded_by(settings: &Settings, segment: &Part) -> Option<&'static str> {
+    let size = segment.bytes().len();
+    match segment.content {
+        _ if size > max_segment(settings) => Some("max_message"),
         // All fragments but the last have the size of the first.
         Content::Piece { index: 0, count, .. } => {
             let before_last = size as u64 * u64::from(count.saturating_sub(1));
             if before_last >= settings.max_payload.into() {
                 Some("max_payload")
             } else {
-                (count > max_pieces(settings)).then_some("max_message")
+                (count > max_fragments(settings)).then_some("max_message")
             }
         }
         _ => None,

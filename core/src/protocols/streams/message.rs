@@ -81,10 +81,10 @@ pub struct Head<P: Peer> {
 }
 
 const MESSAGES: u8 = 0;
-const PIECE: u8 = 1;
+const FRAGMENT: u8 = 1;
 const WANT: u8 = 2;
 const STOP: u8 = 3;
-const HEADS: u8 = 4;
+const DIGEST: u8 = 4;
 
 impl<P: Peer> Wire for Message<P> {
     fn encode(&self, frame: &mut Writer<'_>) {
@@ -94,7 +94,7 @@ impl<P: Peer> Wire for Message<P> {
                 match part.content {
                     Content::Messages(_) => frame.value(&(MESSAGES, header)),
                     Content::Piece { index, count, .. } => {
-                        frame.value(&(PIECE, header, index, count));
+                        frame.value(&(FRAGMENT, header, index, count));
                     }
                 }
                 frame.payload(part.bytes());
@@ -104,7 +104,7 @@ impl<P: Peer> Wire for Message<P> {
             }
             Self::Stop { origin } => frame.value(&(STOP, origin)),
             Self::Heads { heads, answer } => {
-                frame.value(&(HEADS, answer));
+                frame.value(&(DIGEST, answer));
                 frame.list(heads, Writer::value);
             }
         }
@@ -117,7 +117,7 @@ impl<P: Peer> Wire for Message<P> {
                 let content = Content::Messages(frame.payload(MAX_PAYLOAD)?);
                 Ok(Self::Part { origin, number, silence, part: Part { sequence, key, content } })
             }
-            PIECE => {
+            FRAGMENT => {
                 let (origin, number, silence, sequence, key, index, count) = frame.value()?;
                 let content = Content::Piece { index, count, bytes: frame.payload(MAX_PAYLOAD)? };
                 Ok(Self::Part { origin, number, silence, part: Part { sequence, key, content } })
@@ -127,7 +127,7 @@ impl<P: Peer> Wire for Message<P> {
                 Ok(Self::Want { origin, next, credit, lost })
             }
             STOP => Ok(Self::Stop { origin: frame.value()? }),
-            HEADS => {
+            DIGEST => {
                 let answer = frame.value()?;
                 Ok(Self::Heads { heads: frame.list(MAX_HEADS, Reader::value)?, answer })
             }

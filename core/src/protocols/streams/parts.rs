@@ -47,10 +47,10 @@ impl Parts {
 
     /// The segment at this index.
     #[must_use]
-    pub fn get(&self, place: usize) -> Option<&Part> {
+    pub fn get(&self, index: usize) -> Option<&Part> {
         let first = self.blocks.front()?;
-        match place.checked_sub(first.len()) {
-            None => first.get(place),
+        match index.checked_sub(first.len()) {
+            None => first.get(index),
             Some(later) => self.blocks.get(1 + later / BLOCK)?.get(later % BLOCK),
         }
     }
@@ -61,13 +61,13 @@ impl Parts {
     }
 
     /// Appends a segment.
-    pub fn push(&mut self, part: Part) {
+    pub fn push(&mut self, segment: Part) {
         self.len += 1;
         match self.blocks.back_mut() {
-            Some(last) if last.len() < BLOCK => last.push_back(part),
+            Some(last) if last.len() < BLOCK => last.push_back(segment),
             last => {
                 self.spare.reserve_exact(if last.is_some() { BLOCK } else { 1 });
-                self.spare.push_back(part);
+                self.spare.push_back(segment);
                 self.blocks.push_back(mem::take(&mut self.spare));
             }
         }
@@ -102,7 +102,7 @@ impl Parts {
 impl FromIterator<Part> for Parts {
     fn from_iter<I: IntoIterator<Item = Part>>(parts: I) -> Self {
         let mut queue = Self::default();
-        parts.into_iter().for_each(|part| queue.push(part));
+        parts.into_iter().for_each(|segment| queue.push(segment));
         queue
     }
 }
@@ -118,7 +118,7 @@ impl Eq for Parts {}
 impl Hash for Parts {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.len.hash(state);
-        self.iter().for_each(|part| part.hash(state));
+        self.iter().for_each(|segment| segment.hash(state));
     }
 }
 
@@ -131,7 +131,7 @@ impl fmt::Debug for Parts {
 impl Serialize for Parts {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut parts = serializer.serialize_seq(Some(self.len))?;
-        self.iter().try_for_each(|part| parts.serialize_element(part))?;
+        self.iter().try_for_each(|segment| parts.serialize_element(segment))?;
         parts.end()
     }
 }

@@ -71,50 +71,50 @@ impl<P: Peer> Streams<P> {
     /// Handles a poll. An origin behind NAT is seen at another address.
     pub(super) fn on_poll(&mut self, context: &mut Context<'_, P, Self>, from: P, poll: Status<P>) {
         let is_of_origin = from == poll.origin || poll.origin.can_appear_as(&from);
-        let place = self.streams.find(poll.origin).filter(|_| is_of_origin);
-        let Some(place) = place else { return };
-        let Stream { next, tracking, .. } = &mut self.streams[place];
+        let slot = self.streams.find(poll.origin).filter(|_| is_of_origin);
+        let Some(slot) = slot else { return };
+        let Stream { next, tracking, .. } = &mut self.streams[slot];
         tracking.announced = tracking.announced.max(poll.next);
         (tracking.held, tracking.since_poll) = (tracking.held.max(Some(poll.stable)), 0);
         tracking.report_to = (*next < tracking.announced).then_some(from);
-        if poll.stable < poll.next && self.keeps_up(place) {
-            self.report(context, place, from);
+        if poll.stable < poll.next && self.keeps_up(slot) {
+            self.report(context, slot, from);
         }
     }
 
     /// Whether the origin should wait for this node: the application is reading, and the node is
     /// receiving segments, or has no reason to expect any.
-    fn keeps_up(&self, place: usize) -> bool {
+    fn keeps_up(&self, slot: usize) -> bool {
         let patience = self.settings.patience;
-        let tracking = &self.streams[place].tracking;
+        let tracking = &self.streams[slot].tracking;
         let is_reading = self.accepts || self.stability.as_ref().is_some_and(|it| it.reading > 0);
         let is_receiving = || self.streams.iter().skip(OWN + 1).any(|it| it.quiet < patience);
         is_reading && !tracking.is_rejected && (tracking.waited < patience.max(2) || is_receiving())
     }
 
-    fn report(&self, context: &mut Context<'_, P, Self>, place: usize, to: P) {
-        let Stream { origin, next, .. } = self.streams[place];
+    fn report(&self, context: &mut Context<'_, P, Self>, slot: usize, to: P) {
+        let Stream { origin, next, .. } = self.streams[slot];
         context.send(Status { origin, next, stable: next }.message(), &[to]);
     }
 
     /// Records that a segment of the stream was accepted.
-    pub(super) fn note_progress(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
-        let Stream { next, tracking, .. } = &mut self.streams[place];
+    pub(super) fn note_progress(&mut self, context: &mut Context<'_, P, Self>, slot: usize) {
+        let Stream { next, tracking, .. } = &mut self.streams[slot];
         (tracking.waited, tracking.is_rejected) = (0, false);
         tracking.expected = tracking.expected.saturating_sub(1);
         if let Some(to) = tracking.report_to.take_if(|_| *next >= tracking.announced) {
-            self.report(context, place, to);
+            self.report(context, slot, to);
         }
     }
 
     /// Counts a period for the stream of another origin.
-    pub(super) fn track_period(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
+    pub(super) fn track_period(&mut self, context: &mut Context<'_, P, Self>, slot: usize) {
         let patience = self.settings.patience;
-        let stream = &self.streams[place];
+        let stream = &self.streams[slot];
         let is_incomplete =
             stream.pieces > 0 || stream.has_gap() || stream.next < stream.tracking.announced;
-        let is_waiting = is_incomplete && self.credit(place) > 0;
-        let Stream { origin, tracking, .. } = &mut self.streams[place];
+        let is_waiting = is_incomplete && self.credit(slot) > 0;
+        let Stream { origin, tracking, .. } = &mut self.streams[slot];
         if tracking.held.is_some() {
             tracking.since_poll += 1;
             if tracking.since_poll >= patience.saturating_mul(HOLD) {
@@ -130,39 +130,39 @@ impl<P: Peer> Streams<P> {
         // per period.
         let is_trickling = mem::replace(&mut tracking.expected, if is_waiting { 2 } else { 0 }) > 0;
         if is_waiting && tracking.waited == most && is_gone {
-            self.give_up(context, place);
+            self.give_up(context, slot);
         } else if is_waiting && is_trickling {
-            self.want(context, place, true);
+            self.want(context, slot, true);
         }
     }
 
     /// Reports as missed the messages that are known to exist, and that no survivor has offered.
-    fn give_up(&mut self, context: &mut Context<'_, P, Self>, place: usize) {
-        let stream = &mut self.streams[place];
+    fn give_up(&mut self, context: &mut Context<'_, P, Self>, slot: usize) {
+        let stream = &mut self.streams[slot];
         let last = stream.drop_ahead().max(stream.sequence);
         stream.end_message();
         (stream.tracking.announced, stream.tracking.report_to) = (0, None);
         if let Some(last) = last {
             report_missed(context, stream, last + 1);
-            self.notify_progress(context, place);
+            self.notify_progress(context, slot);
         }
     }
 
     /// A member has failed or left. Its children subscribe at the origin, the only node that is
     /// certain not to be their descendant.
     pub(super) fn on_departure(&mut self, context: &mut Context<'_, P, Self>, member: P) {
-        for place in 0..self.streams.len() {
-            let stream = &self.streams[place];
+        for slot in 0..self.streams.len() {
+            let stream = &self.streams[slot];
             let (origin, is_orphan) = (stream.origin, stream.supply.source == Some(member));
             if stream.subscribers.iter().any(|it| it.peer == member) {
                 self.on_stop(context, member, origin);
             }
             if origin == member {
                 // The survivors exchange digests of the stream once more.
-                self.streams[place].quiet = 0;
+                self.streams[slot].quiet = 0;
             } else if is_orphan && context.neighborhood().contains(&origin) {
-                self.streams[place].supply.source = Some(origin);
-                self.want(context, place, false);
+                self.streams[slot].supply.source = Some(origin);
+                self.want(context, slot, false);
             }
         }
     }

@@ -7,7 +7,7 @@ use crate::{Context, Neighborhood, Peer};
 
 impl<P: Peer> Streams<P> {
     /// The index of a stream. A new one begins at this segment and message.
-    pub(super) fn place_of(
+    pub(super) fn slot_of(
         &mut self,
         context: &mut Context<'_, P, Self>,
         origin: P,
@@ -21,7 +21,7 @@ impl<P: Peer> Streams<P> {
         if known.is_some() {
             return known;
         }
-        if !self.make_place(origin, context.neighborhood()) {
+        if !self.make_stream_slot(origin, context.neighborhood()) {
             context.notify(Notice::TurnedAway(origin));
             return None;
         }
@@ -31,7 +31,7 @@ impl<P: Peer> Streams<P> {
 
     /// Evicts old streams until an unreserved slot is free. Returns whether this origin gets a
     /// slot.
-    fn make_place(&mut self, origin: P, neighborhood: &Neighborhood<P>) -> bool {
+    fn make_stream_slot(&mut self, origin: P, neighborhood: &Neighborhood<P>) -> bool {
         let Settings { streams, for_neighbors, .. } = self.settings;
         while self.streams.len() >= streams.saturating_sub(for_neighbors).into() {
             if !self.forget_one(neighborhood) {
@@ -47,6 +47,6 @@ impl<P: Peer> Streams<P> {
         let others = self.streams.iter().enumerate().skip(OWN + 1);
         let old = others.filter(|(_, stream)| stream.may_be_forgotten(&self.settings));
         let oldest = old.max_by_key(|(_, it)| (!neighborhood.contains(&it.origin), it.silence));
-        oldest.map(|(place, _)| place).map(|place| self.streams.remove(place)).is_some()
+        oldest.map(|(slot, _)| slot).map(|slot| self.streams.remove(slot)).is_some()
     }
 }

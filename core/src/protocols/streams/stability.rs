@@ -119,7 +119,7 @@ impl<P: Peer> Streams<P> {
     /// Whether the members have capacity for this many more segments. An origin takes at most as
     /// much of their stores as remains free, so all busy origins get equal shares. Any origin can
     /// send one message.
-    pub(super) fn members_have_room(&self, parts: u64) -> bool {
+    pub(super) fn members_have_capacity(&self, parts: u64) -> bool {
         self.stability.as_ref().is_none_or(|stability| {
             let unstable = self.streams[OWN].needed();
             let left = u64::from(self.settings.store).saturating_sub(self.streams.usage().held);
@@ -176,7 +176,7 @@ impl<P: Peer> Streams<P> {
             let counted = members.map(Option::unwrap_or_default);
             let counted = counted.filter(|member| member.is_counted(self.settings.patience));
             let least = counted.map(|member| member.next).fold(own.next, u64::min).max(it.stable);
-            it.stable = match own.part(least).map(|part| &part.content) {
+            it.stable = match own.part(least).map(|segment| &segment.content) {
                 Some(Content::Piece { index, .. }) => least - u64::from(*index),
                 _ => least,
             };

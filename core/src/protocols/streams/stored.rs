@@ -24,7 +24,8 @@ pub(super) struct Stored<P: Peer> {
     mode: Mode<P>,
     age: u8,
     ticking: bool,
-    first_told: u32,
+    #[serde(rename = "first_told")]
+    digest_start: u32,
 }
 
 /// The first two variants are written as the `Option` that they replace.
@@ -38,14 +39,14 @@ enum Mode<P: Peer> {
 
 impl<P: Peer> From<Streams<P>> for Stored<P> {
     fn from(it: Streams<P>) -> Self {
-        let Streams { settings, fanout, draft, accepts, age, ticking, first_told, .. } = it;
+        let Streams { settings, fanout, draft, accepts, age, ticking, digest_start, .. } = it;
         let tracking = it.streams.iter().map(|stream| stream.tracking);
         let mode = match it.stability {
             Some(stability) => Mode::Stable(it.reported, stability, tracking.collect()),
             None => it.reported.map_or(Mode::Plain, Mode::Reporting),
         };
         let streams = it.streams.to_vec();
-        Self { settings, fanout, draft, streams, accepts, mode, age, ticking, first_told }
+        Self { settings, fanout, draft, streams, accepts, mode, age, ticking, digest_start }
     }
 }
 
@@ -59,7 +60,7 @@ impl<P: Peer> From<Stored<P>> for Streams<P> {
             accepts,
             age,
             ticking,
-            first_told,
+            digest_start,
             mode,
         } = it;
         let (reported, stability, tracking) = match mode {
@@ -79,7 +80,7 @@ impl<P: Peer> From<Stored<P>> for Streams<P> {
             stability,
             age,
             ticking,
-            first_told,
+            digest_start,
         }
     }
 }

@@ -180,8 +180,8 @@ impl<P: Peer> Stream<P> {
     }
 
     /// Buffers an out-of-order segment.
-    pub fn keep_ahead(&mut self, number: u64, part: Part) {
-        self.ahead.insert(number, part);
+    pub fn keep_ahead(&mut self, number: u64, segment: Part) {
+        self.ahead.insert(number, segment);
     }
 
     /// Advances to message number `next`. Returns the first and the last number that this skips.
@@ -226,8 +226,8 @@ impl<P: Peer> Stream<P> {
     }
 
     /// Appends the next segment.
-    pub fn push(&mut self, part: Part) {
-        self.parts.push(part);
+    pub fn push(&mut self, segment: Part) {
+        self.parts.push(segment);
         self.next += 1;
         self.quiet = 0;
         (self.supply.gap, self.supply.lacking) = (0, 0);
@@ -254,7 +254,7 @@ impl<P: Peer> Stream<P> {
 
     /// Drops the out-of-order segments. Returns the number of a message in the last of them.
     pub(super) fn drop_ahead(&mut self) -> Option<u64> {
-        mem::take(&mut self.ahead).pop_last().map(|(_, part)| part.sequence)
+        mem::take(&mut self.ahead).pop_last().map(|(_, segment)| segment.sequence)
     }
 
     /// Frees unused capacity, which each origin that has ever sent would otherwise keep.
@@ -271,24 +271,24 @@ impl<P: Peer> Stream<P> {
         self.ahead.clear();
         (self.next, self.copied) = (next, next);
         self.end_message();
-        for subscriber in &mut self.subscribers {
-            (subscriber.acknowledged, subscriber.sent) = (next, next);
+        for child in &mut self.subscribers {
+            (child.acknowledged, child.sent) = (next, next);
         }
     }
 
     /// Finds or adds the child `peer`. A new child has all segments before `next`. Returns `None`
     /// if it is new, and there are already `most` children.
     pub fn subscriber(&mut self, peer: P, next: u64, most: usize) -> Option<&mut Subscriber<P>> {
-        let known = self.subscribers.iter().position(|subscriber| subscriber.peer == peer);
+        let known = self.subscribers.iter().position(|child| child.peer == peer);
         if known.is_none() && self.subscribers.len() >= most {
             return None;
         }
-        let place = known.unwrap_or_else(|| {
+        let index = known.unwrap_or_else(|| {
             let new = Subscriber { peer, acknowledged: next, sent: next, limit: next, stalled: 0 };
             self.subscribers.push(new);
             self.subscribers.len() - 1
         });
-        self.subscribers.get_mut(place)
+        self.subscribers.get_mut(index)
     }
 
     /// Whether the stream is announced in digests: it has begun, and will not be evicted soon.
@@ -319,10 +319,10 @@ impl<P: Peer> Stream<P> {
         if self.copied == self.next {
             self.silence = forget_after.unwrap_or_default().min(self.silence.saturating_add(1));
         }
-        for subscriber in &mut self.subscribers {
-            let lacks_parts = subscriber.acknowledged < self.next;
-            let stalled = subscriber.stalled.saturating_add(2);
-            subscriber.stalled = if lacks_parts { stalled } else { 0 };
+        for child in &mut self.subscribers {
+            let lacks_segments = child.acknowledged < self.next;
+            let stalled = child.stalled.saturating_add(2);
+            child.stalled = if lacks_segments { stalled } else { 0 };
         }
     }
 
@@ -330,7 +330,7 @@ impl<P: Peer> Stream<P> {
     /// node's own unstable ones, the fragments of an incomplete message, and the last segment.
     #[must_use]
     pub fn needed(&self) -> u64 {
-        let acknowledged = self.subscribers.iter().map(|subscriber| subscriber.acknowledged);
+        let acknowledged = self.subscribers.iter().map(|child| child.acknowledged);
         let first = self.copied.min(self.tracking.pinned.unwrap_or(u64::MAX));
         let lacked = self.next - acknowledged.fold(first, u64::min);
         lacked.max(self.pieces.into()).max(1).min(self.parts.len() as u64)
@@ -352,18 +352,18 @@ impl<P: Peer> Stream<P> {
     /// marks it as sent to them.
     pub fn next_to_send(&mut self) -> Option<(u64, Peers<P>)> {
         let mut to = Peers::new();
-        self.select_subscribers(&mut to).map(|number| (number, to))
+        self.select_children(&mut to).map(|number| (number, to))
     }
 
     /// As `next_to_send`, but fills the caller's list, which is too large to return per segment.
-    pub(super) fn select_subscribers(&mut self, to: &mut Peers<P>) -> Option<u64> {
+    pub(super) fn select_children(&mut self, to: &mut Peers<P>) -> Option<u64> {
         let waiting = self.subscribers.iter().filter(|it| it.sent < it.limit);
         let number = waiting.map(|it| it.sent).min().filter(|number| *number < self.next)?;
         to.clear();
-        for subscriber in &mut self.subscribers {
-            if subscriber.sent == number && number < subscriber.limit {
-                subscriber.sent += 1;
-                to.push(subscriber.peer);
+        for child in &mut self.subscribers {
+            if child.sent == number && number < child.limit {
+                child.sent += 1;
+                to.push(child.peer);
             }
         }
         Some(number)
@@ -374,9 +374,9 @@ impl<P: Peer> Stream<P> {
         (0..self.pieces).for_each(|_| self.parts.drop_latest());
         self.next -= u64::from(self.pieces);
         self.copied = self.copied.min(self.next);
-        for subscriber in &mut self.subscribers {
-            subscriber.acknowledged = subscriber.acknowledged.min(self.next);
-            subscriber.sent = subscriber.sent.min(self.next);
+        for child in &mut self.subscribers {
+            child.acknowledged = child.acknowledged.min(self.next);
+            child.sent = child.sent.min(self.next);
         }
         self.supply.acknowledged = self.supply.acknowledged.min(self.next);
         self.end_message();
@@ -393,7 +393,7 @@ impl<P: Peer> Stream<P> {
         let numbers = self.next - u64::from(self.pieces)..self.next;
         let pieces = numbers.filter_map(|number| self.part(number)).map(Part::bytes);
         let mut message = Vec::with_capacity(pieces.clone().map(Bytes::len).sum());
-        pieces.for_each(|piece| message.extend_from_slice(piece));
+        pieces.for_each(|fragment| message.extend_from_slice(fragment));
         message.into()
     }
 

@@ -98,8 +98,8 @@ impl<P: Peer> Table<P> {
         self.positions.update(&self.streams, |stream| stream.origin);
     }
 
-    pub(super) fn remove(&mut self, place: usize) {
-        self.streams.remove(place);
+    pub(super) fn remove(&mut self, slot: usize) {
+        self.streams.remove(slot);
         *self = Self::new(mem::take(&mut self.streams));
     }
 
@@ -112,9 +112,9 @@ impl<P: Peer> Table<P> {
     /// Selects the streams that have work at a tick, and returns their number; see [`Self::due`].
     pub(super) fn select(&mut self, is_due: impl Fn(&Stream<P>) -> bool) -> usize {
         let Self { streams, touched, is_touched, open, .. } = self;
-        touched.retain(|&place| {
-            is_touched[place] = *open == Some(place) || is_due(&streams[place]);
-            is_touched[place]
+        touched.retain(|&slot| {
+            is_touched[slot] = *open == Some(slot) || is_due(&streams[slot]);
+            is_touched[slot]
         });
         touched.sort_unstable();
         touched.len()
@@ -125,25 +125,25 @@ impl<P: Peer> Table<P> {
         self.touched[index]
     }
 
-    /// Evicts a segment that is not needed, to store one of the stream at `place`. Returns whether
+    /// Evicts a segment that is not needed, to store one of the stream at `slot`. Returns whether
     /// there was one. It is taken from the stream that caches the most, and first from those that
     /// are no longer announced. Unstable segments come last.
-    pub(super) fn evict(&mut self, place: usize, usage: Usage, settings: &Settings) -> bool {
+    pub(super) fn evict(&mut self, slot: usize, usage: Usage, settings: &Settings) -> bool {
         let Usage { cached, squares, .. } = usage;
         let spare = |stream: &Stream<P>| match cached {
             0 => stream.spare(),
             _ => Usage::of(stream).cached,
         };
         // The mean is weighted by size, so idle streams do not lower it.
-        let is_among_largest = || cached > 0 && 2 * spare(&self[place]) * cached >= squares;
+        let is_among_largest = || cached > 0 && 2 * spare(&self[slot]) * cached >= squares;
         let chosen = if self.len() > FEW && is_among_largest() {
-            Some(place)
+            Some(slot)
         } else {
-            let places = (0..self.len()).filter(|&place| spare(&self[place]) > 0);
-            places.max_by_key(|&place| (!self[place].is_told(settings), spare(&self[place])))
+            let slots = (0..self.len()).filter(|&slot| spare(&self[slot]) > 0);
+            slots.max_by_key(|&slot| (!self[slot].is_told(settings), spare(&self[slot])))
         };
         let drop_one = if cached == 0 { Stream::drop_one } else { Stream::drop_stable };
-        chosen.map(|place| drop_one(&mut self[place])).is_some()
+        chosen.map(|slot| drop_one(&mut self[slot])).is_some()
     }
 }
 
@@ -158,21 +158,21 @@ impl<P: Peer> Deref for Table<P> {
 impl<P: Peer> Index<usize> for Table<P> {
     type Output = Stream<P>;
 
-    fn index(&self, place: usize) -> &Stream<P> {
-        &self.streams[place]
+    fn index(&self, slot: usize) -> &Stream<P> {
+        &self.streams[slot]
     }
 }
 
 impl<P: Peer> IndexMut<usize> for Table<P> {
-    fn index_mut(&mut self, place: usize) -> &mut Stream<P> {
-        if self.open != Some(place) {
-            self.closed = self.usage().combine(Usage::of(&self.streams[place]), |a, b| a - b);
-            self.open = Some(place);
-            if !mem::replace(&mut self.is_touched[place], true) {
-                self.touched.push(place);
+    fn index_mut(&mut self, slot: usize) -> &mut Stream<P> {
+        if self.open != Some(slot) {
+            self.closed = self.usage().combine(Usage::of(&self.streams[slot]), |a, b| a - b);
+            self.open = Some(slot);
+            if !mem::replace(&mut self.is_touched[slot], true) {
+                self.touched.push(slot);
             }
         }
-        &mut self.streams[place]
+        &mut self.streams[slot]
     }
 }
 

@@ -30,7 +30,7 @@ pub(super) const BUGS: &[Bug] = &[
         name: "believes_anybody",
         thought: "an adoption always follows a request",
         file: ADOPTION,
-        right: "self.asked.remove(place.ok_or(Refusal::Unasked)?);",
-        wrong: "place.map(|place| self.asked.remove(place));",
+        right: "self.asked.remove(index.ok_or(Refusal::Unasked)?);",
+        wrong: "index.map(|index| self.asked.remove(index));",
     },
 ];

@@ -31,15 +31,15 @@ pub(super) const BUGS: &[Bug] = &[
         name: "begins_once",
         thought: "seeds are only needed at the start",
         file: NEIGHBOR_MANAGEMENT,
-        right: "        self.add_contacts(context);\n        self.heartbeat(context);",
+        right: "        self.add_seeds(context);\n        self.heartbeat(context);",
         wrong: "        self.heartbeat(context);",
     },
     Bug {
         name: "remembers_the_gone",
         thought: "a removed neighbour leaves the list by itself",
         file: NEIGHBOR_MANAGEMENT,
-        right: "place.map(|place| self.neighbors.remove(place))",
-        wrong: "place.map(|place| self.neighbors[place])",
+        right: "index.map(|index| self.neighbors.remove(index))",
+        wrong: "index.map(|index| self.neighbors[index])",
     },
     Bug {
         name: "stands_on_a_silent_search",

@@ -23,15 +23,15 @@ pub(super) const BUGS: &[Bug] = &[
         name: "tries_once",
         thought: "the network delivers every message",
         file: RANDOM_WALK,
-        right: "            self.carried.push(Carried { letter, to, retried, detours, overdue });\n",
-        wrong: "            let _sent = (letter, to, retried, detours, overdue);\n",
+        right: "            self.carried.push(Carried { message, to, retried, detours, overdue });\n",
+        wrong: "            let _sent = (message, to, retried, detours, overdue);\n",
     },
     Bug {
         name: "ends_every_time",
         thought: "every reported end belongs to a pending walk",
         file: RANDOM_WALK,
-        right: "let tag = self.awaited.remove(place.ok_or(Refusal::Unasked)?).tag;",
-        wrong: "let tag = self.awaited[place.ok_or(Refusal::Unasked)?].tag;",
+        right: "let tag = self.awaited.remove(index.ok_or(Refusal::Unasked)?).tag;",
+        wrong: "let tag = self.awaited[index.ok_or(Refusal::Unasked)?].tag;",
     },
     Bug {
         name: "waits_for_ever",
@@ -51,7 +51,7 @@ pub(super) const BUGS: &[Bug] = &[
         name: "carries_everything",
         thought: "walks are short, so their number needs no limit",
         file: RANDOM_WALK,
-        right: "            None if self.has_no_room() => return Err(Refusal::NoRoom),\n",
+        right: "            None if self.is_full() => return Err(Refusal::NoRoom),\n",
         wrong: "",
     },
 ];

@@ -10,8 +10,8 @@ pub(super) const BUGS: &[Bug] = &[
         name: "takes_the_question_for_the_message",
         thought: "an acknowledgement request shows that its message exists",
         file: REACH,
-        right: "self.origins[place].question = Some((key, number));",
-        wrong: "self.origins[place].question = Some((key, number));\n        self.origins[place].next = self.origins[place].next.max(number + 1);",
+        right: "self.origins[index].question = Some((key, number));",
+        wrong: "self.origins[index].question = Some((key, number));\n        self.origins[index].next = self.origins[index].next.max(number + 1);",
     },
     Bug {
         name: "believes_any_key",
@@ -31,7 +31,7 @@ pub(super) const BUGS: &[Bug] = &[
         name: "asks_the_nearest",
         thought: "any members will do as a sample, random or not",
         file: REACH,
-        right: "context.random((list.len() - place) as u32)",
+        right: "context.random((list.len() - index) as u32)",
         wrong: "0_u32",
     },
     Bug {

@@ -30,8 +30,8 @@ pub(super) const BUGS: &[Bug] = &[
         name: "takes_the_common_logarithm",
         thought: "log is the common logarithm, and c is a whole number",
         file: RENYI_ERDOS,
-        right: "let wanted = libm::ceil(logarithm) as i32 + i32::from(margin);",
-        wrong: "let wanted = libm::ceil(logarithm / 2.302_585) as i32 + i32::from(margin) / 64;",
+        right: "let fanout = libm::ceil(logarithm) as i32 + i32::from(margin);",
+        wrong: "let fanout = libm::ceil(logarithm / 2.302_585) as i32 + i32::from(margin) / 64;",
     },
     Bug {
         name: "counts_messages_as_time",

@@ -9,8 +9,8 @@ pub(super) const BUGS: &[Bug] = &[
         name: "remembers_it_again",
         thought: "every sample is added to the list",
         file: SAMPLE_AND_COLLIDE,
-        right: "            census.collisions += 1;\n",
-        wrong: "            census.collisions += 1;\n            census.seen.push(peer);\n",
+        right: "            estimate.collisions += 1;\n",
+        wrong: "            estimate.collisions += 1;\n            estimate.seen.push(peer);\n",
     },
     Bug {
         name: "waits_for_lost_walks",
@@ -23,14 +23,14 @@ pub(super) const BUGS: &[Bug] = &[
         name: "wants_one_more",
         thought: "the collisions must exceed their target",
         file: SAMPLE_AND_COLLIDE,
-        right: "if collisions >= wanted.max(1) ||",
-        wrong: "if collisions > wanted.max(1) ||",
+        right: "if collisions >= enough.max(1) ||",
+        wrong: "if collisions > enough.max(1) ||",
     },
     Bug {
         name: "samples_on",
         thought: "more samples give a better estimate",
         file: SAMPLE_AND_COLLIDE,
-        right: "        self.census = None;\n",
+        right: "        self.estimate = None;\n",
         wrong: "",
     },
     Bug {

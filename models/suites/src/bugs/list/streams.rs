@@ -49,8 +49,8 @@ pub(super) const BUGS: &[Bug] = &[
         name: "asks_for_patience_for_ever",
         thought: "the parent removes a child that makes no progress",
         file: STREAMS,
-        right: "let expects_room = self.accepts && *quiet < self.settings.patience;",
-        wrong: "let expects_room = *quiet <= self.settings.patience;",
+        right: "let expects_capacity = self.accepts && *quiet < self.settings.patience;",
+        wrong: "let expects_capacity = *quiet <= self.settings.patience;",
     },
     Bug {
         name: "follows_the_fastest",
@@ -70,7 +70,7 @@ pub(super) const BUGS: &[Bug] = &[
         name: "reports_although_unread",
         thought: "a poll only asks for the number of the next segment",
         file: REPORTING,
-        right: "poll.stable < poll.next && self.keeps_up(place)",
+        right: "poll.stable < poll.next && self.keeps_up(slot)",
         wrong: "poll.stable < poll.next",
     },
 ];
