@@ -128,6 +128,7 @@ impl Service {
                 turned_away: metrics.rejected_segments,
                 separations: metrics.separations,
                 plaintext: metrics.plaintext_frames,
+                dropped_frames: metrics.dropped_frames,
                 dropped_log_lines: DROPPED_LOG_LINES.load(Relaxed),
                 slow_clients: SLOW_CLIENTS.load(Relaxed),
                 refused_clients: REFUSED_CLIENTS.load(Relaxed),

@@ -216,6 +216,7 @@ impl Paths {
         let before = incoming.buffered();
         let frame = incoming.join(fragment, self.reassembling < REASSEMBLY);
         self.reassembling = self.reassembling + incoming.buffered() - before;
+        self.dropped += incoming.take_dropped();
         frame
     }
 
@@ -240,15 +241,19 @@ impl Paths {
             // Bulk frames wait for the answer to one hello.
             if is_idle && (path.sender.is_open || path.next_hello <= now) {
                 path.sender.clear();
+                self.dropped += path.sender.take_dropped();
                 self.backlogged.remove(peer);
             }
             if now >= path.used_at + IDLE {
-                self.reassembling -= mem::take(&mut path.incoming).buffered();
+                let incomplete = mem::take(&mut path.incoming).buffered();
+                self.reassembling -= incomplete;
+                self.dropped += u64::from(incomplete > 0);
             }
             let is_kept = !is_idle || now < path.used_at + IDLE || is_neighbor(peer);
             if !is_kept {
                 self.first_number = self.first_number.max(path.sender.next_number());
                 self.reordered -= path.receiver.buffered();
+                self.dropped += u64::from(path.receiver.buffered() > 0);
             }
             is_kept
         });
@@ -282,6 +287,7 @@ impl Paths {
             deadline.replace(next).inspect(|at| _ = deadlines.remove(&(*at, peer)));
             deadlines.insert((next, peer));
         }
+        self.dropped += sender.take_dropped() + receiver.take_dropped();
         let backlog = sender.bulk.bytes();
         self.note_backlog(peer, backlog);
         lost

@@ -65,6 +65,7 @@ pub(super) fn of(status: &Status) -> String {
             "Datagrams accepted in plaintext despite a key.",
             status.totals.plaintext,
         ),
+        ("dropped_frames", "Frames and chunks that a path dropped.", status.totals.dropped_frames),
         ("requests", "Requests to the state machine.", work.requests),
         ("timers", "Timers that fired.", work.timers),
         (

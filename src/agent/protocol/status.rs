@@ -257,6 +257,9 @@ pub struct Totals {
     /// Datagrams accepted in plaintext although the node has a key.
     #[serde(default)]
     pub plaintext: u64,
+    /// Frames and chunks that a path dropped, because its peer was far behind or had stopped answering.
+    #[serde(default)]
+    pub dropped_frames: u64,
     /// Log lines dropped because standard error was read too slowly.
     pub dropped_log_lines: u64,
     /// Control socket and HTTP clients that were disconnected as too slow.

@@ -36,7 +36,6 @@ impl Receiver {
         self.buffer.buffered()
     }
 
-    #[cfg_attr(not(test), expect(dead_code, reason = "the metrics do not have it yet"))]
     pub(crate) fn take_dropped(&mut self) -> u64 {
         self.buffer.take_dropped()
     }

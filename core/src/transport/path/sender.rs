@@ -112,7 +112,6 @@ impl Sender {
     }
 
     /// The number of messages, frames and chunks that were dropped since the last call.
-    #[cfg_attr(not(test), expect(dead_code, reason = "the metrics do not have it yet"))]
     pub(crate) fn take_dropped(&mut self) -> u64 {
         mem::take(&mut self.buffer.dropped)
     }

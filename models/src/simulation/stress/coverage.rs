@@ -36,6 +36,7 @@ counters! {
     Backpressure: "consumers that stalled",
     Discarded: "segments discarded under backpressure",
     Rejected: "segments rejected for lack of a slot",
+    DroppedFrames: "frames and chunks dropped by a path",
     Deadlock: "sends refused as a deadlock",
     Failed: "members declared failed",
     Recovered: "members recovered",

@@ -227,6 +227,7 @@ impl<'a> World<'a> {
         let metrics = self.processes[pid].endpoint.metrics();
         self.coverage.add(Counter::Discarded, metrics.discarded_segments);
         self.coverage.add(Counter::Rejected, metrics.rejected_segments);
+        self.coverage.add(Counter::DroppedFrames, metrics.dropped_frames);
         self.coverage.add(Counter::Indirect, metrics.indirect_acknowledgements);
         let map = self.processes[pid].endpoint.map_status();
         self.coverage.add(Counter::Repaired, map.repairs);
