@@ -180,7 +180,7 @@ impl EndpointBuilder {
             Datagrams::new(&driver, id, entropy)?,
             config.max_datagram,
             &config.label,
-            rng_seed.rotate_left(32),
+            rng_seed.rotate_left(24),
         );
         let mut host = Host::new(TICK, rng_seed);
         host.record(driver.recording.as_ref(), &node);
