@@ -109,10 +109,8 @@ impl Transport {
                 let payload = mem::take(payload);
                 Some(self.paths.encode(&frame, payload))
             }
-            Frame::Topics(_) | Frame::Queries(_) | Frame::Gauges(_) => {
-                Some(self.paths.encode(&frame, Bytes::new()))
-            }
             Frame::Machine(_) | Frame::Extension(_) | Frame::Path(_) => None,
+            _ => Some(self.paths.encode(&frame, Bytes::new())),
         };
         let Some(bulk) = bulk else {
             if let (Some(Kind::Ping { number, prober: None }), &[to]) = (probe(&frame), to)

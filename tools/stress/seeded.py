@@ -37,29 +37,38 @@ class Bug(NamedTuple):
 
 BUGS = {
     "a-minority-confirms": Bug(
-        "cluster/certainty.rs",
+        "cluster/lifecycle/standing.rs",
         "Counts { live, known, expected: expected.unwrap_or(known + absent) }",
         "Counts { live, known: live, expected: 0 }",
     ),
-    "a-shrinking-minority-confirms": Bug("cluster/certainty.rs", "*share > 0.5", "false"),
+    "a-shrinking-minority-confirms": Bug("cluster/confirm/audience.rs", "*share > 0.5", "false"),
     "the-source-is-the-sender": Bug(
         "driver/session/envelope.rs", "self.envelope.and_then(|it| it.sender)", "None"
     ),
     "all-means-live": Bug("cluster/requirement.rs", "!self.only_live", "false"),
     "a-restarted-seed-confirms": Bug(
-        "cluster/certainty.rs", "self.is_alone() && self.may_be_restarting()", "false"
+        "cluster/lifecycle/standing.rs", "self.machine.may_be_restarting()", "false"
     ),
     "a-stranded-node-confirms": Bug(
-        "cluster/readiness.rs", "self.connectivity.is_founder()", "true"
+        "protocols/lifecycle/seeds.rs", "self.others.is_empty() && !self.is_incomplete", "true"
     ),
-    "any-seed-is-a-cluster": Bug("cluster/joining.rs", "status.stage >= Stage::Founding", "true"),
+    "any-seed-is-a-cluster": Bug(
+        "protocols/lifecycle/joining.rs",
+        "status.stage >= Stage::Founding",
+        "true",
+        also=Bug(
+            "protocols/lifecycle/joining.rs",
+            "self.best_stage() >= Some(Stage::Founding)",
+            "self.best_stage().is_some()",
+        ),
+    ),
     "ready-before-it-is-known": Bug(
-        "cluster/joining.rs",
-        "if self.list().is_some() { Step::Announcing } else { Step::Done }",
-        "Step::Done",
+        "protocols/lifecycle/joining.rs",
+        "(self.step, self.is_due) = (Step::Announcing, true)",
+        "self.finish()",
     ),
     "a-flush-asks-no-member": Bug(
-        "cluster/leaving.rs", "is_offered && self.config.overlay.is_none()", "false"
+        "protocols/lifecycle/leaving.rs", "self.flush.is_offered", "false"
     ),
     "unread-nodes-block-their-source": Bug(
         "protocols/streams.rs", "self.accepts && *quiet < self.settings.patience", "true"
@@ -81,15 +90,19 @@ BUGS = {
         ),
     ),
     "a-restarted-seed-is-synchronised": Bug(
-        "cluster/map/starting.rs", "self.sees_the_cluster()", "true"
+        "cluster/services/map/starting.rs",
+        "has_majority && !standing.machine.may_be_restarting()",
+        "true",
     ),
     "writes-ignore-the-floor": Bug("protocols/map.rs", "self.replica.floor() + 1", "0"),
     "dead-versions-return": Bug(
         "protocols/map/replica.rs", "self.seen.insert(dots)", "()"
     ),
-    "stored-before-the-commit": Bug("cluster/map/acknowledging.rs", "it.prefix(writer)", "have"),
+    "stored-before-the-commit": Bug(
+        "cluster/services/map/acknowledging.rs", "it.prefix(writer)", "have"
+    ),
     "a-failed-commit-is-forgotten": Bug(
-        "cluster/map/storage.rs", "changed.append(&mut keys)", "()"
+        "cluster/services/map/storage.rs", "changed.append(&mut keys)", "()"
     ),
     "a-repair-compares-all-keys": Bug(
         "protocols/map/pass.rs", "tree.fingerprint_of(range) == theirs", "false"
