@@ -131,7 +131,7 @@ BUGS = {
         "protocols/search.rs", "context.neighborhood().is_oneself(&id.origin)", "false"
     ),
     "samples-never-collide": Bug(
-        "protocols/sample_and_collide.rs", "census.seen.contains(&peer)", "false"
+        "protocols/sample_and_collide.rs", "estimate.seen.contains(&peer)", "false"
     ),
     "a-burst-is-a-black-hole": Bug(
         "protocols/path.rs", "sent.serial >= self.next_round", "true", first_seed=19917
