@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::mem;
 
 use bytes::Bytes;
-use rumormill_core::{Context, Never, Peer, Protocol, Ticks};
+use rumormill_core::{Never, Peer, Protocol, Ticks};
 use rumormill_models::ModelPeer;
 use serde::{Deserialize, Serialize};
 
@@ -77,19 +77,21 @@ macro_rules! host {
 
             use super::*;
 
+            type Context<'a> = rumormill_core::Context<'a, ModelPeer, Host>;
+
             #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
             pub(in crate::path) struct Host {
-                settings: Settings,
+                pub(super) settings: Settings,
                 /// The latest life of the other node that it has heard of.
-                peer: ModelPeer,
-                paths: BTreeMap<ModelPeer, Path>,
+                pub(super) peer: ModelPeer,
+                pub(super) paths: BTreeMap<ModelPeer, Path>,
                 /// No forgotten path has used this number.
-                first_number: u64,
-                log: Log,
+                pub(super) first_number: u64,
+                pub(in crate::path) log: Log,
             }
 
             #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
-            struct Path {
+            pub(super) struct Path {
                 messages: VecDeque<Bytes>,
                 frames: Outgoing,
                 sender: SendBuffer<()>,
@@ -102,7 +104,7 @@ macro_rules! host {
                     self.sender.has_chunk(!self.messages.is_empty() || self.frames.bytes() > 0)
                 }
 
-                fn is_idle(&self) -> bool {
+                pub(super) fn is_idle(&self) -> bool {
                     self.sender.in_flight == 0 && !self.has_chunk()
                 }
 
@@ -137,20 +139,6 @@ macro_rules! host {
             }
 
             impl Host {
-                pub(in crate::path) fn new(settings: Settings, peer: ModelPeer) -> Self {
-                    let first_number = if settings.rewinds { 8 } else { 0 };
-                    Self { settings, peer, paths: BTreeMap::new(), first_number, log: Log::default() }
-                }
-
-                pub(in crate::path) fn log(&self) -> &Log {
-                    &self.log
-                }
-
-                /// Whether nothing waits, and nothing is unacknowledged.
-                pub(in crate::path) fn is_idle(&self) -> bool {
-                    self.paths.values().all(Path::is_idle)
-                }
-
                 fn path(&mut self, peer: ModelPeer) -> &mut Path {
                     self.paths.entry(peer).or_insert_with(|| Path {
                         frames: Outgoing::new(self.first_number),
@@ -160,7 +148,7 @@ macro_rules! host {
                 }
 
                 /// Sends what the path allows, sets its timers, and logs its drops.
-                fn flush(&mut self, context: &mut Context<'_, ModelPeer, Self>, peer: ModelPeer) {
+                fn flush(&mut self, context: &mut Context<'_>, peer: ModelPeer) {
                     let (settings, path) = (self.settings, self.path(peer));
                     while let Some(packet) = path.poll(settings) {
                         context.send(packet, &[peer]);
@@ -177,13 +165,14 @@ macro_rules! host {
                     self.log.owed.retain(|(to, ..)| *to != peer || abandoned == 0);
                 }
 
-                fn on_timeout(&mut self, context: &mut Context<'_, ModelPeer, Self>, peer: ModelPeer) {
+                fn on_timeout(&mut self, context: &mut Context<'_>, peer: ModelPeer) {
                     let (probes, path) = (self.settings.probes, self.path(peer));
                     if let Some(Timeout::Loss) = path.sender.timer() {
                         // The first overtaken chunk is overdue, and any of the others.
                         let mut is_first = true;
-                        let is_overdue = |(), _, _| mem::take(&mut is_first) || context.random(2) == 0;
-                        path.sender.detect_losses(is_overdue);
+                        path.sender.detect_losses(|(), _, _| {
+                            mem::take(&mut is_first) || context.random(2) == 0
+                        });
                     } else if path.sender.on_probe_timeout(probes) {
                         let waiting = mem::take(&mut path.messages).len() + path.frames.clear();
                         path.sender.dropped += waiting as u64;
@@ -205,13 +194,13 @@ macro_rules! host {
                 type Request = Request;
                 type Notice = Never;
 
-                fn on_start(&mut self, context: &mut Context<'_, ModelPeer, Self>) {
+                fn on_start(&mut self, context: &mut Context<'_>) {
                     if context.me().life() > 0 {
                         context.send(Packet::default(), &[self.peer]);
                     }
                 }
 
-                fn on_request(&mut self, context: &mut Context<'_, ModelPeer, Self>, request: Request) {
+                fn on_request(&mut self, context: &mut Context<'_>, request: Request) {
                     let (peer, chunk) = (self.peer, self.settings.chunk);
                     if let Request::Send(kind, chunks) = request {
                         let length = if kind == Kind::Frame { chunk - HEADER } else { chunk };
@@ -219,9 +208,10 @@ macro_rules! host {
                         let bytes = Bytes::from(vec![letter; chunks * length]);
                         self.log.sent.push((peer, kind, bytes.clone()));
                         self.log.owed.push((peer, kind, bytes.clone()));
+                        let path = self.path(peer);
                         match kind {
-                            Kind::Message => self.path(peer).messages.push_back(bytes),
-                            Kind::Frame => self.path(peer).frames.push(Bulk::of(bytes, Bytes::new())),
+                            Kind::Message => path.messages.push_back(bytes),
+                            Kind::Frame => path.frames.push(Bulk::of(bytes, Bytes::new())),
                         }
                     } else {
                         self.path(peer).sender.abandon();
@@ -229,11 +219,11 @@ macro_rules! host {
                     self.flush(context, peer);
                 }
 
-                /// It acknowledges at once. To the sender, a delayed acknowledgement is a slow one, and
-                /// a merged one is lost.
+                /// It acknowledges at once. To the sender, a delayed acknowledgement is a slow one,
+                /// and a merged one is lost.
                 fn on_message(
                     &mut self,
-                    context: &mut Context<'_, ModelPeer, Self>,
+                    context: &mut Context<'_>,
                     from: ModelPeer,
                     Packet { ack, serial, data }: Packet,
                 ) {
@@ -255,7 +245,7 @@ macro_rules! host {
                     self.flush(context, from);
                 }
 
-                fn on_timer(&mut self, context: &mut Context<'_, ModelPeer, Self>, timer: Timer) {
+                fn on_timer(&mut self, context: &mut Context<'_>, timer: Timer) {
                     match timer {
                         Timer::Timeout(peer) => self.on_timeout(context, peer),
                         Timer::Idle(peer) => self.forget(peer),
@@ -268,3 +258,15 @@ macro_rules! host {
 
 host!(real, rumormill_core::unstable::path);
 host!(seeded, crate::bugs::path);
+
+impl real::Host {
+    pub(super) fn new(settings: Settings, peer: ModelPeer) -> Self {
+        let first_number = if settings.rewinds { 8 } else { 0 };
+        Self { settings, peer, paths: BTreeMap::new(), first_number, log: Log::default() }
+    }
+
+    /// Whether nothing waits, and nothing is unacknowledged.
+    pub(super) fn is_idle(&self) -> bool {
+        self.paths.values().all(real::Path::is_idle)
+    }
+}

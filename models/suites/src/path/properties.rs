@@ -1,4 +1,4 @@
-//! The promises of a path, checked against the [logs](Log) of its ends.
+//! The promises of a path, checked against the logs of its ends.
 
 use std::sync::Arc;
 
@@ -37,14 +37,14 @@ pub(super) fn properties<X: Protocol<ModelPeer>>(claims: &[&str]) -> Vec<Propert
             ends.received().all(|it| ends.sent().any(|sent| sent == it))
         }),
         property(COUNTED, PropertyKind::Always, |ends| {
-            let counted = ends.sender.log().dropped + ends.receiver.log().dropped;
-            !ends.sender.is_idle() || ends.missing(&ends.sender.log().sent) as u64 <= counted
+            let counted = ends.sender.log.dropped + ends.receiver.log.dropped;
+            !ends.sender.is_idle() || ends.missing(&ends.sender.log.sent) as u64 <= counted
         }),
         property(GOES_ON, PropertyKind::AgainIfFair, |ends| {
-            ends.sender.is_idle() && ends.missing(&ends.sender.log().owed) == 0
+            ends.sender.is_idle() && ends.missing(&ends.sender.log.owed) == 0
         }),
         property(COMPLETE, PropertyKind::AgainIfFair, |ends| {
-            ends.missing(&ends.sender.log().sent) == 0
+            ends.missing(&ends.sender.log.sent) == 0
         }),
     ];
     properties.retain(|property| claims.contains(&property.name));
@@ -70,11 +70,11 @@ impl Ends {
     }
 
     fn sent(&self) -> impl Iterator<Item = (Kind, &Bytes)> {
-        with_peer(&self.sender.log().sent, self.to)
+        with_peer(&self.sender.log.sent, self.to)
     }
 
     fn received(&self) -> impl Iterator<Item = (Kind, &Bytes)> {
-        with_peer(&self.receiver.log().received, self.to.and(Some(self.from)))
+        with_peer(&self.receiver.log.received, self.to.and(Some(self.from)))
     }
 
     /// How many of these entries of the sender the receiver lacks.
