@@ -5,7 +5,7 @@ use core::mem;
 
 use serde::{Deserialize, Serialize};
 
-use crate::protocols::lifecycle::{Lifecycle, Message, Settings, Timer, members};
+use crate::protocols::lifecycle::{Lifecycle, Message, Settings, Timer};
 use crate::{Context, Neighborhood, Peer};
 
 /// The seeds of a node.
@@ -114,6 +114,6 @@ impl<P: Peer> Seeds<P> {
     }
 
     fn lost(&self, view: &Neighborhood<P>) -> impl Iterator<Item = P> {
-        self.others().filter(|seed| !members(view).any(|it| it.shares_place_with(seed)))
+        self.others().filter(|seed| !view.knows(seed))
     }
 }
