@@ -20,7 +20,7 @@ use core::mem;
 use core::net::{Ipv4Addr, SocketAddr};
 use core::time::Duration;
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
 
@@ -33,7 +33,7 @@ use crate::protocols::membership::Kind;
 use crate::protocols::streams::{self, ANY};
 use crate::protocols::{map, queries, topics};
 use crate::stacks::{delivery, provider, standard};
-use crate::wire::{MAX_LABEL, MAX_OVERHEAD, Reader, Wire};
+use crate::wire::{MAX_LABEL, MAX_OVERHEAD, Malformed, Reader, Wire};
 
 /// The messages that may be queued between two flushes. Our choice: that many fill the transmit queue.
 const HIGH_WATER: usize = 256;
@@ -49,8 +49,10 @@ const RELAYED: usize = 64;
 pub(crate) struct Transport {
     pub(crate) datagrams: Datagrams,
     pub(crate) paths: Paths,
-    /// The frames that the latest datagram has completed.
-    arrived: VecDeque<Frame>,
+    /// The frame of the latest datagram, or the unread rest of the chunks that it has completed. They
+    /// are decoded one frame at a time, since a frame takes more memory than its bytes.
+    arrived: Option<Frame>,
+    chunks: VecDeque<Bytes>,
     /// The messages that were queued since the latest flush.
     unflushed: usize,
     /// The target, the number and the time of the latest probe.
@@ -70,7 +72,8 @@ impl Transport {
         Self {
             datagrams,
             paths,
-            arrived: VecDeque::new(),
+            arrived: None,
+            chunks: VecDeque::new(),
             unflushed: 0,
             probe: None,
             random: SeedableRng::seed_from_u64(seed),
@@ -158,17 +161,20 @@ impl Transport {
         let (from, frame) = self.datagrams.receive(now, neighbors, source, datagram)?;
         if let Frame::Path(mut packet) = frame {
             packet.serial = packet.serial.filter(|_| accepts_chunks);
-            for chunk in self.paths.on_packet(now, from, packet) {
-                self.garbled += u64::from(self.unpack(now, from, &chunk).is_none());
-            }
+            self.chunks.extend(self.paths.on_packet(now, from, packet));
         } else {
-            self.arrive(now, from, frame);
+            self.arrived = Some(frame);
         }
         Some(from)
     }
 
-    pub(crate) fn poll_frame(&mut self) -> Option<Frame> {
-        self.arrived.pop_front()
+    pub(crate) fn poll_frame(&mut self, now: Duration, from: SocketPeer) -> Option<Frame> {
+        loop {
+            let frame = self.arrived.take().or_else(|| self.unpack(from))?;
+            if self.observe(now, from, &frame) {
+                return Some(frame);
+            }
+        }
     }
 
     pub(crate) fn deadline(&self) -> Option<Duration> {
@@ -189,7 +195,7 @@ impl Transport {
 
     /// Frees idle memory, and forgets the paths to former neighbours.
     pub(crate) fn review(&mut self, now: Duration, is_neighbor: impl Fn(&SocketPeer) -> bool) {
-        self.arrived.shrink_to(HIGH_WATER);
+        self.chunks.shrink_to(HIGH_WATER);
         self.paths.review(now, is_neighbor);
     }
 
@@ -207,31 +213,28 @@ impl Transport {
         }
     }
 
-    /// Returns `None` if the rest of the chunk is garbled.
-    fn unpack(&mut self, now: Duration, from: SocketPeer, chunk: &Bytes) -> Option<()> {
-        let reader = &mut Reader::new(chunk);
-        while reader.remaining() > 0 {
-            if !reader.take_if(FRAGMENT) {
-                self.arrive(now, from, wrap(path::Message::decode(reader).ok()?));
-            } else if let Some(frame) = self.paths.join(from, Fragment::decode(reader).ok()?) {
-                match Frame::decode(&mut Reader::new(&frame)) {
-                    Ok(Frame::Path(_)) | Err(_) => self.garbled += 1,
-                    Ok(frame) => self.arrive(now, from, frame),
-                }
+    /// The next frame in the chunks.
+    fn unpack(&mut self, from: SocketPeer) -> Option<Frame> {
+        loop {
+            while self.chunks.pop_front_if(|chunk| chunk.is_empty()).is_some() {}
+            match read(self.chunks.front_mut()?, |fragment| self.paths.join(from, fragment)) {
+                Ok(None) => {}
+                Ok(Some(Frame::Path(_))) | Err(_) => self.garbled += 1,
+                Ok(frame) => return frame,
             }
         }
-        Some(())
     }
 
-    /// Learns from a frame, and queues it unless it is a hello.
-    fn arrive(&mut self, now: Duration, from: SocketPeer, frame: Frame) {
+    /// Learns from a frame. Returns `false` for a hello, which is only for the transport.
+    fn observe(&mut self, now: Duration, from: SocketPeer, frame: &Frame) -> bool {
         if let Frame::Machine(standard::Message::Delivery(delivery::Message::Streams(message))) =
-            &frame
+            frame
         {
             match *message {
                 streams::Message::Stop { .. } if *message == hello() => {
                     self.paths.open(now, from);
-                    return self.datagrams.send(now, &[from], &Frame::Path(Packet::default()));
+                    self.datagrams.send(now, &[from], &Frame::Path(Packet::default()));
+                    return false;
                 }
                 streams::Message::Stop { origin } => self.paths.cancel(now, from, origin, ANY),
                 streams::Message::Want { origin, next, .. }
@@ -241,13 +244,31 @@ impl Transport {
                 }
                 _ => {}
             }
-        } else if let Some(Kind::Ack { number, prober: None }) = probe(&frame)
+        } else if let Some(Kind::Ack { number, prober: None }) = probe(frame)
             && let Some((.., sent)) = self.probe.take_if(|it| (it.0, it.1) == (from, number))
         {
             self.paths.measure(now, from, now - sent);
         }
-        self.arrived.push_back(frame);
+        true
     }
+}
+
+/// Takes a message or a fragment from a chunk, and returns the frame that it completes. If it is garbled,
+/// the rest of the chunk is dropped.
+fn read(
+    chunk: &mut Bytes,
+    join: impl FnOnce(Fragment) -> Option<Bytes>,
+) -> Result<Option<Frame>, Malformed> {
+    let mut whole = mem::take(chunk);
+    let reader = &mut Reader::new(&whole);
+    let frame = match reader.take_if(FRAGMENT) {
+        true => join(Fragment::decode(reader)?).map(|it| Frame::decode(&mut Reader::new(&it))),
+        false => Some(Ok(wrap(path::Message::decode(reader)?))),
+    };
+    let read = whole.len() - reader.remaining();
+    whole.advance(read);
+    *chunk = whole;
+    frame.transpose()
 }
 
 /// Asks whether the receiver supports paths. A node that does not reads it as unsubscribing from an

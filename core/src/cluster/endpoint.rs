@@ -114,7 +114,7 @@ impl Endpoint {
             self.transport.receive(now, neighbors, (source, datagram), accepts_chunks)
         {
             self.lifecycle.connectivity.on_heard(now);
-            while let Some(frame) = self.transport.poll_frame() {
+            while let Some(frame) = self.transport.poll_frame(now, from) {
                 self.receive(from, frame);
             }
         } else if let Some(reason) = self.last_dropped() {

@@ -36,7 +36,7 @@ pub(crate) fn exchange(now: Duration, mut ends: [(u16, &mut Transport); 2]) -> [
                     (peer(*from).address(), &mut transmit.contents.to_vec()),
                     true,
                 );
-                arrived[1 - turn].extend(iter::from_fn(|| receiver.poll_frame()));
+                arrived[1 - turn].extend(iter::from_fn(|| receiver.poll_frame(now, peer(*from))));
             }
             silent = 0;
         }

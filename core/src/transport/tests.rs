@@ -71,8 +71,19 @@ fn the_acknowledgement_of_a_probe_measures_the_round_trip() {
     };
     let mut one = transport(1);
     one.send(MS, &[peer(2)], list(Kind::Ping { number: 5, prober: None }));
-    one.arrive(3 * MS, peer(2), list(Kind::Ack { number: 4, prober: None }));
+    one.observe(3 * MS, peer(2), &list(Kind::Ack { number: 4, prober: None }));
     assert_eq!(one.paths.rtt(peer(2)), None);
-    one.arrive(8 * MS, peer(2), list(Kind::Ack { number: 5, prober: None }));
+    one.observe(8 * MS, peer(2), &list(Kind::Ack { number: 5, prober: None }));
     assert_eq!(one.paths.rtt(peer(2)), Some(7 * MS));
+}
+
+#[test]
+fn a_garbled_message_is_counted_and_costs_only_the_rest_of_its_chunk() {
+    let message = streams::Message::Stop { origin: peer(3) };
+    let mut valid = Vec::new();
+    crate::wire::encode_message(&message, &mut valid);
+    let mut one = transport(1);
+    one.chunks.extend([[&valid[..], &[0xff], &valid].concat(), valid].map(Bytes::from));
+    let frames = Vec::from_iter(core::iter::from_fn(|| one.poll_frame(MS, peer(2))));
+    assert_eq!((frames, one.garbled), (vec![wrap(message); 2], 1));
 }
