@@ -120,6 +120,11 @@ impl<X: Protocol<SocketPeer>> Host<X> {
         Some(Event::Timer(fired.timer))
     }
 
+    /// The timer that has just fired is no period. If its step arms it again, it has its whole delay.
+    pub(crate) fn ignore_lateness(&mut self) {
+        self.cause = Step::Other;
+    }
+
     pub(crate) fn poll_notice(&mut self) -> Option<X::Notice> {
         self.notices.pop_front()
     }
@@ -209,5 +214,9 @@ mod tests {
             (host.deadline(), host.poll_notice(), host.work.overflows),
             (Some(20 * tick), Some(false), 1)
         );
+        let timer = host.pop_due(29 * tick).expect("it is due");
+        host.ignore_lateness();
+        host.step_beside(29 * tick, &mut Adder, &view, Input::Event(timer)).for_each(drop);
+        assert_eq!(host.deadline(), Some(39 * tick));
     }
 }

@@ -131,6 +131,7 @@ impl Keys<'_> {
 
     pub(super) fn handle_timeout(&mut self) {
         while let Some(timer) = self.rotation.host.pop_due(self.now) {
+            self.rotation.host.ignore_lateness();
             self.run(timer, None);
         }
     }

@@ -168,11 +168,11 @@ impl Monitoring {
         request: Request<SocketPeer>,
     ) -> Option<Notice<SocketPeer>> {
         self.hosted.step(cx, crate::Event::Request(request));
-        self.hosted.poll_notice()
+        self.hosted.host.poll_notice()
     }
 
     fn report(&mut self, cx: &mut Cx<'_>) {
-        while let Some(notice) = self.hosted.poll_notice() {
+        while let Some(notice) = self.hosted.host.poll_notice() {
             if let Notice::Collected(id, report) = notice
                 && let Some(collecting) = self.collecting.remove(&id)
             {
@@ -188,7 +188,7 @@ impl Monitoring {
 
 impl Service for Monitoring {
     fn deadline(&self, _: &View) -> Option<Duration> {
-        self.hosted.deadline()
+        self.hosted.host.deadline()
     }
 
     fn on_timeout(&mut self, cx: &mut Cx<'_>) {

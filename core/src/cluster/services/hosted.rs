@@ -2,7 +2,6 @@
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-use core::time::Duration;
 
 use crate::cluster::config::TICK;
 use crate::cluster::context::Cx;
@@ -13,7 +12,7 @@ use crate::{Change, Event, Protocol, SocketPeer};
 /// A message to the node itself arrives within the same call. After each call, poll the notices.
 pub(super) struct Hosted<X: Protocol<SocketPeer>> {
     pub(super) machine: X,
-    host: Host<X>,
+    pub(super) host: Host<X>,
     frame: fn(X::Message) -> Frame,
     loopback: VecDeque<X::Message>,
 }
@@ -21,18 +20,6 @@ pub(super) struct Hosted<X: Protocol<SocketPeer>> {
 impl<X: Protocol<SocketPeer>> Hosted<X> {
     pub(super) fn new(machine: X, frame: fn(X::Message) -> Frame, seed: u64) -> Self {
         Self { machine, host: Host::new(TICK, seed), frame, loopback: VecDeque::new() }
-    }
-
-    pub(super) fn deadline(&self) -> Option<Duration> {
-        self.host.deadline()
-    }
-
-    pub(super) fn pop_due(&mut self, now: Duration) -> Option<Event<SocketPeer, X>> {
-        self.host.pop_due(now)
-    }
-
-    pub(super) fn poll_notice(&mut self) -> Option<X::Notice> {
-        self.host.poll_notice()
     }
 
     pub(super) fn step(&mut self, cx: &mut Cx<'_>, event: Event<SocketPeer, X>) {
@@ -45,7 +32,7 @@ impl<X: Protocol<SocketPeer>> Hosted<X> {
 
     pub(super) fn fire_timers(&mut self, cx: &mut Cx<'_>) {
         for _ in 0..MAX_TIMERS {
-            let Some(timer) = self.pop_due(cx.now) else { return };
+            let Some(timer) = self.host.pop_due(cx.now) else { return };
             self.step(cx, timer);
         }
     }

@@ -287,7 +287,7 @@ impl Replication {
     fn step(&mut self, cx: &mut Cx<'_>, event: Event<SocketPeer, Machine>) {
         let was_full = self.machine().is_full();
         self.hosted.step(cx, event);
-        while let Some(notice) = self.hosted.poll_notice() {
+        while let Some(notice) = self.hosted.host.poll_notice() {
             match notice {
                 Notice::Changed { old, new } => {
                     self.on_changed(cx.view, old.as_ref(), new.as_ref())
@@ -332,7 +332,7 @@ impl Replication {
 impl Service for Replication {
     fn deadline(&self, view: &View) -> Option<Duration> {
         let deadlines = [
-            self.hosted.deadline(),
+            self.hosted.host.deadline(),
             self.starting.deadline(),
             self.confirmations.deadline(),
             self.askers.deadline(view.now),
@@ -342,7 +342,11 @@ impl Service for Replication {
     }
 
     fn on_timeout(&mut self, cx: &mut Cx<'_>) {
-        while let Some(timer) = self.hosted.pop_due(cx.now) {
+        while let Some(timer) = self.hosted.host.pop_due(cx.now) {
+            // Even after a pause, the newest tombstones are kept for the retention time.
+            if timer == Event::Timer(map::Timer::Purge) {
+                self.hosted.host.ignore_lateness();
+            }
             self.step(cx, timer);
         }
         if let Some((from, message)) = self.storage.as_mut().and_then(|it| it.pop_deferred(cx.now))

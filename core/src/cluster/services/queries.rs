@@ -187,7 +187,7 @@ impl Querying {
     /// Handles the notices. Returns the reply to a request, if there is one.
     fn drain(&mut self, cx: &mut Cx<'_>) -> Option<Notice<SocketPeer>> {
         let mut reply = None;
-        while let Some(notice) = self.hosted.poll_notice() {
+        while let Some(notice) = self.hosted.host.poll_notice() {
             match notice {
                 Notice::Readable(id) => _ = self.readable.insert(id),
                 Notice::Asked { from, id, name, payload, timeout } => {
@@ -205,7 +205,7 @@ impl Querying {
 
 impl Service for Querying {
     fn deadline(&self, _: &View) -> Option<Duration> {
-        self.deadlines.values().copied().chain(self.hosted.deadline()).min()
+        self.deadlines.values().copied().chain(self.hosted.host.deadline()).min()
     }
 
     fn on_timeout(&mut self, cx: &mut Cx<'_>) {

@@ -271,7 +271,7 @@ impl Messaging {
     /// Handles the notices. Returns the reply to a request, if there is one.
     fn drain(&mut self, cx: &mut Cx<'_>) -> Option<Notice<SocketPeer>> {
         let mut reply = None;
-        while let Some(notice) = self.hosted.poll_notice() {
+        while let Some(notice) = self.hosted.host.poll_notice() {
             match notice {
                 Notice::Readable(id) => _ = self.readable.insert(id),
                 Notice::Acknowledged { ticket, by, has } => {
@@ -286,11 +286,11 @@ impl Messaging {
 
 impl Service for Messaging {
     fn deadline(&self, _: &View) -> Option<Duration> {
-        self.hosted.deadline().into_iter().chain(self.confirming.deadline()).min()
+        self.hosted.host.deadline().into_iter().chain(self.confirming.deadline()).min()
     }
 
     fn on_timeout(&mut self, cx: &mut Cx<'_>) {
-        if self.hosted.deadline().is_some_and(|at| at <= cx.now) {
+        if self.hosted.host.deadline().is_some_and(|at| at <= cx.now) {
             // On a slow link, an acknowledgement request waits behind the publications.
             for peer in Vec::from_iter(
                 self.machine().lagging().filter(|it| cx.transport.paths.is_draining(*it)),
