@@ -71,6 +71,20 @@ impl Lifecycle {
         self.step(view, transport, Event::Request(request));
     }
 
+    pub(super) fn set_seeds(
+        &mut self,
+        view: &View,
+        transport: &mut Transport,
+        seeds: &[SocketAddr],
+    ) {
+        self.request(
+            view,
+            transport,
+            Request::Seeds(seeds.iter().copied().map(SocketPeer::contact).collect()),
+        );
+        self.connectivity.mismatches.retain(|seed, _| self.machine.seeds.contains(seed));
+    }
+
     pub(super) fn on_timeout(&mut self, view: &View, transport: &mut Transport) {
         while let Some(timer) = self.host.pop_due(view.now) {
             self.step(view, transport, timer);
@@ -103,7 +117,9 @@ impl Lifecycle {
         transport: &mut Transport,
         events: &mut Events,
     ) {
-        if self.machine.joining.is_seeking() && self.machine.list.is_complete && !view.is_alone() {
+        let Machine { joining, leaving, list, .. } = &self.machine;
+        if joining.is_seeking() && leaving.allows_joining() && list.is_complete && !view.is_alone()
+        {
             let mut others =
                 view.members().into_iter().filter(|it| it.is_live() && it.id != view.id());
             let is_compatible = others.any(|member| self.check_settings(view, events, &member));
@@ -218,7 +234,6 @@ impl Lifecycle {
 
     pub(super) fn review(&mut self, view: &View, transport: &mut Transport, members: &[Member]) {
         self.connectivity.is_isolated = self.standing(view).is_isolated(members);
-        self.connectivity.mismatches.retain(|seed, _| self.machine.seeds.contains(seed));
         let departed = members.iter().filter(|it| !it.is_live()).map(Member::id).collect();
         let needed = members.iter().filter(|_| !self.machine.remembered.is_empty());
         let members = needed.map(|it| (it.id, String::from(it.name()))).collect();

@@ -153,7 +153,7 @@ impl<P: Peer> Lifecycle<P> {
         if !is_alone(view) && (has_list || self.settings.role == Role::Overlay) {
             self.joining.begin(self.settings.role);
         }
-        if !self.list.is_ahead {
+        if self.joining.is_due() && !self.list.is_ahead {
             let is_founder = self.seeds.is_founder();
             let shared = (!is_founder && self.may_cofound(view)).then_some(self.list.digest);
             self.joining.attempt(context, &self.settings, is_founder, shared);

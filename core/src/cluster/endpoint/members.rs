@@ -117,8 +117,8 @@ impl Endpoint {
     /// Replaces the seeds, for example after their host names were resolved again.
     pub fn set_seeds(&mut self, now: Duration, seeds: &[SocketAddr]) {
         self.view.advance(now);
-        let seeds = seeds.iter().copied().map(SocketPeer::contact).collect();
-        self.request_lifecycle(lifecycle::Request::Seeds(seeds));
+        self.lifecycle.set_seeds(&self.view, &mut self.transport, seeds);
+        self.follow_lifecycle();
     }
 
     /// States that further seeds are being resolved. Until the next [`set_seeds`](Self::set_seeds),

@@ -157,7 +157,7 @@ impl Standing<'_> {
     /// The mismatch for [`NotReady::Mismatch`].
     fn rejection(self) -> Option<NotReady> {
         let (seeds, mismatches) = (&self.machine.seeds, &self.connectivity.mismatches);
-        let mut known = mismatches.iter().filter(|(seed, _)| seeds.contains(seed));
+        let mut known = mismatches.iter();
         let is_final = seeds.others().all(|seed| mismatches.contains_key(&seed));
         let is_adoptable =
             |it: &_| self.view.config.client && matches!(it, Mismatch::MaxDatagram { .. });

@@ -17,7 +17,6 @@
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use core::mem;
 
 use serde::{Deserialize, Serialize};
 
@@ -35,7 +34,6 @@ const BURST: usize = 512;
 pub struct Joining<P: Peer> {
     step: Step<P>,
     asked: BTreeMap<P, Asked>,
-    /// Whether an attempt is due.
     is_due: bool,
     /// How many lists of nodes that have joined were copied.
     copies: u8,
@@ -94,6 +92,11 @@ impl<P: Peer> Joining<P> {
         self.replies().map(|(_, status)| status.stage).max()
     }
 
+    /// Whether an attempt is due.
+    pub(super) fn is_due(&self) -> bool {
+        self.is_due && !self.is_seeking() && !self.is_done()
+    }
+
     /// Whether the node founds a cluster together with its seeds.
     pub(super) fn is_cofounder(&self) -> bool {
         self.is_cofounder
@@ -113,7 +116,7 @@ impl<P: Peer> Joining<P> {
         }
     }
 
-    /// Takes the next step, if one is due. `shared` is the digest of the node's list, if it may found a
+    /// Takes the step that is due. `shared` is the digest of the node's list, if it may found a
     /// cluster with those that have the same.
     pub(super) fn attempt(
         &mut self,
@@ -122,9 +125,7 @@ impl<P: Peer> Joining<P> {
         is_founder: bool,
         shared: Option<u32>,
     ) {
-        if !mem::take(&mut self.is_due) || self.is_seeking() || self.is_done() {
-            return;
-        }
+        self.is_due = false;
         context.set_timer(settings.retry, Timer::Attempt);
         if let Step::Copying { from, attempts } = self.step {
             if attempts > 0 {

@@ -98,7 +98,8 @@ impl<P: Peer> Leaving<P> {
     }
 
     /// A node that leaves stops joining, unless its messages or writes have to reach the cluster.
-    pub(super) fn allows_joining(&self) -> bool {
+    #[must_use]
+    pub fn allows_joining(&self) -> bool {
         !self.has_begun()
             || self.is_flushing() && (self.flush.messages > 0 || self.flush.has_written)
     }
