@@ -169,10 +169,11 @@ impl World<'_> {
         Ok(())
     }
 
-    /// Whether no fault, slow application or limit can have cost a query or a hit. In an overlay, a
+    /// Whether no fault, NAT, slow application or limit can have cost a query or a hit. In an overlay, a
     /// client forwards them too, and may have left.
     fn is_lossless(&self, Begun { by, at, search, asked, .. }: &Begun) -> bool {
         self.was_reachable(*at)
+            && self.last_nat_drop.is_none_or(|drop| drop < *at)
             && MAX_RESULTS * search.bytes + HIT_OVERHEAD <= self.scenario.config.max_datagram
             && search.delay <= self.scenario.config.probe_interval()
             && self.searches.begun.len() <= self.scenario.config.search().from_one.into()

@@ -71,6 +71,8 @@ pub(super) struct World<'a> {
     pub(super) last_churn: Duration,
     /// When the latest fault ends that may keep a member from being heard.
     pub(super) unreachable_until: Duration,
+    /// When a NAT last dropped a datagram.
+    pub(super) last_nat_drop: Option<Duration>,
     /// The total length of the faults so far.
     pub(super) excused: Duration,
     pub(super) coverage: Coverage,
@@ -127,6 +129,7 @@ impl<'a> World<'a> {
             settling,
             last_churn: Duration::ZERO,
             unreachable_until: Duration::ZERO,
+            last_nat_drop: None,
             excused: Duration::ZERO,
             coverage: Coverage::default(),
         }
@@ -253,7 +256,10 @@ impl<'a> World<'a> {
             Some(nat) if nat.public != to && !process.is_client() => {
                 self.coverage.count(Counter::Mapped)
             }
-            Some(nat) if nat.public != to || !nat.open.contains(&from) => return Ok(()),
+            Some(nat) if nat.public != to || !nat.open.contains(&from) => {
+                self.last_nat_drop = Some(self.now);
+                return Ok(());
+            }
             // Members only answer a client, so a NAT rarely has anything to drop.
             Some(_) => self.coverage.count(Counter::Nat),
             None => {}
