@@ -47,7 +47,7 @@ pub use crate::protocols::lifecycle::synchronization::Synchronization;
 /// The most seeds in an inquiry. Our choice: a cluster that knows none of these knows no other.
 const INQUIRED: usize = 8;
 
-/// The life cycle; see the [module documentation](self).
+/// The life cycle of one node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Lifecycle<P: Peer> {
