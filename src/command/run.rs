@@ -93,10 +93,9 @@ async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcom
     let reloading = Reloading::listen(arguments, &settings)?;
     let mut process = Process { arguments, node, signals, reloading, lines: None };
     let mut moved = serve(&mut process, &settings, share, None).await?;
-    while let Some(forerunner) = moved {
-        settings = addresses::settings_after_move(arguments, settings, &forerunner);
-        moved =
-            serve(&mut process, &settings, Share::open(&settings).await?, Some(forerunner)).await?;
+    while let Some(former) = moved {
+        settings = addresses::settings_after_move(arguments, settings, &former);
+        moved = serve(&mut process, &settings, Share::open(&settings).await?, Some(former)).await?;
     }
     Ok(Outcome::Holds)
 }
@@ -116,10 +115,10 @@ async fn serve(
     Process { arguments, node, signals, reloading, lines }: &mut Process<'_>,
     settings: &Settings,
     share: Share,
-    forerunner: Option<Cluster>,
+    former: Option<Cluster>,
 ) -> Result<Option<Cluster>> {
     let http = settings.operation.bind_http().await?;
-    let builder = forerunner.into_iter().fold(settings.builder(), |it, node| it.succeed(&node));
+    let builder = former.into_iter().fold(settings.builder(), |it, node| it.succeed(&node));
     let started = node.spawn(builder.catalogue(share.catalogue).start()).await?;
     let cluster = started.map_err(addresses::name_flag)?;
     addresses::warn_of_loopback(cluster.address().ip(), settings);

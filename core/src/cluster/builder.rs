@@ -107,8 +107,8 @@ impl EndpointBuilder {
 
     /// Lets the node take the place of one that has stopped because its address is gone. It joins through that
     /// one's members, too, announces its departure, and delivers no message again.
-    pub fn succeed(self, forerunner: &Endpoint) -> Self {
-        Self { handover: Some(forerunner.handover()), ..self }
+    pub fn succeed(self, former: &Endpoint) -> Self {
+        Self { handover: Some(former.handover()), ..self }
     }
 
     /// Records up to 64 MiB of the machine's steps under this description; see

@@ -256,6 +256,7 @@ impl Lifecycle {
         transport: &mut Transport,
         member: &Member,
     ) -> Message {
+        self.connectivity.is_isolated = false;
         let message = wire::departure(member);
         transport.send(
             view.now,

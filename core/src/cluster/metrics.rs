@@ -26,7 +26,7 @@ pub struct Metrics {
     pub stored_segments: u64,
     /// Senders that it remembers at the moment, with itself.
     pub origins: u64,
-    /// Segments that were discarded under backpressure. They are requested again.
+    /// Segments that were discarded under backpressure, or by a full queue. They are requested again.
     pub discarded_segments: u64,
     /// Frames and chunks that a path has dropped, because its peer was far behind or had stopped answering.
     /// The services repeat them, or report the loss.

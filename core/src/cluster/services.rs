@@ -74,11 +74,13 @@ impl Services {
     }
 
     pub(super) fn all(&self) -> [&dyn Service; 5] {
-        [&self.broadcast, &self.map, &self.topics, &self.queries, &self.gauges]
+        let Self { broadcast, map, topics, queries, gauges, keys: _, search: _, size: _ } = self;
+        [broadcast, map, topics, queries, gauges]
     }
 
     pub(super) fn all_mut(&mut self) -> [&mut dyn Service; 5] {
-        [&mut self.broadcast, &mut self.map, &mut self.topics, &mut self.queries, &mut self.gauges]
+        let Self { broadcast, map, topics, queries, gauges, keys: _, search: _, size: _ } = self;
+        [broadcast, map, topics, queries, gauges]
     }
 
     /// Passes a frame to its service. Returns a relayed message for the node's own machine, and its sender.

@@ -105,14 +105,14 @@ impl Wire for Frame {
     }
 
     fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
-        match (EXTENSION..=GAUGES).find(|tag| frame.take_if(*tag)) {
-            Some(PATH) => Packet::decode(frame).map(Self::Path),
-            Some(MAP) => map::Message::decode(frame).map(Self::Map),
-            Some(TOPICS) => topics::Message::decode(frame).map(Self::Topics),
-            Some(QUERIES) => queries::Message::decode(frame).map(Self::Queries),
-            Some(GAUGES) => gauges::Message::decode(frame).map(Self::Gauges),
-            Some(_) => frame.value().map(Self::Extension),
-            None => Message::decode(frame).map(Self::Machine),
+        match () {
+            () if frame.take_if(PATH) => Packet::decode(frame).map(Self::Path),
+            () if frame.take_if(EXTENSION) => frame.value().map(Self::Extension),
+            () if frame.take_if(MAP) => map::Message::decode(frame).map(Self::Map),
+            () if frame.take_if(TOPICS) => topics::Message::decode(frame).map(Self::Topics),
+            () if frame.take_if(QUERIES) => queries::Message::decode(frame).map(Self::Queries),
+            () if frame.take_if(GAUGES) => gauges::Message::decode(frame).map(Self::Gauges),
+            () => Message::decode(frame).map(Self::Machine),
         }
     }
 }

@@ -47,7 +47,7 @@ impl Endpoint {
         services.all_mut().into_iter().for_each(|service| act(service, cx));
     }
 
-    pub(super) fn with_keys<T>(
+    pub(super) fn with_key_jobs<T>(
         &mut self,
         now: Duration,
         act: impl FnOnce(&mut KeyJobs, &mut Cx<'_>) -> T,

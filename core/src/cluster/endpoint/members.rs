@@ -103,7 +103,6 @@ impl Endpoint {
         let failed = self.standing().to_forget(member)?;
         if !failed.is_empty() {
             failed.iter().for_each(|member| self.announce_departure(member));
-            self.lifecycle.connectivity.is_isolated = false;
             self.review();
         }
         let left = |it: Member| Member {
@@ -221,13 +220,13 @@ impl Endpoint {
     /// # Ok(()) }
     /// ```
     pub fn keys_stored(&mut self, now: Duration, keys: Vec<KeyId>) {
-        let _without_a_key = self.with_keys(now, |_, cx| with_keys(cx, |own| own.stored(keys)));
+        let _without_a_key = self.with_key_jobs(now, |_, cx| with_keys(cx, |own| own.stored(keys)));
     }
 
     /// Sets when the node emits [`Event::StoreKeys`]. The default is [`Storage::Application`].
     pub fn set_key_storage(&mut self, storage: Storage) {
-        let _without_a_key =
-            self.with_keys(self.view.now, |_, cx| with_keys(cx, |own| own.set_storage(storage)));
+        let _without_a_key = self
+            .with_key_jobs(self.view.now, |_, cx| with_keys(cx, |own| own.set_storage(storage)));
     }
 
     /// Replaces the keys of this node only, as a restart would; they count as stored. Returns
@@ -236,7 +235,7 @@ impl Endpoint {
     /// # Errors
     /// If the node was started without a key.
     pub fn replace_keys(&mut self, now: Duration, keys: &KeyRing) -> Result<bool, RotationError> {
-        self.with_keys(now, |_, cx| KeyJobs::replace(cx, keys))
+        self.with_key_jobs(now, |_, cx| KeyJobs::replace(cx, keys))
     }
 
     /// Asks all members for their keys. [`Event::KeysListed`] follows.
@@ -244,7 +243,7 @@ impl Endpoint {
     /// # Errors
     /// If the node has no key or no member list, or is busy.
     pub fn list_keys(&mut self, now: Duration) -> Result<OperationId, RotationError> {
-        self.with_keys(now, KeyJobs::list)
+        self.with_key_jobs(now, KeyJobs::list)
     }
 
     /// Replaces the key of all members. [`Event::RotationEnded`] follows.
@@ -260,7 +259,7 @@ impl Endpoint {
         next: NextKey,
         options: RotateOptions,
     ) -> Result<OperationId, RotationError> {
-        self.with_keys(now, |jobs, cx| jobs.rotate(cx, next, options))
+        self.with_key_jobs(now, |jobs, cx| jobs.rotate(cx, next, options))
     }
 
     /// Abandons a listing or a rotation, unless it has ended.

@@ -66,7 +66,7 @@ pub enum NotReady {
 pub(crate) struct Connectivity {
     /// The settings that prevent joining through some seeds.
     pub(super) mismatches: BTreeMap<SocketPeer, Mismatch>,
-    pub(crate) is_isolated: bool,
+    pub(super) is_isolated: bool,
     /// Whether a peer has not reached the advertised address, since the latest message arrived.
     pub(super) is_unreachable: bool,
     lost_address: Option<IpAddr>,
