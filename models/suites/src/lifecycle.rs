@@ -55,6 +55,8 @@ fn joining() -> Vec<Suite> {
     let stranded_about = "joining: the seed of a node waits for a founder that starts at any time";
     let client_about = "joining: the seed of a client waits for a founder that starts at any time; \
                         one message is lost";
+    let resolving_about =
+        "joining: the seed of a node learns its own seed, the founder, at any time";
     vec![
         Suite::new("lifecycle-symmetric-3", founder_about, founder::<Machine>)
             .with_bugs(founder::<Seeded>, &[("skips_a_member_after_one_attempt", MUTUAL)]),
@@ -79,6 +81,13 @@ fn joining() -> Vec<Suite> {
             stranded::<Seeded>,
             &[("founds_without_a_seed", ROOTED), ("copies_any_member", ROOTED)],
         ),
+        Suite::new("lifecycle-resolving-3", resolving_about, resolving::<Machine>).with_bugs(
+            resolving::<Seeded>,
+            &[
+                ("founds_before_its_seeds_are_resolved", ROOTED),
+                ("founds_with_its_first_seeds", ROOTED),
+            ],
+        ),
         Suite::new("lifecycle-client-3", client_about, client::<Machine>)
             .with_bugs(client::<Seeded>, &[("trusts_any_status", TRUSTED)]),
     ]
@@ -94,6 +103,8 @@ fn restarting() -> Vec<Suite> {
     let reused_about = "a reused address: a node of another cluster has the name of the failed \
                         member; it and its seed start at any time";
     let renamed_about = "a reused address: the founder of another cluster has another name";
+    let renaming_about =
+        "a reused address: the founder of another cluster changes its name at its start";
     let taken_about =
         "a reused address: the founder of another cluster has the same name, and a member";
     let recalled_about = "a reused address: a member of another cluster is at a remembered address";
@@ -114,6 +125,8 @@ fn restarting() -> Vec<Suite> {
         ),
         Suite::new("lifecycle-renamed-2", renamed_about, renamed::<Machine>)
             .with_bugs(renamed::<Seeded>, &[("ignores_the_name", SEPARATE)]),
+        Suite::new("lifecycle-renaming-2", renaming_about, renaming::<Machine>)
+            .with_bugs(renaming::<Seeded>, &[("keeps_its_first_name", SEPARATE)]),
         Suite::new("lifecycle-taken-3", taken_about, taken::<Machine>)
             .with_bugs(taken::<Seeded>, &[("answers_as_a_founder_with_members", SEPARATE)]),
         Suite::new("lifecycle-recalled-3", recalled_about, recalled::<Machine>)
@@ -140,7 +153,10 @@ fn leaving() -> Vec<Suite> {
                           joins; one message is lost";
     let departure_about = "leaving: one of two members broadcasts twice and leaves; one node \
                            crashes, and one message is lost";
+    let abort_about = "leaving: one of two members broadcasts, leaves and is aborted, in any order";
     vec![
+        Suite::new("lifecycle-abort-2", abort_about, abort::<Machine>)
+            .with_bugs(abort::<Seeded>, &[("closes_only_after_a_flush", CLOSED)]),
         Suite::new("lifecycle-early-3", early_about, early::<Machine>)
             .with_bugs(early::<Seeded>, &[("flushes_to_the_members_before_joining", FLUSHED)]),
         Suite::new("lifecycle-newcomer-3", newcomer_about, newcomer::<Machine>).with_bugs(
@@ -220,6 +236,14 @@ fn stranded<X: Protocol<Id>>() -> World<X> {
     late(world(&hosts, &[MUTUAL, ROOTED, JOINED]), &[0])
 }
 
+fn resolving<X: Protocol<Id>>() -> World<X> {
+    let hosts =
+        [Host::new(member(0, &[])), Host::resolving(member(1, &[0])), Host::new(member(2, &[1]))];
+    let mut world = sequential(world(&hosts, &[MUTUAL, ROOTED]));
+    world.setting.requests = steps(1, &[Step::Resolve]);
+    world
+}
+
 fn client<X: Protocol<Id>>() -> World<X> {
     let client = Process { role: Role::Client(Trust::Joined), ..member(2, &[1]) };
     let hosts = [member(0, &[]), member(1, &[0]), client].map(Host::new);
@@ -272,6 +296,13 @@ fn renamed<X: Protocol<Id>>() -> World<X> {
     world(&[bereaved(), Host::new(successor)], &[SEPARATE])
 }
 
+fn renaming<X: Protocol<Id>>() -> World<X> {
+    let successor = member(1, &[]).named("b").restarted().of_another_cluster();
+    let mut world = world(&[bereaved(), Host::new(successor)], &[SEPARATE]);
+    world.setting.first_requests = steps(1, &[Step::Rename]);
+    world
+}
+
 fn taken<X: Protocol<Id>>() -> World<X> {
     let [successor, member] = established(strangers(&[]));
     world(&[bereaved(), successor, member], &[SEPARATE])
@@ -317,6 +348,13 @@ fn early<X: Protocol<Id>>() -> World<X> {
 fn newcomer<X: Protocol<Id>>() -> World<X> {
     let mut world = growing();
     world.setting.requests = steps(1, &[Step::Broadcast, Step::Leave { timeout: NEVER }]);
+    world
+}
+
+fn abort<X: Protocol<Id>>() -> World<X> {
+    let mut world = world(&established([member(0, &[]), member(1, &[0])]), &[FLUSHED, CLOSED]);
+    world.setting.requests =
+        steps(0, &[Step::Broadcast, Step::Leave { timeout: Ticks(1) }, Step::Abort]);
     world
 }
 

@@ -33,6 +33,8 @@ pub(super) struct Host<X: Protocol<Id>> {
     pub(super) is_probing: bool,
     /// Whether it had joined when the world began.
     pub(super) is_established: bool,
+    /// Whether it starts without its seeds, as if their names had to be resolved.
+    is_resolving: bool,
     pub(super) has_joined: bool,
     /// Whether it has accepted the list of a node that had not joined.
     pub(super) has_copied_unjoined: bool,
@@ -48,13 +50,21 @@ pub(super) enum Phase {
     Running,
     Flushing,
     Left,
+    Aborted,
 }
 
 /// What the application does.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub(super) enum Step {
     Broadcast,
-    Leave { timeout: Ticks },
+    Leave {
+        timeout: Ticks,
+    },
+    Abort,
+    /// The names of the seeds are resolved.
+    Resolve,
+    /// Appends a letter to the name.
+    Rename,
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
@@ -107,12 +117,22 @@ impl<X: Protocol<Id>> Host<X> {
             may_restart: false,
             is_probing: false,
             is_established: false,
+            is_resolving: false,
             has_joined: false,
             has_copied_unjoined: false,
             sent: 0,
             received: 0,
             recipients: BTreeSet::new(),
             phase: Phase::Running,
+        }
+    }
+
+    /// It learns its seeds only by [`Step::Resolve`].
+    pub(super) fn resolving(process: Process) -> Self {
+        Self {
+            list: MemberList::new(process.id, &process.name, &[]),
+            is_resolving: true,
+            ..Self::new(process)
         }
     }
 
@@ -286,7 +306,7 @@ impl<X: Protocol<Id>> Host<X> {
     }
 
     fn is_closed(&self) -> bool {
-        self.phase == Phase::Left && self.machine().leaving.is_closed()
+        self.phase >= Phase::Left && self.machine().leaving.is_closed()
     }
 }
 
@@ -299,7 +319,11 @@ impl<X: Protocol<Id>> Protocol<ModelPeer> for Host<X> {
     fn on_start(&mut self, context: &mut Cx<'_, X>) {
         if !self.is_established {
             let Process { seeds, remembered, .. } = self.process.clone();
+            let seeds = if self.is_resolving { Vec::new() } else { seeds };
             self.handle(context, Event::Request(Request::Start { seeds, remembered }));
+        }
+        if self.is_resolving {
+            self.request(context, Request::ExpectSeeds);
         }
         self.request(context, self.list.review());
         context.set_timer(Ticks(1), Timer::Period);
@@ -334,7 +358,17 @@ impl<X: Protocol<Id>> Protocol<ModelPeer> for Host<X> {
 
     fn on_request(&mut self, context: &mut Cx<'_, X>, step: Step) {
         match step {
+            Step::Abort if self.phase < Phase::Left => {
+                self.phase = Phase::Aborted;
+                self.request(context, Request::Close);
+            }
+            Step::Abort => return,
             _ if self.phase != Phase::Running => return,
+            Step::Resolve => _ = self.request(context, Request::Seeds(self.process.seeds.clone())),
+            Step::Rename => {
+                self.process.name.push('x');
+                self.request(context, Request::Rename(self.process.name.clone()));
+            }
             Step::Broadcast => {
                 (self.sent, self.recipients) = (self.sent + 1, self.list.others().collect());
                 self.request(context, Request::Sent);

@@ -8,6 +8,7 @@ const LEAVING: &str = "protocols/lifecycle/leaving.rs";
 const REMEMBERED: &str = "protocols/lifecycle/remembered.rs";
 const REUSE: &str = "protocols/lifecycle/reuse.rs";
 const SYNCHRONIZATION: &str = "protocols/lifecycle/synchronization.rs";
+const SEEDS: &str = "protocols/lifecycle/seeds.rs";
 
 pub(super) const BUGS: &[Bug] = &[
     Bug {
@@ -219,5 +220,33 @@ pub(super) const BUGS: &[Bug] = &[
         file: SYNCHRONIZATION,
         right: "self.arm(context, Timer::Quiet);\n                self.arm(context, Timer::Behind);",
         wrong: "self.arm(context, Timer::Behind);",
+    },
+    Bug {
+        name: "founds_before_its_seeds_are_resolved",
+        thought: "a node without seeds is the first of its cluster",
+        file: SEEDS,
+        right: "self.others.is_empty() && !self.is_incomplete",
+        wrong: "self.others.is_empty()",
+    },
+    Bug {
+        name: "founds_with_its_first_seeds",
+        thought: "only the member list needs new seeds",
+        file: LIFECYCLE,
+        right: "if self.seeds.replace(view, seeds) {",
+        wrong: "if self.seeds.replace(view, Default::default()) {",
+    },
+    Bug {
+        name: "keeps_its_first_name",
+        thought: "the name of a node is fixed at its start",
+        file: LIFECYCLE,
+        right: "self.settings.name = name",
+        wrong: "drop(name)",
+    },
+    Bug {
+        name: "closes_only_after_a_flush",
+        thought: "a node stops only after it has announced its departure",
+        file: LIFECYCLE,
+        right: "Request::Close => self.leaving.close(),",
+        wrong: "Request::Close if self.leaving.is_announcing() => self.leaving.close(), Request::Close => {}",
     },
 ];
