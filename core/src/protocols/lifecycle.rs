@@ -118,8 +118,10 @@ impl<P: Peer> Lifecycle<P> {
         !self.joining.is_done() || self.leaving.has_begun()
     }
 
+    /// In an overlay a neighbour shows nothing to a founder: it may be a client.
     fn is_starting(&self) -> bool {
-        !self.joining.is_done() && self.seeds.has_just_started()
+        let is_unaware = self.settings.role == Role::Overlay && self.seeds.is_founder();
+        (is_unaware || !self.joining.is_done()) && self.seeds.has_just_started()
     }
 
     fn status(&self, view: &Neighborhood<P>) -> Status {

@@ -189,3 +189,16 @@ fn a_client_can_trust_complete_lists_or_all() {
     let mut node = started(Role::Client(Trust::Any), &[1], &[]);
     assert_eq!(notices(&page(&mut node, false)), [Notice::Accepted { as_complete: true }]);
 }
+
+#[test]
+fn a_neighbor_does_not_show_the_founder_of_an_overlay_that_it_has_no_former_members() {
+    for (seeds, is_uncertain) in [(vec![], true), (vec![contact(1)], false)] {
+        let machine = Lifecycle::new(settings(Role::Overlay));
+        let mut node = Node::roomy(life(0, 2), [life(1, 1)], 8, machine);
+        node.ask(Request::Start { seeds, remembered: Vec::new() });
+        assert_eq!(notices(&node.ask(Request::Continue(Work::default()))), [Notice::Joined]);
+        assert_eq!(node.node.protocol.may_be_restarting(), is_uncertain);
+        fire(&mut node, Timer::Startup);
+        assert!(!node.node.protocol.may_be_restarting());
+    }
+}
