@@ -29,6 +29,7 @@
 //!   receives the TTL 0 has been reached by that hop.
 //! - A query is not sent back to its sender, and the origin recognises its own query. As printed,
 //!   the origin mistakes a returning query for a new one, and hits for it circulate.
+//! - A seed that has not answered may be down. It gets a query only if the other neighbours are too few.
 //! - The application decides what matches. It gets a [`Notice::Asked`], and answers with
 //!   [`Request::Matches`] at any time.
 //! - There are limits on how long and how many queries are remembered, on new queries per neighbour
@@ -48,7 +49,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::rumor::Id;
-use crate::{Context, Peer, Protocol, as_set};
+use crate::{Context, Peer, Peers, Protocol, as_set};
 
 pub mod message;
 pub mod terms;
@@ -105,6 +106,19 @@ struct Received<P: Peer> {
 /// The periodic timer. Armed while a query is remembered.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Period;
+
+/// `GetNeighbors(nb)`, without one node, and with the seeds that have not answered as the last choice.
+fn next_hops<P: Peer>(context: &mut Context<'_, P, Search<P>>, nb: u8, except: P) -> Peers<P> {
+    let peers = context.neighborhood().peers();
+    if !peers.iter().any(P::is_contact) {
+        return context.neighbors_except(nb.into(), except);
+    }
+    let others = peers.iter().copied().filter(|it| *it != except);
+    let (seeds, members): (Vec<P>, Vec<P>) = others.partition(P::is_contact);
+    let mut chosen = context.choose(&members, nb.into());
+    chosen.extend(context.choose(&seeds, usize::from(nb).min(chosen.capacity()) - chosen.len()));
+    chosen
+}
 
 impl<P: Peer> Protocol<P> for Search<P> {
     type Message = Message<P>;
@@ -215,7 +229,8 @@ impl<P: Peer> Search<P> {
         let id = Id { origin: context.me(), sequence: own.sequence };
         let (ring, way, text) = (own.ring, own.mode.way(), own.text.clone());
         let query = Message::Query { id, left, ring, way, text };
-        context.send_to_neighbors(query, own.mode.copies().into());
+        let chosen = next_hops(context, own.mode.copies(), id.origin);
+        context.send(query, &chosen);
     }
 
     /// At the end of a period, widens searches or ends them.
@@ -318,7 +333,7 @@ impl<P: Peer> Search<P> {
             Way::Flood { degree } => degree.min(self.settings.degree),
             Way::Walk => 1,
         };
-        let chosen = context.neighbors_except(degree.into(), from);
+        let chosen = next_hops(context, degree, from);
         context.send(query, &chosen);
     }
 

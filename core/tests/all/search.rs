@@ -417,3 +417,14 @@ fn messages_are_read_as_they_were_written_and_the_longest_hit_fits_into_a_datagr
         assert_eq!(read, Ok((header, message)));
     }
 }
+
+#[test]
+fn a_seed_that_has_not_answered_is_asked_only_if_the_members_are_too_few() {
+    let (seed, member) = (life(1, 0), life(2, 1));
+    for (degree, asked) in [(1, vec![member]), (2, vec![member, seed])] {
+        let mut machine = Machine::roomy(life(0, 1), [seed, member], 8, Search::new(searching()));
+        let mode = Mode::Flood { ttl: 1, degree };
+        let effects = machine.ask(Request::Search { tag: 0, text: text(), mode });
+        assert_eq!(sent(&effects)[0].0, asked);
+    }
+}

@@ -23,7 +23,7 @@ pub(super) const BUGS: &[Bug] = &[
         name: "sends_it_back",
         thought: "GetNeighbors includes the sender",
         file: SEARCH,
-        right: "context.neighbors_except(degree.into(), from)",
+        right: "next_hops(context, degree, from)",
         wrong: "{ let _ = from; context.neighbors(degree.into()) }",
     },
     Bug {
