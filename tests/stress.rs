@@ -29,3 +29,26 @@ fn the_same_seeds_give_the_same_runs_on_any_number_of_threads() {
     assert!(first.ends_with("no violation in 20 runs\n"), "{first}");
     assert!(first == run("1", "2") && first != run("2", "1"));
 }
+
+/// `.ci/full` places two.
+#[test]
+fn no_placement_of_one_fault_violates_an_invariant() {
+    let report: Value =
+        serde_json::from_str(&stress(&["--faults", "1", "--json"])).expect("a document");
+    assert!(report["runs"].as_u64() > Some(10_000) && report["exhausted"].is_string());
+    for kind in [
+        "datagrams lost",
+        "datagrams duplicated",
+        "datagrams delayed and reordered",
+        "datagrams dropped by a partition",
+        "crashes",
+        "departures",
+        "restarts at the same address",
+        "restarts at a new address",
+        "key rotations completed",
+        "publications confirmed",
+        "writes confirmed as stored",
+    ] {
+        assert!(report["coverage"][kind].as_u64() > Some(0), "no {kind}");
+    }
+}

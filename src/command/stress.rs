@@ -1,14 +1,15 @@
-//! `rumormill stress`: runs whole clusters under random faults, in simulated time.
+//! `rumormill stress`: runs whole clusters under random or enumerated faults, in simulated time.
 
 use std::collections::BTreeMap;
 use std::num::{NonZeroU64, NonZeroUsize};
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::mpsc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Mutex, mpsc};
 use std::thread;
 
 use anyhow::Result;
 use clap::Args;
-use rumormill::models::stress::{Coverage, Scenario};
+use rumormill::models::stress::unstable::Bound;
+use rumormill::models::stress::{Coverage, Invariant, Scenario};
 use serde::Serialize;
 
 use super::Outcome;
@@ -33,6 +34,9 @@ pub(crate) struct Arguments {
     /// How many seeds to run
     #[arg(long, value_name = "COUNT", default_value = "1000")]
     runs: NonZeroU64,
+    /// Instead of seeds, run short scripts with every placement of 1 or 2 faults
+    #[arg(long, value_name = "COUNT", value_parser = bound, conflicts_with_all = ["seed", "runs"])]
+    faults: Option<Bound>,
     /// How many seeds run at a time [default: the number of processors]
     #[arg(long, value_name = "COUNT")]
     threads: Option<NonZeroUsize>,
@@ -44,42 +48,64 @@ pub(crate) struct Arguments {
     json: bool,
 }
 
+fn bound(text: &str) -> Result<Bound, &'static str> {
+    match text {
+        "1" => Ok(Bound::OneFault),
+        "2" => Ok(Bound::TwoFaults),
+        _ => Err("expected 1 or 2"),
+    }
+}
+
 #[derive(Serialize)]
 struct Report {
     holds: bool,
     runs: u64,
-    /// The violated invariant of each failing seed.
+    /// What an enumeration without a failure has covered.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    exhausted: Option<String>,
+    /// The violated invariant of each failing seed, or enumerated run.
     failures: BTreeMap<u64, String>,
     /// The shrunk scenario of the first, in lines.
     counterexample: Vec<String>,
     coverage: BTreeMap<&'static str, u64>,
 }
 
+#[derive(Default)]
+struct Sweep {
+    runs: u64,
+    coverage: Coverage,
+    failures: BTreeMap<u64, (Invariant, Scenario)>,
+}
+
 pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
     let output = Output { json: arguments.json };
     exit_on_signal(output)?;
-    let (runs, coverage, failures) = arguments.sweep();
-    let mut counterexample = Vec::new();
+    let Sweep { runs, coverage, failures } = arguments.sweep();
+    let (mut counterexample, mut exhausted) = (Vec::new(), None);
     let mut holds = failures.is_empty();
-    if let Some((&first, _)) = failures.first_key_value() {
-        failures.iter().for_each(|(seed, invariant)| {
-            output.say(format_args!("{} seed {seed}: {invariant}", mark(false)))
+    if let Some((first, (_, scenario))) = failures.first_key_value() {
+        let (unit, again) = match arguments.faults {
+            Some(bound) => ("run", format!("stress --faults {}", bound as u8)),
+            None => ("seed", format!("stress --seed {first} --runs 1")),
+        };
+        failures.iter().for_each(|(number, (invariant, _))| {
+            output.say(format_args!("{} {unit} {number}: {invariant}", mark(false)))
         });
-        let shrunk = Scenario::draw(first).shrink();
+        let shrunk = scenario.shrink();
         counterexample.extend(shrunk.to_string().lines().map(String::from));
         counterexample.extend(shrunk.run().violation.map(|violation| violation.to_string()));
         output.say(format_args!("\n{}\n", counterexample.join("\n")));
-        output.say(format_args!(
-            "To see it again: {}",
-            command_line(&format!("stress --seed {first} --runs 1"))
-        ));
+        output.say(format_args!("To see it again: {}", command_line(&again)));
     } else {
-        for (name, number) in coverage.counts() {
+        let is_random = arguments.faults.is_none();
+        for (name, number) in coverage.counts().filter(|it| is_random || it.1 > 0) {
             let is_missing = number == 0 && runs >= COVERING;
             holds &= !is_missing;
             let remark = if is_missing { ": never occurred" } else { "" };
             output.say(format_args!("{:>14}  {name}{remark}", count(number)));
         }
+        exhausted = arguments.faults.map(|bound| bound.to_string());
+        exhausted.iter().for_each(|bound| output.say(format_args!("\nExhausted: {bound}")));
         output.say(format_args!(
             "\n{} no violation in {}",
             mark(holds),
@@ -89,7 +115,8 @@ pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
     output.document(&Report {
         holds,
         runs,
-        failures,
+        exhausted,
+        failures: failures.into_iter().map(|(number, it)| (number, it.0.to_string())).collect(),
         counterexample,
         coverage: coverage.counts().collect(),
     })?;
@@ -97,38 +124,46 @@ pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
 }
 
 impl Arguments {
-    /// Seeds are taken in order, so the first failure does not depend on the threads.
-    fn sweep(&self) -> (u64, Coverage, BTreeMap<u64, String>) {
+    /// The scenarios, with their numbers.
+    fn scenarios(&self) -> Box<dyn Iterator<Item = (u64, Scenario)> + Send + '_> {
+        let seeds = (0..self.runs.get()).map(|index| self.seed.wrapping_add(index));
+        match self.faults {
+            Some(bound) => Box::new((0..).zip(bound.scenarios())),
+            None => Box::new(seeds.map(|seed| (seed, Scenario::draw(seed)))),
+        }
+    }
+
+    /// Scenarios are taken in order, so the first failure does not depend on the threads.
+    fn sweep(&self) -> Sweep {
         let threads =
             self.threads.or(thread::available_parallelism().ok()).map_or(1, NonZeroUsize::get);
-        let (next, end) = (&AtomicU64::new(0), &AtomicU64::new(self.runs.get()));
-        let (mut runs, mut coverage, mut failures) = (0, Coverage::default(), BTreeMap::new());
+        let (scenarios, is_over) = (Mutex::new(self.scenarios()), &AtomicBool::new(false));
+        let next = &|| scenarios.lock().ok().filter(|_| !is_over.load(Relaxed))?.next();
+        let total =
+            self.faults.map_or(format!(" of {}", count(self.runs.get())), |_| String::new());
+        let mut sweep = Sweep::default();
         let (results, finished) = mpsc::channel();
         thread::scope(|scope| {
             for results in std::iter::repeat_n(results, threads.min(self.runs.get() as usize)) {
                 scope.spawn(move || {
-                    let indices = std::iter::repeat_with(|| next.fetch_add(1, Relaxed));
-                    for index in indices.take_while(|index| *index < end.load(Relaxed)) {
-                        let seed = self.seed.wrapping_add(index);
-                        let run = Scenario::draw(seed).run();
-                        if run.violation.is_some() && !self.keep_going {
-                            end.fetch_min(index, Relaxed);
-                        }
-                        let _received = results.send((seed, run));
+                    while let Some((number, scenario)) = next() {
+                        let run = scenario.run();
+                        is_over.fetch_or(run.violation.is_some() && !self.keep_going, Relaxed);
+                        let _received = results.send((number, scenario, run));
                     }
                 });
             }
             let mut progress = Progress::begin();
-            for (seed, run) in finished {
-                runs += 1;
-                coverage += &run.coverage;
-                failures.extend(run.violation.map(|it| (seed, it.invariant.to_string())));
-                progress.show(|_| format!("{} of {} runs", count(runs), count(self.runs.get())));
+            for (number, scenario, run) in finished {
+                sweep.runs += 1;
+                sweep.coverage += &run.coverage;
+                sweep.failures.extend(run.violation.map(|it| (number, (it.invariant, scenario))));
+                progress.show(|_| format!("{}{total} runs", count(sweep.runs)));
             }
         });
-        while !self.keep_going && failures.len() > 1 {
-            failures.pop_last();
+        while !self.keep_going && sweep.failures.len() > 1 {
+            sweep.failures.pop_last();
         }
-        (runs, coverage, failures)
+        sweep
     }
 }

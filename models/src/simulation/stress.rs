@@ -19,6 +19,7 @@ mod convergence;
 mod coverage;
 mod disk;
 mod draw;
+mod enumeration;
 mod history;
 mod ledger;
 mod network;
@@ -27,6 +28,7 @@ mod process;
 mod queries;
 mod recovery;
 mod scenario;
+mod scripts;
 mod searches;
 mod shrink;
 mod steps;
@@ -40,6 +42,12 @@ use std::panic::{self, AssertUnwindSafe};
 pub use coverage::Coverage;
 pub use scenario::Scenario;
 pub use violation::{Invariant, Violation};
+
+/// What only the command needs. It may change in any release.
+#[doc(hidden)]
+pub mod unstable {
+    pub use super::enumeration::Bound;
+}
 
 /// The result of a scenario.
 #[derive(Clone, PartialEq, Debug)]

@@ -51,22 +51,7 @@ impl Scenario {
     /// Generates the scenario for this random seed.
     #[must_use]
     pub fn draw(seed: u64) -> Self {
-        let scenario = Self {
-            seed,
-            nodes: 2,
-            late: Vec::new(),
-            seeds: 1,
-            is_chained: false,
-            config: Config::default(),
-            is_encrypted: false,
-            has_drift: false,
-            has_port_mapping: false,
-            latency: Duration::ZERO,
-            disk: None,
-            has_small_node: false,
-            steps: Vec::new(),
-        };
-        let mut draw = Draw { source: seeded(seed), scenario };
+        let mut draw = Draw { source: seeded(seed), scenario: Self::idle(seed, 2) };
         let is_overlay = seed % 10 == 3;
         draw.settings(is_overlay);
         let kinds: Vec<_> = (0..draw.number(1..=6)).map(|_| draw.one_of(KINDS)).collect();

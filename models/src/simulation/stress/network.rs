@@ -1,9 +1,10 @@
 //! What the current faults do to a datagram.
 
+use std::mem;
 use std::time::Duration;
 
 use super::coverage::{Counter, Coverage};
-use super::scenario::Fault;
+use super::scenario::{Fate, Fault};
 use crate::simulate::{Source, below};
 
 /// A slow link drops what would wait longer.
@@ -13,6 +14,8 @@ pub(super) struct Network {
     source: Source,
     latency: Duration,
     faults: Vec<Active>,
+    /// The times and the senders of all datagrams, if they are recorded.
+    sent: Option<Vec<(Duration, usize)>>,
 }
 
 struct Active {
@@ -25,7 +28,15 @@ struct Active {
 
 impl Network {
     pub(super) fn new(source: Source, latency: Duration) -> Self {
-        Self { source, latency, faults: Vec::new() }
+        Self { source, latency, faults: Vec::new(), sent: None }
+    }
+
+    pub(super) fn record(&mut self) {
+        self.sent = Some(Vec::new());
+    }
+
+    pub(super) fn take_record(&mut self) -> Vec<(Duration, usize)> {
+        self.sent.take().unwrap_or_default()
     }
 
     pub(super) fn begin(&mut self, node: usize, fault: Fault, until: Duration) {
@@ -40,9 +51,10 @@ impl Network {
         bytes: usize,
         coverage: &mut Coverage,
     ) -> impl Iterator<Item = Duration> + use<> {
+        self.sent.iter_mut().for_each(|sent| sent.push((now, from)));
         self.faults.retain(|active| active.until > now);
         let mut copies = [Some(now + self.latency), None];
-        for Active { node, fault, idle_at, .. } in &mut self.faults {
+        for Active { node, fault, until, idle_at } in &mut self.faults {
             let mut chance = |percent: u32| below(&mut self.source, 100) < percent.into();
             let (counter, is_dropped) = match fault {
                 Fault::Loss { percent } => (Counter::Lost, chance(*percent)),
@@ -80,7 +92,24 @@ impl Network {
                     coverage.count(Counter::Delayed);
                     continue;
                 }
-                Fault::Bandwidth { .. } | Fault::Duplication { .. } => continue,
+                Fault::Datagram { skip: skip @ 1.., .. } if from == *node => {
+                    *skip -= 1;
+                    continue;
+                }
+                Fault::Datagram { fate, .. } if from == *node => {
+                    let (late, arrival) = (Some(mem::replace(until, now)), copies[0]);
+                    let counter;
+                    (counter, copies) = match fate {
+                        Fate::Lost => (Counter::Lost, [None, None]),
+                        Fate::Repeated => (Counter::Duplicated, [arrival, late]),
+                        Fate::Delayed => (Counter::Delayed, [arrival.and(late), None]),
+                    };
+                    coverage.count(counter);
+                    continue;
+                }
+                Fault::Bandwidth { .. } | Fault::Duplication { .. } | Fault::Datagram { .. } => {
+                    continue;
+                }
             };
             if is_dropped {
                 coverage.count(counter);

@@ -145,6 +145,25 @@ pub(super) enum Replacement {
 }
 
 impl Scenario {
+    /// Nodes with default settings that do nothing.
+    pub(super) fn idle(seed: u64, nodes: usize) -> Self {
+        Self {
+            seed,
+            nodes,
+            late: Vec::new(),
+            seeds: 1,
+            is_chained: false,
+            config: Config::default(),
+            is_encrypted: false,
+            has_drift: false,
+            has_port_mapping: false,
+            latency: Duration::ZERO,
+            disk: None,
+            has_small_node: false,
+            steps: Vec::new(),
+        }
+    }
+
     /// Whether the clocks of the nodes can differ.
     pub(super) fn has_skew(&self) -> bool {
         self.has_drift || self.steps.iter().any(|step| matches!(step.action, Action::SetClock(_)))
@@ -174,6 +193,19 @@ pub(super) enum Fault {
     Block {
         other: usize,
     },
+    /// Of one datagram of the node, which follows this many others.
+    Datagram {
+        skip: u32,
+        fate: Fate,
+    },
+}
+
+/// A repeated or delayed datagram arrives at the end of its fault.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub(super) enum Fate {
+    Lost,
+    Repeated,
+    Delayed,
 }
 
 /// Messages that an application sends one after the other.
@@ -204,7 +236,7 @@ impl Fault {
             Self::Loss { percent } => *percent <= 5,
             Self::Delay(most) => *most <= Duration::from_millis(50),
             Self::Bandwidth { kilobytes } => *kilobytes >= 1000,
-            Self::Duplication { .. } => true,
+            Self::Duplication { .. } | Self::Datagram { .. } => true,
             Self::Partition { .. } | Self::Block { .. } => false,
         }
     }
@@ -332,6 +364,14 @@ impl fmt::Display for Step {
                     }
                     Fault::Block { other } => {
                         write!(f, "nothing passes between {node} and n{other}")
+                    }
+                    Fault::Datagram { skip, fate } => {
+                        write!(f, "datagram {} of those that {node} sends next is ", skip + 1)?;
+                        match fate {
+                            Fate::Lost => return write!(f, "lost"),
+                            Fate::Repeated => return write!(f, "repeated after {time:?}"),
+                            Fate::Delayed => write!(f, "delayed"),
+                        }
                     }
                 }?;
                 write!(f, " for {time:?}")

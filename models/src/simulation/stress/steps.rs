@@ -13,7 +13,7 @@ use super::ledger::Ledger;
 use super::overlay;
 use super::process::{Clock, Nat, Pid, Process, State};
 use super::queries::{ZONE, zone};
-use super::scenario::{Action, Burst, Step, Writes};
+use super::scenario::{Action, Burst, Fault, Step, Writes};
 use super::violation::Verdict;
 use super::world::World;
 use crate::simulate::below;
@@ -46,6 +46,10 @@ impl World<'_> {
             (Action::ClientSearch { is_behind_nat, search }, _) => {
                 let pid = self.start_client(node, *is_behind_nat);
                 self.searches.waiting.insert(pid, *search);
+            }
+            // One datagram excuses nothing.
+            (Action::Network(fault @ Fault::Datagram { .. }, length), _) => {
+                self.network.begin(node, fault.clone(), now + *length)
             }
             (Action::Network(fault, length), _) => {
                 self.network.begin(node, fault.clone(), now + *length);

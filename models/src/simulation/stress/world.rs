@@ -136,6 +136,14 @@ impl<'a> World<'a> {
     }
 
     pub(super) fn run(&mut self) -> Verdict {
+        self.play()?;
+        self.recover()?;
+        self.members().collect::<Vec<_>>().into_iter().for_each(|pid| self.stop(pid));
+        Ok(())
+    }
+
+    /// Takes the steps, and waits for the end of the faults.
+    pub(super) fn play(&mut self) -> Verdict {
         let scenario = self.scenario;
         for node in (0..scenario.nodes).filter(|node| !scenario.late.contains(node)) {
             self.start_node(node, false)?;
@@ -153,10 +161,7 @@ impl<'a> World<'a> {
                 _ => step.at + 5 * scenario.config.probe_interval(),
             });
         }
-        self.run_until(end)?;
-        self.recover()?;
-        self.members().collect::<Vec<_>>().into_iter().for_each(|pid| self.stop(pid));
-        Ok(())
+        self.run_until(end)
     }
 
     pub(super) fn run_until(&mut self, end: Duration) -> Verdict {
