@@ -1,14 +1,22 @@
 //! `Config` and `Endpoint`, driven by hand. The tests of `Cluster` cover the rest on the in-memory network.
 
+#[path = "cluster/bottlenecks.rs"]
+mod bottlenecks;
+#[path = "cluster/clocks.rs"]
+mod clocks;
 #[path = "all/counting.rs"]
 mod counting;
+#[path = "cluster/history.rs"]
+mod history;
 
 use std::net::SocketAddr;
 use std::time::Duration;
 
 use proptest::prelude::*;
 use rumormill_core::bytes::Bytes;
-use rumormill_core::cluster::{Config, Endpoint, Event, MAX_MESSAGE, OverlayConfig, Preset};
+use rumormill_core::cluster::{
+    Config, Endpoint, EndpointBuilder, Event, MAX_MESSAGE, OverlayConfig, Preset, Warning,
+};
 use rumormill_core::{Epoch, SocketPeer};
 
 use crate::counting::allocations;
@@ -24,6 +32,9 @@ struct Nodes {
     all: Vec<Endpoint>,
     now: Duration,
     datagram: Vec<u8>,
+    /// The nodes that neither send nor receive, and a sender with a receiver that it does not reach.
+    cut_off: Vec<usize>,
+    broken_link: Option<(usize, usize)>,
 }
 
 impl Nodes {
@@ -34,9 +45,48 @@ impl Nodes {
             builder.start(id, &[index as u8; 32], Duration::ZERO).expect("valid settings")
         };
         let all = (0..count).map(start).collect();
-        let mut nodes = Self { all, now: Duration::ZERO, datagram: Vec::new() };
-        (0..300).for_each(|_| nodes.pass(10 * MS));
+        let (now, datagram, cut_off, broken_link) = Default::default();
+        let mut nodes = Self { all, now, datagram, cut_off, broken_link };
+        nodes.wait(3000 * MS);
         nodes
+    }
+
+    /// Starts a further node, and returns its index.
+    fn add(&mut self, builder: EndpointBuilder) -> usize {
+        let index = self.all.len();
+        let id = SocketPeer::new(address(index), Epoch(self.now.as_millis() as u64));
+        let builder = builder.seeds((index > 0).then(|| address(0)));
+        self.all.push(builder.start(id, &[index as u8; 32], self.now).expect("valid settings"));
+        index
+    }
+
+    fn wait(&mut self, time: Duration) {
+        (0..time.as_millis() / 10).for_each(|_| self.pass(10 * MS));
+    }
+
+    #[track_caller]
+    fn until(&mut self, mut is_done: impl FnMut(&mut Self) -> bool) {
+        let deadline = self.now + 60_000 * MS;
+        while !is_done(self) {
+            assert!(self.now < deadline, "it has not happened within a minute");
+            self.pass(10 * MS);
+        }
+    }
+
+    /// Waits for the first event of a node from which `pick` takes something.
+    fn event<T>(&mut self, index: usize, pick: impl Fn(Event) -> Option<T>) -> T {
+        let mut found = None;
+        self.until(|nodes| {
+            found = std::iter::from_fn(|| nodes.all[index].poll_event()).find_map(&pick);
+            found.is_some()
+        });
+        found.expect("it has happened")
+    }
+
+    /// Takes the events of a node, and returns the warnings.
+    fn warnings(&mut self, index: usize) -> Vec<Warning> {
+        let events = std::iter::from_fn(|| self.all[index].poll_event());
+        events.filter_map(|it| if let Event::Warning(it) = it { Some(it) } else { None }).collect()
     }
 
     fn pass(&mut self, time: Duration) {
@@ -46,7 +96,10 @@ impl Nodes {
             while let Some(transmit) = self.all[from].poll_transmit(1) {
                 transmit.contents.clone_into(&mut self.datagram);
                 let to = usize::from(transmit.destination.port()) - 1;
-                self.all[to].handle_datagram(self.now, address(from), &mut self.datagram);
+                let is_cut_off = self.cut_off.contains(&from) || self.cut_off.contains(&to);
+                if !is_cut_off && self.broken_link != Some((from, to)) {
+                    self.all[to].handle_datagram(self.now, address(from), &mut self.datagram);
+                }
             }
         }
     }

@@ -93,6 +93,11 @@ pub struct Config {
     /// key, its value and 160 bytes, which is about the memory that it takes. It should be the same on
     /// all nodes. Default: 512 MiB.
     pub map_capacity: u64,
+    /// Start without the broadcasts that were sent before the node had joined. They are neither
+    /// delivered nor reported as missed, and no confirmation counts the node for them. A message that
+    /// is sent once the node is [ready](super::Endpoint::readiness) among other members is never
+    /// skipped. Default: the node gets the earlier messages that are still stored.
+    pub skip_history: bool,
     #[doc(hidden)]
     #[serde(skip)]
     pub limits: Limits,
@@ -183,6 +188,7 @@ impl From<Preset> for Config {
             overlay: None,
             client: false,
             map_capacity: 512 << 20,
+            skip_history: false,
             limits: Limits::default(),
         }
     }

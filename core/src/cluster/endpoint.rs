@@ -235,7 +235,8 @@ impl Endpoint {
         let mut metrics = self.metrics.clone();
         self.services.broadcast.report(&self.view, &mut metrics);
         metrics.separations = self.view.separations.count;
-        metrics.subscriptions = self.services.topics.machine().subscriptions() as u64;
+        self.services.topics.report(&mut metrics);
+        self.services.map.report(&mut metrics);
         metrics.add_transport(&self.transport, self.host.work);
         metrics
     }
@@ -253,8 +254,10 @@ impl Endpoint {
     }
 
     pub(super) fn handover(&self) -> Handover {
-        let members = self.standing().members_to_remember();
-        Handover { id: self.id(), members, duplicates: self.services.broadcast.seen(&self.view) }
+        let (members, broadcast) =
+            (self.standing().members_to_remember(), &self.services.broadcast);
+        let (duplicates, history) = (broadcast.seen(&self.view), broadcast.history.handover());
+        Handover { id: self.id(), members, duplicates, history }
     }
 }
 

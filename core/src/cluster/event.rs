@@ -2,6 +2,7 @@
 
 use alloc::boxed::Box;
 use alloc::string::String;
+use core::fmt;
 use core::net::{IpAddr, SocketAddr};
 use core::time::Duration;
 
@@ -22,7 +23,7 @@ use crate::rumor::Id;
 ///
 /// Each message of another node appears once and in its sender's order, as a
 /// [`Message`](Self::Message) or within a [`Missed`](Self::Missed). A node does not get its own
-/// messages. In an overlay, the membership events are about the node's partial view.
+/// messages, nor the history that it [skips](super::Config::skip_history). In an overlay, the membership events are about the node's partial view.
 #[derive(Clone, PartialEq, Debug)]
 #[non_exhaustive]
 pub enum Event {
@@ -260,4 +261,63 @@ pub enum Warning {
     /// A service has addressed a member whose release does not have it. At most once a minute for each.
     #[error("{0} lacks the capability `{1}`, and never counts for it; upgrade that member")]
     Unsupported(Member, Capability),
+    /// Publications have been waiting for this subscriber for some seconds. At most once a minute for each.
+    #[error(
+        "{member} holds back the messages of the topic {topic:?} for all subscribers; check its \
+         subscriber and its network"
+    )]
+    #[non_exhaustive]
+    SlowSubscriber {
+        /// The subscriber.
+        member: Member,
+        /// One of the topics that wait for it.
+        topic: String,
+    },
+    /// Broadcasts have been waiting for this member for some seconds. At most once a minute for each.
+    #[error("{0} holds back the broadcasts of this node; check its reader and its network")]
+    SlowReceiver(Member),
+    /// The clock of a member differs by more than 5 s. Both nodes report it, at most once a minute.
+    #[error(
+        "the clock of {member} is {} {} that of this node, so older writes to the map can override \
+         newer ones; synchronise the clocks",
+        Rounded(*.offset),
+        if *.is_ahead { "ahead of" } else { "behind" }
+    )]
+    #[non_exhaustive]
+    ClockOffset {
+        /// The member.
+        member: Member,
+        /// The difference, at least.
+        offset: Duration,
+        /// Whether the member's clock shows the later time.
+        is_ahead: bool,
+    },
+    /// The map has taken a write whose timestamp is more than 5 s in the future. At most once a minute.
+    #[error(
+        "a write of the key {key:?} from {from} is {} ahead of this node's clock, and may have overridden \
+         newer ones; synchronise the clocks, and check its value",
+        Rounded(*.ahead)
+    )]
+    #[non_exhaustive]
+    FutureWrite {
+        /// The member that has sent it, which need not be its writer.
+        from: Member,
+        /// Its key.
+        key: String,
+        /// How far its timestamp is in the future.
+        ahead: Duration,
+    },
+}
+
+/// Displays a time in the largest unit of which it has at least two.
+struct Rounded(Duration);
+
+impl fmt::Display for Rounded {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let seconds = self.0.as_secs_f64();
+        let mut units = [(86_400.0, "days"), (3600.0, "h"), (60.0, "min")].into_iter();
+        let (length, unit) =
+            units.find(|(length, _)| seconds >= 2.0 * length).unwrap_or((1.0, "s"));
+        write!(f, "{:.0} {unit}", seconds / length)
+    }
 }

@@ -5,6 +5,7 @@ use core::net::SocketAddr;
 use core::time::Duration;
 
 use super::{Capability, Event, EventQueue, Warning};
+use crate::SocketPeer;
 use crate::driver::Mismatch;
 
 /// The time before a warning is repeated, and how many different ones it may contain.
@@ -26,6 +27,10 @@ pub(super) enum Subject {
     Unreachable,
     OtherCluster,
     Capability(Capability),
+    Subscriber(SocketPeer),
+    Receiver(SocketPeer),
+    Clock,
+    FutureWrite,
 }
 
 impl Events {

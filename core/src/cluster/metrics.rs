@@ -1,10 +1,12 @@
 //! The counters of a node.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
+use alloc::vec::Vec;
 
 use serde::Serialize;
 
+use crate::SocketPeer;
 use crate::driver::{Counters, Work};
 use crate::transport::Transport;
 
@@ -61,6 +63,13 @@ pub struct Metrics {
     pub refused: BTreeMap<String, u64>,
     /// Datagrams, and steps of the machine.
     pub counters: Counters,
+    /// Messages of other nodes that it has [skipped](super::Config::skip_history).
+    pub skipped: u64,
+    /// The members for which its broadcasts or publications have been waiting for some seconds.
+    pub held_back_by: BTreeSet<SocketPeer>,
+    /// The members whose clocks are known to differ by more than 5 s, each with the milliseconds by which
+    /// it is ahead. They are negative if it is behind.
+    pub clock_offsets: Vec<(SocketPeer, i64)>,
 }
 
 impl Metrics {

@@ -1,5 +1,6 @@
 //! What a node offers to its application. Each service owns its state, and acts through a [`Cx`].
 
+mod bottlenecks;
 pub(super) mod broadcast;
 pub(super) mod error;
 pub mod gauges;

@@ -84,6 +84,9 @@ impl Endpoint {
         else {
             return;
         };
+        if !services.broadcast.history.observe(view, from, &message) {
+            return;
+        }
         if !Standard::is_reliable(&message) {
             self.pass_message(from, message);
         } else if let Some(segment) = services.broadcast.inbound.admit(metrics, from, message) {
@@ -153,9 +156,10 @@ impl Endpoint {
     }
 
     pub(super) fn step_machine(&mut self, event: Event<SocketPeer, Standard<SocketPeer>>) {
-        let Self { view, host, lifecycle, transport, .. } = self;
+        let Self { view, host, lifecycle, transport, services, .. } = self;
         for (to, mut message) in host.step(view.now, &mut view.node, event) {
             lifecycle.standing(view).name_sought(&to, &mut message);
+            services.broadcast.history.restrict(view, &to, &mut message);
             transport.send(view.now, &to, Frame::Machine(message));
         }
         lifecycle.observe(view, transport);

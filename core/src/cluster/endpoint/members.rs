@@ -148,7 +148,9 @@ impl Endpoint {
     /// # Errors
     /// The reason why it is not ready.
     pub fn readiness(&self) -> Result<(), NotReady> {
-        self.standing().readiness()
+        self.standing().readiness()?;
+        let may_skip = !self.services.broadcast.history.is_known() && !self.view.is_alone();
+        if may_skip { Err(NotReady::Joining) } else { Ok(()) }
     }
 
     /// Flushes the messages of this node for at most `timeout`, and then leaves the cluster.

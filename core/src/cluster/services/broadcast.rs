@@ -7,6 +7,7 @@ mod backpressure;
 mod duplicates;
 mod error;
 mod flush;
+mod history;
 mod inbound;
 mod recent;
 
@@ -21,15 +22,18 @@ use bytes::Bytes;
 pub(crate) use duplicates::Duplicates;
 pub use error::SendError;
 pub use flush::Unconfirmed;
+pub(crate) use history::History;
 pub use recent::RecentMessage;
 
 use self::backpressure::Backpressure;
 use self::inbound::Inbound;
 use self::recent::Recent;
 use super::Service;
+use super::bottlenecks::Bottlenecks;
 use crate::cluster::config::TICK;
 use crate::cluster::confirm::{Audience, Ended, Pending, Tracker, check_list};
 use crate::cluster::context::Cx;
+use crate::cluster::events::Subject;
 use crate::cluster::lifecycle::Standing;
 use crate::cluster::view::View;
 use crate::cluster::{
@@ -56,6 +60,10 @@ pub(crate) struct Broadcast {
     next_relay: Duration,
     duplicates: Duplicates,
     has_rejected: bool,
+    /// Whether a message has found no capacity since the latest sample.
+    was_blocked: bool,
+    bottlenecks: Bottlenecks,
+    pub(crate) history: History,
     pub(crate) inbound: Inbound,
     pub(crate) backpressure: Backpressure,
     pub(crate) recent: Recent,
@@ -80,6 +88,9 @@ impl Broadcast {
             next_relay,
             duplicates,
             has_rejected,
+            was_blocked: false,
+            bottlenecks: Bottlenecks::default(),
+            history: History::new(view),
             inbound,
             backpressure,
             recent,
@@ -185,6 +196,7 @@ impl Broadcast {
         (metrics.sent, metrics.unconfirmed) = (self.next, self.next - flush::first_uncopied(view));
         metrics.stored_segments = streams.iter().map(|stream| stream.stored() as u64).sum();
         (metrics.origins, metrics.paused) = (streams.len() as u64, self.backpressure.is_paused());
+        metrics.held_back_by.extend(self.bottlenecks.named());
     }
 
     pub(crate) fn on_notice(&mut self, cx: &mut Cx<'_>, notice: streams::Notice<SocketPeer>) {
@@ -192,8 +204,12 @@ impl Broadcast {
         match notice {
             Delivered(Rumor { id, payload }) if id.origin != cx.view.id() => {
                 if let Some(sequence) = self.duplicates.admit(id.origin, id.sequence, id.sequence) {
-                    cx.metrics.delivered += 1;
                     self.inbound.count_delivery();
+                    if self.history.contains(cx.view, id) {
+                        cx.metrics.skipped += 1;
+                        return;
+                    }
+                    cx.metrics.delivered += 1;
                     self.recent.push(id, &payload, cx.view.system_time);
                     cx.events.push(Event::Message {
                         from: cx.view.describe(id.origin),
@@ -203,7 +219,10 @@ impl Broadcast {
                 }
             }
             Missed { origin, first, last } => {
-                if let Some(first) = self.duplicates.admit(origin, first, last) {
+                let Some(lost) = self.duplicates.admit(origin, first, last) else { return };
+                let first = self.history.end(cx.view, origin).clamp(lost, last + 1);
+                cx.metrics.skipped = cx.metrics.skipped.saturating_add(first - lost);
+                if first <= last {
                     cx.metrics.missed = cx.metrics.missed.saturating_add(last - first + 1);
                     let from = cx.view.describe(origin);
                     cx.events.push(Event::Missed { from, first, last, lagged: false });
@@ -278,7 +297,17 @@ impl Broadcast {
         if cx.standing.is_leaving() {
             return Err(SendError::Closed);
         }
-        self.backpressure.check_sender(cx.view, cx.view.streams().has_room(payload.len()))
+        let fits = cx.view.streams().has_room(payload.len());
+        self.was_blocked |= !fits;
+        self.backpressure.check_sender(cx.view, fits)
+    }
+
+    fn warn_of_slow_receivers(&mut self, cx: &mut Cx<'_>) {
+        let slow = mem::take(&mut self.was_blocked).then(|| cx.view.streams().slowest_members());
+        for id in self.bottlenecks.sample(cx.now, &slow.unwrap_or_default()) {
+            let warning = Warning::SlowReceiver(cx.view.describe(id));
+            cx.events.warn_about(cx.now, Subject::Receiver(id), warning);
+        }
     }
 
     fn count_sent(&mut self, view: &View, payload: &[u8]) -> u64 {
@@ -336,13 +365,15 @@ impl Broadcast {
 
 impl Service for Broadcast {
     fn deadline(&self, view: &View) -> Option<Duration> {
-        if self.inbound.is_empty() { self.host.deadline() } else { Some(view.now) }
+        let timers = self.host.deadline().into_iter().chain(self.history.deadline());
+        if self.inbound.is_empty() { timers.min() } else { Some(view.now) }
     }
 
     fn on_timeout(&mut self, cx: &mut Cx<'_>) {
         if let Some(timer) = self.host.pop_due(cx.now) {
             self.process(cx, timer);
         }
+        self.history.on_timeout(cx);
         // Timers of the machine wake the node at least this often.
         if self.next_relay <= cx.now {
             self.next_relay = cx.now + cx.view.config.gossip_interval * 3 / 4;
@@ -350,9 +381,14 @@ impl Service for Broadcast {
         }
     }
 
-    fn review(&mut self, &mut Cx { view, .. }: &mut Cx<'_>, members: &[Member]) {
+    fn review(&mut self, cx: &mut Cx<'_>, members: &[Member]) {
+        let view = cx.view;
         self.recent.review(view, members);
         self.duplicates.forget(|id| view.get(id).is_some() || view.streams().stream(id).is_some());
+        self.history.review(cx);
+        if self.bottlenecks.is_due(cx.now) {
+            self.warn_of_slow_receivers(cx);
+        }
     }
 
     fn is_flushed(&self, Standing { view, .. }: Standing<'_>) -> bool {

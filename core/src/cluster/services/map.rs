@@ -22,6 +22,7 @@
 //! ```
 
 mod acknowledging;
+mod clocks;
 mod confirming;
 mod format;
 mod owners;
@@ -41,6 +42,7 @@ pub use watch::{Change, WatchId};
 pub use writing::{Write, WriteError, WriteId};
 
 use self::acknowledging::{Askers, acknowledgement};
+use self::clocks::{Clocks, NO_WRITER};
 use self::confirming::Confirmations;
 use self::owners::Owners;
 use self::reading::Reader;
@@ -52,7 +54,7 @@ use super::hosted::Hosted;
 use crate::cluster::context::Cx;
 use crate::cluster::lifecycle::Standing;
 use crate::cluster::view::View;
-use crate::cluster::{Config, Member, Requirement, Warning};
+use crate::cluster::{Config, Member, Metrics, Requirement, Warning};
 use crate::protocols::lifecycle::synchronization;
 use crate::protocols::map::{self, Comparison, Entry, Map, Message, Notice, Request};
 pub use crate::protocols::map::{InvalidEntry, MAX_KEY, MAX_VALUE, Refusal};
@@ -70,6 +72,7 @@ pub(crate) struct Replication {
     pub(crate) watches: Watches,
     confirmations: Confirmations,
     askers: Askers,
+    clocks: Clocks,
     storage: Option<Storage>,
     /// Until when another node may continue its pass. A node that leaves waits for that.
     serves_until: Duration,
@@ -91,6 +94,7 @@ impl Replication {
             watches: Watches::default(),
             confirmations: Confirmations::new(writer),
             askers: Askers::default(),
+            clocks: Clocks::default(),
             storage,
             serves_until: Duration::ZERO,
             changes: 0,
@@ -174,7 +178,12 @@ impl Replication {
             repairs: self.repairs,
             incomplete_repairs: self.incomplete_repairs,
             repair_bytes,
+            future_writes: self.clocks.future_writes,
         }
+    }
+
+    pub(crate) fn report(&self, metrics: &mut Metrics) {
+        metrics.clock_offsets.extend(self.clocks.offsets.iter().map(|(id, offset)| (*id, *offset)));
     }
 
     pub(crate) fn poll_commit(&mut self, standing: Standing<'_>) -> Option<Commit> {
@@ -224,6 +233,9 @@ impl Replication {
         match receipt {
             Receipt::WritesAsk(ask) if self.askers.insert(cx.view, from, ask) => {
                 _ = self.answer(cx, from, ask)
+            }
+            Receipt::WritesAck(it) if it.writer == NO_WRITER => {
+                self.clocks.on_message(cx, from, it)
             }
             Receipt::WritesAck(ack) => self.confirmations.on_acknowledgement(cx.now, from, ack),
             _ => {}
@@ -286,10 +298,14 @@ impl Replication {
 
     fn step(&mut self, cx: &mut Cx<'_>, event: Event<SocketPeer, Machine>) {
         let was_full = self.machine().is_full();
+        let sender = if let Event::Message { from, .. } = event { Some(from) } else { None };
         self.hosted.step(cx, event);
         while let Some(notice) = self.hosted.host.poll_notice() {
             match notice {
                 Notice::Changed { old, new } => {
+                    if let (Some(from), Some(entry)) = (sender, &new) {
+                        self.clocks.on_entry(cx, from, entry);
+                    }
                     self.on_changed(cx.view, old.as_ref(), new.as_ref())
                 }
                 Notice::Compared { with, result } => self.on_compared(cx.view, with, result),
@@ -377,6 +393,7 @@ impl Service for Replication {
             expired.into_iter().for_each(|key| self.request(cx, Request::Expire(key)));
         }
         self.storage.iter_mut().for_each(Storage::note_members);
+        self.clocks.review(cx);
         self.synchronize(cx);
     }
 

@@ -18,6 +18,7 @@ use super::map::Replication;
 use crate::SocketPeer;
 use crate::cluster::Message;
 use crate::cluster::context::Cx;
+use crate::protocols::reach::Origin;
 use crate::transport::frame::{Extension, Frame, Receipt};
 
 /// Handles a relayed receipt. Returns the message for the node's own machine that it stands for, if any.
@@ -42,8 +43,9 @@ pub(super) fn receive(
         Receipt::Query { origin, processed, key, number } => {
             let known =
                 broadcast.prover(cx.view, processed).origins().iter().find(|it| it.peer == origin);
-            let known = known.filter(|it| number < it.next)?;
-            Receipt::Answer { processed, key, first: known.first, next: known.next }
+            let &Origin { first, next, .. } = known.filter(|it| number < it.next)?;
+            let first = broadcast.history.end(cx.view, origin).max(first);
+            Receipt::Answer { processed, key, first, next }
         }
         Receipt::Answer { processed, key, first, next } => {
             return Some((from, broadcast.on_relayed(cx, from, processed, key, first..next)?));

@@ -22,8 +22,8 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
-use alloc::collections::BTreeSet;
 use alloc::collections::btree_map::Entry;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::mem;
 use core::time::Duration;
@@ -31,14 +31,16 @@ use core::time::Duration;
 use bytes::Bytes;
 
 use super::Service;
+use super::bottlenecks::Bottlenecks;
 use super::error::{ServiceError, check_joined, check_listed, check_usable};
 use super::hosted::Hosted;
 use crate::cluster::confirm::{Audience, Ended, Pending, Tracker, check_list, required_share};
 use crate::cluster::context::Cx;
+use crate::cluster::events;
 use crate::cluster::lifecycle::Standing;
 use crate::cluster::view::View;
 use crate::cluster::{
-    Capability, Config, Event, Member, MemberState, Recipients, Requirement, Warning,
+    Capability, Config, Event, Member, MemberState, Metrics, Recipients, Requirement, Warning,
 };
 use crate::protocols::topics::{self, MAX_PAYLOAD, Message, Notice, Request, Topics};
 pub use crate::protocols::topics::{MAX_PATTERNS, MAX_SUBSCRIPTIONS, SubscriptionId};
@@ -46,6 +48,9 @@ use crate::rumor::PayloadTooLong;
 use crate::subject::{Pattern, Subject};
 use crate::transport::frame::Frame;
 use crate::{Change, SocketPeer};
+
+/// The most blocked topics whose subscribers are examined in a sample.
+const BLOCKED_TOPICS: usize = 16;
 
 /// What a subscription yields: a message, or a gap.
 pub type Delivery = topics::Delivery<Member>;
@@ -62,13 +67,22 @@ pub(crate) struct Messaging {
     /// The number of publications, which is the ticket of the next one.
     published: u64,
     confirming: Tracker,
+    /// The topics of publications that were blocked since the latest sample.
+    blocked: BTreeSet<Subject>,
+    bottlenecks: Bottlenecks,
 }
 
 impl Messaging {
     pub(super) fn new(config: &Config) -> Self {
-        let (is_started, readable, published, confirming) = Default::default();
+        let (is_started, readable, published, confirming, blocked, bottlenecks) =
+            Default::default();
         let hosted = Hosted::new(Topics::new(config.topics()), Frame::Topics, 0);
-        Self { hosted, is_started, readable, published, confirming }
+        Self { hosted, is_started, readable, published, confirming, blocked, bottlenecks }
+    }
+
+    pub(crate) fn report(&self, metrics: &mut Metrics) {
+        metrics.subscriptions = self.machine().subscriptions() as u64;
+        metrics.held_back_by.extend(self.bottlenecks.named());
     }
 
     pub(crate) fn machine(&self) -> &Topics<SocketPeer> {
@@ -196,11 +210,12 @@ impl Messaging {
         ticket: Option<u64>,
     ) -> Result<u32, ServiceError> {
         let Some(Notice::Published { members }) =
-            self.request(cx, Request::Publish { topic, payload, ticket })
+            self.request(cx, Request::Publish { topic: topic.clone(), payload, ticket })
         else {
             if !self.machine().has_learned() {
                 self.check_tables()?;
             }
+            self.blocked.extend((self.blocked.len() < BLOCKED_TOPICS).then_some(topic));
             return Err(ServiceError::Blocked);
         };
         self.published += 1;
@@ -247,6 +262,19 @@ impl Messaging {
         }
         if pending.get().is_decided() {
             report(cx, pending.remove_entry());
+        }
+    }
+
+    fn warn_of_slow_subscribers(&mut self, cx: &mut Cx<'_>) {
+        let mut topics = BTreeMap::new();
+        for topic in mem::take(&mut self.blocked) {
+            let slow = self.machine().slowest_subscribers(&topic);
+            topics.extend(slow.into_iter().map(|id| (id, topic.clone())));
+        }
+        for id in self.bottlenecks.sample(cx.now, &Vec::from_iter(topics.keys().copied())) {
+            let (member, topic) = (cx.view.describe(id), topics[&id].as_str().into());
+            let warning = Warning::SlowSubscriber { member, topic };
+            cx.events.warn_about(cx.now, events::Subject::Subscriber(id), warning);
         }
     }
 
@@ -321,6 +349,9 @@ impl Service for Messaging {
             self.request(cx, Request::Forget(id));
         }
         view.ids().for_each(|id| self.on_member(cx, id));
+        if self.bottlenecks.is_due(cx.now) {
+            self.warn_of_slow_subscribers(cx);
+        }
     }
 
     fn flush(&mut self, cx: &mut Cx<'_>) {

@@ -35,6 +35,11 @@ impl<P: Peer> Status<P> {
 }
 
 impl<P: Peer> Message<P> {
+    /// Requests a segment that no stream has. Every release replies with its digest entry of the stream.
+    pub(crate) fn head_request(origin: P) -> Self {
+        Self::Want { origin, next: LAST - 1, credit: 0, lost: 0 }
+    }
+
     /// Whether it travels between a parent and its child, rather than between any two nodes.
     pub(crate) fn is_of_tree(&self) -> bool {
         !matches!(self, Self::Heads { .. }) && Status::of(self).is_none()

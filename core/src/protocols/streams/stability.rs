@@ -128,6 +128,17 @@ impl<P: Peer> Streams<P> {
         })
     }
 
+    /// The members that are furthest behind, if they make no progress or another member has all
+    /// polled segments. Otherwise the origin is just faster than all of them.
+    pub(crate) fn slowest_members(&self) -> Vec<P> {
+        let Some(it) = &self.stability else { return Vec::new() };
+        let counted = || it.members.iter().filter(|it| it.1.is_counted(self.settings.patience));
+        let least = counted().map(|(_, member)| member.next).min().filter(|next| *next < it.polled);
+        let is_uneven = counted().any(|(_, member)| member.next >= it.polled);
+        let is_slow = |it: &Progress| Some(it.next) == least && (is_uneven || it.stalled == 2);
+        counted().filter(|(_, member)| is_slow(member)).map(|(peer, _)| *peer).collect()
+    }
+
     /// Releases the stable segments, and sends the polls that are due.
     pub(super) fn poll(&mut self, context: &mut Context<'_, P, Self>) {
         self.release(context.neighborhood());

@@ -43,6 +43,20 @@ impl<P: Peer> Topics<P> {
         self.links.iter().filter(|(_, it)| it.is_up && !it.outbox.is_empty()).map(|(peer, _)| *peer)
     }
 
+    /// The subscribers of a topic that have asked for a pause, or whose log is full while that of
+    /// another is not. If all logs are full, the publisher is just faster than the network.
+    pub(crate) fn slowest_subscribers(&self, topic: &Subject) -> BTreeSet<P> {
+        let (mut paused, mut full, mut is_uneven) = (BTreeSet::new(), BTreeSet::new(), false);
+        self.remote.visit(topic, &mut |(peer, id)| match &self.links[peer] {
+            it if it.is_stalled => {}
+            it if it.paused.contains_key(id) => _ = paused.insert(*peer),
+            it if it.outbox.has_room(&self.settings) => is_uneven = true,
+            _ => _ = full.insert(*peer),
+        });
+        paused.extend(full.into_iter().filter(|_| is_uneven));
+        paused
+    }
+
     pub(super) fn learn(&mut self, context: &mut Context<'_, P, Self>) {
         if self.role == Role::Listener {
             self.role = Role::Learner;

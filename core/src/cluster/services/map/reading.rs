@@ -99,6 +99,8 @@ pub struct MapStatus {
     pub incomplete_repairs: u64,
     /// The bytes that this node has sent for its own passes and those of others, with the values.
     pub repair_bytes: u64,
+    /// The writes that were more than 5 s ahead of this node's clock when the replica took them.
+    pub future_writes: u64,
 }
 
 /// The visible entries of a replica.

@@ -1,0 +1,123 @@
+//! Notices clocks that differ. A write of the one that is ahead wins over later writes that have not seen it.
+//!
+//! ```text
+//! suspect a member whose epoch or write is from the future, or whose request has a time that differs
+//! send(REQUEST, own time) to a new suspect; again in each round, while its clock differs
+//! function Request(q, sent)   send(REPLY, sent, own time) to q
+//! function Reply(q, sent, time)
+//!   offset[q] ← the distance of time from the range of sent to now   ▷ A delay never increases it
+//! ```
+//!
+//! Only the node that is behind can see a time from the future. Its request makes the other one measure,
+//! too. Nodes whose clocks agree send nothing.
+//!
+//! Both messages are acknowledgements for [`NO_WRITER`], which release 83baa90 ignores without a warning.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use core::time::Duration;
+
+use super::reading::key;
+use crate::SocketPeer;
+use crate::cluster::context::Cx;
+use crate::cluster::events::Subject;
+use crate::cluster::view::View;
+use crate::cluster::{Capability, Warning};
+use crate::protocols::map::Entry;
+use crate::transport::frame::{Receipt, WritesAck};
+
+/// Writers are random numbers.
+pub(super) const NO_WRITER: u128 = 0;
+
+/// The largest offset that is not reported. Our choice: far more than time synchronisation leaves.
+const TOLERANCE: Duration = Duration::from_secs(5);
+
+/// The probe intervals in a round.
+const ROUND: u32 = 30;
+
+#[derive(Default)]
+pub(super) struct Clocks {
+    /// By how many milliseconds the clocks of members are ahead, if beyond the tolerance.
+    pub(super) offsets: BTreeMap<SocketPeer, i64>,
+    /// The writes of other nodes that were from the future when they arrived.
+    pub(super) future_writes: u64,
+    /// The members that were asked in this round.
+    asked: BTreeSet<SocketPeer>,
+    next_round: Duration,
+}
+
+impl Clocks {
+    /// The replica has taken an entry of another node from this member.
+    pub(super) fn on_entry(&mut self, cx: &mut Cx<'_>, from: SocketPeer, entry: &Entry) {
+        let ahead = Duration::from_micros(entry.stamp()).saturating_sub(cx.view.system_time);
+        if ahead > TOLERANCE {
+            self.future_writes += 1;
+            let (from, key) = (cx.view.describe(from), key(entry).into());
+            self.suspect(cx, from.id);
+            cx.events.warn_about(
+                cx.now,
+                Subject::FutureWrite,
+                Warning::FutureWrite { from, key, ahead },
+            );
+        }
+    }
+
+    pub(super) fn on_message(&mut self, cx: &mut Cx<'_>, from: SocketPeer, message: WritesAck) {
+        let (WritesAck { have: sent, stored: reply, .. }, now) = (message, time(cx.view));
+        let Some(theirs) = reply else {
+            send(cx, from, sent, Some(now));
+            if Duration::from_millis(sent.abs_diff(now)) > TOLERANCE {
+                self.suspect(cx, from);
+            }
+            return;
+        };
+        // The clock of this node may have been set back since the request.
+        if !self.asked.contains(&from) || sent > now {
+            return;
+        }
+        let offset = Duration::from_millis(theirs.abs_diff(theirs.clamp(sent, now)));
+        if offset <= TOLERANCE {
+            self.offsets.remove(&from);
+            return;
+        }
+        let (member, is_ahead) = (cx.view.describe(from), theirs > now);
+        let size = i64::try_from(offset.as_millis()).unwrap_or(i64::MAX);
+        self.offsets.insert(from, if is_ahead { size } else { -size });
+        let warning = Warning::ClockOffset { member, offset, is_ahead };
+        cx.events.warn_about(cx.now, Subject::Clock, warning);
+    }
+
+    pub(super) fn review(&mut self, cx: &mut Cx<'_>) {
+        let view = cx.view;
+        if self.next_round <= cx.now {
+            self.next_round = cx.now + view.config.probe_interval() * ROUND;
+            self.asked.clear();
+        }
+        self.offsets.retain(|id, _| view.is_live(*id));
+        for id in view.ids() {
+            // An overlay does not know which releases have a map.
+            let started = Duration::from_millis(id.epoch().0);
+            let is_early = view.list().is_some() && started > view.system_time + TOLERANCE;
+            if is_early || self.offsets.contains_key(&id) {
+                self.suspect(cx, id);
+            }
+        }
+    }
+
+    fn suspect(&mut self, cx: &mut Cx<'_>, id: SocketPeer) {
+        let view = cx.view;
+        let can_reply = id != view.id() && view.is_live(id) && !view.lacks(id, Capability::Map);
+        if can_reply && self.asked.insert(id) {
+            send(cx, id, time(view), None);
+        }
+    }
+}
+
+/// The milliseconds since 1970.
+fn time(view: &View) -> u64 {
+    view.system_time.as_millis() as u64
+}
+
+fn send(cx: &mut Cx<'_>, to: SocketPeer, sent: u64, reply: Option<u64>) {
+    let message = WritesAck { writer: NO_WRITER, have: sent, stored: reply };
+    cx.send(&[to], Receipt::WritesAck(message).into());
+}

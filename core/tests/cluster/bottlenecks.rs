@@ -1,0 +1,67 @@
+//! A sender names the member that holds it back.
+
+use super::*;
+
+/// Small queues, which a few messages fill.
+fn three_nodes() -> Nodes {
+    let mut config = Config::default();
+    (config.limits.store, config.limits.message) = (64 << 10, 1000);
+    (config.limits.backlog, config.limits.credit) = (16 << 10, 8);
+    config.limits.shrink_services = 6;
+    Nodes::new(3, &config)
+}
+
+impl Nodes {
+    fn bottlenecks(&self) -> Vec<SocketAddr> {
+        self.all[0].metrics().held_back_by.iter().map(|id| id.address()).collect()
+    }
+
+    /// For five seconds, the node 0 sends as fast as it can. The node 1 reads all; the node 2 does, too,
+    /// or else five messages a second.
+    fn stream(
+        &mut self,
+        is_slow: bool,
+        send: impl Fn(&mut Endpoint, Duration) -> bool,
+        read: impl Fn(&mut Endpoint, Duration) -> bool,
+    ) {
+        for step in 0..500 {
+            while send(&mut self.all[0], self.now) {}
+            self.pass(10 * MS);
+            while read(&mut self.all[1], self.now) {}
+            while (!is_slow || step % 20 == 0) && read(&mut self.all[2], self.now) && !is_slow {}
+        }
+    }
+}
+
+#[test]
+fn a_publisher_names_only_a_slow_subscriber_and_only_while_it_waits() {
+    let mut nodes = three_nodes();
+    let [id, _] = [1, 2].map(|it| nodes.all[it].subscribe(nodes.now, "a.*").expect("it is valid"));
+    let send = |node: &mut Endpoint, now| node.publish(now, "a.b", vec![0; 1000]).is_ok();
+    let read = |node: &mut Endpoint, now| node.poll_subscription(now, id).is_some();
+    nodes.stream(false, send, read);
+    assert_eq!((nodes.bottlenecks(), nodes.warnings(0)), (vec![], vec![]));
+
+    nodes.stream(true, send, read);
+    assert_eq!(nodes.bottlenecks(), [address(2)]);
+    let [Warning::SlowSubscriber { member, topic, .. }] = &nodes.warnings(0)[..] else {
+        panic!("not one warning");
+    };
+    assert_eq!((member.address(), &topic[..]), (address(2), "a.b"));
+    nodes.until(|nodes| nodes.bottlenecks().is_empty());
+}
+
+#[test]
+fn an_origin_names_only_a_slow_receiver_and_only_while_it_waits() {
+    let mut nodes = three_nodes();
+    let send = |node: &mut Endpoint, now| node.broadcast(now, vec![0; 1000]).is_ok();
+    let read = |node: &mut Endpoint, _| node.poll_event().is_some();
+    nodes.stream(false, send, read);
+    assert_eq!((nodes.bottlenecks(), nodes.warnings(0)), (vec![], vec![]));
+
+    nodes.stream(true, send, read);
+    assert_eq!(nodes.bottlenecks(), [address(2)]);
+    let warnings = nodes.warnings(0);
+    assert!(matches!(&warnings[..], [Warning::SlowReceiver(it)] if it.address() == address(2)));
+    nodes.until(|nodes| nodes.bottlenecks().is_empty());
+}

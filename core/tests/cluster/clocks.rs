@@ -1,0 +1,70 @@
+//! Clocks that differ.
+
+use rumormill_core::cluster::map::Write;
+
+use super::*;
+
+const DAY: Duration = Duration::from_secs(86_400);
+
+impl Nodes {
+    fn set_clock(&mut self, index: usize, ahead: Duration) {
+        self.all[index].set_system_time(self.now, self.now + ahead);
+    }
+
+    /// The offsets that a node has measured, in hours.
+    fn offsets(&self, index: usize) -> Vec<i64> {
+        let offsets = self.all[index].metrics().clock_offsets;
+        offsets.iter().map(|(_, offset)| (*offset as f64 / 3.6e6).round() as i64).collect()
+    }
+}
+
+#[test]
+fn both_sides_warn_of_a_node_that_starts_a_day_ahead_until_its_clock_is_set() {
+    let mut nodes = Nodes::new(2, &Config::default());
+    let id = SocketPeer::new(address(2), Epoch((nodes.now + DAY).as_millis() as u64));
+    let ahead = Endpoint::builder().seeds([address(0)]).start(id, &[2; 32], nodes.now);
+    nodes.all.push(ahead.expect("valid settings"));
+    nodes.wait(3000 * MS);
+    assert_eq!([0, 1, 2].map(|it| nodes.offsets(it)), [vec![24], vec![24], vec![-24, -24]]);
+    for (index, text) in [(0, "192.0.2.1:3 is 24 h ahead of"), (2, "is 24 h behind")] {
+        let warnings = nodes.warnings(index);
+        assert!(matches!(&warnings[..], [it] if it.to_string().contains(text)), "{warnings:?}");
+    }
+    nodes.set_clock(2, Duration::ZERO);
+    nodes.until(|nodes| (0..3).all(|it| nodes.offsets(it).is_empty()));
+}
+
+#[test]
+fn a_write_from_the_future_is_counted_and_reveals_a_clock_that_has_jumped() {
+    let mut nodes = Nodes::new(2, &Config::default());
+    nodes.set_clock(1, DAY);
+    nodes.all[1].map_write(nodes.now, &Write::put("a", "1")).expect("it is valid");
+    nodes.wait(100 * MS);
+    assert_eq!([0, 1].map(|it| nodes.all[it].map_status().future_writes), [1, 0]);
+    assert_eq!([0, 1].map(|it| nodes.offsets(it)), [[24], [-24]]);
+    assert!(matches!(&nodes.warnings(0)[0], Warning::FutureWrite { key, .. } if key == "a"));
+}
+
+#[test]
+fn neither_a_small_offset_nor_a_delay_is_reported() {
+    let mut nodes = Nodes::new(2, &Config::default());
+    nodes.set_clock(1, 4000 * MS);
+    nodes.all[1].map_write(nodes.now, &Write::put("a", "1")).expect("it is valid");
+    nodes.wait(100 * MS);
+    assert_eq!(nodes.warnings(0), []);
+
+    // One write is from the future. The request that it causes takes six seconds.
+    nodes.set_clock(1, DAY);
+    nodes.all[1].map_write(nodes.now, &Write::put("a", "2")).expect("it is valid");
+    nodes.set_clock(1, Duration::ZERO);
+    nodes.until(|nodes| nodes.all[0].map_status().future_writes == 1);
+    nodes.pass(6000 * MS);
+    nodes.wait(3000 * MS);
+    for index in 0..2 {
+        let warnings = nodes.warnings(index);
+        assert!(
+            !warnings.iter().any(|it| matches!(it, Warning::ClockOffset { .. })),
+            "{warnings:?}"
+        );
+    }
+}

@@ -1,0 +1,172 @@
+//! A start without history.
+
+use std::iter;
+
+use rumormill_core::Bias;
+use rumormill_core::cluster::{Outcome, Requirement};
+
+use super::*;
+
+fn skipping(mut config: Config) -> EndpointBuilder {
+    config.skip_history = true;
+    Endpoint::builder().config(config)
+}
+
+impl Nodes {
+    /// Adds a node without history. Returns at the first moment at which it is ready.
+    fn join_without_history(&mut self) -> usize {
+        let index = self.add(skipping(self.all[0].config().clone()));
+        self.until(|nodes| nodes.all[index].readiness().is_ok());
+        index
+    }
+
+    fn send(&mut self, from: usize, payloads: impl IntoIterator<Item: Into<Bytes>>) {
+        for payload in payloads.into_iter().map(Into::into) {
+            self.until(|it| it.all[from].broadcast(it.now, payload.clone()).is_ok());
+        }
+    }
+
+    /// The sequence numbers of the messages that a node reports, and whether it has each.
+    fn numbers(&mut self, index: usize) -> Vec<(u64, bool)> {
+        let numbers = |event| match event {
+            Event::Message { sequence, .. } => vec![(sequence, true)],
+            Event::Missed { first, last, .. } => (first..=last).map(|it| (it, false)).collect(),
+            _ => Vec::new(),
+        };
+        iter::from_fn(|| self.all[index].poll_event()).flat_map(numbers).collect()
+    }
+}
+
+#[test]
+fn earlier_messages_are_skipped_and_passed_on_to_a_node_that_wants_them() {
+    let mut nodes = Nodes::new(2, &Config::default());
+    nodes.send(1, [vec![1], vec![2; 5000], vec![3]]);
+    nodes.wait(1000 * MS);
+    let new = nodes.join_without_history();
+    nodes.send(1, ["new"]);
+    nodes.wait(2000 * MS);
+    assert_eq!(nodes.numbers(new), [(3, true)]);
+    let metrics = nodes.all[new].metrics();
+    assert_eq!((metrics.skipped, metrics.delivered, metrics.missed), (3, 1, 0));
+
+    nodes.cut_off = vec![0, 1];
+    let last = nodes.add(Endpoint::builder().seeds([address(new)]));
+    nodes.wait(20_000 * MS);
+    assert_eq!(nodes.read(last), 4);
+}
+
+#[test]
+fn the_messages_of_many_origins_that_are_gone_are_skipped() {
+    let mut nodes = Nodes::new(1, &Config::default());
+    for _ in 0..25 {
+        let sender = nodes.add(Endpoint::builder());
+        nodes.until(|nodes| nodes.all[sender].readiness().is_ok());
+        nodes.send(sender, ["old"]);
+        nodes.all[sender].leave(nodes.now, 2000 * MS);
+        nodes.until(|nodes| nodes.all[sender].poll_timeout().is_none());
+    }
+    let new = nodes.join_without_history();
+    nodes.wait(5000 * MS);
+    assert_eq!((nodes.read(new), nodes.all[new].metrics().skipped), (0, 25));
+}
+
+#[test]
+fn the_history_of_an_origin_that_was_long_idle_is_skipped_when_it_sends_again() {
+    let mut config = Config::default();
+    config.limits.forget_after = 8;
+    let mut nodes = Nodes::new(2, &config);
+    nodes.send(1, ["old"]);
+    nodes.wait(3000 * MS);
+    let new = nodes.join_without_history();
+    nodes.wait(2000 * MS);
+    assert_eq!(nodes.all[new].metrics().skipped, 0, "no digest names the stream");
+    nodes.send(1, ["new"]);
+    nodes.wait(3000 * MS);
+    assert_eq!(nodes.numbers(new), [(1, true)]);
+}
+
+#[test]
+fn a_skipped_message_is_not_acknowledged() {
+    // The acknowledgement comes directly, or through the node 0.
+    for is_direct in [true, false] {
+        let mut nodes = Nodes::new(2, &Config::default());
+        nodes.send(1, ["old"]);
+        nodes.wait(100 * MS);
+        let new = nodes.add(skipping(Config::default()));
+        nodes.until(|nodes| nodes.all[1].members().len() == 3);
+        // The message is history, although its sender already counts the new node.
+        nodes.cut_off = vec![new];
+        nodes.all[1].send(nodes.now, "early", &Requirement::default()).expect("it has joined");
+        nodes.wait(50 * MS);
+        nodes.cut_off.clear();
+        nodes.broken_link = (!is_direct).then_some((new, 1));
+        let outcome = nodes.event(1, |event| match event {
+            Event::Outcome { outcome, .. } => Some(outcome),
+            _ => None,
+        });
+        assert_eq!(nodes.all[new].metrics().skipped, 2);
+        assert_eq!(nodes.all[1].metrics().indirect_acknowledgements > 0, !is_direct);
+        assert!(matches!(&outcome, Outcome::Missed(reach) if reach.have == 2), "{outcome:?}");
+    }
+}
+
+#[test]
+fn later_messages_that_are_no_longer_stored_are_reported_as_missed() {
+    let mut config = Config::default();
+    (config.limits.store, config.limits.message) = (64 << 10, 1000);
+    let mut nodes = Nodes::new(2, &config);
+    nodes.send(1, ["old"]);
+    let new = nodes.join_without_history();
+    nodes.cut_off = vec![new];
+    nodes.send(1, vec![vec![0; 1000]; 400]);
+    nodes.cut_off.clear();
+    nodes.wait(30_000 * MS);
+    let numbers = nodes.numbers(new);
+    assert!(numbers.contains(&(1, false)) && numbers.contains(&(400, true)), "{numbers:?}");
+    assert!(numbers.iter().map(|it| it.0).skip_while(|it| *it == 0).eq(1..=400));
+}
+
+#[test]
+fn a_founder_gets_the_first_message_of_a_later_node() {
+    let mut nodes = Nodes::new(0, &Config::default());
+    nodes.add(skipping(Config::default()));
+    nodes.wait(1000 * MS);
+    let sender = nodes.add(Endpoint::builder());
+    nodes.send(sender, ["first"]);
+    nodes.wait(3000 * MS);
+    assert_eq!(nodes.numbers(0), [(0, true)]);
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(24))]
+
+    #[test]
+    fn no_message_after_readiness_is_skipped_while_the_origin_keeps_sending(
+        seed: u64,
+        lengths in prop::collection::vec(0..3000_usize, 1..5),
+        is_overlay: bool,
+    ) {
+        let mut config = Config::default();
+        config.overlay = is_overlay.then(OverlayConfig::default);
+        let mut nodes = Nodes::new(2, &config);
+        let mut payloads = lengths.into_iter().cycle().map(|length| vec![0; length]);
+        nodes.send(1, payloads.by_ref().take(5));
+        let loss = Bias::new(1, 5).expect("it is a probability");
+        let new = nodes.add(skipping(config).rng_seed(seed).inject_loss(loss));
+        while nodes.all[new].readiness().is_err() {
+            nodes.send(1, payloads.next());
+            nodes.wait(10 * MS);
+            (nodes.read(0), nodes.read(1));
+        }
+        let earlier = nodes.all[1].metrics().sent;
+        nodes.send(1, payloads.take(5));
+        let mut numbers = Vec::new();
+        nodes.until(|nodes| {
+            numbers.extend(nodes.numbers(new));
+            numbers.last() == Some(&(earlier + 4, true))
+        });
+        let skipped = nodes.all[new].metrics().skipped;
+        prop_assert!(skipped <= earlier);
+        prop_assert_eq!(numbers, Vec::from_iter((skipped..earlier + 5).map(|it| (it, true))));
+    }
+}
