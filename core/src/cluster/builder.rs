@@ -11,7 +11,7 @@ use super::config::TICK;
 use super::lifecycle::Lifecycle;
 use super::map::{Replication, Snapshot};
 use super::services::Services;
-use super::services::broadcast::{Broadcast, Duplicates, History};
+use super::services::broadcast::{Broadcast, Duplicates, History, Skipped};
 use super::view::View;
 use super::{Config, ConfigError, Endpoint, MACHINE};
 use crate::driver::session::Parameters;
@@ -42,7 +42,7 @@ pub(super) struct Handover {
     pub(super) id: SocketPeer,
     pub(super) members: Vec<(SocketPeer, String)>,
     pub(super) duplicates: Duplicates,
-    pub(super) history: History,
+    pub(super) skipped: Skipped,
 }
 
 /// Why an endpoint was not started.
@@ -191,14 +191,18 @@ impl EndpointBuilder {
             seeds: contacts().collect(),
             remembered: members.cloned().unwrap_or_default(),
         };
-        let history = handover.as_ref().map(|it| it.history.clone());
+        let skipped = handover.as_ref().map(|it| it.skipped.clone());
         let (former_id, duplicates) = handover.map(|it| (it.id, it.duplicates)).unzip();
         let map = Replication::new(&config, writer(id, entropy), snapshot);
         let view = View::new(config, node, now);
         let lifecycle = Lifecycle::new(&view, trust, former_id, rng_seed.rotate_left(8));
-        let mut broadcast =
-            Broadcast::new(&view, duplicates.unwrap_or_default(), rng_seed.rotate_left(16));
-        broadcast.history = history.unwrap_or(broadcast.history);
+        let history = History::new(&view, skipped, rng_seed.rotate_left(40));
+        let broadcast = Broadcast::new(
+            &view,
+            duplicates.unwrap_or_default(),
+            history,
+            rng_seed.rotate_left(16),
+        );
         let services = Services::new(&view, broadcast, map);
         Ok(Endpoint::new(view, host, lifecycle, transport, services, start))
     }

@@ -256,8 +256,8 @@ impl Endpoint {
     pub(super) fn handover(&self) -> Handover {
         let (members, broadcast) =
             (self.standing().members_to_remember(), &self.services.broadcast);
-        let (duplicates, history) = (broadcast.seen(&self.view), broadcast.history.handover());
-        Handover { id: self.id(), members, duplicates, history }
+        let (duplicates, skipped) = (broadcast.seen(&self.view), broadcast.history.handover());
+        Handover { id: self.id(), members, duplicates, skipped }
     }
 }
 

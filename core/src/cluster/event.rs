@@ -23,7 +23,8 @@ use crate::rumor::Id;
 ///
 /// Each message of another node appears once and in its sender's order, as a
 /// [`Message`](Self::Message) or within a [`Missed`](Self::Missed). A node does not get its own
-/// messages, nor the history that it [skips](super::Config::skip_history). In an overlay, the membership events are about the node's partial view.
+/// messages, nor the history that it [skips](super::Config::skip_history). In an overlay, the
+/// membership events are about the node's partial view.
 #[derive(Clone, PartialEq, Debug)]
 #[non_exhaustive]
 pub enum Event {

@@ -16,7 +16,8 @@
 //! Messages and timers only record what has happened. The machine acts on [`Request::Continue`],
 //! which follows each input once the list has handled that, too.
 //!
-//! The first [`Synchronization`] of the map begins when the node has joined.
+//! The first [`Synchronization`] of the map begins when the node has joined, and so does the search for the
+//! end of the [`History`].
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -25,6 +26,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Context, Neighborhood, Peer, Protocol};
 
+pub mod history;
 mod interface;
 mod joining;
 mod leaving;
@@ -33,6 +35,7 @@ mod reuse;
 mod seeds;
 pub mod synchronization;
 
+pub use crate::protocols::lifecycle::history::History;
 pub use crate::protocols::lifecycle::interface::{
     Flush, List, Message, Notice, Request, Role, Settings, Stage, Status, Timer, Trust, Work,
 };

@@ -12,6 +12,7 @@
 //! - No newcomer joins a restarted seed before the former members have found that seed. It would
 //!   have joined without them.
 
+mod history;
 mod host;
 mod list;
 mod process;
@@ -41,7 +42,10 @@ type Seeded = bugs::lifecycle::Lifecycle<Id>;
 type World<X> = Case<Host<X>, ()>;
 
 pub(super) fn suites() -> Vec<Suite> {
-    [joining(), restarting(), leaving(), synchronization::suites()].into_iter().flatten().collect()
+    [joining(), restarting(), leaving(), synchronization::suites(), history::suites()]
+        .into_iter()
+        .flatten()
+        .collect()
 }
 
 fn joining() -> Vec<Suite> {

@@ -5,7 +5,7 @@ use core::time::Duration;
 
 use super::{Config, ConfigError, MAX_MEMBERS, OverlayConfig, Preset, millionths};
 use crate::protocols::averaging::counts_within;
-use crate::protocols::lifecycle::{self, Role, Trust, synchronization};
+use crate::protocols::lifecycle::{self, Role, Trust, history, synchronization};
 use crate::protocols::membership::guest::Guest;
 use crate::protocols::membership::{self, Membership, Profile};
 use crate::protocols::rendezvous::Rendezvous;
@@ -227,6 +227,12 @@ impl Config {
     pub(crate) fn synchronization(&self) -> synchronization::Settings {
         let (period, timeout) = (self.probe_ticks(), ticks(self.stall_timeout));
         synchronization::Settings { retry: ticks(self.probe_interval() / 10), period, timeout }
+    }
+
+    /// The rounds take one probe interval together.
+    pub(crate) fn history(&self) -> history::Settings {
+        let retry = ticks(self.probe_interval() / 10);
+        history::Settings { retry, rounds: 10, origins: self.limits.origins }
     }
 
     fn stall_timeout_in(&self, period: Ticks) -> u8 {

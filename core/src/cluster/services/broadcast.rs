@@ -22,7 +22,7 @@ use bytes::Bytes;
 pub(crate) use duplicates::Duplicates;
 pub use error::SendError;
 pub use flush::Unconfirmed;
-pub(crate) use history::History;
+pub(crate) use history::{History, Skipped};
 pub use recent::RecentMessage;
 
 use self::backpressure::Backpressure;
@@ -70,7 +70,7 @@ pub(crate) struct Broadcast {
 }
 
 impl Broadcast {
-    pub(crate) fn new(view: &View, duplicates: Duplicates, seed: u64) -> Self {
+    pub(crate) fn new(view: &View, duplicates: Duplicates, history: History, seed: u64) -> Self {
         let mut processing =
             Node::new(Neighborhood::new(view.id(), 0), Prover::new(view.config.reach()));
         let mut host = Host::new(TICK, seed);
@@ -90,7 +90,7 @@ impl Broadcast {
             has_rejected,
             was_blocked: false,
             bottlenecks: Bottlenecks::default(),
-            history: History::new(view),
+            history,
             inbound,
             backpressure,
             recent,
@@ -223,6 +223,7 @@ impl Broadcast {
                 let first = self.history.end(cx.view, origin).clamp(lost, last + 1);
                 cx.metrics.skipped = cx.metrics.skipped.saturating_add(first - lost);
                 if first <= last {
+                    self.history.close(origin);
                     cx.metrics.missed = cx.metrics.missed.saturating_add(last - first + 1);
                     let from = cx.view.describe(origin);
                     cx.events.push(Event::Missed { from, first, last, lagged: false });

@@ -6,6 +6,7 @@ use core::iter;
 
 use bytes::Bytes;
 
+use super::broadcast::History;
 use super::keys::RotationError;
 use super::map::{Change, Snapshot, Write};
 use super::queries::Answer;
@@ -20,7 +21,7 @@ use crate::rumor::{Id, Rumor};
 const SECOND: Duration = Duration::from_secs(1);
 
 fn broadcast(view: &View) -> Broadcast {
-    Broadcast::new(view, Default::default(), 0)
+    Broadcast::new(view, Default::default(), History::new(view, None, 0), 0)
 }
 
 fn delivered(sequence: u64, bytes: usize) -> streams::Notice<SocketPeer> {

@@ -33,6 +33,7 @@ counters! {
     Delivered: "messages delivered",
     Longest: "messages of 1 MiB delivered",
     Missed: "messages reported as missed",
+    Skipped: "messages skipped as history",
     Backpressure: "consumers that stalled",
     Discarded: "segments discarded under backpressure",
     Rejected: "segments rejected for lack of a slot",

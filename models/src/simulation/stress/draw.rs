@@ -78,6 +78,7 @@ impl Scenario {
         if is_overlay {
             draw.use_overlay(span + 15_000);
         }
+        draw.scenario.config.skip_history = draw.sometimes(8);
         draw.scenario.steps.sort_by_key(|step| step.at);
         draw.scenario
     }

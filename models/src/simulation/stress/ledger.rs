@@ -9,7 +9,7 @@ use rumormill_core::cluster::Outcome;
 
 use super::audience::Pids;
 use super::coverage::Counter;
-use super::process::{Pid, State};
+use super::process::{Pid, Process, State};
 use super::scenario::{Confirmation, Quorum};
 use super::violation::{Verdict, ensure};
 use super::world::World;
@@ -96,10 +96,11 @@ impl World<'_> {
         last: u64,
     ) -> Verdict {
         let [name, from] = [receiver, sender].map(|it| &self.processes[it].name);
+        let history = self.history_of(receiver, sender);
         let ledger = &mut self.ledgers[sender];
         let next = ledger.next.insert(receiver, last + 1).unwrap_or(0);
         ensure!(
-            first == next,
+            first == next || next == 0 && first <= history,
             Delivery,
             "{name} continues with message {first} of {from} instead of {next}"
         );
@@ -109,6 +110,14 @@ impl World<'_> {
             "{name} reports message {last} of {from}, which was never sent"
         );
         Ok(())
+    }
+
+    /// How many messages of the sender the receiver may skip: those before it had joined.
+    fn history_of(&self, receiver: Pid, sender: Pid) -> u64 {
+        let Process { joined, endpoint, .. } = &self.processes[receiver];
+        let is_history = |it: &Message| joined.is_none_or(|joined| it.sent <= joined);
+        let skips = endpoint.config().skip_history && !endpoint.config().client;
+        if skips { self.ledgers[sender].messages.partition_point(is_history) as u64 } else { 0 }
     }
 
     /// The receiver reports messages up to `last` as missed. Only a fault since that one was sent, or a
@@ -241,8 +250,8 @@ impl World<'_> {
         for &member in
             members.filter(|it| **it != sender && self.processes[**it].state == State::Running)
         {
-            let (next, sent) =
-                (ledger.next.get(&member).map_or(0, |it| *it), ledger.messages.len() as u64);
+            let next = ledger.next.get(&member).map_or(self.history_of(member, sender), |it| *it);
+            let sent = ledger.messages.len() as u64;
             let [name, member] = [sender, member].map(|it| &self.processes[it].name);
             ensure!(
                 next == sent,

@@ -27,6 +27,8 @@ pub(super) struct Process {
     pub(super) paused_until: Duration,
     pub(super) nat: Option<Nat>,
     pub(super) was_ready: bool,
+    /// When it was first ready among other members.
+    pub(super) joined: Option<Duration>,
 
     /// What the application still wants to send, and since when the first message has waited.
     pub(super) outbox: VecDeque<Burst>,
@@ -78,6 +80,7 @@ impl Process {
             paused_until: Duration::ZERO,
             nat: None,
             was_ready: false,
+            joined: None,
             outbox: VecDeque::new(),
             waiting_since: None,
             when_ready: Vec::new(),

@@ -283,6 +283,7 @@ impl fmt::Display for Scenario {
                 format!("max_datagram: {}", config.max_datagram),
             ),
             (config.expected_size.is_some(), format!("expected_size: {}", self.nodes)),
+            (config.skip_history, "skip_history".into()),
             (config.limits != Limits::default(), format!("{:?}", config.limits)),
         ] {
             if differs {

@@ -18,6 +18,7 @@ const SETTINGS: &[fn(&mut Scenario)] = &[
     |it| it.is_chained = false,
     |it| it.latency = Duration::from_millis(1),
     |it| it.config.expected_size = None,
+    |it| it.config.skip_history = false,
     |it| it.config.limits = Limits::default(),
     |it| it.config.preset = Config::default().preset,
     |it| it.config.max_datagram = Config::default().max_datagram,

@@ -233,6 +233,7 @@ impl<'a> World<'a> {
         self.processes[pid].state = State::Stopped;
         self.ledgers[pid].ended = Some(self.now);
         let metrics = self.processes[pid].endpoint.metrics();
+        self.coverage.add(Counter::Skipped, metrics.skipped);
         self.coverage.add(Counter::Discarded, metrics.discarded_segments);
         self.coverage.add(Counter::Rejected, metrics.rejected_segments);
         self.coverage.add(Counter::DroppedFrames, metrics.dropped_frames);
@@ -326,6 +327,12 @@ impl<'a> World<'a> {
 
     fn notice_readiness(&mut self, pid: Pid) {
         let process = &mut self.processes[pid];
+        if process.joined.is_none() && self.scenario.config.skip_history {
+            let has_others =
+                process.endpoint.members().iter().filter(|it| it.is_live()).count() > 1;
+            process.joined =
+                (has_others && process.endpoint.readiness().is_ok()).then_some(self.now);
+        }
         if !process.was_ready && process.is_running_member() && process.endpoint.readiness().is_ok()
         {
             process.was_ready = true;

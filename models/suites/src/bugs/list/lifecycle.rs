@@ -3,6 +3,7 @@
 use super::Bug;
 
 const LIFECYCLE: &str = "protocols/lifecycle.rs";
+const HISTORY: &str = "protocols/lifecycle/history.rs";
 const JOINING: &str = "protocols/lifecycle/joining.rs";
 const LEAVING: &str = "protocols/lifecycle/leaving.rs";
 const REMEMBERED: &str = "protocols/lifecycle/remembered.rs";
@@ -248,5 +249,40 @@ pub(super) const BUGS: &[Bug] = &[
         file: LIFECYCLE,
         right: "Request::Close => self.leaving.close(),",
         wrong: "Request::Close if self.leaving.is_announcing() => self.leaving.close(), Request::Close => {}",
+    },
+    Bug {
+        name: "extends_the_history_when_ready",
+        thought: "a later digest only corrects an earlier one",
+        file: HISTORY,
+        right: "if !self.is_known() {",
+        wrong: "if true {",
+    },
+    Bug {
+        name: "trusts_the_first_head",
+        thought: "any member knows all streams",
+        file: HISTORY,
+        right: "&& awaited.is_empty()",
+        wrong: "",
+    },
+    Bug {
+        name: "takes_a_digest_for_a_head",
+        thought: "a digest names the stream of its sender",
+        file: HISTORY,
+        right: "&& is_reply",
+        wrong: "",
+    },
+    Bug {
+        name: "asks_for_heads_once",
+        thought: "a member that does not reply has crashed",
+        file: HISTORY,
+        right: "*rounds == self.settings.rounds",
+        wrong: "*rounds == 1",
+    },
+    Bug {
+        name: "waits_for_every_head",
+        thought: "every listed member replies",
+        file: HISTORY,
+        right: "*rounds += 1;",
+        wrong: "",
     },
 ];

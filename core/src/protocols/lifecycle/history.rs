@@ -1,0 +1,173 @@
+//! Where the history ends: the segments of each stream that existed before this node was ready.
+//!
+//! ```text
+//! after joining, and again while a member has not replied, for a limited number of rounds
+//!   ask three members for their digests          ▷ These name the origins that are gone, too
+//!   ask each member for the head of its stream   ▷ No digest names a stream that has long been idle
+//! function Heads(digest), until then
+//!   history[origin] ← max(history[origin], next), for each stream in the digest
+//! ```
+//!
+//! The node is not ready until then. So a segment of the history existed before it was ready, whatever
+//! the clocks say, and a lost reply can only make the history shorter. The
+//! [broadcast](crate::protocols::streams) of the other nodes answers the requests.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use crate::protocols::lifecycle::members;
+use crate::{Context, Never, Peer, Protocol, Ticks};
+
+/// The digests that a round asks for. Our choice: one may be lost, and one member may be new itself.
+const DIGESTS: usize = 3;
+
+/// The most heads that a round asks for. Our choice: the replies fit into a socket's buffer.
+const BURST: usize = 512;
+
+/// The end of the history; see the [module documentation](self).
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub struct History<P: Peer> {
+    settings: Settings,
+    phase: Phase<P>,
+    ends: BTreeMap<P, u64>,
+}
+
+/// The settings.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct Settings {
+    /// The length of a round.
+    pub retry: Ticks,
+    /// The most rounds.
+    pub rounds: u8,
+    /// The most origins with a history.
+    pub origins: u16,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+enum Phase<P: Peer> {
+    Joining,
+    Asking { awaited: BTreeSet<P>, rounds: u8 },
+    Known,
+}
+
+/// The messages.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub enum Message<P: Peer> {
+    /// Asks for the heads of all active streams.
+    DigestRequest,
+    /// Asks this member for the head of its own stream.
+    HeadRequest(P),
+    /// The next segments of some origins.
+    Heads {
+        /// The origins, with the numbers of their next segments.
+        heads: Vec<(P, u64)>,
+        /// Whether it answers a [`HeadRequest`](Self::HeadRequest).
+        is_reply: bool,
+    },
+}
+
+/// The requests.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub enum Request {
+    /// The node has joined other members.
+    Joined,
+}
+
+/// The only timer: the end of a round.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub struct Round;
+
+impl<P: Peer> History<P> {
+    /// The state of a node that has not joined. Unless it `skips` the history, that is known and empty.
+    #[must_use]
+    pub fn new(settings: Settings, skips: bool) -> Self {
+        let phase = if skips { Phase::Joining } else { Phase::Known };
+        Self { settings, phase, ends: BTreeMap::new() }
+    }
+
+    /// The state of a node that takes the place of this one. It skips no more than this one would.
+    #[must_use]
+    pub fn successor(&self) -> Self {
+        Self { ends: self.ends.clone(), ..Self::new(self.settings, !self.is_known()) }
+    }
+
+    /// Whether the history no longer grows.
+    #[must_use]
+    pub fn is_known(&self) -> bool {
+        self.phase == Phase::Known
+    }
+
+    /// Whether this member has yet to reply.
+    #[must_use]
+    pub fn awaits(&self, member: &P) -> bool {
+        matches!(&self.phase, Phase::Asking { awaited, .. } if awaited.contains(member))
+    }
+
+    /// The first segment of an origin that is not history.
+    #[must_use]
+    pub fn end(&self, origin: &P) -> u64 {
+        self.ends.get(origin).copied().unwrap_or(0)
+    }
+
+    fn ask(&mut self, context: &mut Context<'_, P, Self>) {
+        let Phase::Asking { awaited, rounds } = &mut self.phase else { return };
+        if *rounds == self.settings.rounds {
+            self.phase = Phase::Known;
+            return;
+        }
+        *rounds += 1;
+        let others = Vec::from_iter(members(context.neighborhood()));
+        let sources = context.choose(&others, DIGESTS);
+        context.send(Message::DigestRequest, &sources);
+        for &member in awaited.iter().take(BURST) {
+            context.send(Message::HeadRequest(member), &[member]);
+        }
+        context.set_timer(self.settings.retry, Round);
+    }
+
+    fn extend(&mut self, origin: P, next: u64) {
+        let has_slot = self.end(&origin) > 0 || self.ends.len() < self.settings.origins.into();
+        if next > self.end(&origin) && has_slot {
+            self.ends.insert(origin, next);
+        }
+    }
+}
+
+impl<P: Peer> Protocol<P> for History<P> {
+    type Message = Message<P>;
+    type Timer = Round;
+    type Request = Request;
+    type Notice = Never;
+
+    fn on_message(&mut self, context: &mut Context<'_, P, Self>, from: P, message: Message<P>) {
+        let Message::Heads { heads, is_reply } = message else { return };
+        if !self.is_known() {
+            heads.into_iter().for_each(|(origin, next)| self.extend(origin, next));
+        }
+        if let Phase::Asking { awaited, .. } = &mut self.phase
+            && is_reply
+            && awaited.remove(&from)
+            && awaited.is_empty()
+        {
+            self.phase = Phase::Known;
+            context.cancel_timer(Round);
+        }
+    }
+
+    fn on_timer(&mut self, context: &mut Context<'_, P, Self>, _: Round) {
+        self.ask(context);
+    }
+
+    fn on_request(&mut self, context: &mut Context<'_, P, Self>, Request::Joined: Request) {
+        if self.phase == Phase::Joining {
+            let awaited = members(context.neighborhood()).collect();
+            self.phase = Phase::Asking { awaited, rounds: 0 };
+            self.ask(context);
+        }
+    }
+}
