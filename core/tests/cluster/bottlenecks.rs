@@ -28,7 +28,10 @@ impl Nodes {
             while send(&mut self.all[0], self.now) {}
             self.pass(10 * MS);
             while read(&mut self.all[1], self.now) {}
-            while (!is_slow || step % 20 == 0) && read(&mut self.all[2], self.now) && !is_slow {}
+            while !is_slow && read(&mut self.all[2], self.now) {}
+            if step % 20 == 0 {
+                read(&mut self.all[2], self.now);
+            }
         }
     }
 }

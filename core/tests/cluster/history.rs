@@ -156,7 +156,7 @@ proptest! {
         while nodes.all[new].readiness().is_err() {
             nodes.send(1, payloads.next());
             nodes.wait(10 * MS);
-            (nodes.read(0), nodes.read(1));
+            nodes.read(0);
         }
         let earlier = nodes.all[1].metrics().sent;
         nodes.send(1, payloads.take(5));
