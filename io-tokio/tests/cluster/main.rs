@@ -11,6 +11,8 @@ mod members;
 mod network;
 mod predecessors;
 mod queries;
+#[cfg(unix)]
+mod recovery;
 mod sending;
 mod services;
 mod storage;

@@ -162,20 +162,6 @@ async fn nodes_that_have_left_one_by_one_find_the_one_with_a_fixed_address() -> 
     Ok(())
 }
 
-#[cfg(unix)]
-#[tokio::test(start_paused = true)]
-async fn nothing_counts_as_stored_in_a_file_that_was_removed() -> Result {
-    let root = tempdir()?;
-    let a = node(&MemoryNetwork::new(11)).data_dir(root.path()).join().await?;
-    let _ = a.map().put("a", "1").stored().at_least(1).await?;
-    fs::remove_file(root.path().join("map.redb"))?;
-    assert!(matches!(a.map().put("b", "2").stored().at_least(1).await?, Outcome::Open(_)));
-    assert!(
-        matches!(a.map().put("c", "3").await, Err(WriteError::Store(why)) if why.contains("removed"))
-    );
-    Ok(())
-}
-
 #[tokio::test(start_paused = true)]
 async fn the_file_shrinks_when_its_keys_are_deleted() -> Result {
     let root = tempdir()?;

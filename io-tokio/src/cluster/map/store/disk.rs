@@ -1,0 +1,214 @@
+//! Keeps the map's file in its directory. Everything here blocks.
+
+use std::fs::{File, Metadata, TryLockError};
+use std::io::{self, ErrorKind};
+use std::iter;
+use std::path::{Path, PathBuf};
+
+use rumormill_core::cluster::map::{Commit, LoadError, Snapshot};
+use tokio::time::Instant;
+
+use super::directory::{Directory, FILE, Identity};
+use super::file::{Fault, MapFile};
+use super::image::{Image, Members};
+use super::retry::{Retry, Space};
+use super::{StoreError, TARGET};
+
+pub(super) enum Outcome {
+    Stored,
+    /// The file must be [written anew](Disk::rewrite).
+    Lost,
+}
+
+/// Why a running node cannot store the map.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(super) enum Failure {
+    #[error("another node has taken the data directory {}", .0.display())]
+    Taken(PathBuf),
+    #[error("{} {loss}, and cannot be written anew: {cause}", path.display())]
+    Rewrite { path: PathBuf, loss: Loss, cause: String },
+    #[error("{0}")]
+    Io(String),
+}
+
+impl From<io::Error> for Failure {
+    fn from(error: io::Error) -> Self {
+        Self::Io(error.to_string())
+    }
+}
+
+/// What has happened to the file.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(super) enum Loss {
+    #[error("was removed")]
+    Removed,
+    #[error("was replaced")]
+    Replaced,
+    #[error("was overwritten or truncated")]
+    Overwritten,
+    #[error("is damaged ({0})")]
+    Damaged(String),
+}
+
+enum State {
+    Open(MapFile, Identity),
+    /// The file is closed, so that a removed one takes no space. This was its metadata then.
+    Lost(Loss, Option<Metadata>),
+}
+
+pub(super) struct Disk {
+    state: State,
+    failure: Option<(Failure, Retry)>,
+    /// Unlocked after the file is closed.
+    directory: Directory,
+}
+
+impl Disk {
+    pub(super) fn open(path: &Path) -> Result<(Self, Snapshot, Members), StoreError> {
+        let failed = |source| StoreError::Io { path: path.into(), source };
+        let directory = Directory::lock(path).map_err(|error| match error {
+            TryLockError::WouldBlock => StoreError::InUse(path.into()),
+            TryLockError::Error(error) => failed(error),
+        })?;
+
+        let name = path.join(FILE);
+        let damaged = |cause: &dyn ToString| StoreError::Damaged {
+            path: name.clone(),
+            cause: cause.to_string(),
+        };
+        let is_content = |error: &io::Error| {
+            matches!(error.kind(), ErrorKind::InvalidData | ErrorKind::UnexpectedEof)
+        };
+        let read = open_or_create(&directory).and_then(|mut file| Ok((file.read()?, file)));
+        let ((snapshot, members), file) = read.map_err(|error| match error {
+            redb::Error::Io(error) if !is_content(&error) => failed(error),
+            redb::Error::DatabaseAlreadyOpen => StoreError::InUse(path.into()),
+            error => damaged(&error),
+        })?;
+        let snapshot = snapshot.map_err(|error| match error {
+            LoadError::Format(format) => StoreError::LaterFormat { path: name.clone(), format },
+            error => damaged(&error),
+        })?;
+        let state = State::open(file).map_err(failed)?;
+        Ok((Self { state, failure: None, directory }, snapshot, members))
+    }
+
+    /// Without a commit, it only checks the file. `map` is the size of the map. The last attempt waits for no pause.
+    pub(super) fn commit(
+        &mut self,
+        commit: Option<&Commit>,
+        map: u64,
+        is_last: bool,
+    ) -> Result<Outcome, Failure> {
+        self.check_names()?;
+        if let Some((failure, retry)) = &self.failure
+            && !is_last
+            && !retry.is_due(Instant::now(), Space::at(self.directory.path()))
+        {
+            return Err(failure.clone());
+        }
+        if let State::Open(file, _) = &mut self.state {
+            match file.commit(commit, map) {
+                Ok(()) => self.check_names()?,
+                Err(Fault::Full(error)) => return Err(self.pause_after(error.into())),
+                Err(Fault::Overwritten) => self.lose(Loss::Overwritten),
+                Err(Fault::Damaged(error)) => self.lose(Loss::Damaged(error.to_string())),
+            }
+        }
+        if let State::Lost(..) = self.state {
+            return Ok(Outcome::Lost);
+        }
+        self.failure = None;
+        Ok(Outcome::Stored)
+    }
+
+    /// Replaces a lost file, atomically.
+    pub(super) fn rewrite(&mut self, image: &Image) -> Result<(), Failure> {
+        let State::Lost(loss, former) = &self.state else { return Ok(()) };
+        let (path, loss) = (self.directory.file(), loss.clone());
+        match replace(&self.directory, image, &loss, former.as_ref()) {
+            Ok(state) => (self.state, self.failure) = (state, None),
+            Err(error) => {
+                self.directory.remove_draft();
+                let cause = error.to_string();
+                return Err(self.pause_after(Failure::Rewrite { path, loss, cause }));
+            }
+        }
+        let path = path.display();
+        tracing::warn!(target: TARGET, "{path} {loss}; the node has written it anew from memory");
+        Ok(())
+    }
+
+    /// What is written to a file that has lost its name would be gone after a restart.
+    fn check_names(&mut self) -> Result<(), Failure> {
+        self.directory.keep_locked().map_err(|error| match error {
+            TryLockError::WouldBlock => Failure::Taken(self.directory.path().into()),
+            TryLockError::Error(error) => error.into(),
+        })?;
+        let State::Open(_, identity) = self.state else { return Ok(()) };
+        match self.directory.find_file()? {
+            Some(found) if Identity::of(&found) == identity => {}
+            Some(_) => self.lose(Loss::Replaced),
+            None => self.lose(Loss::Removed),
+        }
+        Ok(())
+    }
+
+    fn lose(&mut self, loss: Loss) {
+        if let State::Open(file, _) = &mut self.state {
+            file.abandon();
+            (self.state, self.failure) = (State::Lost(loss, file.metadata().ok()), None);
+        }
+    }
+
+    fn pause_after(&mut self, failure: Failure) -> Failure {
+        let previous = self.failure.as_ref().map(|(_, retry)| retry);
+        let retry = Retry::after(previous, Instant::now(), Space::at(self.directory.path()));
+        self.failure = Some((failure.clone(), retry));
+        failure
+    }
+}
+
+impl State {
+    fn open(file: MapFile) -> io::Result<Self> {
+        let identity = Identity::of(&file.metadata()?);
+        Ok(Self::Open(file, identity))
+    }
+}
+
+fn open_or_create(directory: &Directory) -> Result<MapFile, redb::Error> {
+    if directory.find_file()?.is_some() {
+        return MapFile::open(File::options().read(true).write(true).open(directory.file())?);
+    }
+    let file = MapFile::create(directory.create_draft()?, iter::empty())?;
+    directory.install_draft()?;
+    Ok(file)
+}
+
+/// Keeps what it finds in the place of the `former` file, unless that is the node's own, and damaged.
+fn replace(
+    directory: &Directory,
+    image: &Image,
+    loss: &Loss,
+    former: Option<&Metadata>,
+) -> Result<State, redb::Error> {
+    let draft = directory.create_draft()?;
+    if let Some(former) = former {
+        // Some file systems have none.
+        let _ = draft.set_permissions(former.permissions());
+    }
+    let file = MapFile::create(draft, image.records())?;
+
+    let version = |file: &Metadata| (Identity::of(file), file.len(), file.modified().ok());
+    let worthless = former.filter(|_| matches!(loss, Loss::Damaged(_))).map(version);
+    if directory.find_file()?.is_some_and(|found| Some(version(&found)) != worthless) {
+        let aside = directory.set_aside()?;
+        tracing::warn!(
+            target: TARGET,
+            "what the node has found in the place of its file is now {}; to restore a backup, stop the node first",
+            aside.display()
+        );
+    }
+    directory.install_draft()?;
+    Ok(State::open(file)?)
+}

@@ -1,0 +1,226 @@
+//! The records in one open redb file. No panic of redb leaves this module.
+
+use std::fs::{File, Metadata};
+use std::io::{self, ErrorKind};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
+use redb::{
+    CompactionMode, Database, DatabaseError, ReadableDatabase, ReadableTable, StorageBackend,
+    TableDefinition,
+};
+use rumormill_core::cluster::map::{Commit, LoadError, Snapshot};
+
+use super::guard::{Condition, Guard};
+use super::image::Members;
+use super::{TARGET, header};
+
+const RECORDS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("records");
+
+/// The bytes of redb's cache. The node reads the file only when it starts.
+const CACHE: usize = 16 << 20;
+
+/// The file is compacted when it exceeds four times the map by this many bytes. Our choice: the tombstones fit.
+const SLACK: u64 = 40 << 20;
+
+/// Why a commit has failed.
+pub(super) enum Fault {
+    /// The file is intact, and cannot grow.
+    Full(io::Error),
+    /// Another program has written to the file.
+    Overwritten,
+    /// After any other error, neither the file nor the system's cache of it can be trusted.
+    Damaged(redb::Error),
+}
+
+pub(super) struct MapFile {
+    guard: Guard,
+    /// `None` when redb must open the file again, which reads and verifies all of it.
+    database: Option<Database>,
+    was_touched: bool,
+    /// The length of the file and the size of the map after the latest compaction.
+    compacted: (u64, u64),
+}
+
+impl MapFile {
+    /// Fills an empty file.
+    pub(super) fn create<'a>(
+        file: File,
+        records: impl Iterator<Item = (Vec<u8>, &'a [u8])>,
+    ) -> Result<Self, redb::Error> {
+        let mut new = Self::new(file)?;
+        new.with(|database| write(database, false, records.map(|(key, it)| (key, Some(it)))))?;
+        Ok(new)
+    }
+
+    pub(super) fn open(file: File) -> Result<Self, redb::Error> {
+        let opened = Self::new(file)?;
+        if opened.metadata()?.len() == 0 {
+            return Err(io::Error::new(ErrorKind::InvalidData, "it is empty").into());
+        }
+        catch(|| select_newest_commit(&opened.guard))?;
+        Ok(opened)
+    }
+
+    fn new(file: File) -> io::Result<Self> {
+        Ok(Self { guard: Guard::new(file)?, database: None, was_touched: false, compacted: (0, 0) })
+    }
+
+    pub(super) fn metadata(&self) -> io::Result<Metadata> {
+        self.guard.metadata()
+    }
+
+    pub(super) fn read(&mut self) -> Result<(Result<Snapshot, LoadError>, Members), redb::Error> {
+        self.with(|database| {
+            let table = database.begin_read()?.open_table(RECORDS)?;
+            let (mut members, mut error) = (Members::default(), None);
+            let records = table
+                .iter()?
+                .map_while(|record| record.map_err(|it| error = Some(it)).ok())
+                .map(|(key, value)| (key.value().to_vec(), value.value().to_vec()))
+                .inspect(|(key, value)| members.note(key, Some(value)));
+            let snapshot = Snapshot::load(records);
+            error.map_or(Ok((snapshot, members)), |error| Err(error.into()))
+        })
+    }
+
+    /// Without a commit, it only checks the file. `map` is the size of the map.
+    pub(super) fn commit(&mut self, commit: Option<&Commit>, map: u64) -> Result<(), Fault> {
+        self.check()?;
+        let Some(commit) = commit else { return Ok(()) };
+        self.with(|database| write(database, commit.replaces_all(), commit.records()))
+            .map_err(|error| self.diagnose(error))?;
+        self.check()?;
+        match self.compact(map).map_err(|error| self.diagnose(error)) {
+            Err(Fault::Full(_)) => Ok(()),
+            result => result,
+        }
+    }
+
+    fn check(&mut self) -> Result<(), Fault> {
+        self.look()?;
+        self.with(|_| Ok(())).map_err(|error| self.diagnose(error))
+    }
+
+    /// Looks for the traces of other programs.
+    fn look(&mut self) -> Result<(), Fault> {
+        match self.guard.condition().map_err(|error| Fault::Damaged(error.into()))? {
+            Condition::Intact => {}
+            Condition::Touched => {
+                self.was_touched = true;
+                self.abandon();
+            }
+            Condition::Overwritten => return Err(Fault::Overwritten),
+        }
+        Ok(())
+    }
+
+    fn diagnose(&mut self, error: redb::Error) -> Fault {
+        use ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
+        match (self.look(), error) {
+            (Err(fault), _) => fault,
+            (_, redb::Error::Io(error))
+                if matches!(error.kind(), StorageFull | QuotaExceeded | FileTooLarge) =>
+            {
+                Fault::Full(error)
+            }
+            _ if self.was_touched => Fault::Overwritten,
+            (_, error) => Fault::Damaged(error),
+        }
+    }
+
+    fn compact(&mut self, map: u64) -> Result<(), redb::Error> {
+        let (length, (compacted, former_map)) = (self.metadata()?.len(), self.compacted);
+        let is_worthwhile = length >= 2 * compacted || 2 * map < former_map;
+        if length > SLACK + 4 * map && is_worthwhile {
+            // It is not tried again at once if it fails.
+            self.compacted = (length, map);
+            self.with(|database| Ok(database.compact(CompactionMode::Balanced)?))?;
+            self.compacted = (self.metadata()?.len(), map);
+        }
+        Ok(())
+    }
+
+    /// Opens the database if necessary, and closes it after an error.
+    fn with<T>(
+        &mut self,
+        work: impl FnOnce(&mut Database) -> Result<T, redb::Error>,
+    ) -> Result<T, redb::Error> {
+        let result = catch(|| match &mut self.database {
+            Some(database) => work(database),
+            closed => work(closed.insert(builder().create_with_backend(self.guard.clone())?)),
+        });
+        result.inspect_err(|_| self.abandon())
+    }
+
+    /// Closes the database without the commit that redb makes then.
+    pub(super) fn abandon(&mut self) {
+        self.guard.set_read_only(true);
+        self.close();
+        self.guard.set_read_only(false);
+    }
+
+    fn close(&mut self) {
+        // An error loses no commit.
+        let _ = catch(|| Ok(self.database.take().map_or(Ok(()), Database::close)?));
+    }
+}
+
+impl Drop for MapFile {
+    fn drop(&mut self) {
+        self.close();
+    }
+}
+
+/// redb verifies checksums only when it opens a file, and panics on a page that is damaged later.
+fn catch<T>(work: impl FnOnce() -> Result<T, redb::Error>) -> Result<T, redb::Error> {
+    catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
+        let text = panic.downcast_ref::<String>().map(String::as_str);
+        let text = text.or(panic.downcast_ref().copied()).unwrap_or("no message");
+        Err(redb::Error::Corrupted(format!("a panic in redb ({text})")))
+    })
+}
+
+fn builder() -> redb::Builder {
+    let mut builder = Database::builder();
+    builder.set_cache_size(CACHE).set_check_integrity_on_open(true);
+    builder
+}
+
+/// If the [header] hides a commit, lets redb take it if it is whole. Then it was either confirmed, or is as good as one
+/// that was. Otherwise a crash has interrupted it.
+fn select_newest_commit(file: &Guard) -> Result<(), redb::Error> {
+    if !header::hides_a_commit(&file.header()) {
+        return Ok(());
+    }
+    // This verifies the primary slot, which may only seem older because it is damaged.
+    match builder().set_repair_callback(|it| it.abort()).create_with_backend(file.clone()) {
+        Ok(_) | Err(DatabaseError::RepairAborted) => {}
+        Err(error) => return Err(error.into()),
+    }
+    tracing::info!(target: TARGET, "the file has a commit beyond its primary one, which counts if it is whole");
+    let mut bytes = file.header();
+    header::distrust_the_primary(&mut bytes);
+    Ok(file.write(0, &bytes)?)
+}
+
+/// With one phase, redb would take a damaged commit for an interrupted one, and silently return to the previous.
+fn write<'a>(
+    database: &Database,
+    replaces_all: bool,
+    records: impl Iterator<Item = (impl AsRef<[u8]>, Option<&'a [u8]>)>,
+) -> Result<(), redb::Error> {
+    let mut transaction = database.begin_write()?;
+    transaction.set_two_phase_commit(true);
+    if replaces_all {
+        transaction.delete_table(RECORDS)?;
+    }
+    let mut table = transaction.open_table(RECORDS)?;
+    for (key, value) in records {
+        match value {
+            Some(value) => table.insert(key.as_ref(), value)?,
+            None => table.remove(key.as_ref())?,
+        };
+    }
+    drop(table);
+    Ok(transaction.commit()?)
+}

@@ -1,0 +1,173 @@
+//! Notices when another program writes to the open file, and then keeps redb from writing to it.
+//!
+//! redb's locks are advisory on Unix, and it serves pages from its cache. So it would commit into a copy that `cp` has
+//! just made, and spoil both.
+
+use std::fs::{File, Metadata};
+use std::io;
+use std::ops::Bound;
+use std::sync::{Arc, Mutex};
+use std::time::SystemTime;
+
+use redb::backends::FileBackend;
+use redb::{BackendError, StorageBackend};
+
+use super::header;
+use crate::system::lock;
+
+/// What other programs have done to the file.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) enum Condition {
+    Intact,
+    /// Only its time of modification has changed. The checksums tell whether more has.
+    Touched,
+    /// Its length or its header has changed.
+    Overwritten,
+}
+
+/// The backend of redb. Clones are the same file.
+#[derive(Clone, Debug)]
+pub(super) struct Guard(Arc<Inner>);
+
+#[derive(Debug)]
+struct Inner {
+    backend: FileBackend,
+    /// The same file, for its metadata.
+    file: File,
+    expected: Mutex<Expected>,
+}
+
+/// The file as this node has left it.
+#[derive(Debug)]
+struct Expected {
+    header: Vec<u8>,
+    length: u64,
+    /// `None` within a series of writes. To ask between them would flush each one on NFS.
+    modified: Option<SystemTime>,
+    condition: Condition,
+    is_read_only: bool,
+}
+
+impl Guard {
+    pub(super) fn new(file: File) -> io::Result<Self> {
+        let (backend, length) = (FileBackend::new(file.try_clone()?), file.metadata()?.len());
+        let header = read_header(&backend, length.min(header::LENGTH as u64) as usize)?;
+        let condition = Condition::Intact;
+        let expected = Expected { header, length, modified: None, condition, is_read_only: false };
+        Ok(Self(Arc::new(Inner { backend, file, expected: Mutex::new(expected) })))
+    }
+
+    pub(super) fn metadata(&self) -> io::Result<Metadata> {
+        self.0.file.metadata()
+    }
+
+    pub(super) fn header(&self) -> Vec<u8> {
+        lock(&self.0.expected).header.clone()
+    }
+
+    /// Reports each touch once.
+    pub(super) fn condition(&self) -> io::Result<Condition> {
+        let mut expected = lock(&self.0.expected);
+        self.compare(&mut expected)?;
+        let condition = expected.condition;
+        if condition == Condition::Touched {
+            expected.condition = Condition::Intact;
+        }
+        Ok(condition)
+    }
+
+    pub(super) fn set_read_only(&self, is_read_only: bool) {
+        lock(&self.0.expected).is_read_only = is_read_only;
+    }
+
+    fn compare(&self, expected: &mut Expected) -> io::Result<()> {
+        let metadata = self.metadata()?;
+        // Windows updates it late, and there redb's locks keep other programs out.
+        let modified = metadata.modified().ok().filter(|_| cfg!(unix));
+        if metadata.len() != expected.length {
+            expected.condition = Condition::Overwritten;
+        } else if expected.modified.is_some() && expected.modified != modified {
+            expected.condition = expected.condition.max(Condition::Touched);
+        }
+        expected.modified = modified;
+        self.compare_header(expected)
+    }
+
+    /// A copy begins by truncating the file or by writing its header, so this notices one at once.
+    fn compare_header(&self, expected: &mut Expected) -> io::Result<()> {
+        match read_header(&self.0.backend, expected.header.len()) {
+            Ok(header) if header == expected.header => {}
+            Err(error) if error.kind() != io::ErrorKind::UnexpectedEof => return Err(error),
+            _ => expected.condition = Condition::Overwritten,
+        }
+        Ok(())
+    }
+
+    /// Makes a change if the file is still as expected.
+    fn change(
+        &self,
+        change: impl FnOnce(&mut Expected) -> Result<(), BackendError>,
+    ) -> Result<(), BackendError> {
+        let mut expected = lock(&self.0.expected);
+        match expected.modified {
+            Some(_) => self.compare(&mut expected)?,
+            None => self.compare_header(&mut expected)?,
+        }
+        if expected.is_read_only || expected.condition == Condition::Overwritten {
+            return Err(io::Error::other("another program has written to the file").into());
+        }
+        expected.modified = None;
+        change(&mut expected)
+    }
+}
+
+fn read_header(backend: &FileBackend, length: usize) -> io::Result<Vec<u8>> {
+    let mut header = vec![0; length];
+    backend.read(0, &mut header)?;
+    Ok(header)
+}
+
+impl StorageBackend for Guard {
+    fn len(&self) -> Result<u64, BackendError> {
+        self.0.backend.len()
+    }
+
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
+        self.0.backend.read(offset, out)
+    }
+
+    fn set_len(&self, length: u64) -> Result<(), BackendError> {
+        // This would hide another length.
+        self.compare(&mut lock(&self.0.expected))?;
+        self.change(|expected| self.0.backend.set_len(length).map(|()| expected.length = length))
+    }
+
+    fn sync_data(&self) -> Result<(), BackendError> {
+        // Before the flush, which is most of the time of a commit.
+        self.compare(&mut lock(&self.0.expected))?;
+        self.0.backend.sync_data()
+    }
+
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
+        self.change(|expected| {
+            self.0.backend.write(offset, data)?;
+            if offset == 0 {
+                expected.header = data[..data.len().min(header::LENGTH)].into();
+            }
+            Ok(())
+        })
+    }
+
+    fn close(&self) -> Result<(), BackendError> {
+        self.0.backend.close()
+    }
+
+    // An exclusive writer takes no other locks than these.
+    fn try_lock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<bool, BackendError> {
+        self.0.backend.try_lock_range(start, end)
+    }
+
+    fn unlock_range(&self, start: Bound<u64>, end: Bound<u64>) -> Result<(), BackendError> {
+        self.0.backend.unlock_range(start, end)
+    }
+}

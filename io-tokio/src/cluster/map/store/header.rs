@@ -1,0 +1,48 @@
+//! The header of a redb file: two commit slots, and a byte of flags that selects the primary one.
+//!
+//! No checksum covers the flags, and after a two-phase commit redb trusts them. So if the primary bit flips, it silently
+//! returns to the previous commit. But each slot has the number of its transaction, which gives the flip away.
+
+/// The length of the header, in version 3 of redb's format.
+pub(super) const LENGTH: usize = 320;
+
+const FLAGS: usize = 9;
+const PRIMARY: u8 = 1;
+const TWO_PHASE: u8 = 4;
+
+/// Where each slot has the number of its transaction.
+const TRANSACTIONS: [usize; 2] = [168, 296];
+
+/// Whether the other slot is newer than the primary one. A crash between the two phases of a commit leaves that, too.
+pub(super) fn hides_a_commit(header: &[u8]) -> bool {
+    let Some(header) = header.first_chunk::<LENGTH>() else { return false };
+    let transaction = |slot: usize| {
+        u64::from_le_bytes(std::array::from_fn(|byte| header[TRANSACTIONS[slot] + byte]))
+    };
+    let primary = usize::from(header[FLAGS] & PRIMARY);
+    transaction(1 - primary) > transaction(primary)
+}
+
+/// Makes redb open the newest commit whose checksums are right, as it does after a commit with one phase.
+pub(super) fn distrust_the_primary(header: &mut [u8]) {
+    header[FLAGS] &= !TWO_PHASE;
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn of_two_different_commits_one_value_of_the_bit_hides_the_newer(
+            mut header in prop::collection::vec(any::<u8>(), 10..2 * LENGTH),
+        ) {
+            let hides = hides_a_commit(&header);
+            header[FLAGS] ^= PRIMARY;
+            let hiding = u8::from(hides) + u8::from(hides_a_commit(&header));
+            prop_assert_eq!(hiding, u8::from(header.len() >= LENGTH));
+        }
+    }
+}
