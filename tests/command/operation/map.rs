@@ -1,5 +1,6 @@
 //! The replicated map, through `rumormill kv` and the control socket.
 
+mod disks;
 mod durable;
 mod http;
 mod import;

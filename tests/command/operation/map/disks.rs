@@ -1,0 +1,99 @@
+//! What a node does and says when its disk is damaged or full.
+
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::FileExt;
+use std::process::Command;
+
+use super::{Nodes, Replica, binary};
+use crate::process::{Running, folder, piped};
+
+impl Replica<'_> {
+    /// Stores this many values of 1 MiB.
+    fn fill(&self, values: usize) {
+        for number in 0..values {
+            let stored = self.feed(&["put", &format!("key-{number}"), "--stored"], &binary());
+            assert_eq!(stored.code, Some(0), "{stored:?}");
+        }
+    }
+}
+
+#[test]
+fn a_backup_that_is_copied_over_the_file_is_kept_and_named() {
+    let (nodes, data) = (Nodes::of("kv-copied-over"), folder("kv-copied-over-data"));
+    let mut node = nodes.replica(&["--data-dir", &data.to_string_lossy()]);
+    node.ok("put a 1 --stored");
+    fs::write(data.join("map.redb"), "a backup").expect("our file");
+    node.ok("put b 2 --stored");
+    node.process.says_aside("map.redb.found-1; to restore a backup, stop the node first");
+    node.process.says_aside("was overwritten or truncated; the node has written it anew");
+    assert_eq!(fs::read(data.join("map.redb.found-1")).expect("the backup"), b"a backup");
+}
+
+#[test]
+fn a_node_outlives_a_panic_of_redb() -> io::Result<()> {
+    let (nodes, data) = (Nodes::of("kv-rotten"), folder("kv-rotten-data"));
+    let flags = ["--data-dir", &data.to_string_lossy()];
+    let mut node = nodes.replica(&flags);
+    // More than redb's cache holds.
+    node.fill(10);
+
+    // As a disk does it: without a trace in the metadata. No check of the node may come in between.
+    node.process.signal("STOP");
+    let file = File::options().write(true).open(data.join("map.redb"))?;
+    let before = file.metadata()?;
+    file.write_all_at(&vec![0; before.len() as usize - 4096], 4096)?;
+    file.set_modified(before.modified()?)?;
+    node.process.signal("CONT");
+
+    for number in 0..10 {
+        node.ok(&format!("put key-{number} new --stored --within 1m"));
+    }
+    let said = node.process.says_aside("the node has written it anew from memory");
+    assert!(said.contains("is damaged") && said.contains("a panic in redb"), "{said}");
+    assert!(File::open(data.join("lock"))?.try_lock().is_err());
+    assert_eq!(fs::read_dir(&data)?.count(), 2, "the damaged file is not kept");
+    drop(node);
+    assert_eq!(nodes.replica(&flags).ok("list").matches("\tnew\n").count(), 10);
+    Ok(())
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+#[ignore = "needs root; `.ci/full slow` runs it"]
+fn a_full_disk_is_not_read_again_and_again_and_its_recovery_is_logged() -> io::Result<()> {
+    let (nodes, data) = (Nodes::of("kv-full-disk"), folder("kv-full-disk-data"));
+    let script = r#"mount -t tmpfs -o size=32m tmpfs "$1" && echo $$ &&
+        exec "$0" run --bind 127.0.0.1:0 --expected-size 1 --period-ms 50 --data-dir "$1""#;
+    let mut command = Command::new("unshare");
+    command.args(["--mount", "sh", "-c", script, env!("CARGO_BIN_EXE_rumormill")]).arg(&data);
+    command.env("RUMORMILL_SOCKETS", &nodes.sockets);
+    let mut process = Running::of(piped(command));
+    let proc = format!("/proc/{}", process.says("").trim());
+    let at = crate::run::address(&mut process);
+    let mut node = Replica { nodes: &nodes, process, at };
+    let inside = |name| format!("{proc}/root{}/{name}", data.display());
+    let bytes_read = || {
+        let counters = fs::read_to_string(format!("{proc}/io")).expect("the counters");
+        counters.split_whitespace().nth(1).and_then(|it| it.parse::<u64>().ok()).expect("rchar")
+    };
+    node.fill(4);
+
+    let filling = io::copy(&mut io::repeat(0), &mut File::create(inside("filler"))?);
+    assert_eq!(filling.map_err(|it| it.kind()), Err(io::ErrorKind::StorageFull));
+    let before = bytes_read();
+    // The endpoint repeats the commit every second while this waits.
+    let open = node.feed(&["put", "late", "--stored", "--within", "5s"], &binary());
+    assert_eq!(open.code, Some(4), "{open:?}");
+    node.process.says_aside("No space left on device");
+    let read = bytes_read() - before;
+    assert!(read < 4 << 20, "{read} bytes are more than the map");
+
+    fs::remove_file(inside("filler"))?;
+    node.process.says_aside("the map can be stored again");
+    node.ok("put last 1 --stored");
+    let copy = folder("kv-full-disk-copy");
+    fs::copy(inside("map.redb"), copy.join("map.redb"))?;
+    assert!(nodes.replica(&["--data-dir", &copy.to_string_lossy()]).bytes("late") == binary());
+    Ok(())
+}
