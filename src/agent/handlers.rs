@@ -4,6 +4,7 @@
 //! names.
 
 mod job;
+mod orphans;
 mod program;
 mod run;
 mod source;
@@ -19,6 +20,8 @@ use tokio::time::sleep;
 
 use crate::cluster::{Cluster, ServiceError};
 use crate::subject::{Pattern, Subject};
+#[cfg(target_os = "linux")]
+pub use orphans::reap_orphans;
 pub use program::{Program, ProgramError};
 use source::Source;
 

@@ -6,6 +6,7 @@ mod errors;
 mod input;
 mod log;
 mod operation;
+mod pipeline;
 mod printer;
 #[cfg_attr(not(unix), path = "run/reloading/never.rs")]
 mod reloading;
@@ -29,7 +30,7 @@ use rumormill::node::warn_of_missing_key;
 use tokio::runtime::{Builder, Runtime};
 
 use super::Outcome;
-use super::output::{Output, file, log_info, stderr, stdout_failure};
+use super::output::{Output, file, log_info, stderr};
 use super::signals::{Signals, force_exit_after_signal};
 use errors::Errors;
 use log::Log;
@@ -91,7 +92,10 @@ async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcom
         log_info(format_args!("{idle}: no effect {condition} --overlay"));
     }
     let reloading = Reloading::listen(arguments, &settings)?;
-    let mut process = Process { arguments, node, signals, reloading, lines: None };
+    #[cfg(target_os = "linux")]
+    rumormill::agent::handlers::reap_orphans().context("cannot listen for signals")?;
+    let mut process =
+        Process { arguments, node, signals, reloading, lines: None, has_lost_output: false };
     let mut moved = serve(&mut process, &settings, share, None).await?;
     while let Some(former) = moved {
         settings = addresses::settings_after_move(arguments, settings, &former);
@@ -107,12 +111,13 @@ struct Process<'a> {
     signals: Signals,
     reloading: Reloading<'a>,
     lines: Option<input::Backlog>,
+    has_lost_output: bool,
 }
 
 /// Runs the node with four independent loops: input, output, log and reload. Returns it if it has stopped because
 /// its address has changed.
 async fn serve(
-    Process { arguments, node, signals, reloading, lines }: &mut Process<'_>,
+    Process { arguments, node, signals, reloading, lines, has_lost_output }: &mut Process<'_>,
     settings: &Settings,
     share: Share,
     former: Option<Cluster>,
@@ -146,7 +151,7 @@ async fn serve(
         }
         () = printer.run() => stopped(),
         () = log.run() => stopped(),
-        failure = stdout_failure() => Err(failure),
+        failure = pipeline::ended(settings, has_lost_output) => Err(failure),
     };
 
     handlers.stop().await;

@@ -10,7 +10,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, copy, sink};
 use tokio::process::{Child, Command};
 use tokio::time::{sleep, timeout};
 
-use super::Program;
+use super::{Program, orphans};
 
 /// The variables that a program inherits. Others may hold secrets, such as `RUMORMILL_KEY`. With the last three,
 /// `rumormill` finds the node.
@@ -58,7 +58,7 @@ impl Program {
         variables: &[(&str, String)],
         input: &[u8],
     ) -> Result<Bytes, Failure> {
-        let mut child = self.command(variables).spawn()?;
+        let (_awaited, mut child) = orphans::spawn(&mut self.command(variables))?;
         let group = Group::of(&child);
         let (stdin, stdout, stderr) =
             (child.stdin.take(), child.stdout.take(), child.stderr.take());

@@ -1,0 +1,88 @@
+//! Reaps the processes that the first process of a container inherits, such as the children of a killed handler.
+//!
+//! The exit status of a handler's program belongs to tokio, so those programs are registered, and left alone.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use tokio::process::{Child, Command};
+
+/// The processes for which a run waits.
+static AWAITED: Mutex<BTreeSet<u32>> = Mutex::new(BTreeSet::new());
+
+/// Keeps a process from being reaped as an orphan, until it is dropped.
+pub(super) struct Awaited(Option<u32>);
+
+/// Starts a process. The lock is held meanwhile, since it may exit at once.
+pub(super) fn spawn(command: &mut Command) -> io::Result<(Awaited, Child)> {
+    let mut awaited = awaited();
+    let child = command.spawn()?;
+    awaited.extend(child.id());
+    Ok((Awaited(child.id()), child))
+}
+
+impl Drop for Awaited {
+    fn drop(&mut self) {
+        self.0.map(|id| awaited().remove(&id));
+    }
+}
+
+fn awaited() -> MutexGuard<'static, BTreeSet<u32>> {
+    AWAITED.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// If this is process 1, reaps all its children but the programs of handlers, in a task of the current runtime. The
+/// process must not wait for any other child from now on.
+#[cfg(target_os = "linux")]
+pub fn reap_orphans() -> io::Result<()> {
+    use std::time::Duration;
+
+    use tokio::signal::unix::{SignalKind, signal};
+
+    /// The time in which tokio usually takes an exit status.
+    const RETRY: Duration = Duration::from_millis(10);
+
+    if std::process::id() == 1 {
+        let mut exits = signal(SignalKind::child())?;
+        tokio::spawn(async move {
+            loop {
+                match reap_one() {
+                    Zombie::Reaped => tokio::task::yield_now().await,
+                    Zombie::Awaited => tokio::time::sleep(RETRY).await,
+                    Zombie::None if exits.recv().await.is_none() => return,
+                    Zombie::None => {}
+                }
+            }
+        });
+    }
+    Ok(())
+}
+
+/// What has become of the first child that has exited.
+#[cfg(target_os = "linux")]
+enum Zombie {
+    None,
+    Reaped,
+    /// It may be that of a run. The others cannot be seen until it is gone.
+    Awaited,
+}
+
+#[cfg(target_os = "linux")]
+fn reap_one() -> Zombie {
+    use nix::errno::Errno;
+    use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid, waitpid};
+
+    let awaited = awaited();
+    let peek = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
+    let orphan = match waitid(Id::All, peek).map(|status: WaitStatus| status.pid()) {
+        Ok(Some(id)) if awaited.contains(&id.as_raw().cast_unsigned()) => return Zombie::Awaited,
+        Ok(Some(id)) => Some(id),
+        // nix does not tell which process a real-time signal has killed. Without a run, any will do.
+        Err(Errno::EINVAL) if awaited.is_empty() => None,
+        Err(Errno::EINVAL) => return Zombie::Awaited,
+        Ok(None) | Err(_) => return Zombie::None,
+    };
+    let _unused = waitpid(orphan, Some(WaitPidFlag::WNOHANG));
+    Zombie::Reaped
+}
