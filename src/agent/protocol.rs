@@ -72,9 +72,10 @@ pub enum Answer<S> {
     Error(String),
 }
 
-/// A response or an event as a line of JSON.
+/// A response or an event as a line of JSON, with escapes for what a terminal would interpret.
 pub fn line(record: &impl Serialize) -> String {
-    serde_json::to_string(record).expect("a record is an object with text keys") + "\n"
+    text::escape(serde_json::to_string(record).expect("a record is an object with text keys"))
+        + "\n"
 }
 
 /// A message that the node has accepted, without confirmation that another node has it.

@@ -1,13 +1,12 @@
 //! Payloads and values: where they come from, and forms of them that are harmless on a terminal.
 
 use std::ffi::OsStr;
-use std::fmt::Write;
 use std::io::{self, IsTerminal};
 use std::path::Path;
 
 use anyhow::Result;
 use rumormill::agent::protocol::data;
-use rumormill::agent::protocol::text::is_harmless;
+use rumormill::agent::protocol::text::escape;
 use serde::Serialize;
 
 use super::numbers::counted;
@@ -46,16 +45,5 @@ pub(super) fn binary(bytes: &[u8]) -> String {
 
 /// One line of JSON, with escapes for what a terminal would interpret.
 pub(super) fn json(document: &impl Serialize) -> Result<String> {
-    let line = serde_json::to_string(document)?;
-    if line.is_ascii() {
-        return Ok(line);
-    }
-    let mut escaped = String::with_capacity(line.len());
-    for c in line.chars() {
-        match is_harmless(c) {
-            true => escaped.push(c),
-            false => write!(escaped, "\\u{:04x}", u32::from(c))?,
-        }
-    }
-    Ok(escaped)
+    Ok(escape(serde_json::to_string(document)?))
 }

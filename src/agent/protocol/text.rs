@@ -6,6 +6,23 @@ pub fn printable(text: &str) -> String {
     text.chars().map(|c| if is_harmless(c) { c } else { char::REPLACEMENT_CHARACTER }).collect()
 }
 
+/// Writes the same characters as `\u202e` and so on, except for line breaks. JSON keeps its meaning, since it can have
+/// them only within strings.
+pub fn escape(text: String) -> String {
+    let is_kept = |c: char| c == '\n' || is_harmless(c);
+    if text.chars().all(is_kept) {
+        return text;
+    }
+    let mut escaped = String::with_capacity(text.len());
+    for c in text.chars() {
+        match is_kept(c) {
+            true => escaped.push(c),
+            false => escaped += &format!("\\u{:04x}", u32::from(c)),
+        }
+    }
+    escaped
+}
+
 /// Whether a terminal just shows the character.
 pub fn is_harmless(c: char) -> bool {
     c == '\t' || !c.is_control() && !is_reordering(c)
@@ -29,7 +46,21 @@ pub fn beginning(line: &[u8]) -> String {
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+
     use super::*;
+
+    proptest! {
+        #[test]
+        fn escaped_json_is_harmless_and_has_the_same_value(
+            text in "[a\\\\\"\n\r\t\u{1b}\u{7f}\u{9b}\u{202e}\u{2066}😀]{0,8}",
+        ) {
+            let value = serde_json::json!({&text: [&text]});
+            let escaped = escape(format!("{value:#}"));
+            prop_assert!(escaped.lines().all(|line| printable(line) == line));
+            prop_assert_eq!(serde_json::from_str::<serde_json::Value>(&escaped)?, value);
+        }
+    }
 
     #[test]
     fn the_beginning_of_a_line_is_short_and_harmless() {

@@ -6,6 +6,7 @@ use std::sync::{Condvar, Mutex, MutexGuard, Once, PoisonError};
 use std::{mem, thread};
 
 use rumormill::agent::DROPPED_LOG_LINES;
+use rumormill::agent::protocol::text::escape;
 
 use super::{DRAIN_TIMEOUT, log_warn};
 use crate::command::numbers::counted;
@@ -25,17 +26,18 @@ struct Queue {
     is_written: bool,
 }
 
-/// A writer to standard error that expects a whole line in each call.
+/// A writer to standard error that expects a whole line in each call, and [`escape`]s it.
 pub(in crate::command) struct StderrWriter;
 
 impl Write for StderrWriter {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        let escaped = escape(String::from_utf8_lossy(line).into());
         if !THREAD.is_completed() {
-            return io::stderr().write_all(line).map(|()| line.len());
+            return io::stderr().write_all(escaped.as_bytes()).map(|()| line.len());
         }
         let mut queue = queue();
         if queue.lines.len() < MAX_BACKLOG {
-            queue.lines.extend_from_slice(line);
+            queue.lines.extend_from_slice(escaped.as_bytes());
             queue.is_written = false;
             CHANGED.notify_all();
         } else {

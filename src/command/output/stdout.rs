@@ -1,5 +1,5 @@
 //! Standard output. A background thread writes what the others enqueue, so that a slow or stalled reader does not keep
-//! the process from handling a signal.
+//! the process from handling a signal. It [`escape`]s all that a terminal would interpret.
 
 use std::collections::VecDeque;
 use std::io::{self, Write};
@@ -8,6 +8,7 @@ use std::sync::{Condvar, LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use std::{iter, thread};
 
+use rumormill::agent::protocol::text::escape;
 use tokio::sync::Notify;
 
 use super::progress;
@@ -170,7 +171,7 @@ impl Stdout {
             let queue = self.changed.wait_while(self.lock(), is_empty);
             let text = queue.unwrap_or_else(PoisonError::into_inner).first();
             self.written.notify_waiters();
-            let written = chunks(&text).try_for_each(|chunk| self.write(chunk));
+            let written = chunks(&escape(text)).try_for_each(|chunk| self.write(chunk));
             let callback = self.lock().callbacks.pop_front().flatten();
             callback.filter(|_| written.is_ok()).into_iter().for_each(|callback| callback());
             self.lock().close(written);
