@@ -244,7 +244,7 @@ impl Client {
     }
 
     async fn write(&mut self, answer: &impl Serialize) -> Result<()> {
-        let line = serde_json::to_string(answer)? + "\n";
+        let line = super::protocol::line(answer);
         self.write_line(line.as_bytes()).await
     }
 

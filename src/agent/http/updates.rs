@@ -9,6 +9,7 @@ use serde_json::{Map, Value, json};
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
+use crate::agent::protocol::line;
 use crate::agent::protocol::status::Status;
 use crate::agent::service::Service;
 use crate::cluster::NotReady;
@@ -27,7 +28,7 @@ pub(super) async fn send(mut client: Sender<Bytes>, service: Service, progress: 
     while service.cluster.readiness() != Err(NotReady::Closed) {
         let now = by_name(&service.status());
         let event = match patch(&shown, &now) {
-            Some(patch) => format!("data: {patch}\n\n"),
+            Some(patch) => format!("data: {}\n", line(&patch)),
             None if quiet < QUIET => {
                 quiet += 1;
                 sleep(PAUSE).await;
