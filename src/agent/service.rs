@@ -6,6 +6,7 @@ mod monitoring;
 #[cfg(unix)]
 mod topics;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -17,7 +18,7 @@ use super::prediction::Prediction;
 use super::protocol::Sent;
 use super::protocol::status::{Member, Message, Obstacle, Services, Status, Totals, now};
 use super::protocol::text::beginning;
-use crate::cluster::{self, Cluster, Encryption, NotReady, RecentMessage};
+use crate::cluster::{self, Cluster, Encryption, Metrics, NotReady, RecentMessage};
 
 /// How many clients of a server may wait with a message or a write. Its other slots remain for queries.
 const SENDERS: usize = 48;
@@ -76,7 +77,11 @@ impl Service {
 
     pub(super) fn members(&self) -> Vec<Member> {
         let (members, links) = (self.cluster.members(), self.cluster.links());
+        let Metrics { held_back_by, clock_offsets, .. } = self.cluster.metrics();
+        let clock_offsets = BTreeMap::from_iter(clock_offsets);
         let describe = |member: &cluster::Member| Member {
+            holds_back: held_back_by.contains(&member.id()),
+            clock_offset_ms: clock_offsets.get(&member.id()).copied(),
             rtt_ms: self.cluster.rtt(member.id()).map(|rtt| rtt.as_micros() as f64 / 1000.0),
             ..Member::new(member, links.get(&member.id()))
         };
@@ -125,6 +130,7 @@ impl Service {
                 unconfirmed: metrics.unconfirmed,
                 delivered: metrics.delivered,
                 missed: metrics.missed,
+                skipped: metrics.skipped,
                 turned_away: metrics.rejected_segments,
                 separations: metrics.separations,
                 plaintext: metrics.plaintext_frames,

@@ -168,6 +168,8 @@ mod tests {
             changed: u64::MAX,
             links: Default::default(),
             rtt_ms: Some(0.25),
+            holds_back: false,
+            clock_offset_ms: None,
         };
         let line = line(&member, 16, "127.0.0.1:7102", &["map".into()].into());
         assert!(

@@ -104,6 +104,7 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
             output
                 .say(format_args!("absent since the restart: {}; {advice}", named(&shown.absent)));
         }
+        troubles(&shown.members).for_each(|line| output.say(line));
         output.say(format_args!("messages: {}", messages(&shown.totals)));
         if let Some(status) = &shown.map {
             output.say(format_args!("map: {}", map(status)));
@@ -122,11 +123,32 @@ fn members(members: &[Member]) -> String {
 }
 
 fn named(members: &[Member]) -> String {
-    let name = |member: &Member| match &member.name[..] {
+    members.iter().map(name).collect::<Vec<_>>().join(", ")
+}
+
+fn name(member: &Member) -> String {
+    match &member.name[..] {
         "" => address(member).into(),
         name => format!("{} ({})", address(member), printable(name)),
+    }
+}
+
+/// A line for the members that hold this node back, and one for those whose clocks differ, if there are any.
+fn troubles(members: &[Member]) -> impl Iterator<Item = String> {
+    let clock = |member: &Member| {
+        let offset = member.clock_offset_ms?;
+        let side = if offset > 0 { "ahead" } else { "behind" };
+        // The offset is a lower bound, which would otherwise be rounded down.
+        Some(format!("{} is {} {side}", name(member), duration(offset.unsigned_abs() + 500)))
     };
-    members.iter().map(name).collect::<Vec<_>>().join(", ")
+    let slow = Vec::from_iter(members.iter().filter(|it| it.holds_back).map(name));
+    let clocks = Vec::from_iter(members.iter().filter_map(clock));
+    let lines = [
+        ("held back by", slow, "messages of this node wait for a slow reader or link"),
+        ("clocks", clocks, "older writes can override newer ones, so synchronise the clocks"),
+    ];
+    let lines = lines.into_iter().filter(|(_, members, _)| !members.is_empty());
+    lines.map(|(title, members, advice)| format!("{title}: {}; {advice}", some_of(&members)))
 }
 
 fn map(map: &Map) -> String {
@@ -177,7 +199,11 @@ fn services(counts: &Services, gauges: &BTreeMap<String, f64>) -> Vec<String> {
 /// Losses are named only if there are any.
 fn messages(totals: &Totals) -> String {
     let mut text = format!("{} sent, {} received", count(totals.sent), count(totals.delivered));
-    for (number, what) in [(totals.unconfirmed, "not confirmed yet"), (totals.missed, "missed")] {
+    for (number, what) in [
+        (totals.unconfirmed, "not confirmed yet"),
+        (totals.missed, "missed"),
+        (totals.skipped, "skipped as history"),
+    ] {
         if number > 0 {
             text += &format!(", {} {what}", count(number));
         }

@@ -3,6 +3,7 @@
 use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Instant;
 use std::{env, fs, thread};
 
 use rumormill::cluster::{Cluster, Event, Events, MAX_MESSAGE};
@@ -350,4 +351,21 @@ fn topics_queries_and_statistics_work_beside_a_released_node_which_is_named_as_l
     let log = old.node.end("TERM").err;
     assert!(!log.contains("WARN"), "{log}");
     Ok(())
+}
+
+#[test]
+fn a_node_skips_the_history_of_a_released_one() -> Result {
+    let [old, new] = homes("mixed-history");
+    let old = Agent::start(released(), &old, &[]);
+    old.call(&["send", "before"], "");
+    let flags = ["--join", &old.address, "--skip-history"];
+    let mut new = Agent::start(THIS_COMMAND.into(), &new, &flags);
+    let since = Instant::now();
+    while new.begin(&["status"]).finish().code != Some(0) {
+        assert!(since.elapsed() < LIMIT, "it does not become ready");
+    }
+    old.call(&["send", "after"], "");
+    new.node.says(": after");
+    assert!(!new.node.has_said("before"));
+    old.has_understood_all()
 }

@@ -96,6 +96,8 @@ def troubled() -> Status:
     members[7] = member(7, "failed", 2, name="database-2")
     members[21] = member(21, "suspected", 0.1)
     members[11] = member(11, "left", 55)
+    members[3] = member(3, name="web-3", holds_back=True)
+    members[4] = member(4, clock_offset_ms=86_400_000)
     text = "<b>not bold</b> " + "a long message " * 12
     spread = [
         message(0, 9, 27, "the newest message", prediction=14.2),

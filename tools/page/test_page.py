@@ -132,6 +132,21 @@ class PageTest(unittest.TestCase):
         self.shows("#services", "1messages published")
         self.assertEqual(self.errors, [])
 
+    def test_a_slow_subscriber_is_named(self) -> None:
+        config = self.enterContext(tempfile.NamedTemporaryFile("w", suffix=".toml"))
+        config.write("[[handler]]\ntopic = 'jobs'\ntimeout = '1s'\ncommand = ['sleep', '2']\n")
+        config.flush()
+        self.start("--join", self.first.address, "--name", "slow", "--config", config.name)
+        self.page.goto(self.first.site)
+        self.shows("#health", "All 2 members are alive")
+        lines = self.enterContext(subprocess.Popen(("yes", "x" * 9000), stdout=subprocess.PIPE))
+        command = (PROGRAM, "publish", "jobs", "--lines", "--node", self.first.address)
+        publisher = self.enterContext(subprocess.Popen(command, stdin=lines.stdout))
+        self.addCleanup(publisher.kill)
+        self.shows("#health", re.compile("Messages are held back by .slow."))
+        self.shows("#members", "holds back messages")
+        self.assertEqual(self.errors, [])
+
     def test_a_node_that_hangs_is_not_shown_as_well(self) -> None:
         self.page.goto(self.first.site)
         self.shows("#about", "not encrypted")

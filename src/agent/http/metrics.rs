@@ -5,6 +5,7 @@ use std::fmt::Write;
 use serde_json::{Value, json};
 
 use crate::agent::protocol::status::{Services, State, Status};
+use crate::agent::protocol::text::escape;
 use crate::cluster::map::MapStatus;
 use crate::node::Counters;
 
@@ -41,11 +42,27 @@ pub(super) fn of(status: &Status) -> String {
     text.gauge("rumormill_absent_members", absent, status.absent.len() as u64);
     let unconfirmed = "Messages of this node that no other node has acknowledged yet.";
     text.gauge("rumormill_unconfirmed_messages", unconfirmed, totals.unconfirmed);
+    let slow = status.members.iter().filter(|member| member.holds_back).count();
+    text.gauge(
+        "rumormill_slow_members",
+        "Members that hold back messages of this node.",
+        slow as u64,
+    );
+    let offsets = status.members.iter().filter_map(|member| member.clock_offset_ms);
+    let largest = offsets.max_by_key(|offset| offset.unsigned_abs()).unwrap_or_default();
+    let offset = "rumormill_clock_offset_seconds";
+    text.head(
+        offset,
+        "gauge",
+        "The largest known offset of a member's clock; positive if it is ahead.",
+    );
+    text.sample(offset, &[], largest as f64 / 1000.0);
 
     for (name, help, value) in [
         ("sent_messages", "Messages that this node broadcast.", totals.sent),
         ("delivered_messages", "Messages received from other nodes.", totals.delivered),
         ("missed_messages", "Messages of other nodes that this node lost.", totals.missed),
+        ("skipped_messages", "Messages from before its start that it skipped.", totals.skipped),
         (
             "turned_away_parts",
             "Message segments rejected for lack of capacity.",
@@ -140,6 +157,7 @@ fn map(text: &mut Text, map: &MapStatus) {
         ("map_repairs", "Completed passes of anti-entropy.", map.repairs),
         ("map_incomplete_repairs", "Passes that timed out or did not fit.", map.incomplete_repairs),
         ("map_repair_bytes", "Bytes sent for passes of anti-entropy.", map.repair_bytes),
+        ("map_future_writes", "Writes that were ahead of this node's clock.", map.future_writes),
     ] {
         text.counter(name, help, value);
     }
@@ -185,7 +203,7 @@ impl Text {
     }
 }
 
-/// Escapes a label value.
+/// Escapes a label value. The format has no escape for other control characters, so theirs becomes part of the value.
 fn escaped(value: &str) -> String {
-    value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
+    escape(value.into()).replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
 }

@@ -115,6 +115,12 @@ pub struct Member {
     /// The smoothed round-trip time, once it is measured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rtt_ms: Option<f64>,
+    /// Whether broadcasts or publications of this node have been waiting for it for some seconds.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub holds_back: bool,
+    /// How far its clock is ahead of that of this node, if they are known to differ. Negative if it is behind.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clock_offset_ms: Option<i64>,
 }
 
 impl Member {
@@ -135,6 +141,8 @@ impl Member {
             changed: member.changed().as_millis() as u64,
             links: links.unwrap_or_default(),
             rtt_ms: None,
+            holds_back: false,
+            clock_offset_ms: None,
         }
     }
 }
@@ -250,6 +258,9 @@ pub struct Totals {
     pub delivered: u64,
     /// Messages of other nodes that this node lost.
     pub missed: u64,
+    /// Messages from before its start that it has skipped.
+    #[serde(default)]
+    pub skipped: u64,
     /// Message segments rejected for lack of capacity.
     pub turned_away: u64,
     /// Members that returned after so long that messages may be missing, and not counted as missed.

@@ -176,6 +176,11 @@ struct Flags {
     #[arg(long, value_name = "SIZE", value_parser = readers::size::flag)]
     #[serde(default, deserialize_with = "readers::size::file")]
     map_capacity: Option<u64>,
+    /// Start without the broadcasts that were sent before the node had joined; it does not print them, and no
+    /// confirmation counts it for them
+    #[arg(long)]
+    #[serde(default)]
+    skip_history: bool,
     /// The name of the node in the member list
     #[arg(long)]
     name: Option<String>,
@@ -521,6 +526,7 @@ fn config(flags: &Flags, file: &Flags, errors: &mut Errors) -> Config {
     config.encryption = flags.encryption.or(file.encryption).unwrap_or_default();
     config.expected_size = flags.expected_size.or(file.expected_size);
     config.map_capacity = flags.map_capacity.or(file.map_capacity).unwrap_or(config.map_capacity);
+    config.skip_history = flags.skip_history || file.skip_history;
     config.value = flags.value.or(file.value).unwrap_or(config.value);
     config.name = errors.note(name(flags.name.as_deref().or(file.name.as_deref())));
     config.tags = errors.note(tags(if flags.tag.is_empty() { &file.tag } else { &flags.tag }));

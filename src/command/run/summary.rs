@@ -60,6 +60,7 @@ fn sum_up(metrics: &Metrics, asked: Asked) {
         (outgoing.failures.total() + outgoing.too_long, "not sent"),
         (incoming.refused.total(), "refused"),
         (metrics.missed, "messages missed"),
+        (metrics.skipped, "earlier messages skipped"),
         (metrics.rejected_segments, "message segments rejected"),
         (work.unrecorded, "steps not recorded because the trace is full"),
         (asked.queries, "queries received"),

@@ -2,6 +2,7 @@
 
 mod gauges;
 mod handlers;
+mod process;
 mod queries;
 mod topics;
 

@@ -39,6 +39,7 @@ fn defaults(settings: &Settings) -> Value {
         "overlay": settings.is_overlay(),
         "period_ms": config.gossip_interval.as_millis(),
         "preset": config.preset,
+        "skip_history": config.skip_history,
         "tag": [],
         "upkeep_ms": config.probe_interval().as_millis(),
         "value": config.value,
