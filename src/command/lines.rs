@@ -3,6 +3,7 @@
 use std::io::{self, BufRead, BufReader, Read};
 use std::mem;
 
+use anyhow::{Result, bail};
 use bytes::Bytes;
 
 /// Some programs write this at the start of UTF-8 text.
@@ -13,7 +14,7 @@ const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 pub(super) enum Line {
     /// The bytes of a line, in any encoding.
     Text(Bytes),
-    /// A line that exceeds the limit, with its length in bytes.
+    /// A line that exceeds the limit, with the number of its bytes that were read. It may have no end.
     TooLong(u64),
 }
 
@@ -22,24 +23,51 @@ pub(super) struct Lines<R> {
     input: BufReader<R>,
     /// The maximum length of a line in bytes.
     limit: usize,
-    has_begun: bool,
+    /// How many lines have been read.
+    count: u64,
+    /// Whether the last line was too long, and its rest is still to be skipped.
+    is_within_line: bool,
 }
 
 impl<R: Read> Lines<R> {
     pub(super) fn of(input: R, limit: usize) -> Self {
-        Self { input: BufReader::with_capacity(1 << 16, input), limit, has_begun: false }
+        let input = BufReader::with_capacity(1 << 16, input);
+        Self { input, limit, count: 0, is_within_line: false }
     }
 
-    /// Reads a line. Returns `None` at the end of the input.
+    /// Reads a line, or as much of it as shows that it is too long. Returns `None` at the end of the input.
     pub(super) fn read(&mut self) -> io::Result<Option<Line>> {
-        let line = next_line(&mut self.input, self.limit)?;
-        Ok(match line {
-            Some(Line::Text(text)) if !mem::replace(&mut self.has_begun, true) => {
-                let marked = text.starts_with(BYTE_ORDER_MARK);
-                Some(Line::Text(if marked { text.slice(BYTE_ORDER_MARK.len()..) } else { text }))
-            }
-            line => line,
-        })
+        if mem::take(&mut self.is_within_line) {
+            self.input.skip_until(b'\n')?;
+        }
+        let mark = if self.count == 0 { BYTE_ORDER_MARK } else { b"" };
+        let (mut line, most) = (Vec::new(), mark.len() + self.limit + "\r\n".len());
+        if self.input.by_ref().take(most as u64).read_until(b'\n', &mut line)? == 0 {
+            return Ok(None);
+        }
+        self.count += 1;
+        self.is_within_line = line.len() == most && !line.ends_with(b"\n");
+        if line.pop_if(|&mut last| last == b'\n').is_some() || self.is_within_line {
+            line.pop_if(|&mut last| last == b'\r');
+        }
+        let start = if line.starts_with(mark) { mark.len() } else { 0 };
+        Ok(Some(match Bytes::from(line).slice(start..) {
+            line if line.len() > self.limit => Line::TooLong(line.len() as u64),
+            line => Line::Text(line),
+        }))
+    }
+
+    /// As [`read`](Self::read), for a sender that stops at a line that is too long.
+    pub(super) fn read_message(&mut self) -> Result<Option<Bytes>> {
+        match self.read()? {
+            Some(Line::Text(line)) => Ok(Some(line)),
+            Some(Line::TooLong(_)) => bail!(
+                "line {} is longer than {} bytes; it and the rest of the input were not sent",
+                self.count,
+                self.limit
+            ),
+            None => Ok(None),
+        }
     }
 
     /// Whether more input is already buffered.
@@ -49,34 +77,14 @@ impl<R: Read> Lines<R> {
 
     /// Whether another whole line can be read without waiting.
     pub(super) fn has_line(&self) -> bool {
-        self.input.buffer().contains(&b'\n')
+        !self.is_within_line && self.input.buffer().contains(&b'\n')
     }
-}
-
-fn next_line(input: &mut impl BufRead, limit: usize) -> io::Result<Option<Line>> {
-    const LONGEST_END: u64 = 2;
-    let (limit, most) = (limit as u64, limit as u64 + LONGEST_END);
-    let (mut line, mut skipped) = (Vec::new(), 0);
-    loop {
-        let read = io::Read::take(&mut *input, most).read_until(b'\n', &mut line)?;
-        if line.ends_with(b"\n") || (read as u64) < most {
-            break;
-        }
-        // The last byte may belong to the line terminator.
-        skipped += line.drain(..line.len() - 1).len() as u64;
-    }
-    if line.is_empty() {
-        return Ok(None);
-    }
-    if line.pop_if(|&mut last| last == b'\n').is_some() {
-        line.pop_if(|&mut last| last == b'\r');
-    }
-    let length = skipped + line.len() as u64;
-    Ok(Some(if length <= limit { Line::Text(line.into()) } else { Line::TooLong(length) }))
 }
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+
     use super::*;
 
     fn lines(input: &[u8]) -> Vec<Line> {
@@ -104,13 +112,24 @@ mod tests {
     }
 
     #[test]
-    fn a_line_beyond_the_limit_is_reported_with_its_length_and_the_next_one_is_read() {
-        let long = Line::TooLong;
-        assert_eq!(lines(b"abcde\nx"), [long(5), text("x")]);
-        assert_eq!(lines(b"abcdef\nx"), [long(6), text("x")]);
-        assert_eq!(lines(b"abcdefghijklm\r\n\nx\n"), [long(13), text(""), text("x")]);
-        for length in 5..30 {
-            assert_eq!(lines(&vec![b'a'; length]), [long(length as u64)]);
+    fn a_line_without_end_is_reported() -> io::Result<()> {
+        let mut input = io::repeat(b'a').take(1 << 20);
+        assert_eq!(Lines::of(&mut input, 4).read()?, Some(Line::TooLong(9)));
+        assert!(input.limit() > 0);
+        Ok(())
+    }
+
+    proptest! {
+        #[test]
+        fn a_line_beyond_the_limit_is_reported_and_the_next_one_is_read(input in "[aaab\r\n]{0,40}") {
+            let read = lines(input.as_bytes());
+            prop_assert_eq!(read.len(), input.lines().count());
+            for (read, line) in read.iter().zip(input.lines()) {
+                match read {
+                    Line::Text(text) => prop_assert!(text == line && line.len() <= 4),
+                    Line::TooLong(length) => prop_assert!((5..=line.len() as u64).contains(length)),
+                }
+            }
         }
     }
 }

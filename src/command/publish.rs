@@ -1,10 +1,10 @@
 //! `rumormill publish`: sends messages to the subscribers of a topic through a running node.
 
 use std::ffi::OsString;
-use std::io::{self, Read};
+use std::io;
 use std::path::PathBuf;
 
-use anyhow::{Error, Result, bail};
+use anyhow::{Error, Result};
 use clap::Args;
 use rumormill::agent::protocol::Answer;
 use rumormill::agent::protocol::confirmation::Confirmation;
@@ -14,7 +14,7 @@ use rumormill::cluster::MAX_MESSAGE;
 use rumormill::subject::Subject;
 
 use super::confirmation::describe;
-use super::lines::{Line, Lines};
+use super::lines::Lines;
 use super::local::{Connection, Target, unexpected};
 use super::numbers::{count, counted};
 use super::output::{Output, log_info};
@@ -93,10 +93,10 @@ impl Publisher<'_> {
     async fn send_lines(&mut self, mut node: Connection) -> Result<()> {
         let mut input = Lines::of(io::stdin().lock(), MAX_MESSAGE);
         let most = if self.wanted.is_some() { 1 } else { BATCH };
-        while let Some(first) = next_line(&mut input)? {
-            let mut batch = vec![first];
+        while let Some(first) = input.read_message()? {
+            let mut batch = vec![Payload::of(&first)];
             while batch.len() < most && input.has_line() {
-                batch.extend(next_line(&mut input)?);
+                batch.extend(input.read_message()?.as_deref().map(Payload::of));
             }
             node.refresh().await?;
             self.send(&mut node, batch).await?;
@@ -144,13 +144,5 @@ impl Publisher<'_> {
                 count(dropped)
             ),
         });
-    }
-}
-
-fn next_line(input: &mut Lines<impl Read>) -> Result<Option<Payload>> {
-    match input.read()? {
-        Some(Line::Text(line)) => Ok(Some(Payload::of(&line))),
-        Some(Line::TooLong(_)) => bail!("a line is longer than {MAX_MESSAGE} bytes"),
-        None => Ok(None),
     }
 }

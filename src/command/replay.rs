@@ -1,6 +1,7 @@
 //! `rumormill replay`: replays recorded traces.
 
-use std::fs;
+use std::fs::File;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, anyhow};
@@ -71,10 +72,21 @@ fn say(output: Output, report: &Report) {
     }
 }
 
+/// The whole file if it begins as a trace does, and otherwise only its beginning, since it may have no end.
+fn read(file: &Path) -> io::Result<Vec<u8>> {
+    const LONGEST_TITLE: u64 = 1 << 20;
+    let (mut file, mut trace) = (File::open(file)?, Vec::new());
+    file.by_ref().take(LONGEST_TITLE).read_to_end(&mut trace)?;
+    if Title::read(&trace).is_ok() {
+        file.read_to_end(&mut trace)?;
+    }
+    Ok(trace)
+}
+
 fn replay_file(file: &Path) -> Result<Report> {
     let mut progress = Progress::begin();
     progress.show(|_| format!("replaying {}", file.display()));
-    let trace = fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
+    let trace = read(file).with_context(|| format!("cannot read {}", file.display()))?;
     let opened = Title::read(&trace);
     let (title, entries) = opened.with_context(|| format!("cannot replay {}", file.display()))?;
     let replayed = replay_any(&title, entries).ok_or_else(|| {

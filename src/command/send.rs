@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 use super::Outcome;
 use super::confirmation::describe;
-use super::lines::{Line, Lines};
+use super::lines::Lines;
 use super::local::{Connection, Target, unexpected};
 use super::numbers::counted;
 use super::output::{Output, log_info};
@@ -179,8 +179,7 @@ impl Log {
     ) -> Result<()> {
         let mut input = Lines::of(io::stdin().lock(), MAX_MESSAGE);
         let mut route = None;
-        while let Some(line) = input.read()? {
-            let Line::Text(line) = line else { bail!("a line is longer than {MAX_MESSAGE} bytes") };
+        while let Some(line) = input.read_message()? {
             let mut open = match route.take() {
                 Some(route) => route,
                 None => arguments.open().await?,

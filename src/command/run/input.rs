@@ -102,7 +102,7 @@ fn read(queue: &mpsc::Sender<Vec<Bytes>>) -> io::Result<()> {
         match line {
             Line::Text(text) => batch.push(text),
             Line::TooLong(length) => log_warn(format_args!(
-                "not broadcast: the line is too long; it has {length} bytes, and the limit is {MAX_MESSAGE}"
+                "not broadcast: the line is too long; it has at least {length} bytes, and the limit is {MAX_MESSAGE}"
             )),
         }
         let is_complete = batch.len() == BATCH || !lines.has_line();

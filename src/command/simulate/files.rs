@@ -14,6 +14,9 @@ use crate::command::output::file::{self, NewFile};
 use crate::command::output::{Output, printable};
 use crate::command::text;
 
+/// The maximum size of a file of results in bytes.
+const LARGEST: u64 = 1 << 30;
+
 /// Creates the directory and a temporary file in it, so that a directory without write access is rejected before the
 /// work rather than after it.
 pub(super) fn try_out(folder: &Path) -> Result<()> {
@@ -133,7 +136,7 @@ pub(super) fn merged(paths: &[PathBuf]) -> Result<Results> {
 }
 
 fn read(path: &Path) -> Result<Results> {
-    let text = text::read(path, u64::MAX)?;
+    let text = text::read(path, LARGEST)?;
     let no_results = |error| anyhow!("{} holds no results: {error}", path.display());
     let results: Results = serde_json::from_str(&text).map_err(no_results)?;
     check_names(&results.header).map_err(|error| {
