@@ -291,6 +291,7 @@ async fn answer(service: &Service, request: Request) -> Result<Reply> {
         Request::Delete(Delete { key, wanted }) => {
             Answer::Written(service.delete(&key, wanted.as_ref()).await?)
         }
+        Request::DeletePrefix(request) => Answer::Written(service.delete_prefix(&request).await?),
         Request::Import(Import { entries, wanted }) => {
             Answer::Written(service.import(entries, wanted.as_ref()).await?)
         }

@@ -13,7 +13,7 @@
 //! {"forget":{"member":"web-1"}}   {"forgotten":[…]}
 //! {"events":{}}               {"event":"message",…}, and a line for each further event
 //! {"get":{"key":"a"}}         {"value":{"item":{"key":"a","text":"on",…},"synchronized":true}}
-//! {"put":{"key":"a","text":"on"}}, {"delete":{"key":"a"}}, {"import":{"entries":[…]}}
+//! {"put":{"key":"a","text":"on"}}, {"delete":{"key":"a"}}, {"delete_prefix":{"prefix":"a/"}}, {"import":{"entries":[…]}}
 //!                             {"written":{"writes":1,"neighbors":2}}
 //! {"list":{"prefix":"a"}}     {"event":"put",…} for each key, and {"event":"end_of_snapshot",…}
 //! {"watch":{"prefix":"a"}}    the same, and a line for each change

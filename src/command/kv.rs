@@ -1,12 +1,11 @@
 //! `rumormill kv`: reads and writes the replicated map through a running node.
 
+mod delete;
 mod format;
 mod get;
 mod import;
 mod stream;
 mod write;
-
-use std::path::PathBuf;
 
 use anyhow::Result;
 use clap::{Args, Subcommand};
@@ -15,8 +14,10 @@ use super::Outcome;
 use super::local::Target;
 use super::output::{Output, log_warn};
 use super::signals::exit_on_signal;
+use delete::Delete;
+use import::Import;
 use stream::Form;
-use write::{Confirming, Put};
+use write::Put;
 
 /// Read and write the replicated map through a local node
 ///
@@ -45,13 +46,8 @@ enum Action {
     },
     /// Set the value of a key
     Put(Put),
-    /// Delete a key, whether it exists or not
-    Delete {
-        /// The key
-        key: String,
-        #[command(flatten)]
-        confirming: Confirming,
-    },
+    /// Delete a key, whether it exists or not, or all keys with a prefix
+    Delete(Delete),
     /// Print the keys in order, each with a tab and the beginning of its value
     List(Selection),
     /// Print the keys, and then their changes; a slow reader skips to the latest value of each key
@@ -60,15 +56,10 @@ enum Action {
     Export(Selection),
     /// Set the keys of a file; nothing is written if a line is invalid, or the keys do not fit
     ///
-    /// The file has the JSON lines of `export`, or lines of the form key=value. There, the key ends at the first =,
-    /// spaces around the key and the value are ignored, and quotes around them are an error. Blank lines and lines
-    /// that begin with # are ignored. Other keys of the map stay as they are.
-    Import {
-        /// The file [default: standard input]
-        file: Option<PathBuf>,
-        #[command(flatten)]
-        confirming: Confirming,
-    },
+    /// Without --format, exports of `kv`, Consul and etcd are recognised by their content, and `.env`, `.env.*`, `*.env`
+    /// and `*.csv` by their names. Other input is read as lines of key=value; quoted values or `export` make it a .env
+    /// file, and the header key,value makes it CSV. Other keys of the map stay as they are.
+    Import(Import),
 }
 
 #[derive(Args)]
@@ -90,15 +81,13 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     match action {
         Action::Get { key } => get::run(target, key, output).await,
         Action::Put(put) => write::put(target, put, output).await,
-        Action::Delete { key, confirming } => write::delete(target, key, confirming, output).await,
+        Action::Delete(delete) => delete::run(target, delete, output).await,
         Action::List(keys) if *json => print(keys, Form::Document).await,
         Action::List(keys) => print(keys, Form::List).await,
         Action::Watch(keys) if *json => print(keys, Form::Events).await,
         Action::Watch(keys) => print(keys, Form::Changes).await,
         Action::Export(keys) => print(keys, Form::Export).await,
-        Action::Import { file, confirming } => {
-            import::run(target, file.as_deref(), confirming, output).await
-        }
+        Action::Import(import) => import::run(target, import, output).await,
     }
 }
 

@@ -16,16 +16,28 @@ pub(super) fn read(path: &Path, limit: u64) -> Result<String> {
     read().with_context(|| format!("cannot read {}", path.display()))
 }
 
-/// Reads at most `limit` bytes from a file, or from the standard input if the path is `-` or absent.
+/// Reads at most `limit` bytes of an [input](open_input).
 pub(super) fn read_input(path: Option<&Path>, limit: u64) -> Result<Vec<u8>> {
-    if let Some(path) = path.filter(|path| *path != "-") {
-        let read = || read_bytes(File::open(path)?, limit);
-        return read().with_context(|| format!("cannot read {}", path.display()));
+    read_bytes(open_input(path)?, limit).with_context(|| match file(path) {
+        Some(path) => format!("cannot read {}", path.display()),
+        None => "cannot read the standard input".into(),
+    })
+}
+
+/// Opens a file, or the standard input if the path is `-` or absent.
+pub(super) fn open_input(path: Option<&Path>) -> Result<Box<dyn Read>> {
+    if let Some(path) = file(path) {
+        let file = File::open(path).with_context(|| format!("cannot read {}", path.display()))?;
+        return Ok(Box::new(file));
     }
     if io::stdin().is_terminal() {
         log_info("reading the standard input; end it with Ctrl-D");
     }
-    read_bytes(io::stdin(), limit).context("cannot read the standard input")
+    Ok(Box::new(io::stdin()))
+}
+
+fn file(path: Option<&Path>) -> Option<&Path> {
+    path.filter(|path| *path != "-")
 }
 
 fn read_bytes(input: impl Read, limit: u64) -> Result<Vec<u8>> {

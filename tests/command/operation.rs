@@ -3,6 +3,7 @@
 mod application;
 mod confirmations;
 mod encryption;
+mod endless;
 mod http;
 mod kubernetes;
 mod map;

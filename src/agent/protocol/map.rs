@@ -48,6 +48,31 @@ pub struct Delete {
     pub wanted: Option<Confirmation>,
 }
 
+/// Deletes the keys with a prefix.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct DeletePrefix {
+    pub prefix: String,
+    /// Deletes all keys. An empty prefix is refused without it, since that is what an unset variable yields.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub everything: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub wanted: Option<Confirmation>,
+}
+
+impl DeletePrefix {
+    /// Refuses a prefix that is empty by accident, or that no key can have.
+    pub fn check(&self) -> Result<(), String> {
+        match (self.prefix.is_empty(), self.everything) {
+            (true, true) => Ok(()),
+            (false, false) => {
+                map::Write::delete(&self.prefix).validate().map(drop).map_err(|it| it.to_string())
+            }
+            _ => Err("give either a `prefix` that is not empty, or `everything`".into()),
+        }
+    }
+}
+
 /// Sets the values of several keys.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -74,6 +99,9 @@ pub struct Written {
     pub writes: usize,
     /// The number of neighbours. Without any, the writes spread when there is one.
     pub neighbors: usize,
+    /// After the delete of a prefix: whether the replica was synchronised. If not, it may have lacked some of the keys.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub synchronized: Option<bool>,
     /// The outcome, if there was a requirement.
     #[serde(flatten)]
     pub proof: Option<Proof>,

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::confirmation::Confirmation;
 use super::gauges::Collect;
-use super::map::{Delete, Get, Import, Prefix, Put};
+use super::map::{Delete, DeletePrefix, Get, Import, Prefix, Put};
 use super::queries::Query;
 use super::topics::{Publish, Subscribe};
 use crate::cluster::MAX_MESSAGE;
@@ -35,6 +35,8 @@ pub enum Request {
     Get(Get),
     Put(Put),
     Delete(Delete),
+    #[serde(rename = "delete_prefix")]
+    DeletePrefix(DeletePrefix),
     Import(Import),
     List(Prefix),
     Watch(Prefix),

@@ -1,5 +1,7 @@
 //! Reads and writes of the replicated map for clients.
 
+mod prefix;
+
 use std::iter;
 use std::time::Duration;
 
@@ -7,7 +9,7 @@ use tokio::task::yield_now;
 use tokio::time::timeout;
 
 use super::{SENDERS, Service};
-use crate::agent::protocol::confirmation::Confirmation;
+use crate::agent::protocol::confirmation::{Confirmation, Proof};
 use crate::agent::protocol::map::import::{ImportError, plan};
 use crate::agent::protocol::map::{Change, Entry, Lookup, Written};
 use crate::cluster::map::{self, Watch, Write, WriteError};
@@ -109,13 +111,26 @@ impl Service {
         wanted.map_or(Ok(()), Confirmation::check_for_write).map_err(Unwritten::Invalid)?;
         let (count, mut proof) = (writes.len(), None);
         for (made, write) in writes.enumerate() {
-            let result = match wanted.filter(|_| made + 1 == count) {
-                Some(wanted) => wanted.write(&self.cluster, write).await.map(Some),
-                None => self.write_unconfirmed(write).await.map(|()| None),
-            };
+            let result = self.write_one(write, wanted.filter(|_| made + 1 == count)).await;
             proof = result.map_err(|error| refusal(error, wanted, made))?;
         }
-        Ok(Written { writes: count, neighbors: self.cluster.links().len(), proof })
+        Ok(Written {
+            writes: count,
+            neighbors: self.cluster.links().len(),
+            synchronized: None,
+            proof,
+        })
+    }
+
+    async fn write_one(
+        &self,
+        write: Write,
+        wanted: Option<&Confirmation>,
+    ) -> Result<Option<Proof>, WriteError> {
+        match wanted {
+            Some(wanted) => wanted.write(&self.cluster, write).await.map(Some),
+            None => self.write_unconfirmed(write).await.map(|()| None),
+        }
     }
 
     async fn write_unconfirmed(&self, write: Write) -> Result<(), WriteError> {

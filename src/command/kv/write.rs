@@ -1,4 +1,4 @@
-//! `rumormill kv put` and `delete`, and what all writes share.
+//! `rumormill kv put`, and what all writes share.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -8,13 +8,14 @@ use anyhow::Result;
 use clap::Args;
 use rumormill::agent::protocol::Answer;
 use rumormill::agent::protocol::confirmation::Confirmation;
-use rumormill::agent::protocol::map::{self, Delete, Entry, Written};
+use rumormill::agent::protocol::map::{self, Entry, Written};
 use rumormill::agent::protocol::request::Request;
-use rumormill::cluster::map::{MAX_VALUE, Write};
+use rumormill::cluster::map::MAX_VALUE;
 use serde_json::Value;
 
 use crate::command::confirmation::describe;
 use crate::command::local::{Connection, Target, unexpected};
+use crate::command::numbers::counted;
 use crate::command::output::{Output, log_info};
 use crate::command::requirement::{Requirement, outcome};
 use crate::command::{Outcome, payload};
@@ -75,16 +76,13 @@ pub(super) async fn put(target: &Target, put: &Put, output: Output) -> Result<Ou
     report(&written, "written", output)
 }
 
-pub(super) async fn delete(
-    target: &Target,
-    key: &str,
-    confirming: &Confirming,
-    output: Output,
-) -> Result<Outcome> {
-    Write::delete(key).validate()?;
-    let request = Request::Delete(Delete { key: key.into(), wanted: confirming.wanted()? });
-    let written = confirming.send(&mut target.connect().await?, &request).await?;
-    report(&written, "deleted", output)
+/// As [`report`], and says with how many keys it was `done`.
+pub(super) fn report_keys(written: &Written, done: &str, output: Output) -> Result<Outcome> {
+    let done = format!("{} {done}", counted(written.writes, "key", "keys"));
+    if written.proof.is_some() && !output.json {
+        log_info(&done);
+    }
+    report(written, &done, output)
 }
 
 /// Prints the outcome, or without a requirement what was `done`.

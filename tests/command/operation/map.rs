@@ -2,8 +2,10 @@
 
 mod disks;
 mod durable;
+mod formats;
 mod http;
 mod import;
+mod prefix;
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};

@@ -46,9 +46,8 @@ const EXAMPLE: &str = r#"{"key":"flags/dark-mode","text":"on"}"#;
 /// The entries of a [text file](decode_text).
 pub fn parse(file: &[u8]) -> Result<Vec<Entry>, ImportError> {
     let text = decode_text(file)?;
-    // Concatenated files have byte-order marks between their lines.
-    let lines = text.lines().map(|line| line.trim_start_matches('\u{feff}').trim()).zip(1..);
-    let mut lines = lines.filter(|(line, _)| !line.is_empty() && !line.starts_with('#')).peekable();
+    let lines = text.lines().zip(1..).filter_map(|(line, number)| Some((content(line)?, number)));
+    let mut lines = lines.peekable();
     let is_json = lines.peek().is_some_and(|(line, _)| line.starts_with('{'));
     let mut numbers = HashMap::new();
     let mut read = |line, number| {
@@ -59,14 +58,22 @@ pub fn parse(file: &[u8]) -> Result<Vec<Entry>, ImportError> {
     lines.map(|(line, at)| read(line, at).map_err(|error| ImportError::Line(at, error))).collect()
 }
 
-fn json(line: &str) -> Result<Entry, LineError> {
+/// A line without the spaces around it; `None` if it is blank or a comment.
+pub fn content(line: &str) -> Option<&str> {
+    // Concatenated files have byte-order marks between their lines.
+    let line = line.trim_start_matches('\u{feff}').trim();
+    (!line.is_empty() && !line.starts_with('#')).then_some(line)
+}
+
+/// A line of an export.
+pub fn json(line: &str) -> Result<Entry, LineError> {
     serde_json::from_str(line).map_err(|error| {
         LineError::Json(error.to_string().replace(" at line 1 column ", " at column "))
     })
 }
 
 /// The key ends at the first `=`. Spaces around the key and the value are ignored.
-fn assignment(line: &str) -> Result<Entry, LineError> {
+pub fn assignment(line: &str) -> Result<Entry, LineError> {
     let (key, value) = line.split_once('=').ok_or(LineError::NoValue)?;
     let (key, value) = (key.trim_end(), value.trim_start());
     let is_quoted = |text: &str| text.starts_with(['"', '\'']);

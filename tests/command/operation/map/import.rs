@@ -36,7 +36,7 @@ fn a_refused_import_writes_nothing() {
     for (flags, file, reason) in [
         (&[][..], "a=1\n\nb\n", "nothing was imported: line 3: expected key=value"),
         (&[], "a=1\na=2", "nothing was imported: line 2: line 1 has the same key"),
-        (&[], &assignments(12), "nothing was imported: the map would take 2054 of 2000 bytes"),
+        (&[], &assignments(12), "line 12: the keys up to here would take 2054 of 2000 bytes"),
         (&["--at-least=2", "--within=50ms"], "a=1\nb=2", "2 members must have it"),
     ] {
         let refused = node.feed(&[&["import"], flags].concat(), file.as_bytes());
@@ -50,6 +50,8 @@ fn a_refused_import_writes_nothing() {
             11
         );
     }
+    let refused = node.feed(&["import"], b"one/more=1");
+    assert!(refused.error().contains("nothing was imported: the map would take"), "{refused:?}");
 }
 
 fn a_confirmation_covers_an_import(keys: usize) {

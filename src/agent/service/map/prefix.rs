@@ -1,0 +1,63 @@
+//! Deletes the keys with a prefix.
+
+use tokio::task::yield_now;
+
+use super::{BATCH_KEYS, Service, Unwritten, refusal};
+use crate::agent::protocol::confirmation::Confirmation;
+use crate::agent::protocol::map::{DeletePrefix, Written};
+use crate::cluster::map::{Write, WriteError};
+
+impl Service {
+    /// Deletes the keys that the replica lists now, one by one.
+    pub(in crate::agent) async fn delete_prefix(
+        &self,
+        request: &DeletePrefix,
+    ) -> Result<Written, Unwritten> {
+        let wanted = request.wanted.as_ref();
+        request.check().map_err(Unwritten::Invalid)?;
+        wanted.map_or(Ok(()), Confirmation::check_for_write).map_err(Unwritten::Invalid)?;
+        let _slot = self.admit_sender().or(Err(Unwritten::Busy))?;
+        let synchronized = Some(self.synchronize().await);
+        let mut keys = self.keys(&request.prefix).await;
+        let writes = keys.len();
+        // The keys may be gone through an earlier attempt that was not confirmed. The delete of an absent key with the
+        // prefix changes nothing, and its confirmation covers that attempt.
+        if keys.is_empty() && wanted.is_some() {
+            keys.push(if request.everything { "/".into() } else { request.prefix.clone() });
+        }
+        let mut proof = None;
+        for (made, key) in keys.into_iter().enumerate() {
+            // The first is confirmed so that a refused requirement deletes nothing, and the last covers all others.
+            let confirmed = wanted.filter(|_| made == 0 || made + 1 == writes);
+            let result = self.write_one(Write::delete(key), confirmed).await;
+            proof = result.map_err(|error| stopped(error, wanted, made, writes))?;
+            share_thread(made).await;
+        }
+        Ok(Written { writes, neighbors: self.cluster.links().len(), synchronized, proof })
+    }
+
+    async fn keys(&self, prefix: &str) -> Vec<String> {
+        let mut keys = Vec::new();
+        for item in self.cluster.map().list(prefix) {
+            keys.push(item.key().to_owned());
+            share_thread(keys.len()).await;
+        }
+        keys
+    }
+}
+
+/// Lets other tasks run after each batch of keys.
+async fn share_thread(keys: usize) {
+    if keys.is_multiple_of(BATCH_KEYS) {
+        yield_now().await;
+    }
+}
+
+fn stopped(error: WriteError, wanted: Option<&Confirmation>, made: usize, of: usize) -> Unwritten {
+    match refusal(error, wanted, 0) {
+        Unwritten::Refused(error, reason) if made > 0 => {
+            Unwritten::Refused(error, format!("after {made} of {of} keys were deleted: {reason}"))
+        }
+        refusal => refusal,
+    }
+}
