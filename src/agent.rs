@@ -1,7 +1,7 @@
 //! The control socket and the HTTP server of a node.
 //!
 //! With the control socket, the subcommands for a local node, such as `rumormill status`, work on an application. The HTTP
-//! server has health probes, Prometheus metrics, a status page and the map.
+//! server has health probes, Prometheus metrics, a status page, the map, topics, queries and statistics.
 //!
 //! ```no_run
 //! use rumormill::{Cluster, agent};
@@ -39,3 +39,6 @@ pub use http::guard::{InvalidToken, Token};
 pub use http::server::{HttpError, HttpListener, HttpOptions, HttpServer, serve_http};
 #[doc(hidden)]
 pub use service::DROPPED_LOG_LINES;
+#[cfg(unix)]
+#[doc(hidden)]
+pub use service::slots::raise_descriptor_limit;

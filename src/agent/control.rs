@@ -1,14 +1,11 @@
 //! The control socket: serves the local clients of a node.
 
-mod map;
 mod queries;
 mod short_path;
 pub(super) mod socket;
-mod topics;
+mod streams;
 
-use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
 use nix::unistd::geteuid;
@@ -17,7 +14,6 @@ use serde_json::json;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, Interest};
 use tokio::net::UnixStream;
 use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
-use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 use tokio::time::{error::Elapsed, sleep, timeout};
 
@@ -26,17 +22,17 @@ use super::protocol::events::{Encoder, Record};
 use super::protocol::map::{Delete, Import, Prefix, Put};
 use super::protocol::request::{LONGEST, Request, Rotate};
 use super::protocol::status::{Member, Status};
-use super::service::{Result, Service, count_refused, count_slow};
-use crate::cluster::topics::Subscription;
+use super::service::queries::Asked;
+use super::service::slots::{Kind, Slot, Slots};
+use super::service::stream::Framing;
+use super::service::subscription::Deliveries;
+use super::service::{IDLE_TIMEOUT, Result, Service, count_refused, count_slow};
 use crate::cluster::{Cluster, Event, Events, Rotation, RotationError};
 use crate::node::KeyRing;
 use socket::{Socket, SocketError};
 
-/// The maximum number of concurrent clients.
-const CLIENTS: usize = 64;
-
-/// How long the node waits for a client to write its request or read the response.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a new client may be idle while others wait: less than a subcommand waits for its first response.
+const GRACE: Duration = Duration::from_secs(2);
 
 /// The back-off after an accept error, such as too many open files.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -44,8 +40,6 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// How often the node checks that a waiting client is still connected, and that the socket file still exists.
 const BETWEEN_CHECKS: Duration = Duration::from_secs(1);
 
-/// How long the clients of a stopped node have to read their last events.
-const LINGER: Duration = Duration::from_secs(1);
 /// Events are written in batches of about this number of bytes.
 const BATCH: usize = 1 << 16;
 
@@ -81,12 +75,12 @@ pub fn serve_control_socket_in(
     let socket = Socket::open(folder.as_ref(), cluster.address())?;
     let (path, service) = (socket.path.clone(), Service::new(cluster));
     let task = tokio::spawn(async move {
-        let slots = Arc::new(Semaphore::new(CLIENTS));
+        let slots = Slots::new(GRACE);
         tokio::select! {
             () = service.cluster.closed() => {}
             () = accept(socket, &service, &slots) => {}
         }
-        let _too_slow = timeout(LINGER, slots.acquire_many(CLIENTS as u32)).await;
+        slots.drain().await;
     });
     Ok(ControlSocket { path, task })
 }
@@ -105,7 +99,7 @@ impl ControlSocket {
     }
 }
 
-async fn accept(mut socket: Socket, service: &Service, slots: &Arc<Semaphore>) {
+async fn accept(mut socket: Socket, service: &Service, slots: &Slots) {
     loop {
         let Ok(accepted) = timeout(BETWEEN_CHECKS, socket.listener.accept()).await else {
             if let Err(error) = socket.restore() {
@@ -121,14 +115,9 @@ async fn accept(mut socket: Socket, service: &Service, slots: &Arc<Semaphore>) {
                 continue;
             }
         };
-        let (slot, service) = (Arc::clone(slots).try_acquire_owned(), service.clone());
+        let (slot, service) = (slots.acquire().await, service.clone());
         tokio::spawn(async move {
-            let mut client = Client::of(client);
-            let served = match slot {
-                Ok(_slot) => client.serve(&service).await,
-                Err(_full) => client.refuse("too many clients; try again later").await,
-            };
-            match served {
+            match Client::of(client).serve(&slot, &service).await {
                 Err(error) if error.is::<Elapsed>() => count_slow(),
                 // The client has disconnected, or has received the error.
                 _ => {}
@@ -149,14 +138,20 @@ impl Client {
     }
 
     /// Serves requests until the client disconnects.
-    async fn serve(&mut self, service: &Service) -> Result<()> {
+    async fn serve(&mut self, slot: &Slot, service: &Service) -> Result<()> {
         let user = self.output.as_ref().peer_cred()?.uid();
         if user != geteuid().as_raw() && user != 0 {
             return self
                 .refuse("only the user of the node and root may use its control socket")
                 .await;
         }
-        while let Some(line) = self.next_line().await? {
+        loop {
+            let line = tokio::select! {
+                biased;
+                line = self.next_line() => line?,
+                () = slot.evicted() => return self.refuse("too many clients; try again later").await,
+            };
+            let Some(line) = line else { return Ok(()) };
             if line.len() > LONGEST {
                 return self.refuse("the request is too long").await;
             }
@@ -164,6 +159,9 @@ impl Client {
                 Ok(request) => request,
                 Err(error) => return self.refuse(&error.to_string()).await,
             };
+            if let Err(full) = slot.admit(kind(&request)) {
+                return self.refuse(&full.to_string()).await;
+            }
             let answered = tokio::select! {
                 answered = answer(service, request) => answered,
                 gone = self.has_gone() => return gone,
@@ -173,14 +171,13 @@ impl Client {
                 Ok(Reply::Events) => return self.pass_on_events(service).await,
                 Ok(Reply::List(prefix)) => self.list(service, &prefix).await?,
                 Ok(Reply::Watch(prefix)) => return self.watch(service, &prefix).await,
-                Ok(Reply::Messages(subscription)) => {
-                    return self.pass_on_messages(subscription).await;
+                Ok(Reply::Messages(messages)) => {
+                    return self.pass_on_messages(service, *messages).await;
                 }
                 Ok(Reply::Replies(asked)) => self.pass_on_replies(asked).await?,
                 Err(error) => return self.refuse(&error.to_string()).await,
             }
         }
-        Ok(())
     }
 
     /// Returns when the client has closed its reading half. Closing only its writing half does not count.
@@ -196,8 +193,12 @@ impl Client {
     /// The next request, or the beginning of one that is too long.
     async fn next_line(&mut self) -> Result<Option<Vec<u8>>> {
         let mut line = Vec::new();
-        let mut input = (&mut self.input).take(LONGEST as u64 + 1);
-        timeout(IDLE_TIMEOUT, input.read_until(b'\n', &mut line)).await??;
+        while !line.ends_with(b"\n") && line.len() <= LONGEST {
+            let buffered = timeout(IDLE_TIMEOUT, self.input.fill_buf()).await??.len();
+            if (&mut self.input).take(buffered as u64).read_until(b'\n', &mut line).await? == 0 {
+                break;
+            }
+        }
         Ok((!line.is_empty()).then_some(line))
     }
 
@@ -207,6 +208,7 @@ impl Client {
         self.write(&Record::Listening).await?;
         while let Some(event) = self.while_open("events", events.next()).await? {
             let Some(event) = event else { return self.write(&Record::End(json!({}))).await };
+            service.turn().await;
             match batch(&service.cluster, event, &mut events) {
                 Ok(lines) => self.write_line(lines.as_bytes()).await?,
                 Err(lost) => {
@@ -248,9 +250,11 @@ impl Client {
         self.write_line(line.as_bytes()).await
     }
 
-    async fn write_line(&mut self, line: &[u8]) -> Result<()> {
-        let written: io::Result<()> = timeout(IDLE_TIMEOUT, self.output.write_all(line)).await?;
-        Ok(written?)
+    async fn write_line(&mut self, mut line: &[u8]) -> Result<()> {
+        while !line.is_empty() {
+            timeout(IDLE_TIMEOUT, self.output.write_buf(&mut line)).await??;
+        }
+        Ok(())
     }
 }
 
@@ -260,8 +264,16 @@ enum Reply {
     Events,
     List(String),
     Watch(String),
-    Messages(Subscription),
-    Replies(queries::Asked),
+    Messages(Box<Deliveries>),
+    Replies(Asked),
+}
+
+fn kind(request: &Request) -> Kind {
+    match request {
+        Request::Members(_) | Request::Status(_) => Kind::Immediate,
+        Request::Events(_) | Request::Watch(_) | Request::Subscribe(_) => Kind::Stream,
+        _ => Kind::Operation,
+    }
 }
 
 async fn answer(service: &Service, request: Request) -> Result<Reply> {
@@ -300,11 +312,11 @@ async fn answer(service: &Service, request: Request) -> Result<Reply> {
         Request::Tags(edit) => Answer::Tags(service.edit_tags(edit)?),
         Request::Gauges(edit) => Answer::Gauges(service.edit_gauges(edit)?),
         Request::Subscribe(request) => {
-            return Ok(Reply::Messages(service.cluster.subscribe(&request.pattern).await?));
+            return Ok(Reply::Messages(
+                service.subscribe(&request.pattern, Framing::LINES).await?.into(),
+            ));
         }
-        Request::Query(query) => {
-            return Ok(Reply::Replies(queries::ask(&service.cluster, query).await?));
-        }
+        Request::Query(query) => return Ok(Reply::Replies(service.query(query).await?)),
         Request::Events(_) => return Ok(Reply::Events),
         Request::List(Prefix { prefix }) => return Ok(Reply::List(prefix)),
         Request::Watch(Prefix { prefix }) => return Ok(Reply::Watch(prefix)),
@@ -372,7 +384,7 @@ mod tests {
         let service = Service::new(&cluster);
         let (mut silent, client) = UnixStream::pair()?;
         silent.write_all(b"{\"members\"").await?;
-        let served = Client::of(client).serve(&service).await;
+        let served = Client::of(client).serve(&Slots::new(GRACE).acquire().await, &service).await;
         assert!(served.is_err_and(|error| error.is::<Elapsed>()));
         Ok(())
     }

@@ -1,8 +1,14 @@
-//! The HTTP server of a node: health probes, metrics, a status page and the map.
+//! The HTTP server of a node: health probes, metrics, a status page, and the services of the cluster.
 
+mod conditions;
+mod connection;
+mod exchange;
 pub(super) mod guard;
 mod map;
+mod members;
+mod messages;
 mod metrics;
+mod queries;
 mod query;
 mod response;
 mod routes;

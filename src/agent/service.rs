@@ -3,25 +3,34 @@
 pub(super) mod map;
 #[cfg(unix)]
 mod monitoring;
-#[cfg(unix)]
+pub(super) mod queries;
+pub(super) mod slots;
+pub(super) mod stream;
+pub(super) mod subscription;
 mod topics;
+mod watch;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::task::yield_now;
 
 use super::prediction::Prediction;
 use super::protocol::Sent;
 use super::protocol::status::{Member, Message, Obstacle, Services, Status, Totals, now};
 use super::protocol::text::beginning;
 use crate::cluster::{self, Cluster, Encryption, Metrics, NotReady, RecentMessage};
+use watch::Feeds;
 
-/// How many clients of a server may wait with a message or a write. Its other slots remain for queries.
+/// How many clients of a server may wait with a message or a write. Its other slots for operations remain for reads.
 const SENDERS: usize = 48;
+
+/// How long a server waits for a client that neither writes nor reads.
+pub(super) const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The number of log lines that this process has dropped.
 pub static DROPPED_LOG_LINES: AtomicU64 = AtomicU64::new(0);
@@ -38,6 +47,8 @@ pub(super) type Result<T, E = Box<dyn std::error::Error + Send + Sync>> = std::r
 pub(super) struct Service {
     pub(super) cluster: Cluster,
     senders: Arc<Semaphore>,
+    turns: Arc<Semaphore>,
+    feeds: Arc<Feeds>,
 }
 
 pub(super) fn count_slow() {
@@ -52,9 +63,21 @@ pub(super) fn count_handler_failure() {
     HANDLER_FAILURES.fetch_add(1, Relaxed);
 }
 
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
 impl Service {
     pub(super) fn new(cluster: &Cluster) -> Self {
-        Self { cluster: cluster.weak_clone(), senders: Arc::new(Semaphore::new(SENDERS)) }
+        let [senders, turns] = [SENDERS, 1].map(Semaphore::new).map(Arc::new);
+        Self { cluster: cluster.weak_clone(), senders, turns, feeds: Arc::default() }
+    }
+
+    /// Waits until a stream may encode a batch. Streams queue here instead of in the runtime, so another request waits for
+    /// one of them, and not for all.
+    pub(super) async fn turn(&self) {
+        let _turn = self.turns.acquire().await;
+        yield_now().await;
     }
 
     pub(super) fn admit_sender(&self) -> Result<SemaphorePermit<'_>> {

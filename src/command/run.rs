@@ -47,6 +47,8 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 /// the same one, since allocators keep memory for each thread.
 pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
     stderr::make_nonblocking();
+    #[cfg(unix)]
+    rumormill::agent::raise_descriptor_limit();
     let node = Builder::new_multi_thread().worker_threads(1).enable_all().build();
     check_and_serve(arguments, &node.context("cannot start the thread of the node")?)
 }
@@ -176,6 +178,9 @@ async fn serve(
     #[cfg(unix)]
     if let Some(control) = control {
         control.closed().await;
+    }
+    if let Some(http) = http {
+        http.drain().await;
     }
     saved.and(reloading.outcome()).map(|()| moved)
 }

@@ -331,22 +331,12 @@ fn bad_requests_get_the_reason_and_the_node_runs_on() {
     let two = raw(&socket, b"{\"members\":{}}\n{\"status\":{}}\n");
     assert!(two.len() == 2 && two[1].contains("\"refused_clients\":7"), "{two:?}");
 
-    // More clients than places. The node knows that one has gone soon after its connection is closed.
+    // More idle clients than slots.
     let idle: Vec<_> = (0..70).map(|_| UnixStream::connect(&socket).expect("a node")).collect();
-    assert!(raw(&socket, b"{\"members\":{}}\n")[0].contains("too many clients"));
-    assert!(nodes.ask(&["send", "a"], "").error().contains("too many clients"));
-    drop(idle);
-    nodes.wait_for_place(&at);
+    assert!(raw(&socket, b"{\"members\":{}}\n")[0].starts_with("{\"members\""));
+    let evicted = BufReader::new(&idle[0]).lines().next();
+    assert!(evicted.is_some_and(|line| line.is_ok_and(|it| it.contains("too many clients"))));
     node.end("TERM");
-}
-
-impl Nodes {
-    fn wait_for_place(&self, node: &str) {
-        let since = Instant::now();
-        while self.ask(&["status", "--node", node], "").code != Some(0) {
-            assert!(since.elapsed() < LIMIT, "the places of clients are not free again");
-        }
-    }
 }
 
 /// With these periods, messages are offered for 1.8 s. The pause lasts at least so long.

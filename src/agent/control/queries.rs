@@ -4,23 +4,9 @@ use tokio::io::AsyncWriteExt;
 
 use super::Client;
 use crate::agent::protocol::line;
-use crate::agent::protocol::queries::{Progress, Query};
+use crate::agent::protocol::queries::Progress;
 use crate::agent::service::Result;
-use crate::cluster::Cluster;
-use crate::cluster::queries::Replies;
-
-/// A query that has been sent.
-pub(super) struct Asked {
-    replies: Replies,
-    /// The number of members that were left out, because they have failed.
-    failed: u32,
-}
-
-pub(super) async fn ask(cluster: &Cluster, Query { name, payload, to }: Query) -> Result<Asked> {
-    let replies = cluster.query(name, payload.0).to(to.recipients()).timeout(to.within()).await;
-    let failed = to.recipients().excluded(&cluster.members());
-    Ok(Asked { replies: replies.map_err(|error| to.explain(error))?, failed })
-}
+use crate::agent::service::queries::Asked;
 
 impl Client {
     pub(super) async fn pass_on_replies(

@@ -1,6 +1,7 @@
 //! Access control for HTTP requests.
 //!
-//! - The `Host` header must be an IP address, `localhost` or a configured name, which prevents DNS rebinding.
+//! - The `Host` header must be an IP address, `localhost` or a configured name, which prevents DNS rebinding. A browser
+//!   always sends it, so HTTP/1.0 may leave it out.
 //! - Cross-site requests are rejected, except for following a link to the status page.
 //! - Requests that change state need the token. Unless the server is bound to a loopback address, so do all others
 //!   except the health probes.
@@ -12,10 +13,10 @@ use std::sync::{PoisonError, RwLock};
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use hyper::StatusCode;
 use hyper::header::{AUTHORIZATION, HOST, ORIGIN};
 use hyper::http::request::Parts;
 use hyper::http::uri::Authority;
+use hyper::{StatusCode, Version};
 use subtle::ConstantTimeEq;
 
 /// The minimum length of a token. Our choice: too long to guess if it is random.
@@ -52,7 +53,7 @@ pub(super) enum Access {
     Probe,
     /// The static status page, which contains no data.
     Page,
-    /// The status of the node, or its map.
+    /// The state of the node or the cluster, or the messages of topics.
     Read,
     /// A change of state.
     Change,
@@ -61,6 +62,8 @@ pub(super) enum Access {
 /// Why a request is rejected.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub(super) enum Refusal {
+    #[error("the request needs exactly one valid Host header")]
+    InvalidHost,
     #[error(
         "the host in the URL is unknown; use the IP address, or start the node with --http-host NAME"
     )]
@@ -78,6 +81,7 @@ pub(super) enum Refusal {
 impl Refusal {
     pub(super) fn status(self) -> StatusCode {
         match self {
+            Self::InvalidHost => StatusCode::BAD_REQUEST,
             Self::Host => StatusCode::MISDIRECTED_REQUEST,
             Self::Site | Self::NoToken => StatusCode::FORBIDDEN,
             Self::Token | Self::Password => StatusCode::UNAUTHORIZED,
@@ -96,8 +100,8 @@ impl Access {
 }
 
 impl Guard {
-    /// The names are in lower case.
-    pub(super) fn new(is_local: bool, names: Vec<String>) -> Self {
+    pub(super) fn new(is_local: bool, names: &[String]) -> Self {
+        let names = names.iter().map(|name| canonical(name)).collect();
         Self { token: RwLock::new(None), is_local, names }
     }
 
@@ -111,12 +115,13 @@ impl Guard {
 
     pub(super) fn check(&self, head: &Parts, access: Access) -> Result<(), Refusal> {
         let header = |name| head.headers.get(name).and_then(|value| value.to_str().ok());
-        let host = header(HOST.as_str()).and_then(|host| host.parse::<Authority>().ok());
-        let host = host.filter(|host| self.knows(host.host())).ok_or(Refusal::Host)?;
-        let is_own = |origin: &str| {
-            origin
-                .split_once("://")
-                .is_some_and(|(_, site)| site.eq_ignore_ascii_case(host.as_str()))
+        let host = authority(head)?;
+        if host.as_ref().is_some_and(|host| !self.knows(host.host())) {
+            return Err(Refusal::Host);
+        }
+        let is_own = |origin: &str| match (origin.split_once("://"), &host) {
+            (Some((_, site)), Some(host)) => site.eq_ignore_ascii_case(host.as_str()),
+            _ => false,
         };
         let follows_link = access == Access::Page && header("sec-fetch-mode") == Some("navigate");
         let is_from_elsewhere =
@@ -135,7 +140,7 @@ impl Guard {
     }
 
     fn knows(&self, host: &str) -> bool {
-        let host = host.to_ascii_lowercase();
+        let host = canonical(host);
         let address = host.trim_start_matches('[').trim_end_matches(']');
         address.parse::<IpAddr>().is_ok() || host == "localhost" || self.names.contains(&host)
     }
@@ -160,6 +165,24 @@ impl Guard {
             true => Ok(()),
         }
     }
+}
+
+/// The host and port that a request addresses. An absolute URL overrides the header (RFC 9112, 3.2).
+fn authority(head: &Parts) -> Result<Option<Authority>, Refusal> {
+    let mut hosts = head.headers.get_all(HOST).iter();
+    let host = match (hosts.next(), hosts.next()) {
+        (None, _) if head.version == Version::HTTP_10 => None,
+        (Some(host), None) if !host.as_bytes().contains(&b'@') => {
+            Some(Authority::try_from(host.as_bytes()).or(Err(Refusal::InvalidHost))?)
+        }
+        _ => return Err(Refusal::InvalidHost),
+    };
+    Ok(head.uri.authority().cloned().or(host))
+}
+
+/// A host name in lower case, without the dot that marks it as fully qualified.
+fn canonical(name: &str) -> String {
+    name.strip_suffix('.').unwrap_or(name).to_ascii_lowercase()
 }
 
 impl FromStr for Token {
@@ -227,20 +250,37 @@ mod tests {
     #[test]
     fn only_own_names_are_served() {
         let guard = guard(true);
-        for host in ["127.0.0.1:80", "[::1]:80", "[::1]", "10.0.0.1", "LocalHost:1", "Node.Example"]
+        for host in
+            ["127.0.0.1:80", "[::1]:80", "[::1]", "10.0.0.1", "LocalHost:1", "Node.Example."]
         {
             assert_eq!(check(&guard, Access::Read, &[("host", host)]), Ok(()), "{host}");
         }
-        for host in
-            ["evil.example", "127.0.0.1.evil.example", "localhost.evil.example:80", "", "a b"]
-        {
+        for host in ["evil.example", "127.0.0.1.evil.example", "localhost.evil.example:80", "."] {
             assert_eq!(
                 check(&guard, Access::Probe, &[("host", host)]),
                 Err(Refusal::Host),
                 "{host}"
             );
         }
-        assert_eq!(check(&guard, Access::Read, &[]), Err(Refusal::Host));
+    }
+
+    #[test]
+    fn only_http_1_0_may_lack_a_host() {
+        let of = |version, url: &str, headers: &[(&str, &str)]| {
+            let request = Request::builder().version(version).uri(url);
+            let request =
+                headers.iter().fold(request, |it, (name, value)| it.header(*name, *value));
+            guard(true).check(&request.body(()).expect("a request").into_parts().0, Access::Read)
+        };
+        let (old, new, own) = (Version::HTTP_10, Version::HTTP_11, ("host", "localhost"));
+        assert_eq!(of(old, "/", &[]), Ok(()));
+        assert_eq!(of(old, "/", &[("origin", "http://localhost")]), Err(Refusal::Site));
+        assert_eq!(of(old, "/", &[("host", "evil.example")]), Err(Refusal::Host));
+        assert_eq!(of(new, "http://evil.example/", &[own]), Err(Refusal::Host));
+        assert_eq!(of(new, "http://localhost/", &[("host", "proxy.example")]), Ok(()));
+        for invalid in [&[][..], &[own, own], &[("host", "a b")], &[("host", "a@localhost")]] {
+            assert_eq!(of(new, "/", invalid), Err(Refusal::InvalidHost), "{invalid:?}");
+        }
     }
 
     #[test]

@@ -1,11 +1,13 @@
 //! The parameters of a URL. An unknown one is an error, so no condition of a request is silently ignored.
 
+use std::collections::BTreeMap;
 use std::str::FromStr;
 use std::time::Duration;
 
 use percent_encoding::percent_decode_str;
 
 use crate::agent::protocol::confirmation::Confirmation;
+use crate::agent::protocol::selection::Selection;
 
 /// The parameters that have not been taken yet.
 pub(super) struct Query(Vec<(String, String)>);
@@ -51,7 +53,7 @@ impl Query {
         }
     }
 
-    /// Takes all other parameters as the requirement of a write. `None` if there are none.
+    /// Takes all other parameters as a delivery requirement. `None` if there are none.
     pub(super) fn into_requirement(mut self) -> Result<Option<Confirmation>, BadUrl> {
         if self.0.is_empty() {
             return Ok(None);
@@ -63,13 +65,27 @@ impl Query {
         wanted.all = self.flag("all")?;
         wanted.stored = self.flag("stored")?;
         wanted.trust_list = self.flag("trust_list")?;
+        wanted.tags = self.tags()?;
+        self.finish().map(|()| Some(wanted))
+    }
+
+    /// Takes all other parameters as the members to ask.
+    pub(super) fn into_selection(mut self) -> Result<Selection, BadUrl> {
+        let (tags, member) = (self.tags()?, self.take("member")?);
+        let (all, within_ms) = (self.flag("all")?, self.take("within_ms")?);
+        self.finish().map(|()| Selection { tags, member, all, within_ms })
+    }
+
+    /// Takes each `tag=KEY=VALUE`.
+    pub(super) fn tags(&mut self) -> Result<BTreeMap<String, String>, BadUrl> {
+        let mut tags = BTreeMap::new();
         while let Some(tag) = self.take::<String>("tag")? {
             match tag.split_once('=') {
-                Some((key, value)) if wanted.tags.insert(key.into(), value.into()).is_none() => {}
+                Some((key, value)) if tags.insert(key.into(), value.into()).is_none() => {}
                 _ => return Err(BadUrl::Value("tag", tag)),
             }
         }
-        self.finish().map(|()| Some(wanted))
+        Ok(tags)
     }
 
     /// Checks that all parameters were taken.
@@ -102,6 +118,17 @@ mod tests {
             if let Ok(wanted) = Query::parse(&query).and_then(Query::into_requirement) {
                 prop_assert!(!query.contains('x') && query.matches("share").count() <= 1);
                 prop_assert_eq!(wanted.is_some_and(|it| it.stored), query.contains("stored"));
+            }
+        }
+
+        #[test]
+        fn a_selection_is_refused_or_has_only_known_parameters(
+            query in "((member|tag|all|within_ms|x)(=(0|-1|a=b|true|%ff|))?&){0,4}",
+        ) {
+            if let Ok(selection) = Query::parse(&query).and_then(Query::into_selection) {
+                prop_assert!(!query.contains('x'));
+                prop_assert_eq!(selection.tags.len(), query.matches("tag").count());
+                prop_assert_eq!(selection.member.iter().count(), query.matches("member").count());
             }
         }
     }

@@ -1,19 +1,34 @@
 //! HTTP responses, with the headers that all of them have.
 
+use std::convert::Infallible;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
 use bytes::Bytes;
-use http_body_util::channel::Sender;
-use http_body_util::{Channel, Either, Full};
+use http_body_util::{Either, Full};
 use hyper::StatusCode;
+use hyper::body::Frame;
 use hyper::header::{self, HeaderValue};
 use serde::Serialize;
+use tokio::sync::mpsc;
+use tokio::time::timeout;
 
 use crate::agent::protocol::line;
+use crate::agent::service::Service;
+use crate::agent::service::stream::Source;
 
 pub(super) const JSON: &str = "application/json";
 pub(super) const EVENTS: &str = "text/event-stream";
 
+/// The time without an event after which a client gets a comment as a keep-alive.
+const QUIET: Duration = Duration::from_secs(4);
+
 /// A complete body, or a stream.
-type Body = Either<Full<Bytes>, Channel<Bytes>>;
+type Body = Either<Full<Bytes>, Batches>;
+
+/// The body of a stream.
+pub(super) struct Batches(mpsc::Receiver<String>);
 
 pub(super) type Response = hyper::Response<Body>;
 
@@ -31,14 +46,46 @@ pub(super) fn content(kind: &'static str, content: impl Into<Bytes>) -> Response
     with_headers(kind, Either::Left(Full::new(content.into())))
 }
 
-/// A response whose body is sent by a task.
-pub(super) fn stream<F>(kind: &'static str, send: impl FnOnce(Sender<Bytes>) -> F) -> Response
-where
-    F: Future<Output: Send> + Send + 'static,
-{
-    let (sender, body) = Channel::new(1);
-    tokio::spawn(send(sender));
-    with_headers(kind, Either::Right(body))
+/// A response whose body is made by a task, which ends with the connection.
+pub(super) fn stream(kind: &'static str, source: impl Source, service: Service) -> Response {
+    let (client, batches) = mpsc::channel(1);
+    let keep_alive = if kind == EVENTS { ":\n\n" } else { "" };
+    tokio::spawn(async move {
+        tokio::select! {
+            () = client.closed() => {}
+            () = pass_on(source, &client, keep_alive, &service) => {}
+        }
+    });
+    with_headers(kind, Either::Right(Batches(batches)))
+}
+
+async fn pass_on(
+    mut source: impl Source,
+    client: &mpsc::Sender<String>,
+    keep_alive: &str,
+    service: &Service,
+) {
+    while let Ok(slot) = client.reserve().await {
+        if timeout(QUIET, source.ready()).await.is_err() {
+            slot.send(keep_alive.into());
+            continue;
+        }
+        service.turn().await;
+        let Some(batch) = source.batch() else { return };
+        slot.send(batch);
+    }
+}
+
+impl hyper::body::Body for Batches {
+    type Data = Bytes;
+    type Error = Infallible;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Infallible>>> {
+        self.0.poll_recv(context).map(|batch| Some(Ok(Frame::data(batch?.into()))))
+    }
 }
 
 fn with_headers(kind: &'static str, body: Body) -> Response {

@@ -1,28 +1,27 @@
 //! The HTTP routes.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use http_body_util::{BodyExt, Limited};
 use hyper::body::Incoming;
 use hyper::header::{self, HeaderValue};
+use hyper::http::request::Parts;
 use hyper::{Method, Request, StatusCode};
 use rand::TryRng;
 use rand::rngs::SysRng;
-use tokio::sync::Notify;
 use tokio::time::timeout;
 
+use super::exchange::{Exchange, Failure};
 use super::guard::{Access, Guard, Refusal};
+use super::query::{Query, decode};
 use super::response::{EVENTS, Response, content, json, stream, text};
-use super::{map, metrics, updates};
+use super::updates::Updates;
+use super::{conditions, metrics};
 use crate::agent::protocol::status::now;
+use crate::agent::service::slots::{Kind, Slot};
 use crate::agent::service::{Result, Service, count_refused};
-use crate::cluster::{MAX_MESSAGE, NotReady, SendError};
-
-/// How long a message waits for capacity: less than the server's idle timeout, and more than the default stall timeout.
-const SEND_TIMEOUT: Duration = Duration::from_secs(8);
+use crate::cluster::NotReady;
 
 /// How long a probe waits for the map: enough for a small one, and half of the default timeout of Kubernetes.
 const READY_TIMEOUT: Duration = Duration::from_millis(500);
@@ -32,25 +31,103 @@ const PAGE: &str = include_str!("page.html");
 /// The methods of a path that only reads.
 const READ: &str = "GET, HEAD";
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Route {
+    Live,
+    Ready,
+    Page,
+    Metrics,
+    Status,
+    Updates,
+    Members,
+    Messages,
+    Key,
+    List,
+    Watch,
+    Export,
+    Import,
+    Publish,
+    Subscribe,
+    Query,
+    Stats,
+}
+
+impl Route {
+    /// The route of a path, and the percent-encoded name that follows its first segment.
+    fn of(path: &str) -> Option<(Self, &str)> {
+        let path = path.strip_prefix('/')?;
+        let (first, name) = path.split_at(path.find('/').map_or(path.len(), |slash| slash + 1));
+        let route = match first {
+            "live" => Self::Live,
+            "ready" => Self::Ready,
+            "" => Self::Page,
+            "metrics" => Self::Metrics,
+            "status" => Self::Status,
+            "updates" => Self::Updates,
+            "members" => Self::Members,
+            "messages" => Self::Messages,
+            "kv/" => Self::Key,
+            "kv" => Self::List,
+            "watch" => Self::Watch,
+            "export" => Self::Export,
+            "import" => Self::Import,
+            "publish/" => Self::Publish,
+            "subscribe/" => Self::Subscribe,
+            "query/" => Self::Query,
+            "stats/" => Self::Stats,
+            _ => return None,
+        };
+        Some((route, name))
+    }
+
+    fn methods(self) -> &'static str {
+        match self {
+            Self::Messages | Self::Import | Self::Publish | Self::Query => "POST",
+            Self::Key => "GET, HEAD, PUT, DELETE",
+            _ => READ,
+        }
+    }
+
+    fn access(self, method: &Method) -> Access {
+        match self {
+            Self::Live | Self::Ready => Access::Probe,
+            Self::Page => Access::Page,
+            Self::Key if matches!(*method, Method::GET | Method::HEAD) => Access::Read,
+            _ if self.methods() == READ => Access::Read,
+            _ => Access::Change,
+        }
+    }
+
+    fn kind(self) -> Kind {
+        match self {
+            Self::Live
+            | Self::Ready
+            | Self::Page
+            | Self::Metrics
+            | Self::Status
+            | Self::Members => Kind::Immediate,
+            Self::Updates | Self::Watch | Self::Subscribe => Kind::Stream,
+            _ => Kind::Operation,
+        }
+    }
+}
+
+/// How long a request for this path can take.
+pub(super) fn kind(path: &str) -> Kind {
+    Route::of(path).map_or(Kind::Immediate, |(route, _)| route.kind())
+}
+
 pub(super) async fn respond(
     request: Request<Incoming>,
+    slot: &Slot,
     guard: &Guard,
     service: &Service,
-    progress: &Arc<Notify>,
 ) -> Response {
     let (head, body) = request.into_parts();
-    let path = head.uri.path();
-    let is_read = matches!(head.method, Method::GET | Method::HEAD);
-    let (access, allowed) = match path {
-        "/live" | "/ready" => (Access::Probe, READ),
-        "/" => (Access::Page, READ),
-        "/metrics" | "/status" | "/updates" | "/kv" | "/watch" | "/export" => (Access::Read, READ),
-        "/messages" | "/import" => (Access::Change, "POST"),
-        _ if path.starts_with(map::KEY) => {
-            (if is_read { Access::Read } else { Access::Change }, "GET, HEAD, PUT, DELETE")
-        }
-        _ => return text(StatusCode::NOT_FOUND, "there is no such page"),
+    let Some((route, name)) = Route::of(head.uri.path()) else {
+        return text(StatusCode::NOT_FOUND, "there is no such page");
     };
+    let (access, allowed) = (route.access(&head.method), route.methods());
     if let Err(refusal) = guard.check(&head, access) {
         count_refused();
         return refused(refusal, access);
@@ -60,17 +137,54 @@ pub(super) async fn respond(
         response.headers_mut().insert(header::ALLOW, HeaderValue::from_static(allowed));
         return response;
     }
-    let response = match path {
-        "/live" => Ok(live(service)),
-        "/ready" => Ok(ready(service).await),
-        "/" => page(),
-        "/metrics" => Ok(metrics(service)),
-        "/status" => Ok(json(&service.status())),
-        "/updates" => Ok(updates(service, progress)),
-        "/messages" => send(body, service, progress).await,
-        _ => Ok(map::respond(&head, body, service, progress).await),
+    if let Err(full) = slot.admit(route.kind()) {
+        count_refused();
+        return text(StatusCode::SERVICE_UNAVAILABLE, &full.to_string());
+    }
+    match dispatch(route, name, &head, body, service).await {
+        Ok(response) if access == Access::Change => response,
+        Ok(response) => conditions::apply_to_read(&head.headers, response),
+        Err(Failure(status, reason)) => text(status, &reason),
+    }
+}
+
+async fn dispatch(
+    route: Route,
+    name: &str,
+    head: &Parts,
+    body: Incoming,
+    service: &Service,
+) -> Result<Response, Failure> {
+    let name = decode(name)?;
+    if route.access(&head.method) == Access::Change {
+        let exists = || route == Route::Key && service.cluster.map().item(&name).is_some();
+        conditions::check_change(&head.headers, exists)?;
+    }
+    let exchange = || -> Result<_, Failure> {
+        let query = Query::parse(head.uri.query().unwrap_or_default())?;
+        Ok(Exchange { query, service: service.clone() })
     };
-    response.unwrap_or_else(|error| text(StatusCode::SERVICE_UNAVAILABLE, &error.to_string()))
+    match route {
+        Route::Live => Ok(live(service)),
+        Route::Ready => Ok(ready(service).await),
+        Route::Page => page().map_err(Failure::unavailable),
+        Route::Metrics => Ok(metrics(service)),
+        Route::Status => Ok(json(&service.status())),
+        Route::Updates => Ok(stream(EVENTS, Updates::new(service.clone()), service.clone())),
+        Route::Members => exchange()?.members(),
+        Route::Messages => exchange()?.broadcast(body).await,
+        Route::Key if head.method == Method::PUT => exchange()?.put(name, body).await,
+        Route::Key if head.method == Method::DELETE => exchange()?.delete(&name).await,
+        Route::Key => exchange()?.get(&name).await,
+        Route::List => exchange()?.list().await,
+        Route::Watch => exchange()?.watch().await,
+        Route::Export => exchange()?.export().await,
+        Route::Import => exchange()?.import(body).await,
+        Route::Publish => exchange()?.publish(name, body).await,
+        Route::Subscribe => exchange()?.subscribe(&name).await,
+        Route::Query => exchange()?.ask(name, body).await,
+        Route::Stats => exchange()?.stats(name).await,
+    }
 }
 
 /// This takes the lock of the node, so the probe of a stuck node times out.
@@ -119,25 +233,6 @@ fn page() -> Result<Response> {
 
 fn metrics(service: &Service) -> Response {
     content("text/plain; version=0.0.4; charset=utf-8", metrics::of(&service.status()))
-}
-
-fn updates(service: &Service, progress: &Arc<Notify>) -> Response {
-    stream(EVENTS, |client| updates::send(client, service.clone(), Arc::clone(progress)))
-}
-
-/// Broadcasts the body of the request as a message.
-async fn send(body: Incoming, service: &Service, progress: &Notify) -> Result<Response> {
-    let Ok(message) = Limited::new(body, MAX_MESSAGE).collect().await else {
-        let reason = format!("the message is truncated, or longer than {MAX_MESSAGE} bytes");
-        return Ok(text(StatusCode::PAYLOAD_TOO_LARGE, &reason));
-    };
-    let message = message.to_bytes();
-    if message.is_empty() {
-        return Ok(text(StatusCode::BAD_REQUEST, "the message is empty; nothing was sent"));
-    }
-    progress.notify_one();
-    let sent = timeout(SEND_TIMEOUT, service.broadcast(message)).await;
-    Ok(json(&sent.or(Err(SendError::Blocked))??))
 }
 
 fn refused(refusal: Refusal, access: Access) -> Response {

@@ -1,33 +1,25 @@
-//! Starts the HTTP server, and limits its connections.
+//! Starts the HTTP server, and accepts its connections.
 
-use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hyper::server::conn::http1;
-use hyper::service::service_fn;
-use hyper_util::rt::TokioIo;
+use socket2::SockRef;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Notify, Semaphore};
 use tokio::time::sleep;
 
+use super::connection;
 use super::guard::{Guard, Token};
-use super::routes::respond;
 use crate::Cluster;
-use crate::agent::service::{Service, count_refused, count_slow};
+use crate::agent::service::Service;
+use crate::agent::service::slots::Slots;
 
-/// The maximum number of concurrent connections. A browser needs one for each open page.
-const CONNECTIONS: usize = 64;
+/// The connections that may wait to be accepted: all watchers come back at once after a restart.
+const BACKLOG: i32 = 4096;
 
-/// The maximum size of a request head in bytes, and the maximum number of headers.
-const LONGEST_HEAD: usize = 16 << 10;
-const MOST_HEADERS: usize = 64;
-
-/// How long the server waits for a client that neither writes nor reads.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a new client may be silent while others wait: half of the default timeout of a probe in Kubernetes.
+const GRACE: Duration = Duration::from_millis(500);
 
 /// The back-off after an accept error, such as too many open files.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -54,6 +46,7 @@ pub struct HttpListener {
 pub struct HttpServer {
     address: SocketAddr,
     guard: Arc<Guard>,
+    slots: Slots,
 }
 
 /// The error of starting or reconfiguring an HTTP server.
@@ -68,8 +61,10 @@ pub enum HttpError {
     TokenRequired(SocketAddr),
 }
 
-/// Serves the page `/`, `/live`, `/ready`, `/metrics`, `/status`, `/updates` and `POST /messages` until the node stops,
-/// and the map at `/kv`, `/watch`, `/export` and `/import`. On a loopback address, any local user can read the map.
+/// Serves the status page, health probes, metrics, the members, messages, the map, topics, queries and statistics until the
+/// node stops. On a loopback address, any local user can read the map, and subscribe to topics.
+///
+/// The limit of open files should be at least 2,560. A lower one allows fewer watchers and subscribers.
 ///
 /// # Errors
 /// If the address cannot be bound, or other hosts can reach it and there is no [token](HttpOptions::token).
@@ -86,7 +81,7 @@ impl HttpOptions {
         Self { address: address.to_string(), token: None, hosts: Vec::new() }
     }
 
-    /// Sets the token that messages and writes need. Unless the address is a loopback address, all requests but the probes
+    /// Sets the token that messages, queries and writes need. Unless the address is a loopback address, all requests but the probes
     /// need it.
     pub fn token(self, token: Token) -> Self {
         Self { token: Some(token), ..self }
@@ -94,7 +89,7 @@ impl HttpOptions {
 
     /// Accepts this host name in URLs, besides `localhost` and IP addresses.
     pub fn host(mut self, name: impl AsRef<str>) -> Self {
-        self.hosts.push(name.as_ref().to_ascii_lowercase());
+        self.hosts.push(name.as_ref().into());
         self
     }
 
@@ -105,9 +100,10 @@ impl HttpOptions {
     pub async fn bind(self) -> Result<HttpListener, HttpError> {
         let refused = |error| HttpError::Bind(self.address.clone(), error);
         let listener = TcpListener::bind(&self.address).await.map_err(refused)?;
+        SockRef::from(&listener).listen(BACKLOG).map_err(refused)?;
         let address = listener.local_addr().map_err(refused)?;
-        let guard = Arc::new(Guard::new(address.ip().is_loopback(), self.hosts));
-        let server = HttpServer { address, guard };
+        let guard = Arc::new(Guard::new(address.ip().is_loopback(), &self.hosts));
+        let server = HttpServer { address, guard, slots: Slots::new(GRACE) };
         server.set_token(self.token)?;
         Ok(HttpListener { listener, server })
     }
@@ -142,23 +138,18 @@ impl HttpListener {
     }
 
     async fn accept(self, service: &Service) {
-        let slots = Arc::new(Semaphore::new(CONNECTIONS));
         loop {
             match self.listener.accept().await {
-                Ok((client, _)) => match Arc::clone(&slots).try_acquire_owned() {
-                    Ok(slot) => {
-                        let served = serve_connection(
-                            client,
-                            Arc::clone(&self.server.guard),
-                            service.clone(),
-                        );
-                        tokio::spawn(async move {
-                            served.await;
-                            drop(slot);
-                        });
+                Ok((client, _)) => {
+                    if let Err(error) = tune(&client) {
+                        tracing::debug!(%error, "cannot set the options of a connection");
                     }
-                    Err(_full) => count_refused(),
-                },
+                    let slot = self.server.slots.acquire().await;
+                    let (guard, service) = (Arc::clone(&self.server.guard), service.clone());
+                    tokio::spawn(async move {
+                        connection::serve(client, &slot, &guard, &service).await;
+                    });
+                }
                 Err(error) => {
                     tracing::debug!(%error, "cannot accept a connection");
                     sleep(PAUSE).await;
@@ -168,27 +159,11 @@ impl HttpListener {
     }
 }
 
-/// Serves one connection, and closes it if the client makes no progress.
-async fn serve_connection(client: TcpStream, guard: Arc<Guard>, service: Service) {
-    let progress = Arc::new(Notify::new());
-    let routes = service_fn(|request| async {
-        Ok::<_, Infallible>(respond(request, &guard, &service, &progress).await)
-    });
-    let mut server = http1::Builder::new();
-    server.keep_alive(false).max_buf_size(LONGEST_HEAD).max_headers(MOST_HEADERS);
-    let mut connection = pin!(server.serve_connection(TokioIo::new(client), routes));
-    loop {
-        tokio::select! {
-            ended = &mut connection => {
-                if ended.is_err_and(|error| error.is_parse()) {
-                    count_refused();
-                }
-                return;
-            }
-            () = progress.notified() => {}
-            () = sleep(IDLE_TIMEOUT) => return count_slow(),
-        }
-    }
+/// By default, Linux buffers megabytes for a client that does not read, and reports no progress until a third is sent.
+fn tune(stream: &TcpStream) -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    SockRef::from(stream).set_tcp_notsent_lowat(16 << 10)?;
+    stream.set_nodelay(true)
 }
 
 impl HttpServer {
@@ -208,34 +183,24 @@ impl HttpServer {
         }
         Ok(self.guard.set_token(token))
     }
+
+    /// Gives the clients of a stopped node up to a second to read their last events.
+    #[doc(hidden)]
+    pub async fn drain(&self) {
+        self.slots.drain().await;
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use tokio::io::AsyncWriteExt;
-
     use super::*;
     use crate::agent::service::Result;
 
-    /// The paused clock advances whenever the runtime is idle.
-    #[tokio::test(start_paused = true)]
-    async fn a_client_that_pauses_within_a_request_is_cut_off() -> Result<()> {
-        let cluster = Cluster::builder().start().await?;
-        let (service, http) =
-            (Service::new(&cluster), HttpOptions::new("127.0.0.1:0").bind().await?);
-        let mut slow = TcpStream::connect(http.server.address).await?;
-        slow.write_all(b"GET /live HTTP/1.1\r\n").await?;
-        let (client, _) = http.listener.accept().await?;
-        serve_connection(client, http.server.guard, service.clone()).await;
-        let totals = service.status().totals;
-        assert_eq!((totals.slow_clients, totals.refused_clients), (1, 0));
-        Ok(())
-    }
-
     #[test]
     fn a_server_that_others_reach_keeps_its_token() -> Result<()> {
-        let guard = Arc::new(Guard::new(false, Vec::new()));
-        let server = HttpServer { address: "192.0.2.1:80".parse()?, guard };
+        let guard = Arc::new(Guard::new(false, &[]));
+        let server =
+            HttpServer { address: "192.0.2.1:80".parse()?, guard, slots: Slots::new(GRACE) };
         let token: Token = "0123456789abcdef".parse()?;
         assert!(server.set_token(Some(token.clone()))?);
         assert!(matches!(server.set_token(None), Err(HttpError::TokenRequired(_))));

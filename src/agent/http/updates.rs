@@ -1,17 +1,14 @@
 //! The status of a node as server-sent events: a snapshot, then patches.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
-use http_body_util::channel::Sender;
 use serde_json::{Map, Value, json};
-use tokio::sync::Notify;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep_until};
 
 use crate::agent::protocol::line;
 use crate::agent::protocol::status::Status;
 use crate::agent::service::Service;
+use crate::agent::service::stream::Source;
 use crate::cluster::NotReady;
 
 /// The polling interval.
@@ -22,26 +19,35 @@ const PAUSE: Duration = Duration::from_millis(250);
 /// The number of polls without a change after which the client gets an empty patch as a keep-alive.
 const QUIET: u32 = 16;
 
-/// Sends updates until the client disconnects or the node shuts down. Each is a JSON merge patch (RFC 7396).
-pub(super) async fn send(mut client: Sender<Bytes>, service: Service, progress: Arc<Notify>) {
-    let (mut shown, mut quiet) = (json!({}), 0);
-    while service.cluster.readiness() != Err(NotReady::Closed) {
-        let now = by_name(&service.status());
-        let event = match patch(&shown, &now) {
-            Some(patch) => format!("data: {}\n", line(&patch)),
-            None if quiet < QUIET => {
-                quiet += 1;
-                sleep(PAUSE).await;
-                continue;
-            }
-            None => "data: {}\n\n".into(),
-        };
-        (shown, quiet) = (now, 0);
-        if client.send_data(event.into()).await.is_err() {
-            return;
+/// Updates until the node shuts down. Each is a JSON merge patch (RFC 7396).
+pub(super) struct Updates {
+    service: Service,
+    shown: Value,
+    next_poll: Instant,
+    /// The number of polls since the latest update.
+    quiet: u32,
+}
+
+impl Updates {
+    pub(super) fn new(service: Service) -> Self {
+        Self { service, shown: json!({}), next_poll: Instant::now(), quiet: 0 }
+    }
+}
+
+impl Source for Updates {
+    async fn ready(&mut self) {
+        sleep_until(self.next_poll).await;
+    }
+
+    fn batch(&mut self) -> Option<String> {
+        if self.service.cluster.readiness() == Err(NotReady::Closed) {
+            return None;
         }
-        progress.notify_one();
-        sleep(PAUSE).await;
+        let now = by_name(&self.service.status());
+        self.next_poll = Instant::now() + PAUSE;
+        let patch = patch(&self.shown, &now).or((self.quiet == QUIET).then(|| json!({})));
+        (self.shown, self.quiet) = (now, if patch.is_some() { 0 } else { self.quiet + 1 });
+        Some(patch.map(|patch| format!("data: {}\n", line(&patch))).unwrap_or_default())
     }
 }
 

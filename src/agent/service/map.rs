@@ -2,27 +2,21 @@
 
 mod prefix;
 
-use std::iter;
 use std::time::Duration;
 
-use tokio::task::yield_now;
 use tokio::time::timeout;
 
 use super::{SENDERS, Service};
 use crate::agent::protocol::confirmation::{Confirmation, Proof};
 use crate::agent::protocol::map::import::{ImportError, plan};
-use crate::agent::protocol::map::{Change, Entry, Lookup, Written};
-use crate::cluster::map::{self, Watch, Write, WriteError};
+use crate::agent::protocol::map::{Entry, Lookup, Written};
+use crate::cluster::map::{Write, WriteError};
 
 /// How long a read waits for the first synchronisation.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long a write without a requirement waits out backpressure: longer than the default stall timeout.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(8);
-
-/// A stream is sent in batches of about this number of bytes, and of at most this number of keys.
-const BATCH_BYTES: usize = 1 << 16;
-const BATCH_KEYS: usize = 512;
 
 /// Why a write was not made.
 #[derive(Debug, thiserror::Error)]
@@ -36,12 +30,6 @@ pub(in crate::agent) enum Unwritten {
     /// The error, and its explanation.
     #[error("{1}")]
     Refused(WriteError, String),
-}
-
-/// A watch for a client.
-pub(in crate::agent) struct Changes {
-    watch: Watch,
-    synchronized: bool,
 }
 
 impl Service {
@@ -60,11 +48,6 @@ impl Service {
     pub(in crate::agent) async fn get(&self, key: &str) -> Lookup {
         let synchronized = self.synchronize().await;
         Lookup { item: self.cluster.map().item(key).map(Into::into), synchronized }
-    }
-
-    pub(in crate::agent) async fn watch(&self, prefix: &str) -> Changes {
-        let synchronized = self.synchronize().await;
-        Changes { watch: self.cluster.map().watch(prefix), synchronized }
     }
 
     pub(in crate::agent) async fn put(
@@ -148,39 +131,4 @@ fn refusal(error: WriteError, wanted: Option<&Confirmation>, made: usize) -> Unw
     };
     let earlier = if made > 0 { "; earlier keys were written" } else { "" };
     Unwritten::Refused(error, reason + earlier)
-}
-
-impl Changes {
-    /// Waits for changes, and encodes a batch of them. `None` when the node has stopped. Cancel safe.
-    pub(in crate::agent) async fn next(&mut self, encode: fn(&Change) -> String) -> Option<String> {
-        yield_now().await;
-        let Self { watch, synchronized } = self;
-        let changes = iter::once(watch.next().await?).chain(iter::from_fn(|| watch.try_next()));
-        let changes = changes.filter_map(|change| match change {
-            map::Change::Put(item) => Some(Change::Put(item.into())),
-            map::Change::Delete(key) => Some(Change::Delete { key }),
-            map::Change::EndOfSnapshot => {
-                Some(Change::EndOfSnapshot { synchronized: *synchronized })
-            }
-            _ => None,
-        });
-        Some(concatenate(changes.map(|change| encode(&change))).unwrap_or_default())
-    }
-}
-
-/// The next batch of a stream, or `None` at its end. Other tasks run in between, however fast the client reads.
-pub(in crate::agent) async fn batch(texts: &mut impl Iterator<Item = String>) -> Option<String> {
-    yield_now().await;
-    concatenate(texts)
-}
-
-fn concatenate(texts: impl Iterator<Item = String>) -> Option<String> {
-    let mut texts = texts.take(BATCH_KEYS);
-    let mut batch = texts.next()?;
-    while batch.len() < BATCH_BYTES
-        && let Some(text) = texts.next()
-    {
-        batch += &text;
-    }
-    Some(batch)
 }

@@ -1,9 +1,8 @@
-//! The tags and gauges of the node, and statistics of the cluster, for clients.
+//! The tags and gauges of the node for clients.
 
 use std::collections::BTreeMap;
 
 use super::{Result, Service};
-use crate::agent::protocol::gauges::{Collect, Stats};
 use crate::agent::protocol::request::Edit;
 use crate::cluster::Config;
 use crate::subject::Subject;
@@ -36,12 +35,5 @@ impl Service {
             self.cluster.gauge(name).set(value)?;
         }
         Ok(self.cluster.gauges())
-    }
-
-    pub(in crate::agent) async fn stats(&self, Collect { name, by, of }: Collect) -> Result<Stats> {
-        let failed = of.recipients().excluded(&self.cluster.members());
-        let request = self.cluster.stats(name).of(of.recipients()).timeout(of.within());
-        let stats = by.into_iter().fold(request, |request, key| request.by(key)).await;
-        Ok(Stats::new(stats.map_err(|error| of.explain(error))?, failed))
     }
 }

@@ -305,7 +305,7 @@ struct Flags {
     /// Make the lines of this text file searchable by other nodes
     #[arg(long, value_name = "FILE")]
     share_list: Option<PathBuf>,
-    /// Serve the status page, Prometheus metrics, health probes and the map on this address
+    /// Serve the status page, Prometheus metrics, health probes, the map, topics and queries on this address
     #[arg(long, value_name = "HOST:PORT")]
     http: Option<Seed>,
     /// A file with the bearer token, which messages and writes always need, and all requests but the health probes unless

@@ -1,5 +1,9 @@
 //! The HTTP server of a node.
 
+mod conditions;
+mod services;
+mod watchers;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -94,7 +98,7 @@ fn bad_http_requests_are_refused_and_the_node_runs_on() {
     let code = |request: &str, headers: &str| ask(&site, request, headers, "").0;
     assert_eq!(code("GET /nothing", &host), 404);
     assert_eq!(code("POST /status", &host), 405);
-    assert_eq!(code("GET /status", ""), 421);
+    assert_eq!(code("GET /status", ""), 400);
     assert_eq!(code("GET /status", "Host: evil.example\r\n"), 421);
     assert_eq!(code("GET /status", &format!("{host}Origin: http://evil.example\r\n")), 403);
     assert_eq!(code("GET /updates", &format!("{host}Sec-Fetch-Site: cross-site\r\n")), 403);
@@ -102,12 +106,6 @@ fn bad_http_requests_are_refused_and_the_node_runs_on() {
     assert_eq!(code("GET /status", &format!("{host}{}", "X: y\r\n".repeat(100))), 431);
     assert_eq!(code(&format!("GET /{}", "x".repeat(100_000)), &host), 431);
     assert!(raw(&site, b"hello\r\n\r\n").contains(" 400 "));
-
-    // More connections than places: the server closes the last one without an answer.
-    let idle: Vec<_> = (0..64).map(|_| TcpStream::connect(&site).expect("a server")).collect();
-    assert_eq!(get(&site, "/live").0, 0);
-    drop(idle);
-    while get(&site, "/live").0 != 200 {}
     node.end("TERM");
 }
 

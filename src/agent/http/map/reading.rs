@@ -1,23 +1,18 @@
 //! Reads of the map over HTTP.
 
 use std::iter;
-use std::time::Duration;
 
 use hyper::StatusCode;
 use hyper::header::HeaderValue;
 use serde_json::json;
-use tokio::time::timeout;
 
 use super::{Exchange, Failure};
 use crate::agent::http::response::{EVENTS, JSON, Response, content, stream, text};
 use crate::agent::protocol::line;
-use crate::agent::protocol::map::{Change, Entry, Item};
+use crate::agent::protocol::map::{Entry, Item};
 use crate::agent::protocol::text::{beginning, printable};
-use crate::agent::service::map::batch;
+use crate::agent::service::stream::{Framing, List};
 use crate::cluster::map::{self, Write};
-
-/// The time without a change after which a watcher gets a comment as a keep-alive.
-const QUIET: Duration = Duration::from_secs(4);
 
 /// More bytes of a value than its preview shows.
 const PREVIEWED: usize = 256;
@@ -25,7 +20,7 @@ const PREVIEWED: usize = 256;
 const INCOMPLETE: &str = "the map is not synchronised, or is full, so an export may be incomplete; try again later, or on another node";
 
 impl Exchange {
-    pub(super) async fn get(self, key: &str) -> Result<Response, Failure> {
+    pub(in crate::agent::http) async fn get(self, key: &str) -> Result<Response, Failure> {
         self.query.finish()?;
         Write::delete(key).validate()?;
         let lookup = self.service.get(key).await;
@@ -37,7 +32,7 @@ impl Exchange {
     }
 
     /// One JSON document.
-    pub(super) async fn list(mut self) -> Result<Response, Failure> {
+    pub(in crate::agent::http) async fn list(mut self) -> Result<Response, Failure> {
         let limit = self.query.take("limit")?.unwrap_or(usize::MAX);
         let is_preview = self.query.flag("preview")?;
         let encode = move |(index, item)| {
@@ -53,7 +48,7 @@ impl Exchange {
     }
 
     /// JSON lines, without the ephemeral entries. A backup that may lack keys is refused.
-    pub(super) async fn export(self) -> Result<Response, Failure> {
+    pub(in crate::agent::http) async fn export(self) -> Result<Response, Failure> {
         let encode = |item: map::Item| match item.owner() {
             Some(_) => String::new(),
             None => line(&Entry::from(&item)),
@@ -66,21 +61,11 @@ impl Exchange {
     }
 
     /// Server-sent events.
-    pub(super) async fn watch(self) -> Result<Response, Failure> {
-        let Self { mut query, service, progress } = self;
+    pub(in crate::agent::http) async fn watch(self) -> Result<Response, Failure> {
+        let Self { mut query, service } = self;
         let prefix: String = query.take("prefix")?.unwrap_or_default();
         query.finish()?;
-        let mut changes = service.watch(&prefix).await;
-        let event = |change: &Change| format!("data: {}\n", line(change));
-        Ok(stream(EVENTS, move |mut client| async move {
-            while let Some(events) =
-                timeout(QUIET, changes.next(event)).await.unwrap_or_else(|_| Some(":\n\n".into()))
-            {
-                client.send_data(events.into()).await?;
-                progress.notify_one();
-            }
-            client.send_data(event(&Change::End).into()).await
-        }))
+        Ok(stream(EVENTS, service.watch(&prefix, Framing::EVENTS).await, service))
     }
 
     /// Streams the texts that `encode` makes of the items with the requested prefix.
@@ -89,19 +74,12 @@ impl Exchange {
         kind: &'static str,
         encode: impl FnOnce(Box<dyn Iterator<Item = map::Item> + Send>, bool) -> Result<T, Failure>,
     ) -> Result<Response, Failure> {
-        let Self { mut query, service, progress } = self;
+        let Self { mut query, service } = self;
         let prefix: String = query.take("prefix")?.unwrap_or_default();
         query.finish()?;
         let synchronized = service.synchronize().await;
-        let mut texts = encode(Box::new(service.cluster.map().list(&prefix)), synchronized)?;
-        let response = stream(kind, move |mut client| async move {
-            while let Some(texts) = batch(&mut texts).await
-                && client.send_data(texts.into()).await.is_ok()
-            {
-                progress.notify_one();
-            }
-        });
-        Ok(marked(response, synchronized))
+        let texts = encode(Box::new(service.cluster.map().list(&prefix)), synchronized)?;
+        Ok(marked(stream(kind, List(texts), service), synchronized))
     }
 }
 

@@ -1,16 +1,10 @@
 //! Writes to the map over HTTP.
 
-use std::pin::pin;
-use std::time::Duration;
-
-use bytes::Bytes;
-use http_body_util::{BodyExt, Limited};
 use hyper::StatusCode;
 use hyper::body::Incoming;
-use tokio::sync::Notify;
-use tokio::time::timeout;
 
 use super::{Exchange, Failure};
+use crate::agent::http::exchange::read;
 use crate::agent::http::response::{Response, json};
 use crate::agent::protocol::confirmation::Kind;
 use crate::agent::protocol::map::import::{self, ImportError};
@@ -21,54 +15,37 @@ use crate::cluster::map::{InvalidEntry, MAX_VALUE, Refusal, WriteError};
 /// The maximum size of an import in bytes. Any one line of an export fits.
 const LARGEST_IMPORT: usize = 4 << 20;
 
-/// How often a write that waits keeps its connection from being closed as idle.
-const KEEP_ALIVE: Duration = Duration::from_secs(1);
-
 impl Exchange {
-    pub(super) async fn put(mut self, key: String, body: Incoming) -> Result<Response, Failure> {
+    pub(in crate::agent::http) async fn put(
+        mut self,
+        key: String,
+        body: Incoming,
+    ) -> Result<Response, Failure> {
         let value = read(body, MAX_VALUE).await?;
         let is_ephemeral = self.query.flag("ephemeral")?;
         let (entry, wanted) = (Entry::new(key, value)?, self.query.into_requirement()?);
-        outcome(self.service.put(&entry, is_ephemeral, wanted.as_ref()), &self.progress).await
+        Ok(outcome(self.service.put(&entry, is_ephemeral, wanted.as_ref()).await?))
     }
 
-    pub(super) async fn delete(self, key: &str) -> Result<Response, Failure> {
+    pub(in crate::agent::http) async fn delete(self, key: &str) -> Result<Response, Failure> {
         let wanted = self.query.into_requirement()?;
-        outcome(self.service.delete(key, wanted.as_ref()), &self.progress).await
+        Ok(outcome(self.service.delete(key, wanted.as_ref()).await?))
     }
 
-    pub(super) async fn import(self, body: Incoming) -> Result<Response, Failure> {
+    pub(in crate::agent::http) async fn import(self, body: Incoming) -> Result<Response, Failure> {
         let entries = import::parse(&read(body, LARGEST_IMPORT).await?).map_err(Unwritten::from)?;
         let wanted = self.query.into_requirement()?;
-        outcome(self.service.import(entries, wanted.as_ref()), &self.progress).await
+        Ok(outcome(self.service.import(entries, wanted.as_ref()).await?))
     }
 }
 
-async fn read(body: Incoming, limit: usize) -> Result<Bytes, Failure> {
-    let body = Limited::new(body, limit).collect().await.map_err(|_| {
-        let reason = format!("the body is truncated, or longer than {limit} bytes");
-        Failure(StatusCode::PAYLOAD_TOO_LARGE, reason)
-    })?;
-    Ok(body.to_bytes())
-}
-
-/// Waits for a write. A requirement that is not met is an error status, although the write was made.
-async fn outcome(
-    write: impl Future<Output = Result<Written, Unwritten>>,
-    progress: &Notify,
-) -> Result<Response, Failure> {
-    let mut write = pin!(write);
-    let written = loop {
-        progress.notify_one();
-        if let Ok(written) = timeout(KEEP_ALIVE, &mut write).await {
-            break written?;
-        }
-    };
+/// A requirement that is not met is an error status, although the write was made.
+fn outcome(written: Written) -> Response {
     let mut response = json(&written);
     if written.proof.is_some_and(|proof| proof.outcome != Kind::Met) {
         *response.status_mut() = StatusCode::GATEWAY_TIMEOUT;
     }
-    Ok(response)
+    response
 }
 
 impl From<InvalidEntry> for Failure {

@@ -1,0 +1,58 @@
+//! Conditional requests (RFC 9110, 13), and other headers that change the meaning of a request.
+//!
+//! Nothing has an entity tag or a date of modification, so only `*` can match. No condition of a write is honoured: the
+//! replica may be stale, and another node may write at the same time.
+
+use hyper::header::{
+    CONTENT_ENCODING, CONTENT_RANGE, IF_MATCH, IF_NONE_MATCH, IF_UNMODIFIED_SINCE,
+};
+use hyper::{HeaderMap, StatusCode};
+
+use super::exchange::Failure;
+use super::response::{Response, text};
+
+/// Refuses a change that would not be what the client has asked for. `exists` says whether its target has a value.
+pub(super) fn check_change(headers: &HeaderMap, exists: impl Fn() -> bool) -> Result<(), Failure> {
+    let refuse = |status, why: &str| Err(Failure(status, format!("nothing was changed: {why}")));
+    if headers.contains_key(CONTENT_RANGE) {
+        return refuse(StatusCode::BAD_REQUEST, "send the whole body, without Content-Range");
+    }
+    let mut codings = headers.get_all(CONTENT_ENCODING).iter();
+    if codings.any(|coding| !coding.as_bytes().eq_ignore_ascii_case(b"identity")) {
+        let why = "the node does not decode a body; send it without Content-Encoding";
+        return refuse(StatusCode::UNSUPPORTED_MEDIA_TYPE, why);
+    }
+    let conditions = [IF_MATCH, IF_NONE_MATCH, IF_UNMODIFIED_SINCE];
+    let Some(condition) = conditions.iter().find(|name| headers.contains_key(*name)) else {
+        return Ok(());
+    };
+    let exists = exists();
+    let status = match fails_match(headers, exists) || fails_none_match(headers, exists) {
+        true => StatusCode::PRECONDITION_FAILED,
+        false => StatusCode::NOT_IMPLEMENTED,
+    };
+    refuse(status, &format!("there is no compare-and-set; send the request without {condition}"))
+}
+
+/// The response to a read, given the one that it would have without its conditions.
+pub(super) fn apply_to_read(headers: &HeaderMap, mut response: Response) -> Response {
+    if !response.status().is_success() {
+        return response;
+    }
+    if fails_match(headers, true) {
+        return text(StatusCode::PRECONDITION_FAILED, "there are no entity tags to match");
+    }
+    if fails_none_match(headers, true) {
+        // The server sends no body with this status.
+        *response.status_mut() = StatusCode::NOT_MODIFIED;
+    }
+    response
+}
+
+fn fails_match(headers: &HeaderMap, exists: bool) -> bool {
+    headers.get(IF_MATCH).is_some_and(|tags| tags != "*" || !exists)
+}
+
+fn fails_none_match(headers: &HeaderMap, exists: bool) -> bool {
+    headers.get(IF_NONE_MATCH).is_some_and(|tags| tags == "*" && exists)
+}

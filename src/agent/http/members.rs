@@ -1,0 +1,26 @@
+//! The member list over HTTP.
+
+use std::net::SocketAddr;
+
+use super::exchange::{Exchange, Failure};
+use super::query::BadUrl;
+use super::response::{Response, json};
+use crate::agent::protocol::status::State;
+
+impl Exchange {
+    /// Those with all of the given tags and one of the given states, in the order of their addresses.
+    pub(super) fn members(mut self) -> Result<Response, Failure> {
+        let (tags, mut states) = (self.query.tags()?, Vec::new());
+        while let Some(name) = self.query.take::<String>("state")? {
+            let state = State::ALL.into_iter().find(|state| state.name() == name);
+            states.push(state.ok_or(BadUrl::Value("state", name))?);
+        }
+        self.query.finish()?;
+        let mut members = self.service.members();
+        members.retain(|member| states.is_empty() || states.contains(&member.state));
+        members
+            .retain(|member| tags.iter().all(|(key, value)| member.tags.get(key) == Some(value)));
+        members.sort_by_cached_key(|it| it.peer.split('#').next()?.parse::<SocketAddr>().ok());
+        Ok(json(&members))
+    }
+}

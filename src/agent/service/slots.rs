@@ -1,0 +1,229 @@
+//! The limits on the clients of a server.
+//!
+//! A connection begins in one of a few slots for new clients. A request that can take long moves it to a slot of its own
+//! kind, or is refused. So streams crowd out no operation, and neither crowds out a health probe.
+
+use std::future::pending;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
+use tokio::time::{Instant, sleep_until, timeout};
+
+use super::lock;
+
+/// The slots of a server for new clients. Further ones wait in the backlog of the listener.
+const ARRIVALS: usize = 64;
+
+/// The slots of a server for operations.
+const OPERATIONS: usize = 128;
+
+/// The slots for streams. The servers of a process share them, as they share its file descriptors.
+const STREAMS: u64 = 2048;
+
+/// The file descriptors that streams leave to the other slots of two servers, and to the node.
+const RESERVED: u64 = 512;
+
+/// How long the clients of a stopped node have to read their last events.
+const LINGER: Duration = Duration::from_secs(1);
+
+static OPEN_STREAMS: AtomicU64 = AtomicU64::new(0);
+
+/// How long a request can take.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(in crate::agent) enum Kind {
+    /// The node answers it from its own state.
+    Immediate,
+    /// It ends, but may wait for other members or for the client.
+    Operation,
+    /// It lasts until the client disconnects.
+    Stream,
+}
+
+/// The limit that a request would exceed.
+#[derive(Debug, thiserror::Error)]
+pub(in crate::agent) enum Full {
+    #[error("the limit of {OPERATIONS} operations in progress is reached; try again later")]
+    Operations,
+    #[error("the limit of {STREAMS} streams is reached; close some, or use another node")]
+    Streams,
+    #[error(
+        "the limit of {0} streams is reached; close some, or raise the node's limit of open files (ulimit -n) to {needed}",
+        needed = STREAMS + RESERVED
+    )]
+    Descriptors(u64),
+}
+
+/// The slots of one server.
+#[derive(Clone, Debug)]
+pub(in crate::agent) struct Slots {
+    arrivals: Arc<Semaphore>,
+    operations: Arc<Semaphore>,
+    /// Whether a new client waits. Each slot holds a receiver.
+    is_crowded: watch::Sender<bool>,
+    grace: Duration,
+}
+
+/// The slot of one connection.
+pub(in crate::agent) struct Slot {
+    permit: Mutex<Permit>,
+    operations: Arc<Semaphore>,
+    is_crowded: watch::Receiver<bool>,
+    end_of_grace: Instant,
+}
+
+enum Permit {
+    Arrival { _held: OwnedSemaphorePermit },
+    Operation { _held: OwnedSemaphorePermit },
+    Stream { _held: StreamPermit },
+}
+
+struct StreamPermit;
+
+impl Slots {
+    /// A new client is not [evicted](Slot::evicted) within `grace`.
+    pub(in crate::agent) fn new(grace: Duration) -> Self {
+        let [arrivals, operations] = [ARRIVALS, OPERATIONS].map(Semaphore::new).map(Arc::new);
+        Self { arrivals, operations, is_crowded: watch::Sender::new(false), grace }
+    }
+
+    /// Waits for a slot for a new client.
+    pub(in crate::agent) async fn acquire(&self) -> Slot {
+        self.is_crowded.send_replace(self.arrivals.available_permits() == 0);
+        let held = Arc::clone(&self.arrivals).acquire_owned().await.expect("it is never closed");
+        self.is_crowded.send_replace(false);
+        Slot {
+            permit: Mutex::new(Permit::Arrival { _held: held }),
+            operations: Arc::clone(&self.operations),
+            is_crowded: self.is_crowded.subscribe(),
+            end_of_grace: Instant::now() + self.grace,
+        }
+    }
+
+    /// Waits briefly for the remaining clients.
+    pub(in crate::agent) async fn drain(&self) {
+        let _too_slow = timeout(LINGER, self.is_crowded.closed()).await;
+    }
+}
+
+impl Slot {
+    /// Moves the connection to a slot for this kind of request, where it stays.
+    pub(in crate::agent) fn admit(&self, kind: Kind) -> Result<(), Full> {
+        let mut permit = lock(&self.permit);
+        *permit = match (kind, &*permit) {
+            (Kind::Operation, Permit::Arrival { .. }) => {
+                let held = Arc::clone(&self.operations).try_acquire_owned();
+                Permit::Operation { _held: held.or(Err(Full::Operations))? }
+            }
+            (Kind::Stream, _) => Permit::Stream { _held: StreamPermit::acquire()? },
+            _ => return Ok(()),
+        };
+        Ok(())
+    }
+
+    /// Returns when a new client needs this slot. An idle connection then has to close.
+    pub(in crate::agent) async fn evicted(&self) {
+        sleep_until(self.end_of_grace).await;
+        let is_needed = self.is_crowded.clone().wait_for(|&is_crowded| is_crowded).await.is_ok();
+        if !is_needed || !matches!(*lock(&self.permit), Permit::Arrival { .. }) {
+            pending().await
+        }
+    }
+}
+
+impl StreamPermit {
+    fn acquire() -> Result<Self, Full> {
+        let (limit, permit) = (stream_limit(descriptor_limit()), Self);
+        match OPEN_STREAMS.fetch_add(1, Relaxed) {
+            open if open < limit => Ok(permit),
+            _ if limit == STREAMS => Err(Full::Streams),
+            _ => Err(Full::Descriptors(limit)),
+        }
+    }
+}
+
+impl Drop for StreamPermit {
+    fn drop(&mut self) {
+        OPEN_STREAMS.fetch_sub(1, Relaxed);
+    }
+}
+
+fn stream_limit(descriptors: u64) -> u64 {
+    descriptors.saturating_sub(RESERVED).max(descriptors / 4).min(STREAMS)
+}
+
+#[cfg(unix)]
+#[allow(clippy::useless_conversion, reason = "the type depends on the platform")]
+fn descriptor_limit() -> u64 {
+    use nix::sys::resource::{Resource, getrlimit};
+    let limits = getrlimit(Resource::RLIMIT_NOFILE).ok();
+    limits.and_then(|(soft, _)| soft.try_into().ok()).unwrap_or(u64::MAX)
+}
+
+#[cfg(not(unix))]
+fn descriptor_limit() -> u64 {
+    u64::MAX
+}
+
+/// Raises the soft limit of open files to what all streams need, as far as the hard limit allows. Child processes inherit
+/// it, so it is raised no further.
+#[cfg(unix)]
+pub fn raise_descriptor_limit() {
+    use nix::sys::resource::{Resource, getrlimit, rlim_t, setrlimit};
+    let raised = getrlimit(Resource::RLIMIT_NOFILE).and_then(|(soft, hard)| {
+        let needed = hard.min((STREAMS + RESERVED) as rlim_t);
+        setrlimit(Resource::RLIMIT_NOFILE, soft.max(needed), hard)
+    });
+    if let Err(error) = raised {
+        tracing::debug!(%error, "cannot raise the limit of open files");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const GRACE: Duration = Duration::from_secs(1);
+
+    #[test]
+    fn streams_leave_descriptors_for_the_rest() {
+        let limits = [256, 1024, 1512, 2560, u64::MAX].map(stream_limit);
+        assert_eq!(limits, [64, 512, 1000, 2048, 2048]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn operations_have_their_own_slots() -> Result<(), Full> {
+        let (slots, mut held) = (Slots::new(GRACE), Vec::new());
+        for _ in 0..OPERATIONS {
+            held.push(slots.acquire().await);
+            held[held.len() - 1].admit(Kind::Operation)?;
+        }
+        let further = slots.acquire().await;
+        assert!(matches!(further.admit(Kind::Operation), Err(Full::Operations)));
+        further.admit(Kind::Immediate)?;
+        held[0].admit(Kind::Operation)?;
+        held[0].admit(Kind::Stream)?;
+        further.admit(Kind::Operation)
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_new_client_evicts_and_only_another_new_one() -> Result<(), Full> {
+        let (slots, mut idle) = (Slots::new(GRACE), Vec::new());
+        let busy = slots.acquire().await;
+        busy.admit(Kind::Operation)?;
+        for _ in 0..ARRIVALS {
+            idle.push(slots.acquire().await);
+        }
+        let is_evicted = async |slot: &Slot, time| timeout(time, slot.evicted()).await.is_ok();
+        assert!(!is_evicted(&idle[0], GRACE * 9).await);
+        idle.pop();
+        let young = slots.acquire().await;
+        let waiting = tokio::spawn(async move { slots.acquire().await });
+        assert!(!is_evicted(&young, GRACE / 2).await);
+        assert!(is_evicted(&idle[0], GRACE).await && !is_evicted(&busy, GRACE).await);
+        idle.clear();
+        assert!(waiting.await.is_ok());
+        Ok(())
+    }
+}

@@ -1,0 +1,63 @@
+//! Responses that are sent in batches, as fast as their clients read.
+
+use std::future::ready;
+
+/// The size of a batch of an endless stream in bytes. It is small, since each of many clients may hold a few.
+pub(super) const BATCH: usize = 1 << 13;
+
+/// The size of a batch of a list in bytes, and its maximum number of keys.
+const LIST_BATCH: usize = 1 << 16;
+const LIST_KEYS: usize = 512;
+
+/// The text of a response. A server waits until it is ready, then for a [turn](super::Service::turn), and sends a batch.
+pub(in crate::agent) trait Source: Send + 'static {
+    /// Waits until there is more to send, or the end. Cancel safe.
+    fn ready(&mut self) -> impl Future<Output = ()> + Send;
+
+    /// The next text, which may be empty. `None` at the end.
+    fn batch(&mut self) -> Option<String>;
+}
+
+/// How a stream separates its lines of JSON.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::agent) struct Framing {
+    pub(super) before: &'static str,
+    pub(super) after: &'static str,
+}
+
+/// The texts of a list, one for each key.
+pub(in crate::agent) struct List<I>(pub(in crate::agent) I);
+
+impl Framing {
+    /// JSON lines.
+    #[cfg(unix)]
+    pub(in crate::agent) const LINES: Self = Self { before: "", after: "" };
+    /// Server-sent events.
+    pub(in crate::agent) const EVENTS: Self = Self { before: "data: ", after: "\n" };
+
+    pub(super) fn frame(self, line: &str) -> String {
+        [self.before, line, self.after].concat()
+    }
+}
+
+impl<I: Iterator<Item = String> + Send + 'static> Source for List<I> {
+    fn ready(&mut self) -> impl Future<Output = ()> + Send {
+        ready(())
+    }
+
+    fn batch(&mut self) -> Option<String> {
+        concatenate(self.0.by_ref().take(LIST_KEYS), LIST_BATCH)
+    }
+}
+
+/// Takes texts until they have `size` bytes. `None` if there are none.
+pub(super) fn concatenate(mut texts: impl Iterator<Item = String>, size: usize) -> Option<String> {
+    let mut batch = texts.next()?;
+    while batch.len() < size
+        && let Some(text) = texts.next()
+    {
+        batch += &text;
+    }
+    batch.shrink_to_fit();
+    Some(batch)
+}

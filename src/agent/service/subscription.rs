@@ -1,0 +1,52 @@
+//! Subscriptions for clients.
+
+use std::iter;
+
+use super::Service;
+use super::stream::{BATCH, Framing, Source, concatenate};
+use crate::agent::protocol::line;
+use crate::agent::protocol::topics::Delivery;
+use crate::cluster::ServiceError;
+use crate::cluster::topics::Subscription;
+
+/// The line `subscribed`, the messages and gaps, and `end` when the node has stopped.
+pub(in crate::agent) struct Deliveries {
+    /// `None` after its end.
+    subscription: Option<Subscription>,
+    next: Option<Delivery>,
+    framing: Framing,
+}
+
+impl Service {
+    /// Waits until the subscription is established.
+    pub(in crate::agent) async fn subscribe(
+        &self,
+        pattern: &str,
+        framing: Framing,
+    ) -> Result<Deliveries, ServiceError> {
+        let subscription = self.cluster.subscribe(pattern).await?;
+        let unaware = subscription.unaware().iter().map(Into::into).collect();
+        let next = Some(Delivery::Subscribed { unaware });
+        Ok(Deliveries { subscription: Some(subscription), next, framing })
+    }
+}
+
+impl Source for Deliveries {
+    async fn ready(&mut self) {
+        while self.next.is_none()
+            && let Some(subscription) = &mut self.subscription
+        {
+            match subscription.next().await {
+                Some(delivery) => self.next = Delivery::of(delivery),
+                None => (self.next, self.subscription) = (Some(Delivery::End), None),
+            }
+        }
+    }
+
+    fn batch(&mut self) -> Option<String> {
+        let Self { subscription, next, framing } = self;
+        let waiting = iter::from_fn(|| subscription.as_mut()?.try_next()).filter_map(Delivery::of);
+        let deliveries = iter::once(next.take()?).chain(waiting);
+        concatenate(deliveries.map(|delivery| framing.frame(&line(&delivery))), BATCH)
+    }
+}

@@ -1,0 +1,206 @@
+//! The keys of a prefix and the order of their changes, for any number of readers.
+//!
+//! Changes are numbered, and a cursor is the number up to which it has read. A key is in the queue at most once, so a slow
+//! reader skips to its latest value. A deleted key is kept only for the cursors that lie between its creation and its
+//! deletion, since no other can know it. Values are shared with the map.
+
+use std::borrow::Borrow;
+use std::cmp::Ordering;
+use std::collections::BTreeMap;
+use std::ops::Bound::{Excluded, Unbounded};
+use std::ops::RangeBounds;
+use std::sync::Arc;
+
+use crate::cluster::map::{Change, Item};
+
+/// About the bytes of a line besides its key and its value.
+const OVERHEAD: usize = 64;
+
+#[derive(Default)]
+pub(super) struct Journal {
+    keys: BTreeMap<Version, Numbers>,
+    /// The changes that a cursor has yet to pass, each with the number that created its key.
+    queue: BTreeMap<u64, (Version, u64)>,
+    /// How many cursors are at each position.
+    cursors: BTreeMap<u64, usize>,
+    latest: u64,
+}
+
+pub(super) struct Cursor {
+    position: u64,
+    /// During the snapshot, the last key that it has passed.
+    snapshot: Option<String>,
+}
+
+/// The latest state of a key. Versions are compared by their keys.
+#[derive(Clone)]
+enum Version {
+    Put(Item),
+    Deleted(Arc<str>),
+}
+
+#[derive(Clone, Copy)]
+struct Numbers {
+    created: u64,
+    changed: u64,
+}
+
+impl Journal {
+    pub(super) fn apply(&mut self, change: Change) {
+        let version = match change {
+            Change::Put(item) => Version::Put(item),
+            Change::Delete(key) => Version::Deleted(key.into()),
+            _ => return,
+        };
+        self.latest += 1;
+        let mut numbers = Numbers { created: self.latest, changed: self.latest };
+        if let Some(before) = self.keys.remove(version.key()) {
+            self.queue.remove(&before.changed);
+            // A key keeps its place until it is read, so that frequent changes do not delay it.
+            let is_read = self.has_cursor(before.changed..);
+            numbers = if is_read { Numbers { created: before.created, ..numbers } } else { before };
+        }
+        if version.is_deleted() && !self.has_cursor(numbers.created..numbers.changed) {
+            return;
+        }
+        if self.has_cursor(..numbers.changed) {
+            self.queue.insert(numbers.changed, (version.clone(), numbers.created));
+        }
+        self.keys.insert(version, numbers);
+    }
+
+    /// A cursor that begins with a snapshot. It must be [closed](Self::close).
+    pub(super) fn open(&mut self) -> Cursor {
+        self.hold(self.latest);
+        Cursor { position: self.latest, snapshot: Some(String::new()) }
+    }
+
+    pub(super) fn close(&mut self, cursor: &Cursor) {
+        self.release(cursor.position);
+    }
+
+    pub(super) fn has_more(&self, cursor: &Cursor) -> bool {
+        cursor.snapshot.is_some() || self.queue.range(cursor.position + 1..).next().is_some()
+    }
+
+    /// Advances a cursor by at least one key if it can, and by about `size` bytes.
+    pub(super) fn read(&mut self, cursor: &mut Cursor, size: usize) -> Vec<Change> {
+        match cursor.snapshot.take() {
+            Some(after) => self.read_snapshot(cursor, &after, size),
+            None => self.read_queue(cursor, size),
+        }
+    }
+
+    /// Keys that are younger than the cursor follow in the queue.
+    fn read_snapshot(&self, cursor: &mut Cursor, after: &str, size: usize) -> Vec<Change> {
+        let (mut changes, mut passed) = (Vec::new(), 0);
+        for (version, numbers) in self.keys.range::<str, _>((Excluded(after), Unbounded)) {
+            if !version.is_deleted() && numbers.created <= cursor.position {
+                changes.push(version.change());
+            }
+            passed += version.size();
+            if passed >= size {
+                cursor.snapshot = Some(version.key().into());
+                return changes;
+            }
+        }
+        changes.push(Change::EndOfSnapshot);
+        changes
+    }
+
+    fn read_queue(&mut self, cursor: &mut Cursor, size: usize) -> Vec<Change> {
+        let (mut changes, mut passed, start) = (Vec::new(), 0, cursor.position);
+        for (&number, (version, created)) in self.queue.range(start + 1..) {
+            if !version.is_deleted() || *created <= start {
+                changes.push(version.change());
+            }
+            (cursor.position, passed) = (number, passed + version.size());
+            if passed >= size {
+                break;
+            }
+        }
+        self.hold(cursor.position);
+        self.release(start);
+        changes
+    }
+
+    fn has_cursor(&self, positions: impl RangeBounds<u64>) -> bool {
+        self.cursors.range(positions).next().is_some()
+    }
+
+    fn hold(&mut self, position: u64) {
+        *self.cursors.entry(position).or_default() += 1;
+    }
+
+    /// Removes a cursor from a position, and drops what no other one needs. The next cursor needs all that follows it.
+    fn release(&mut self, position: u64) {
+        if let Some(count @ 2..) = self.cursors.remove(&position) {
+            self.cursors.insert(position, count - 1);
+            return;
+        }
+        let previous = self.cursors.range(..position).next_back().map(|(&at, _)| at);
+        let next = self.cursors.range(position..).next().map_or(u64::MAX, |(&at, _)| at);
+        let unneeded = self.queue.extract_if(position + 1..=next, |_, (version, created)| {
+            previous.is_none_or(|previous| version.is_deleted() && previous < *created)
+        });
+        for (_, (version, _)) in unneeded {
+            if version.is_deleted() {
+                self.keys.remove(version.key());
+            }
+        }
+    }
+}
+
+impl Version {
+    fn key(&self) -> &str {
+        match self {
+            Self::Put(item) => item.key(),
+            Self::Deleted(key) => key,
+        }
+    }
+
+    fn is_deleted(&self) -> bool {
+        matches!(self, Self::Deleted(_))
+    }
+
+    fn size(&self) -> usize {
+        let value = if let Self::Put(item) = self { item.value().len() } else { 0 };
+        OVERHEAD + self.key().len() + value
+    }
+
+    fn change(&self) -> Change {
+        match self {
+            Self::Put(item) => Change::Put(item.clone()),
+            Self::Deleted(key) => Change::Delete(key.to_string()),
+        }
+    }
+}
+
+impl Borrow<str> for Version {
+    fn borrow(&self) -> &str {
+        self.key()
+    }
+}
+
+impl Ord for Version {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.key().cmp(other.key())
+    }
+}
+
+impl PartialOrd for Version {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for Version {
+    fn eq(&self, other: &Self) -> bool {
+        self.key() == other.key()
+    }
+}
+
+impl Eq for Version {}
+
+#[cfg(test)]
+mod tests;
