@@ -53,6 +53,15 @@ spec:
             - --key-file=/etc/rumormill/group.key
             - --http=[$(ADDRESS)]:8080
             - --http-token-file=/etc/rumormill/http-token
+            # The server refuses other names than these of the service and the pod.
+            - --http-host=rumormill
+            - --http-host=rumormill.$(NAMESPACE)
+            - --http-host=rumormill.$(NAMESPACE).svc
+            - --http-host=rumormill.$(NAMESPACE).svc.cluster.local
+            - --http-host=$(NAME).rumormill
+            - --http-host=$(NAME).rumormill.$(NAMESPACE)
+            - --http-host=$(NAME).rumormill.$(NAMESPACE).svc
+            - --http-host=$(NAME).rumormill.$(NAMESPACE).svc.cluster.local
             - --log-format=json
             # The map has to fit into the memory limit.
             - --map-capacity=96MiB
@@ -63,6 +72,9 @@ spec:
             - name: NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.namespace}
           ports:
             - {name: gossip, containerPort: 7101, protocol: UDP}
             - {name: http, containerPort: 8080, protocol: TCP}

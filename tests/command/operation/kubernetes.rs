@@ -2,18 +2,46 @@
 
 use serde_json::Value;
 
+use super::http::{ask, server};
 use super::{Nodes, members};
 use crate::process::{Running, command, folder};
 
 const MANIFEST: &str = include_str!("../../../deploy/kubernetes.yaml");
 
+/// The flags of the pod `rumormill-0` in the namespace `shop`.
+fn flags(ip: &str) -> impl Iterator<Item = String> {
+    let flags = MANIFEST.lines().filter_map(|line| line.trim().strip_prefix("- "));
+    let flags = flags.filter(|flag| flag.starts_with("--") && !flag.contains("-file="));
+    flags.map(move |flag| {
+        let variables = [("ADDRESS", ip), ("NAME", "rumormill-0"), ("NAMESPACE", "shop")];
+        variables.iter().fold(flag.to_owned(), |flag, (name, value)| {
+            assert!(MANIFEST.contains(&format!("- name: {name}\n")));
+            flag.replace(&format!("$({name})"), value)
+        })
+    })
+}
+
+#[test]
+fn the_names_of_the_service_and_of_the_pod_are_served() {
+    let hosts = Vec::from_iter(flags("10.0.0.5").filter(|flag| flag.starts_with("--http-host")));
+    let hosts = Vec::from_iter(hosts.iter().map(String::as_str));
+    let (_node, _, site) = server(&Nodes::of("service-names"), &hosts);
+    let code = |host: &str| ask(&site, "GET /live", &format!("Host: {host}:8080\r\n"), "").0;
+    for name in ["rumormill", "rumormill-0.rumormill"] {
+        for domain in
+            ["", ".shop", ".shop.svc", ".shop.svc.cluster.local", ".shop.svc.cluster.local."]
+        {
+            assert_eq!(code(&format!("{name}{domain}")), 200, "{name}{domain}");
+        }
+    }
+    assert_eq!(code("rumormill.other.example"), 421);
+}
+
 #[test]
 fn the_arguments_are_valid_with_both_address_families() {
     for (ip, bind) in [("10.0.0.5", "10.0.0.5:7101"), ("fd00::5", "[fd00::5]:7101")] {
-        let flags = MANIFEST.lines().filter_map(|line| line.trim().strip_prefix("- "));
-        let flags = flags.filter(|flag| flag.starts_with("--") && !flag.contains("-file="));
         let mut check = command(&["run", "--check-config", "--json"]);
-        check.args(flags.map(|flag| flag.replace("$(ADDRESS)", ip)));
+        check.args(flags(ip));
         check.env("RUMORMILL_HTTP_TOKEN", super::http::TOKEN);
         assert_eq!(Running::of(check).finish().json()["bind"], bind);
     }
