@@ -226,9 +226,7 @@ pub enum Warning {
     )]
     MapFull,
     /// A commit has failed for this reason. Further failures in a row are not reported.
-    #[error(
-        "cannot store the map, so this node refuses writes: {0}; check the disk and its free space"
-    )]
+    #[error("cannot store the map, so this node refuses writes: {0}")]
     StoreFailed(String),
     /// The node has left before all live members had acknowledged its writes, or before any had.
     #[error(

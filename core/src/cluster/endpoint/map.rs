@@ -106,6 +106,13 @@ impl Endpoint {
         self.services.map.poll_commit(self.lifecycle.standing(&self.view))
     }
 
+    /// All records, for a store that has lost its file; not part of the public API.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn map_image(&self) -> Option<Commit> {
+        self.services.map.image(&self.view)
+    }
+
     /// Reports the result of the latest [commit](Self::poll_commit). After an error the node refuses
     /// writes and tries again every second; its replica stays current in memory.
     pub fn commit_finished(&mut self, now: Duration, result: Result<(), &dyn fmt::Display>) {

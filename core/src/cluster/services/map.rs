@@ -186,6 +186,10 @@ impl Replication {
         metrics.clock_offsets.extend(self.clocks.offsets.iter().map(|(id, offset)| (*id, *offset)));
     }
 
+    pub(crate) fn image(&self, view: &View) -> Option<Commit> {
+        Some(self.storage.as_ref()?.image(&view.config.label, self.hosted.machine.replica()))
+    }
+
     pub(crate) fn poll_commit(&mut self, standing: Standing<'_>) -> Option<Commit> {
         self.storage.as_mut()?.poll(standing, self.hosted.machine.replica())
     }

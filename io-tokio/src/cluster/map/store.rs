@@ -8,7 +8,6 @@ mod disk;
 mod file;
 mod guard;
 mod header;
-mod image;
 mod retry;
 
 use std::io;
@@ -21,7 +20,6 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use self::disk::{Disk, Failure, Outcome};
-use self::image::{Image, Members};
 use crate::cluster::shared::Shared;
 use crate::system::lock;
 
@@ -73,7 +71,6 @@ pub enum StoreError {
 pub(in crate::cluster) struct Store {
     /// Shared with one blocking task at a time, so that the directory stays locked however that ends.
     disk: Arc<Mutex<Disk>>,
-    members: Members,
 }
 
 impl Store {
@@ -83,13 +80,13 @@ impl Store {
     ) -> Result<(Self, Snapshot), StoreError> {
         let path = directory.clone();
         let opened = spawn_blocking(move || Disk::open(&directory)).await;
-        let (disk, snapshot, members) =
+        let (disk, snapshot) =
             opened.map_err(|error| StoreError::Io { path, source: error.into() })??;
-        Ok((Self { disk: Arc::new(Mutex::new(disk)), members }, snapshot))
+        Ok((Self { disk: Arc::new(Mutex::new(disk)) }, snapshot))
     }
 
     /// Stores the commits of a node until it has stopped, and then its last changes.
-    pub(in crate::cluster) async fn run(mut self, shared: &Shared) {
+    pub(in crate::cluster) async fn run(self, shared: &Shared) {
         let (mut is_last, mut had_failed) = (false, false);
         while !is_last {
             let next = shared.wait(|state, _| {
@@ -126,19 +123,16 @@ impl Store {
 
     /// Without a commit, it only makes sure that the earlier ones are still stored. `map` is the size of the map.
     async fn store(
-        &mut self,
+        &self,
         shared: &Shared,
         commit: Option<Commit>,
         map: u64,
         is_last: bool,
     ) -> Result<(), Failure> {
-        for (key, value) in commit.iter().flat_map(Commit::records) {
-            self.members.note(key, value);
-        }
         match self.on_disk(move |disk| disk.commit(commit.as_ref(), map, is_last)).await? {
             Outcome::Stored => Ok(()),
             Outcome::Lost => {
-                let image = Image::of(&shared.lock().endpoint, self.members.clone());
+                let image = shared.lock().endpoint.map_image().expect("it has a storage");
                 self.on_disk(move |disk| disk.rewrite(&image)).await
             }
         }

@@ -2,10 +2,13 @@
 
 use tokio::task::yield_now;
 
-use super::{BATCH_KEYS, Service, Unwritten, refusal};
+use super::{Service, Unwritten, refusal};
 use crate::agent::protocol::confirmation::Confirmation;
 use crate::agent::protocol::map::{DeletePrefix, Written};
 use crate::cluster::map::{Write, WriteError};
+
+/// The keys after which other tasks get a turn.
+const BATCH_KEYS: usize = 512;
 
 impl Service {
     /// Deletes the keys that the replica lists now, one by one.

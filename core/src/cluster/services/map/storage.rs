@@ -134,6 +134,16 @@ impl Storage {
         Commit { replaces_all, records }
     }
 
+    /// All records. They may be newer than the current commit: the next one repeats the keys that have
+    /// changed since. It may leave an interval behind, which others cover, since the seen dots only grow.
+    pub(super) fn image(&self, label: &str, replica: &Replica) -> Commit {
+        let State { members, .. } = self.committing.as_ref().map_or(&self.stored, |it| &it.1);
+        let entries = replica.entries(&[]).map(|entry| format::entry(entry.key(), Some(entry)));
+        let intervals = replica.seen().intervals().map(|it| format::interval(it, true));
+        let others = [format::header(label, replica), format::members(members)];
+        Commit { replaces_all: true, records: entries.chain(others).chain(intervals).collect() }
+    }
+
     /// A failed commit may be on disk or not, so the next one repeats its keys.
     fn fail(&mut self, keys: Option<BTreeSet<String>>) {
         match (&mut self.changed, keys) {

@@ -76,9 +76,7 @@ pub enum WriteError {
     #[error("the write was not made, since it cannot be confirmed: {0}")]
     Unconfirmable(SendError),
     /// The latest commit has failed for this reason.
-    #[error(
-        "cannot store the map, so the write was not made: {0}; check the disk and its free space"
-    )]
+    #[error("cannot store the map, so the write was not made: {0}")]
     Store(String),
     /// A typed value cannot be serialised, for this reason.
     #[error("the value cannot be serialised: {0}")]

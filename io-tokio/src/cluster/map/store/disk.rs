@@ -10,9 +10,10 @@ use tokio::time::Instant;
 
 use super::directory::{Directory, FILE, Identity};
 use super::file::{Fault, MapFile};
-use super::image::{Image, Members};
 use super::retry::{Retry, Space};
 use super::{StoreError, TARGET};
+
+const ADVICE: &str = "check the disk and its free space";
 
 pub(super) enum Outcome {
     Stored,
@@ -23,11 +24,11 @@ pub(super) enum Outcome {
 /// Why a running node cannot store the map.
 #[derive(Clone, Debug, thiserror::Error)]
 pub(super) enum Failure {
-    #[error("another node has taken the data directory {}", .0.display())]
+    #[error("another node has taken the data directory {}; stop one of the two", .0.display())]
     Taken(PathBuf),
-    #[error("{} {loss}, and cannot be written anew: {cause}", path.display())]
+    #[error("{} {loss}, and cannot be written anew: {cause}; {ADVICE}", path.display())]
     Rewrite { path: PathBuf, loss: Loss, cause: String },
-    #[error("{0}")]
+    #[error("{0}; {ADVICE}")]
     Io(String),
 }
 
@@ -64,7 +65,7 @@ pub(super) struct Disk {
 }
 
 impl Disk {
-    pub(super) fn open(path: &Path) -> Result<(Self, Snapshot, Members), StoreError> {
+    pub(super) fn open(path: &Path) -> Result<(Self, Snapshot), StoreError> {
         let failed = |source| StoreError::Io { path: path.into(), source };
         let directory = Directory::lock(path).map_err(|error| match error {
             TryLockError::WouldBlock => StoreError::InUse(path.into()),
@@ -80,7 +81,7 @@ impl Disk {
             matches!(error.kind(), ErrorKind::InvalidData | ErrorKind::UnexpectedEof)
         };
         let read = open_or_create(&directory).and_then(|mut file| Ok((file.read()?, file)));
-        let ((snapshot, members), file) = read.map_err(|error| match error {
+        let (snapshot, file) = read.map_err(|error| match error {
             redb::Error::Io(error) if !is_content(&error) => failed(error),
             redb::Error::DatabaseAlreadyOpen => StoreError::InUse(path.into()),
             error => damaged(&error),
@@ -90,7 +91,7 @@ impl Disk {
             error => damaged(&error),
         })?;
         let state = State::open(file).map_err(failed)?;
-        Ok((Self { state, failure: None, directory }, snapshot, members))
+        Ok((Self { state, failure: None, directory }, snapshot))
     }
 
     /// Without a commit, it only checks the file. `map` is the size of the map. The last attempt waits for no pause.
@@ -123,7 +124,7 @@ impl Disk {
     }
 
     /// Replaces a lost file, atomically.
-    pub(super) fn rewrite(&mut self, image: &Image) -> Result<(), Failure> {
+    pub(super) fn rewrite(&mut self, image: &Commit) -> Result<(), Failure> {
         let State::Lost(loss, former) = &self.state else { return Ok(()) };
         let (path, loss) = (self.directory.file(), loss.clone());
         match replace(&self.directory, image, &loss, former.as_ref()) {
@@ -188,7 +189,7 @@ fn open_or_create(directory: &Directory) -> Result<MapFile, redb::Error> {
 /// Keeps what it finds in the place of the `former` file, unless that is the node's own, and damaged.
 fn replace(
     directory: &Directory,
-    image: &Image,
+    image: &Commit,
     loss: &Loss,
     former: Option<&Metadata>,
 ) -> Result<State, redb::Error> {

@@ -11,7 +11,6 @@ use redb::{
 use rumormill_core::cluster::map::{Commit, LoadError, Snapshot};
 
 use super::guard::{Condition, Guard};
-use super::image::Members;
 use super::{TARGET, header};
 
 const RECORDS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("records");
@@ -45,10 +44,10 @@ impl MapFile {
     /// Fills an empty file.
     pub(super) fn create<'a>(
         file: File,
-        records: impl Iterator<Item = (Vec<u8>, &'a [u8])>,
+        records: impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)>,
     ) -> Result<Self, redb::Error> {
         let mut new = Self::new(file)?;
-        new.with(|database| write(database, false, records.map(|(key, it)| (key, Some(it)))))?;
+        new.with(|database| write(database, false, records))?;
         Ok(new)
     }
 
@@ -69,17 +68,16 @@ impl MapFile {
         self.guard.metadata()
     }
 
-    pub(super) fn read(&mut self) -> Result<(Result<Snapshot, LoadError>, Members), redb::Error> {
+    pub(super) fn read(&mut self) -> Result<Result<Snapshot, LoadError>, redb::Error> {
         self.with(|database| {
             let table = database.begin_read()?.open_table(RECORDS)?;
-            let (mut members, mut error) = (Members::default(), None);
+            let mut error = None;
             let records = table
                 .iter()?
                 .map_while(|record| record.map_err(|it| error = Some(it)).ok())
-                .map(|(key, value)| (key.value().to_vec(), value.value().to_vec()))
-                .inspect(|(key, value)| members.note(key, Some(value)));
+                .map(|(key, value)| (key.value().to_vec(), value.value().to_vec()));
             let snapshot = Snapshot::load(records);
-            error.map_or(Ok((snapshot, members)), |error| Err(error.into()))
+            error.map_or(Ok(snapshot), |error| Err(error.into()))
         })
     }
 
@@ -207,7 +205,7 @@ fn select_newest_commit(file: &Guard) -> Result<(), redb::Error> {
 fn write<'a>(
     database: &Database,
     replaces_all: bool,
-    records: impl Iterator<Item = (impl AsRef<[u8]>, Option<&'a [u8]>)>,
+    records: impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)>,
 ) -> Result<(), redb::Error> {
     let mut transaction = database.begin_write()?;
     transaction.set_two_phase_commit(true);
@@ -217,8 +215,8 @@ fn write<'a>(
     let mut table = transaction.open_table(RECORDS)?;
     for (key, value) in records {
         match value {
-            Some(value) => table.insert(key.as_ref(), value)?,
-            None => table.remove(key.as_ref())?,
+            Some(value) => table.insert(key, value)?,
+            None => table.remove(key)?,
         };
     }
     drop(table);
