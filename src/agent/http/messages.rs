@@ -19,8 +19,8 @@ use crate::subject::Subject;
 const SEND_TIMEOUT: Duration = Duration::from_secs(8);
 
 impl Exchange {
+    /// This route was released ignoring parameters, so it still does.
     pub(super) async fn broadcast(self, body: Incoming) -> Result<Response, Failure> {
-        self.query.finish()?;
         let message = read(body, MAX_MESSAGE).await?;
         if message.is_empty() {
             return Err(Failure::invalid("the message is empty; nothing was sent"));

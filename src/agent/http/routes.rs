@@ -172,7 +172,9 @@ async fn dispatch(
         Route::Status => Ok(json(&service.status())),
         Route::Updates => Ok(stream(EVENTS, Updates::new(service.clone()), service.clone())),
         Route::Members => exchange()?.members(),
-        Route::Messages => exchange()?.broadcast(body).await,
+        Route::Messages => {
+            Exchange { query: Query::parse("")?, service: service.clone() }.broadcast(body).await
+        }
         Route::Key if head.method == Method::PUT => exchange()?.put(name, body).await,
         Route::Key if head.method == Method::DELETE => exchange()?.delete(&name).await,
         Route::Key => exchange()?.get(&name).await,

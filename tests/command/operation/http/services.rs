@@ -161,7 +161,6 @@ fn bad_requests_get_their_cause_and_send_nothing() {
         ("POST /publish/a?share=2", 400, "share"),
         ("POST /publish/a?stored", 400, "not stored"),
         ("POST /publish/a?retain", 400, "retain"),
-        ("POST /messages?share=1", 400, "share"),
         ("GET /publish/a", 405, "POST"),
         ("GET /query/a", 405, "POST"),
         ("GET /subscribe/a.%3E.b", 400, "last token"),
