@@ -16,6 +16,9 @@ const PUT: Writes = Writes { key: 0, count: 1, bytes: Some(4), confirmation: Non
 
 const START: Action = Action::Start { moves: false };
 
+/// A node tries its seeds within the first probe interval.
+const JOINED: Duration = Duration::from_secs(1);
+
 /// The scripts, with their names. Their nodes have the default settings.
 pub(super) fn scripts() -> Vec<(&'static str, Scenario)> {
     vec![
@@ -89,9 +92,9 @@ fn seeds() -> Scenario {
     Scenario { seeds: 2, ..script(4, steps) }
 }
 
-/// The steps are the milliseconds since the start, a node, and what it does.
+/// The steps are the milliseconds since all have joined, a node, and what it does.
 fn script(nodes: usize, steps: impl IntoIterator<Item = (u64, usize, Action)>) -> Scenario {
-    let step = |(at, node, action)| Step { at: Duration::from_millis(at), node, action };
+    let step = |(at, node, action)| Step { at: JOINED + Duration::from_millis(at), node, action };
     let steps = steps.into_iter().map(step).collect();
     Scenario { steps, latency: Duration::from_millis(1), ..Scenario::idle(0, nodes) }
 }
