@@ -2,5 +2,3 @@
 
 mod reading;
 mod writing;
-
-use super::exchange::{Exchange, Failure};

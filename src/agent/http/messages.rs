@@ -11,6 +11,7 @@ use super::response::{EVENTS, Response, json, stream};
 use crate::agent::protocol::confirmation::Kind;
 use crate::agent::protocol::request::Payload;
 use crate::agent::protocol::topics::Publish;
+use crate::agent::service::Service;
 use crate::agent::service::stream::Framing;
 use crate::cluster::{MAX_MESSAGE, SendError, ServiceError};
 use crate::subject::Subject;
@@ -18,18 +19,18 @@ use crate::subject::Subject;
 /// How long a broadcast waits for capacity: more than the default stall timeout.
 const SEND_TIMEOUT: Duration = Duration::from_secs(8);
 
-impl Exchange {
-    /// This route was released ignoring parameters, so it still does.
-    pub(super) async fn broadcast(self, body: Incoming) -> Result<Response, Failure> {
-        let message = read(body, MAX_MESSAGE).await?;
-        if message.is_empty() {
-            return Err(Failure::invalid("the message is empty; nothing was sent"));
-        }
-        let sent = timeout(SEND_TIMEOUT, self.service.broadcast(message)).await;
-        let sent = sent.unwrap_or_else(|_| Err(SendError::Blocked.into()));
-        Ok(json(&sent.map_err(Failure::unavailable)?))
+/// This route was released ignoring parameters, so it takes no [`Exchange`].
+pub(super) async fn broadcast(service: &Service, body: Incoming) -> Result<Response, Failure> {
+    let message = read(body, MAX_MESSAGE).await?;
+    if message.is_empty() {
+        return Err(Failure::invalid("the message is empty; nothing was sent"));
     }
+    let sent = timeout(SEND_TIMEOUT, service.broadcast(message)).await;
+    let sent = sent.unwrap_or_else(|_| Err(SendError::Blocked.into()));
+    Ok(json(&sent.map_err(Failure::unavailable)?))
+}
 
+impl Exchange {
     /// A requirement that is not met is an error status, with the same document.
     pub(super) async fn publish(self, topic: String, body: Incoming) -> Result<Response, Failure> {
         Subject::new(&topic).map_err(Failure::invalid)?;

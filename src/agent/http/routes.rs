@@ -17,7 +17,7 @@ use super::guard::{Access, Guard, Refusal};
 use super::query::{Query, decode};
 use super::response::{EVENTS, Response, content, json, stream, text};
 use super::updates::Updates;
-use super::{conditions, metrics};
+use super::{conditions, messages, metrics};
 use crate::agent::protocol::status::now;
 use crate::agent::service::slots::{Kind, Slot};
 use crate::agent::service::{Result, Service, count_refused};
@@ -172,9 +172,7 @@ async fn dispatch(
         Route::Status => Ok(json(&service.status())),
         Route::Updates => Ok(stream(EVENTS, Updates::new(service.clone()), service.clone())),
         Route::Members => exchange()?.members(),
-        Route::Messages => {
-            Exchange { query: Query::parse("")?, service: service.clone() }.broadcast(body).await
-        }
+        Route::Messages => messages::broadcast(service, body).await,
         Route::Key if head.method == Method::PUT => exchange()?.put(name, body).await,
         Route::Key if head.method == Method::DELETE => exchange()?.delete(&name).await,
         Route::Key => exchange()?.get(&name).await,

@@ -6,7 +6,7 @@ use hyper::StatusCode;
 use hyper::header::HeaderValue;
 use serde_json::json;
 
-use super::{Exchange, Failure};
+use crate::agent::http::exchange::{Exchange, Failure};
 use crate::agent::http::response::{EVENTS, JSON, Response, content, stream, text};
 use crate::agent::protocol::line;
 use crate::agent::protocol::map::{Entry, Item};

@@ -3,8 +3,7 @@
 use hyper::StatusCode;
 use hyper::body::Incoming;
 
-use super::{Exchange, Failure};
-use crate::agent::http::exchange::read;
+use crate::agent::http::exchange::{Exchange, Failure, read};
 use crate::agent::http::response::{Response, json};
 use crate::agent::protocol::confirmation::Kind;
 use crate::agent::protocol::map::import::{self, ImportError};
