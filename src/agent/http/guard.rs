@@ -278,7 +278,8 @@ mod tests {
         assert_eq!(of(old, "/", &[("host", "evil.example")]), Err(Refusal::Host));
         assert_eq!(of(new, "http://evil.example/", &[own]), Err(Refusal::Host));
         assert_eq!(of(new, "http://localhost/", &[("host", "proxy.example")]), Ok(()));
-        for invalid in [&[][..], &[own, own], &[("host", "a b")], &[("host", "a@localhost")]] {
+        let malformed = ["", "a b", "a@localhost"].map(|host| vec![("host", host)]);
+        for invalid in [vec![], vec![own, own]].iter().chain(&malformed) {
             assert_eq!(of(new, "/", invalid), Err(Refusal::InvalidHost), "{invalid:?}");
         }
     }

@@ -238,7 +238,8 @@ fn the_first_line_that_is_not_sent_at_the_end_is_named() {
     for _ in 0..12 {
         alone.hears(&line);
     }
-    alone.says_aside("lines are kept");
+    // It says so once, which may be after the first line.
+    alone.says_aside(" kept");
     let finished = alone.end("TERM");
     assert!(finished.err.contains("not sent: `xxx"), "{}", finished.err);
 }

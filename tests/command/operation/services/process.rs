@@ -162,7 +162,7 @@ fn no_output_has_a_character_that_reorders_or_controls_a_terminal() {
 }
 
 #[test]
-#[ignore = "needs faketime"]
+#[ignore = "needs faketime; `.ci/full slow` runs it"]
 fn both_sides_report_a_clock_that_is_a_day_ahead() {
     let nodes = Nodes::of("future-clock");
     let (mut node, at, site) = server(&nodes, &["--name", "a"]);
@@ -188,7 +188,7 @@ fn both_sides_report_a_clock_that_is_a_day_ahead() {
 
 #[test]
 #[cfg(target_os = "linux")]
-#[ignore = "needs root"]
+#[ignore = "needs root; `.ci/full slow` runs it"]
 fn the_first_process_of_a_container_reaps_orphans_and_leaves_exit_codes_to_their_handlers() {
     let nodes = Nodes::of("orphans");
     let handlers = r#"
