@@ -119,7 +119,10 @@ impl Service {
         let reason = problem.filter(|problem| {
             matches!(
                 problem,
-                NotReady::Mismatch(..) | NotReady::SeedNotJoined | NotReady::AddressLost(_)
+                NotReady::Mismatch(..)
+                    | NotReady::SeedNotJoined
+                    | NotReady::AddressLost(_)
+                    | NotReady::Founding
             )
         });
         Status {

@@ -95,7 +95,7 @@ pub struct Config {
     pub map_capacity: u64,
     /// Start without the broadcasts that were sent before the node had joined. They are neither
     /// delivered nor reported as missed, and no confirmation counts the node for them. A message that
-    /// is sent once the node is [ready](super::Endpoint::readiness) among other members is never
+    /// is sent once the node is [ready](super::Endpoint::readiness) is never
     /// skipped. Default: the node gets the earlier messages that are still stored.
     pub skip_history: bool,
     #[doc(hidden)]

@@ -170,3 +170,22 @@ proptest! {
         prop_assert_eq!(numbers, Vec::from_iter((skipped..earlier + 5).map(|it| (it, true))));
     }
 }
+
+#[test]
+fn a_founder_that_was_ready_alone_skips_nothing_that_is_sent_later() {
+    for expected_size in [None, Some(1)] {
+        let mut nodes = Nodes::new(2, &Config::default());
+        let mut config = Config::default();
+        config.expected_size = expected_size;
+        let id = SocketPeer::new(address(0), Epoch(2));
+        nodes.all[0] = skipping(config).start(id, &[9; 32], nodes.now).expect("valid settings");
+        nodes.cut_off = vec![0];
+        assert_eq!(nodes.all[0].readiness().is_ok(), expected_size.is_some());
+        nodes.until(|nodes| nodes.all[0].readiness().is_ok());
+        nodes.send(1, ["new"]);
+        nodes.wait(100 * MS);
+        nodes.cut_off.clear();
+        nodes.wait(15_000 * MS);
+        assert_eq!(nodes.numbers(0), [(0, true)]);
+    }
+}

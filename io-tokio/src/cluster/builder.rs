@@ -25,6 +25,9 @@ use crate::bind::bind_error;
 use crate::catalogue::{Catalogue, Memory};
 use crate::{KeyFileError, KeyRing, SpawnError};
 
+/// The probe intervals within which a node founds a cluster, unless others keep looking for it.
+const FOUNDING_INTERVALS: u32 = 8;
+
 /// A bind address that allows every address of the host.
 const ANYWHERE: SocketAddr = SocketAddr::new(IpAddr::V6(Ipv6Addr::UNSPECIFIED), 0);
 
@@ -218,7 +221,7 @@ impl ClusterBuilder {
         Self { endpoint: self.endpoint.succeed(&predecessor.shared.lock().endpoint), ..self }
     }
 
-    /// Limits the wait for DNS and for the seeds. Default: ten seconds.
+    /// Limits the wait for DNS and for the seeds, but not that of a [founder](NotReady::Founding). Default: ten seconds.
     pub fn join_timeout(self, join_timeout: Duration) -> Self {
         Self { join_timeout, ..self }
     }
@@ -311,6 +314,10 @@ impl ClusterBuilder {
             }
         });
         let cluster = answered.await.ok().flatten().unwrap_or(cluster);
+        if cluster.readiness() == Err(NotReady::Founding) {
+            let longest = cluster.config().probe_interval() * FOUNDING_INTERVALS;
+            let _judged_below = timeout(longest, cluster.ready()).await;
+        }
         let Err(reason) = cluster.readiness() else { return Ok(cluster) };
         let _nothing_was_sent = cluster.leave_within(Duration::ZERO).await;
         Err(JoinError::NotJoined { seeds: self.seeds.clone(), reason })

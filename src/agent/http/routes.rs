@@ -198,6 +198,7 @@ fn live(service: &Service) -> Response {
 }
 
 async fn ready(service: &Service) -> Response {
+    const MAY_BE_FOUND: &str = "members of an earlier run may still find the node";
     let map = service.cluster.map();
     if map.status().catching_up {
         let _may_take_longer = timeout(READY_TIMEOUT, map.synchronized()).await;
@@ -205,12 +206,11 @@ async fn ready(service: &Service) -> Response {
     let obstacle = match (service.cluster.readiness(), map.status()) {
         // A probe needs no token, so it does not get the details.
         (Err(NotReady::Unlisted), _) => "the other nodes do not reach the advertised address",
+        (Err(NotReady::Founding), _) => MAY_BE_FOUND,
         (Err(_), _) => "no other node of the cluster answers",
         (Ok(()), map) if !map.catching_up => return text(StatusCode::OK, "ready"),
         (Ok(()), map) if map.full => "the map does not fit into the node",
-        (Ok(()), _) if service.cluster.links().is_empty() => {
-            "members of an earlier run may still find the node"
-        }
+        (Ok(()), _) if service.cluster.links().is_empty() => MAY_BE_FOUND,
         (Ok(()), _) => "the node is copying the map",
     };
     text(StatusCode::SERVICE_UNAVAILABLE, obstacle)

@@ -149,8 +149,11 @@ impl Endpoint {
     /// The reason why it is not ready.
     pub fn readiness(&self) -> Result<(), NotReady> {
         self.standing().readiness()?;
-        let may_skip = !self.services.broadcast.history.is_known() && !self.view.is_alone();
-        if may_skip { Err(NotReady::Joining) } else { Ok(()) }
+        match self.services.broadcast.history.is_known() {
+            true => Ok(()),
+            false if self.standing().machine.seeds.is_founder() => Err(NotReady::Founding),
+            false => Err(NotReady::Joining),
+        }
     }
 
     /// Flushes the messages of this node for at most `timeout`, and then leaves the cluster.

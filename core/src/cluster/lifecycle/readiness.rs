@@ -59,6 +59,9 @@ pub enum NotReady {
     /// The node is leaving, or has stopped.
     #[error("the node has left the cluster; start a new one")]
     Closed,
+    /// The node is about to found a cluster. It first waits for members of an earlier one.
+    #[error("the node has just started, and members of an earlier run may still find it")]
+    Founding,
 }
 
 /// What the node has observed of the network.

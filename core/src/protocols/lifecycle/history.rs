@@ -74,7 +74,7 @@ pub enum Message<P: Peer> {
 /// The requests.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub enum Request {
-    /// The node has joined other members.
+    /// The node has joined other members, or is a cluster of its own.
     Joined,
 }
 
@@ -116,7 +116,7 @@ impl<P: Peer> History<P> {
 
     fn ask(&mut self, context: &mut Context<'_, P, Self>) {
         let Phase::Asking { awaited, rounds } = &mut self.phase else { return };
-        if *rounds == self.settings.rounds {
+        if *rounds == self.settings.rounds || awaited.is_empty() {
             self.phase = Phase::Known;
             return;
         }

@@ -27,7 +27,7 @@ pub(super) struct Process {
     pub(super) paused_until: Duration,
     pub(super) nat: Option<Nat>,
     pub(super) was_ready: bool,
-    /// When it was first ready among other members.
+    /// When it was first ready.
     pub(super) joined: Option<Duration>,
 
     /// What the application still wants to send, and since when the first message has waited.

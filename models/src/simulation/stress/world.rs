@@ -327,15 +327,9 @@ impl<'a> World<'a> {
 
     fn notice_readiness(&mut self, pid: Pid) {
         let process = &mut self.processes[pid];
-        if process.joined.is_none() && self.scenario.config.skip_history {
-            let has_others =
-                process.endpoint.members().iter().filter(|it| it.is_live()).count() > 1;
-            process.joined =
-                (has_others && process.endpoint.readiness().is_ok()).then_some(self.now);
-        }
         if !process.was_ready && process.is_running_member() && process.endpoint.readiness().is_ok()
         {
-            process.was_ready = true;
+            (process.was_ready, process.joined) = (true, Some(self.now));
             let waiting = std::mem::take(&mut process.when_ready);
             self.audiences.ready(pid, self.members().collect::<Vec<_>>().into_iter());
             self.unchain(pid);

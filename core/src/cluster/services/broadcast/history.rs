@@ -121,7 +121,12 @@ impl History {
     }
 
     pub(super) fn review(&mut self, cx: &mut Cx<'_>) {
-        if !self.is_known() && cx.standing.machine.joining.is_done() && !cx.view.is_alone() {
+        let machine = cx.standing.machine;
+        let has_cluster = || match cx.view.is_alone() {
+            true => cx.standing.readiness().is_ok() && !machine.awaits_former_members(),
+            false => machine.joining.is_done(),
+        };
+        if !self.is_known() && has_cluster() {
             self.step(cx, Event::Request(Request::Joined));
         }
     }
