@@ -293,8 +293,8 @@ pub enum Warning {
     },
     /// The map has taken a write whose timestamp is more than 5 s in the future. At most once a minute.
     #[error(
-        "a write of the key {key:?} from {from} is {} ahead of this node's clock, and may have overridden \
-         newer ones; synchronise the clocks, and check its value",
+        "the key {key:?}, received from {from}, has a timestamp {} ahead of this node's clock, and may have \
+         overridden newer writes; check its value, and the clocks of the nodes that have written it",
         Rounded(*.ahead)
     )]
     #[non_exhaustive]

@@ -43,6 +43,11 @@ fn a_write_from_the_future_is_counted_and_reveals_a_clock_that_has_jumped() {
     assert_eq!([0, 1].map(|it| nodes.all[it].map_status().future_writes), [1, 0]);
     assert_eq!([0, 1].map(|it| nodes.offsets(it)), [[24], [-24]]);
     assert!(matches!(&nodes.warnings(0)[0], Warning::FutureWrite { key, .. } if key == "a"));
+
+    nodes.set_clock(1, Duration::ZERO);
+    nodes.all[0].map_write(nodes.now, &Write::put("a", "2")).expect("it is valid");
+    nodes.until(|nodes| nodes.all[1].map_get("a").is_some_and(|it| it.value() == "2"));
+    assert_eq!(nodes.all[1].map_status().future_writes, 0, "the timestamp is inherited");
 }
 
 #[test]

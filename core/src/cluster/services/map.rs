@@ -308,7 +308,9 @@ impl Replication {
             match notice {
                 Notice::Changed { old, new } => {
                     if let (Some(from), Some(entry)) = (sender, &new) {
-                        self.clocks.on_entry(cx, from, entry);
+                        let before = old.as_ref().map_or(0, Entry::stamp);
+                        let before = before.max(self.machine().replica().floor());
+                        self.clocks.on_entry(cx, from, entry, before);
                     }
                     self.on_changed(cx.view, old.as_ref(), new.as_ref())
                 }

@@ -31,6 +31,10 @@ pub(super) const NO_WRITER: u128 = 0;
 /// The largest offset that is not reported. Our choice: far more than time synchronisation leaves.
 const TOLERANCE: Duration = Duration::from_secs(5);
 
+/// A stamp that is at most this many microseconds above the previous one shows nothing about a clock: each write
+/// raises the stamp of its key by at least one.
+const INHERITED: u64 = 1000;
+
 /// The probe intervals in a round.
 const ROUND: u32 = 30;
 
@@ -46,10 +50,17 @@ pub(super) struct Clocks {
 }
 
 impl Clocks {
-    /// The replica has taken an entry of another node from this member.
-    pub(super) fn on_entry(&mut self, cx: &mut Cx<'_>, from: SocketPeer, entry: &Entry) {
+    /// The replica has taken an entry of another node from this member. `before` is the stamp that a write of its key
+    /// had to exceed here.
+    pub(super) fn on_entry(
+        &mut self,
+        cx: &mut Cx<'_>,
+        from: SocketPeer,
+        entry: &Entry,
+        before: u64,
+    ) {
         let ahead = Duration::from_micros(entry.stamp()).saturating_sub(cx.view.system_time);
-        if ahead > TOLERANCE {
+        if ahead > TOLERANCE && entry.stamp() > before.saturating_add(INHERITED) {
             self.future_writes += 1;
             let (from, key) = (cx.view.describe(from), key(entry).into());
             self.suspect(cx, from.id);
