@@ -280,6 +280,8 @@ impl Cluster {
     /// Flushes what this node has sent for up to ten seconds, announces its departure, and stops it for all
     /// clones. Once polled, the departure goes on even if the future is dropped.
     ///
+    /// If the last changes of the map could not be stored, its [status](map::Map::status) has a `store_error` afterwards.
+    ///
     /// # Errors
     /// The messages that a live member has not confirmed; see [`Endpoint::flushed`]. The node has stopped nevertheless.
     pub async fn leave(&self) -> Result<(), Unconfirmed> {

@@ -4,6 +4,7 @@ use std::fmt;
 
 use rumormill::SocketPeer;
 use rumormill::agent::protocol::confirmation::{Kind, Proof};
+use rumormill::agent::protocol::text::printable;
 use rumormill::reach::{Millionths, Reach};
 
 use super::numbers::{counted, seconds};
@@ -36,7 +37,11 @@ pub(super) fn describe(proof: &Proof) -> impl fmt::Display {
         if proof.outcome != Kind::Met {
             write!(f, "; silent: {}", some_of(&proof.silent))?;
         }
-        write!(f, "{}{}", unsupported(&proof.unsupported), uncounted(proof.failed))
+        write!(f, "{}{}", unsupported(&proof.unsupported), uncounted(proof.failed))?;
+        match &proof.store_error {
+            Some(cause) => write!(f, "; this node cannot store the map: {}", printable(cause)),
+            None => Ok(()),
+        }
     })
 }
 

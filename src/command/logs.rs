@@ -1,8 +1,9 @@
 //! Logging to standard error.
 
-use std::env;
+use std::backtrace::{Backtrace, BacktraceStatus};
 use std::fmt::Display;
 use std::sync::OnceLock;
+use std::{env, panic, thread};
 
 use anyhow::{Context, Result};
 use clap::ValueEnum;
@@ -12,7 +13,8 @@ use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::prelude::*;
 use tracing_subscriber::{fmt, registry, reload};
 
-use super::output::stderr::StderrWriter;
+use super::output::log_error;
+use super::output::stderr::{StderrWriter, flush_stderr};
 
 /// The environment variable that selects what is logged.
 const FILTER: &str = "RUMORMILL_LOG";
@@ -65,6 +67,22 @@ pub(super) fn begin_with(
     CHANGE.get_or_init(|| Box::new(move |filter| handle.reload(mute(filter))));
     form.map(|_| INCLUDES_ALL.get_or_init(|| ()));
     wanted.map(drop)
+}
+
+/// Reports panics like the command's other errors, also those that are caught. `RUST_BACKTRACE` adds a backtrace.
+pub(super) fn include_panics() {
+    panic::set_hook(Box::new(|panic| {
+        let (thread, backtrace) = (thread::current(), Backtrace::capture());
+        let place = panic.location().map(|it| format!(" at {it}")).unwrap_or_default();
+        let message = panic.payload_as_str().unwrap_or("no message");
+        let name = thread.name().unwrap_or("unnamed");
+        log_error(format_args!("thread `{name}` panicked{place}: {message}"));
+        if backtrace.status() == BacktraceStatus::Captured {
+            log_error(backtrace);
+        }
+        // The process may end with the panic.
+        flush_stderr();
+    }));
 }
 
 /// Replaces the filter of the running log.

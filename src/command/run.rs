@@ -29,9 +29,9 @@ use rumormill::cluster::Cluster;
 use rumormill::node::warn_of_missing_key;
 use tokio::runtime::{Builder, Runtime};
 
-use super::Outcome;
 use super::output::{Output, file, log_info, stderr};
-use super::signals::{Signals, force_exit_after_signal};
+use super::signals::{Signals, force_exit_after_signal, set_map_at_risk};
+use super::{Outcome, logs};
 use errors::Errors;
 use log::Log;
 use printer::Printer;
@@ -47,6 +47,7 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 /// the same one, since allocators keep memory for each thread.
 pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
     stderr::make_nonblocking();
+    logs::include_panics();
     #[cfg(unix)]
     rumormill::agent::raise_descriptor_limit();
     let node = Builder::new_multi_thread().worker_threads(1).enable_all().build();
@@ -128,6 +129,7 @@ async fn serve(
     let builder = former.into_iter().fold(settings.builder(), |it, node| it.succeed(&node));
     let started = node.spawn(builder.catalogue(share.catalogue).start()).await?;
     let cluster = started.map_err(addresses::name_flag)?;
+    set_map_at_risk(settings.data_dir.is_some());
     addresses::warn_of_loopback(cluster.address().ip(), settings);
     let handlers =
         Handlers::start(&cluster, &settings.handlers).context("cannot start the handlers")?;
@@ -164,6 +166,8 @@ async fn serve(
             () = cluster.closed() => {}
         }
     });
+    let stored = check_stored(&cluster);
+    set_map_at_risk(stored.is_err());
     let saved = match (&settings.record, cluster.take_trace()) {
         (Some(path), Some(trace)) => save(path, &trace, settings.keys.is_some()),
         _ => Ok(()),
@@ -182,7 +186,17 @@ async fn serve(
     if let Some(http) = http {
         http.drain().await;
     }
-    saved.and(reloading.outcome()).map(|()| moved)
+    // A node that moves keeps running, and catches up with the other members.
+    let stored = if moved.is_some() { Ok(()) } else { stored };
+    saved.and(stored).and(reloading.outcome()).map(|()| moved)
+}
+
+/// Fails if a node that has stopped could not store its map.
+fn check_stored(cluster: &Cluster) -> Result<()> {
+    match cluster.map().status().store_error {
+        Some(cause) => Err(anyhow!("the data directory may lack changes of the map: {cause}")),
+        None => Ok(()),
+    }
 }
 
 /// Rejects a trace path that would overwrite a secret of the node.

@@ -2,13 +2,15 @@
 
 use std::io;
 use std::process;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
 use tokio::runtime;
 
-use super::output::{Output, UNREPORTED, begin_shutdown};
+use super::output::stderr::flush_stderr;
+use super::output::{Output, UNREPORTED, begin_shutdown, log_error};
 
 /// Listens for Ctrl-C and SIGTERM. Once this exists, neither terminates the process by itself.
 #[cfg(unix)]
@@ -102,8 +104,22 @@ pub(super) fn exit_on_signal_after(
 pub(super) fn force_exit_after_signal() -> Result<()> {
     on_signal(|| {
         thread::sleep(SHUTDOWN_TIMEOUT);
-        process::exit(0)
+        if !MAP_IS_AT_RISK.load(Ordering::Relaxed) {
+            process::exit(0);
+        }
+        log_error(
+            "the shutdown has timed out, and the last changes of the map may not be stored; check the disk",
+        );
+        flush_stderr();
+        process::exit(2)
     })
+}
+
+static MAP_IS_AT_RISK: AtomicBool = AtomicBool::new(false);
+
+/// Sets whether a [forced exit](force_exit_after_signal) may lose changes of the map, which makes it an error.
+pub(super) fn set_map_at_risk(is_at_risk: bool) {
+    MAP_IS_AT_RISK.store(is_at_risk, Ordering::Relaxed);
 }
 
 fn on_signal(act: impl FnOnce() + Send + 'static) -> Result<()> {

@@ -139,6 +139,7 @@ impl Confirmation {
         Ok(Proof {
             stored: self.stored,
             no_data_dir: self.stored && is_missed_early && unsupported.is_empty(),
+            store_error: self.stored.then(|| cluster.map().status().store_error).flatten(),
             unsupported,
             ..Proof::at(cluster, None, &outcome, time, failed)
         })
@@ -238,6 +239,9 @@ pub struct Proof {
     /// Whether it was missed because too many members have no data directory.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub no_data_dir: bool,
+    /// Why the node itself cannot store the map, if the write had to be stored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub store_error: Option<String>,
     /// The error probability: that `have` is too high.
     pub doubt: f64,
     /// The time until the outcome.
@@ -309,6 +313,7 @@ impl Proof {
             processed: false,
             stored: false,
             no_data_dir: false,
+            store_error: None,
             doubt: (*doubt).into(),
             seconds: time.as_secs_f64(),
             silent,

@@ -114,7 +114,8 @@ impl Endpoint {
     }
 
     /// Reports the result of the latest [commit](Self::poll_commit). After an error the node refuses
-    /// writes and tries again every second; its replica stays current in memory.
+    /// writes and tries again every second; its replica stays current in memory. An error between commits,
+    /// such as a lost file, has the same effect.
     pub fn commit_finished(&mut self, now: Duration, result: Result<(), &dyn fmt::Display>) {
         let (services, cx) = &mut self.at(now);
         services.map.commit_finished(cx, result);

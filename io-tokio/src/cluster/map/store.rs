@@ -8,6 +8,7 @@ mod disk;
 mod file;
 mod guard;
 mod header;
+mod place;
 mod retry;
 
 use std::io;
@@ -38,7 +39,8 @@ pub enum StoreError {
     InUse(PathBuf),
     /// The file is damaged.
     #[error(
-        "{} is damaged: {cause}; restore a backup, or move it away, and the node copies the map from the other members",
+        "{} is damaged: {cause}; restore a backup, or move it away, and the node copies the map from the other members; \
+         check the disk, too",
         path.display()
     )]
     #[non_exhaustive]
@@ -104,16 +106,13 @@ impl Store {
                 Err(error) if is_last => {
                     tracing::warn!("cannot store the last changes of the map: {error}");
                 }
-                // The endpoint warns of a commit.
-                Err(error) if is_check && !had_failed => {
-                    tracing::warn!("cannot store the map: {error}");
-                }
                 // At the level of the failure, so that a log has both or neither.
                 Ok(()) if had_failed => tracing::warn!("the map can be stored again"),
+                // The endpoint warns of other failures.
                 _ => {}
             }
             had_failed = result.is_err();
-            if !is_check {
+            if !is_check || had_failed {
                 let result = result.as_ref().map_err(|it| it as _).copied();
                 shared.update(|state, now| state.endpoint.commit_finished(now, result));
             }

@@ -2,9 +2,12 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, symlink};
 use std::process::Command;
 
+use serde_json::Value;
+
+use super::super::http::{TOKEN, ask};
 use super::{Nodes, Replica, binary};
 use crate::process::{Running, folder, piped};
 
@@ -18,6 +21,81 @@ impl Replica<'_> {
     }
 }
 
+impl Nodes {
+    /// A node whose file cannot grow to hold a value of 1 MiB, and the address of its HTTP server.
+    fn with_small_disk(&self, data: &str) -> (Replica<'_>, String) {
+        let data = folder(data);
+        self.replica(&["--data-dir", &data.to_string_lossy()]).process.end("TERM");
+        let blocks = data.join("map.redb").metadata().expect("its file").len().div_ceil(512);
+        let script = format!(
+            r#"ulimit -f {} && exec "$0" run --bind 127.0.0.1:0 --http 127.0.0.1:0 --expected-size 1 \
+                --period-ms 50 --data-dir "$1""#,
+            blocks.max(1024)
+        );
+        let mut command = Command::new("sh");
+        command.args(["-c", &script, env!("CARGO_BIN_EXE_rumormill")]).arg(&data);
+        command.env("RUMORMILL_SOCKETS", &self.sockets).env("RUMORMILL_HTTP_TOKEN", TOKEN);
+        let mut process = Running::of(piped(command));
+        let serving = process.says_aside("serving http://");
+        let (_, site) = serving.trim_end().split_once("http://").expect("an address");
+        let at = crate::run::address(&mut process);
+        self.wait_for(&at, "a synchronised map", |status| status["map"]["synchronized"] == true);
+        (Replica { nodes: self, process, at }, site.into())
+    }
+}
+
+#[test]
+fn the_write_that_meets_a_full_disk_names_it_and_the_node_exits_with_an_error() {
+    let nodes = Nodes::of("kv-small-disk");
+    let (node, _) = nodes.with_small_disk("kv-small-disk-data");
+    let open = node.feed(&["put", "big", "--stored", "--within", "3s"], &binary());
+    assert_eq!(open.code, Some(4), "{open:?}");
+    assert!(open.out.contains("; this node cannot store the map: File too large"), "{open:?}");
+
+    node.process.signal("TERM");
+    let ended = node.process.finish();
+    let error = "error: the data directory may lack changes of the map: File too large";
+    assert!(ended.code == Some(2) && ended.err.contains(error), "{ended:?}");
+}
+
+#[test]
+fn the_response_to_a_write_that_meets_a_full_disk_names_it() {
+    let nodes = Nodes::of("kv-small-http");
+    let (_node, site) = nodes.with_small_disk("kv-small-http-data");
+    let headers = format!("Host: {site}\r\nAuthorization: Bearer {TOKEN}\r\n");
+    let (code, _, body) =
+        ask(&site, "PUT /kv/big?stored&within_ms=3000", &headers, &"x".repeat(1 << 20));
+    let written: Value = serde_json::from_str(&body).expect("a document");
+    assert!(code == 504 && written["outcome"] == "open", "{body}");
+    assert!(written["store_error"].to_string().contains("File too large"), "{body}");
+}
+
+#[test]
+#[ignore = "waits for the timeout of the shutdown; `.ci/full slow` runs it"]
+fn a_node_whose_disk_hangs_exits_with_an_error() -> io::Result<()> {
+    let (nodes, data) = (Nodes::of("kv-hanging"), folder("kv-hanging-data"));
+    let node = nodes.replica(&["--data-dir", &data.to_string_lossy()]);
+    // The node opens its lock again, which blocks.
+    assert!(Command::new("mkfifo").arg(data.join("pipe")).status()?.success());
+    fs::rename(data.join("pipe"), data.join("lock"))?;
+    node.ok("put a 1");
+    node.process.signal("TERM");
+    let ended = node.process.finish();
+    assert!(ended.code == Some(2) && ended.err.contains("may not be stored"), "{ended:?}");
+    Ok(())
+}
+
+#[test]
+fn the_end_of_a_link_is_logged() -> io::Result<()> {
+    let (nodes, data) = (Nodes::of("kv-unlinked"), folder("kv-unlinked-data"));
+    symlink(folder("kv-unlinked-volume").join("map.redb"), data.join("map.redb"))?;
+    let mut node = nodes.replica(&["--data-dir", &data.to_string_lossy()]);
+    fs::remove_file(data.join("map.redb"))?;
+    node.ok("put a 1 --stored");
+    node.process.says_aside("map.redb has changed since the start, so it is a regular file now");
+    Ok(())
+}
+
 #[test]
 fn a_backup_that_is_copied_over_the_file_is_kept_and_named() {
     let (nodes, data) = (Nodes::of("kv-copied-over"), folder("kv-copied-over-data"));
@@ -26,7 +104,9 @@ fn a_backup_that_is_copied_over_the_file_is_kept_and_named() {
     fs::write(data.join("map.redb"), "a backup").expect("our file");
     node.ok("put b 2 --stored");
     node.process.says_aside("map.redb.found-1; to restore a backup, stop the node first");
-    node.process.says_aside("was overwritten or truncated; the node has written it anew");
+    let said =
+        node.process.says_aside("was overwritten or truncated; the node has written it anew");
+    assert!(said.contains("if no other program has written to it, check the disk"), "{said}");
     assert_eq!(fs::read(data.join("map.redb.found-1")).expect("the backup"), b"a backup");
 }
 
@@ -34,7 +114,7 @@ fn a_backup_that_is_copied_over_the_file_is_kept_and_named() {
 fn a_node_outlives_a_panic_of_redb() -> io::Result<()> {
     let (nodes, data) = (Nodes::of("kv-rotten"), folder("kv-rotten-data"));
     let flags = ["--data-dir", &data.to_string_lossy()];
-    let mut node = nodes.replica(&flags);
+    let mut node = nodes.replica(&[&flags[..], &["--log-format", "json"]].concat());
     // More than redb's cache holds.
     node.fill(10);
 
@@ -53,7 +133,12 @@ fn a_node_outlives_a_panic_of_redb() -> io::Result<()> {
     assert!(said.contains("is damaged") && said.contains("a panic in redb"), "{said}");
     assert!(File::open(data.join("lock"))?.try_lock().is_err());
     assert_eq!(fs::read_dir(&data)?.count(), 2, "the damaged file is not kept");
-    drop(node);
+    let log = node.process.end("TERM").err;
+    let lines = log.lines().map(serde_json::from_str).collect::<Result<Vec<Value>, _>>();
+    let is_panic = |line: &Value| {
+        line["level"] == "ERROR" && line["message"].to_string().contains("panicked at")
+    };
+    assert!(lines.is_ok_and(|lines| lines.iter().any(is_panic)), "{log}");
     assert_eq!(nodes.replica(&flags).ok("list").matches("\tnew\n").count(), 10);
     Ok(())
 }

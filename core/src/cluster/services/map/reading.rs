@@ -81,7 +81,7 @@ pub struct MapStatus {
     pub durable: bool,
     /// The changed keys that are not stored yet.
     pub unstored: u64,
-    /// Why the latest commit has failed.
+    /// Why the latest commit has failed. After the node has stopped: why its store may lack the last changes.
     pub store_error: Option<String>,
     /// The member from which the node is pulling differences.
     #[serde(skip)]

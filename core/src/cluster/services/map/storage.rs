@@ -185,13 +185,16 @@ impl Storage {
         events: &mut Events,
         result: Result<(), &dyn fmt::Display>,
     ) -> bool {
-        let Some((keys, state)) = self.committing.take() else { return false };
+        let committing = self.committing.take();
         let Err(error) = result else {
+            let Some((_, state)) = committing else { return false };
             (self.stored, self.error) = (state, None);
             self.intervals.clear();
             return true;
         };
-        self.fail(keys);
+        if let Some((keys, _)) = committing {
+            self.fail(keys);
+        }
         (self.has_new_members, self.retry_at) = (true, now + RETRY);
         if self.error.replace(error.to_string()).is_none() {
             events.warn(Warning::StoreFailed(error.to_string()));

@@ -5,10 +5,9 @@ use std::io::{self, ErrorKind};
 use std::path::{self, Path, PathBuf};
 
 use super::TARGET;
+use super::place::{self, Place};
 
 pub(super) const FILE: &str = "map.redb";
-/// A file gets its name when it is complete. So an empty one is damaged, and is not taken for a new one.
-const DRAFT: &str = "map.new";
 const LOCK: &str = "lock";
 
 pub(super) struct Directory {
@@ -16,6 +15,8 @@ pub(super) struct Directory {
     path: PathBuf,
     /// The locked file, and which one it is.
     lock: (File, Identity),
+    /// Where the map's file has led at the start, if it was a symbolic link.
+    target: Option<PathBuf>,
 }
 
 /// Tells a file from another one with its name.
@@ -40,10 +41,9 @@ impl Directory {
     /// Creates the directory if there is none.
     pub(super) fn lock(path: &Path) -> Result<Self, TryLockError> {
         let path = path::absolute(path).map_err(TryLockError::Error)?;
-        let (file, identity) = lock_file(&path).map_err(TryLockError::Error)?;
-        file.try_lock()?;
-        let directory = Self { path, lock: (file, identity) };
-        directory.remove_draft();
+        let (lock, target) = (lock(&path)?, place::target(&path.join(FILE)));
+        let directory = Self { path, lock, target };
+        directory.place().remove_draft();
         Ok(directory)
     }
 
@@ -51,7 +51,7 @@ impl Directory {
     pub(super) fn keep_locked(&mut self) -> Result<(), TryLockError> {
         let found = find(&self.path.join(LOCK)).map_err(TryLockError::Error)?;
         if found.as_ref().map(Identity::of) != Some(self.lock.1) {
-            *self = Self::lock(&self.path)?;
+            self.lock = lock(&self.path)?;
             let path = self.path.display();
             tracing::warn!(target: TARGET, "the lock of {path} was removed; the node has locked it again");
         }
@@ -72,33 +72,28 @@ impl Directory {
         find(&self.file())
     }
 
-    pub(super) fn create_draft(&self) -> io::Result<File> {
-        self.remove_draft();
-        File::options().read(true).write(true).create_new(true).open(self.path.join(DRAFT))
+    /// Where a new file belongs. A link that has changed is not followed: it may lead to a backup, or to the file of
+    /// another node.
+    pub(super) fn place(&self) -> Place {
+        match place::target(&self.file()) {
+            Some(target) if self.target.as_ref() == Some(&target) => Place::at_target(target),
+            _ => Place::in_data_directory(self.file()),
+        }
     }
 
-    pub(super) fn remove_draft(&self) {
-        // Usually there is none. Otherwise the next one cannot be created, which is reported.
-        let _ = fs::remove_file(self.path.join(DRAFT));
-    }
-
-    /// Gives what has the name of the map's file another name, which it returns.
-    pub(super) fn set_aside(&self) -> io::Result<PathBuf> {
-        let mut names = (1_u64..).map(|number| self.path.join(format!("{FILE}.found-{number}")));
-        let aside = names.find(|it| it.symlink_metadata().is_err()).expect("they do not end");
-        // With a link, there is no moment in which a restart would find no file, and begin with an empty map.
-        fs::hard_link(self.file(), &aside).or_else(|_| fs::rename(self.file(), &aside))?;
-        Ok(aside)
-    }
-
-    /// Makes the draft the map's file.
-    pub(super) fn install_draft(&self) -> io::Result<()> {
-        fs::rename(self.path.join(DRAFT), self.file())?;
-        if cfg!(unix) {
-            for changed in self.path.canonicalize()?.ancestors().take(2) {
-                // A parent that cannot be read was not created here.
-                File::open(changed).map_or(Ok(()), |it| it.sync_all())?;
-            }
+    /// Makes a draft the map's file, and warns if that ends the use of a link.
+    pub(super) fn install_draft(&mut self, place: &Place) -> io::Result<()> {
+        let file = self.file();
+        let had_link = self.target.is_some() || file.is_symlink();
+        place.install_draft()?;
+        if had_link && place.file() == file {
+            self.target = None;
+            tracing::warn!(
+                target: TARGET,
+                "the symbolic link {} has changed since the start, so it is a regular file now; to move the file, stop \
+                 the node first",
+                file.display()
+            );
         }
         Ok(())
     }
@@ -109,6 +104,12 @@ fn find(path: &Path) -> io::Result<Option<Metadata>> {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         found => found.map(Some),
     }
+}
+
+fn lock(directory: &Path) -> Result<(File, Identity), TryLockError> {
+    let (file, identity) = lock_file(directory).map_err(TryLockError::Error)?;
+    file.try_lock()?;
+    Ok((file, identity))
 }
 
 /// The map may contain secrets, so only the owner can enter a new directory.

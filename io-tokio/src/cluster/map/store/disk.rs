@@ -10,6 +10,7 @@ use tokio::time::Instant;
 
 use super::directory::{Directory, FILE, Identity};
 use super::file::{Fault, MapFile};
+use super::place::Place;
 use super::retry::{Retry, Space};
 use super::{StoreError, TARGET};
 
@@ -51,6 +52,16 @@ pub(super) enum Loss {
     Damaged(String),
 }
 
+impl Loss {
+    fn advice(&self) -> &'static str {
+        match self {
+            Self::Removed | Self::Replaced => "",
+            Self::Overwritten => "; if no other program has written to it, check the disk",
+            Self::Damaged(_) => "; check the disk",
+        }
+    }
+}
+
 enum State {
     Open(MapFile, Identity),
     /// The file is closed, so that a removed one takes no space. This was its metadata then.
@@ -67,7 +78,7 @@ pub(super) struct Disk {
 impl Disk {
     pub(super) fn open(path: &Path) -> Result<(Self, Snapshot), StoreError> {
         let failed = |source| StoreError::Io { path: path.into(), source };
-        let directory = Directory::lock(path).map_err(|error| match error {
+        let mut directory = Directory::lock(path).map_err(|error| match error {
             TryLockError::WouldBlock => StoreError::InUse(path.into()),
             TryLockError::Error(error) => failed(error),
         })?;
@@ -80,7 +91,7 @@ impl Disk {
         let is_content = |error: &io::Error| {
             matches!(error.kind(), ErrorKind::InvalidData | ErrorKind::UnexpectedEof)
         };
-        let read = open_or_create(&directory).and_then(|mut file| Ok((file.read()?, file)));
+        let read = open_or_create(&mut directory).and_then(|mut file| Ok((file.read()?, file)));
         let (snapshot, file) = read.map_err(|error| match error {
             redb::Error::Io(error) if !is_content(&error) => failed(error),
             redb::Error::DatabaseAlreadyOpen => StoreError::InUse(path.into()),
@@ -104,7 +115,7 @@ impl Disk {
         self.check_names()?;
         if let Some((failure, retry)) = &self.failure
             && !is_last
-            && !retry.is_due(Instant::now(), Space::at(self.directory.path()))
+            && !retry.is_due(Instant::now(), self.space())
         {
             return Err(failure.clone());
         }
@@ -126,17 +137,18 @@ impl Disk {
     /// Replaces a lost file, atomically.
     pub(super) fn rewrite(&mut self, image: &Commit) -> Result<(), Failure> {
         let State::Lost(loss, former) = &self.state else { return Ok(()) };
-        let (path, loss) = (self.directory.file(), loss.clone());
-        match replace(&self.directory, image, &loss, former.as_ref()) {
+        let (place, loss) = (self.directory.place(), loss.clone());
+        let path = place.file().to_owned();
+        match replace(&mut self.directory, &place, image, &loss, former.as_ref()) {
             Ok(state) => (self.state, self.failure) = (state, None),
             Err(error) => {
-                self.directory.remove_draft();
+                place.remove_draft();
                 let cause = error.to_string();
                 return Err(self.pause_after(Failure::Rewrite { path, loss, cause }));
             }
         }
-        let path = path.display();
-        tracing::warn!(target: TARGET, "{path} {loss}; the node has written it anew from memory");
+        let (path, advice) = (path.display(), loss.advice());
+        tracing::warn!(target: TARGET, "{path} {loss}; the node has written it anew from memory{advice}");
         Ok(())
     }
 
@@ -164,9 +176,13 @@ impl Disk {
 
     fn pause_after(&mut self, failure: Failure) -> Failure {
         let previous = self.failure.as_ref().map(|(_, retry)| retry);
-        let retry = Retry::after(previous, Instant::now(), Space::at(self.directory.path()));
+        let retry = Retry::after(previous, Instant::now(), self.space());
         self.failure = Some((failure.clone(), retry));
         failure
+    }
+
+    fn space(&self) -> Option<Space> {
+        Space::at(self.directory.place().directory())
     }
 }
 
@@ -177,23 +193,25 @@ impl State {
     }
 }
 
-fn open_or_create(directory: &Directory) -> Result<MapFile, redb::Error> {
+fn open_or_create(directory: &mut Directory) -> Result<MapFile, redb::Error> {
     if directory.find_file()?.is_some() {
         return MapFile::open(File::options().read(true).write(true).open(directory.file())?);
     }
-    let file = MapFile::create(directory.create_draft()?, iter::empty())?;
-    directory.install_draft()?;
+    let place = directory.place();
+    let file = MapFile::create(place.create_draft()?, iter::empty())?;
+    directory.install_draft(&place)?;
     Ok(file)
 }
 
 /// Keeps what it finds in the place of the `former` file, unless that is the node's own, and damaged.
 fn replace(
-    directory: &Directory,
+    directory: &mut Directory,
+    place: &Place,
     image: &Commit,
     loss: &Loss,
     former: Option<&Metadata>,
 ) -> Result<State, redb::Error> {
-    let draft = directory.create_draft()?;
+    let draft = place.create_draft()?;
     if let Some(former) = former {
         // Some file systems have none.
         let _ = draft.set_permissions(former.permissions());
@@ -203,13 +221,13 @@ fn replace(
     let version = |file: &Metadata| (Identity::of(file), file.len(), file.modified().ok());
     let worthless = former.filter(|_| matches!(loss, Loss::Damaged(_))).map(version);
     if directory.find_file()?.is_some_and(|found| Some(version(&found)) != worthless) {
-        let aside = directory.set_aside()?;
+        let aside = place.set_aside()?;
         tracing::warn!(
             target: TARGET,
             "what the node has found in the place of its file is now {}; to restore a backup, stop the node first",
             aside.display()
         );
     }
-    directory.install_draft()?;
+    directory.install_draft(place)?;
     Ok(State::open(file)?)
 }
