@@ -2,7 +2,7 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
+use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
@@ -29,7 +29,11 @@ struct Durable {
 
 impl Durable {
     async fn new() -> Result<Self> {
-        let (network, root) = (MemoryNetwork::new(1), tempdir()?);
+        Self::within(tempdir()?).await
+    }
+
+    async fn within(root: TempDir) -> Result<Self> {
+        let network = MemoryNetwork::new(1);
         let file = root.path().join("data/map.redb");
         let node = node(&network).data_dir(root.path().join("data")).join().await?;
         let mut durable = Self { node, network, file, backup: Vec::new(), _root: root };
@@ -188,7 +192,7 @@ async fn a_file_that_is_touched_or_loses_its_lock_file_stays() -> Result {
 async fn a_directory_that_another_node_has_taken_is_left_to_it() -> Result {
     let (durable, other) = (Durable::new().await?, Durable::new().await?);
     fs::remove_dir_all(durable.directory())?;
-    std::os::unix::fs::symlink(other.directory(), durable.directory())?;
+    symlink(other.directory(), durable.directory())?;
     let map = durable.node.map();
     assert!(matches!(map.put("a", "1").stored().at_least(1).await?, Outcome::Open(_)));
     let refused = map.put("b", "2").await;
@@ -215,6 +219,72 @@ async fn nothing_counts_as_stored_until_the_file_can_be_written_anew() -> Result
     fs::remove_dir(obstacle)?;
     until(|| map.status().store_error.is_none()).await;
     assert!(durable.survives_a_crash().await?);
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_loss_that_cannot_be_repaired_is_in_the_status_without_a_write() -> Result {
+    for stops in [false, true] {
+        let durable = Durable::new().await?;
+        let (map, obstacle) = (durable.node.map(), durable.file.with_extension("new"));
+        fs::create_dir(&obstacle)?;
+        fs::remove_file(&durable.file)?;
+        match stops {
+            true => durable.node.clone().abort().await,
+            false => until(|| map.status().store_error.is_some()).await,
+        }
+        assert!(map.status().store_error.is_some_and(|why| why.contains("was removed")));
+        if !stops {
+            fs::remove_dir(obstacle)?;
+            until(|| map.status().store_error.is_none()).await;
+            assert!(durable.survives_a_crash().await?);
+        }
+    }
+    Ok(())
+}
+
+impl Durable {
+    /// A node whose file is reached through two relative links, which lead nowhere at the start. Returns the target, too.
+    async fn linked() -> Result<(Self, PathBuf)> {
+        let root = tempdir()?;
+        let path = |name| root.path().join(name);
+        fs::create_dir(path("data"))?;
+        fs::create_dir(path("volume"))?;
+        symlink("../current", path("data/map.redb"))?;
+        symlink("volume/a.redb", path("current"))?;
+        let target = path("volume/a.redb");
+        Ok((Self::within(root).await?, target))
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_linked_file_is_written_anew_at_its_target() -> Result {
+    let (durable, target) = Durable::linked().await?;
+    assert!(durable.is_in(&fs::read(&target)?).await?);
+    fs::write(&target, &durable.backup)?;
+    durable.store("overwritten").await?;
+    assert!(durable.is_in(&fs::read(&target)?).await?);
+    assert!(fs::read(target.with_extension("redb.found-1"))? == durable.backup);
+
+    fs::remove_file(&target)?;
+    fs::remove_file(durable.directory().join("lock"))?;
+    durable.store("removed").await?;
+    assert!(durable.is_in(&fs::read(&target)?).await?);
+    assert_eq!(durable.file.read_link()?, Path::new("../current"));
+    assert_eq!(fs::read_dir(durable.directory())?.count(), 2, "the link and the lock");
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_link_that_has_changed_is_not_followed() -> Result {
+    let (durable, target) = Durable::linked().await?;
+    let backup = target.with_file_name("backup");
+    fs::write(&backup, &durable.backup)?;
+    fs::remove_file(&durable.file)?;
+    symlink(&backup, &durable.file)?;
+    durable.store("later").await?;
+    assert!(!durable.file.is_symlink() && durable.survives_a_crash().await?);
+    assert!(fs::read(backup)? == durable.backup);
     Ok(())
 }
 
