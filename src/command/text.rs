@@ -5,7 +5,7 @@ use std::io::{self, IsTerminal, Read};
 use std::mem;
 use std::path::Path;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use rumormill::node::decode_text;
 
 use super::output::log_info;
@@ -28,6 +28,7 @@ pub(super) fn read_input(path: Option<&Path>, limit: u64) -> Result<Vec<u8>> {
 pub(super) fn open_input(path: Option<&Path>) -> Result<Box<dyn Read>> {
     if let Some(path) = file(path) {
         let file = File::open(path).with_context(|| format!("cannot read {}", path.display()))?;
+        ensure!(!path.is_dir(), "cannot read {}: it is a directory", path.display());
         return Ok(Box::new(file));
     }
     if io::stdin().is_terminal() {

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use http_body_util::BodyExt;
 use hyper::StatusCode;
 use hyper::body::{Body, Incoming};
+use tokio::sync::watch;
 use tokio::time::timeout;
 
 use super::query::{BadUrl, Query};
@@ -16,6 +17,12 @@ use crate::cluster::{SendError, ServiceError};
 pub(super) struct Exchange {
     pub(super) query: Query,
     pub(super) service: Service,
+}
+
+/// The body of a request.
+pub(super) struct Upload {
+    body: Incoming,
+    input_ended: watch::Receiver<bool>,
 }
 
 /// An error response.
@@ -52,14 +59,34 @@ impl From<ServiceError> for Failure {
     }
 }
 
+impl Upload {
+    pub(super) fn new(body: Incoming, input_ended: watch::Receiver<bool>) -> Self {
+        Self { body, input_ended }
+    }
+
+    /// The next part; `None` after the last. The server has passed on all that it has read when the input ends, so a body
+    /// that is still pending then is truncated.
+    async fn next(&mut self) -> Result<Option<Bytes>, Failure> {
+        let broken = || Failure::invalid("the body is truncated or malformed");
+        tokio::select! {
+            biased;
+            frame = self.body.frame() => {
+                let frame = frame.transpose().map_err(|_| broken())?;
+                Ok(frame.map(|frame| frame.into_data().unwrap_or_default()))
+            }
+            _ = self.input_ended.wait_for(|&ended| ended) => Err(broken()),
+        }
+    }
+}
+
 /// Reads a body of at most `limit` bytes. It may take any time, as long as it keeps arriving.
-pub(super) async fn read(mut body: Incoming, limit: usize) -> Result<Bytes, Failure> {
+pub(super) async fn read(mut upload: Upload, limit: usize) -> Result<Bytes, Failure> {
     let mut bytes = Vec::new();
-    while body.size_hint().lower().saturating_add(bytes.len() as u64) <= limit as u64 {
-        match timeout(IDLE_TIMEOUT, body.frame()).await {
-            Ok(Some(Ok(frame))) => bytes.extend_from_slice(&frame.into_data().unwrap_or_default()),
-            Ok(None) => return Ok(bytes.into_boxed_slice().into()),
-            Ok(Some(Err(_))) => return Err(Failure::invalid("the body is truncated or malformed")),
+    while upload.body.size_hint().lower().saturating_add(bytes.len() as u64) <= limit as u64 {
+        match timeout(IDLE_TIMEOUT, upload.next()).await {
+            Ok(Ok(Some(part))) => bytes.extend_from_slice(&part),
+            Ok(Ok(None)) => return Ok(bytes.into_boxed_slice().into()),
+            Ok(Err(broken)) => return Err(broken),
             Err(_idle) => {
                 count_slow();
                 let reason = format!("no part of the body has arrived for {IDLE_TIMEOUT:?}");

@@ -13,7 +13,8 @@ impl Exchange {
         let (tags, mut states) = (self.query.tags()?, Vec::new());
         while let Some(name) = self.query.take::<String>("state")? {
             let state = State::ALL.into_iter().find(|state| state.name() == name);
-            states.push(state.ok_or(BadUrl::Value("state", name))?);
+            let names = State::ALL.map(State::name).join(", ");
+            states.push(state.ok_or(BadUrl::Choice("state", name, format!("one of {names}")))?);
         }
         self.query.finish()?;
         let mut members = self.service.members();

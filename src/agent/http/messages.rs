@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use hyper::StatusCode;
-use hyper::body::Incoming;
 use tokio::time::timeout;
 
-use super::exchange::{Exchange, Failure, read};
+use super::exchange::{Exchange, Failure, Upload, read};
 use super::response::{EVENTS, Response, json, stream};
 use crate::agent::protocol::confirmation::Kind;
 use crate::agent::protocol::request::Payload;
@@ -20,7 +19,7 @@ use crate::subject::Subject;
 const SEND_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// This route was released ignoring parameters, so it takes no [`Exchange`].
-pub(super) async fn broadcast(service: &Service, body: Incoming) -> Result<Response, Failure> {
+pub(super) async fn broadcast(service: &Service, body: Upload) -> Result<Response, Failure> {
     let message = read(body, MAX_MESSAGE).await?;
     if message.is_empty() {
         return Err(Failure::invalid("the message is empty; nothing was sent"));
@@ -32,7 +31,7 @@ pub(super) async fn broadcast(service: &Service, body: Incoming) -> Result<Respo
 
 impl Exchange {
     /// A requirement that is not met is an error status, with the same document.
-    pub(super) async fn publish(self, topic: String, body: Incoming) -> Result<Response, Failure> {
+    pub(super) async fn publish(self, topic: String, body: Upload) -> Result<Response, Failure> {
         Subject::new(&topic).map_err(Failure::invalid)?;
         let wanted = self.query.into_requirement()?;
         if let Some(wanted) = &wanted {

@@ -1,8 +1,6 @@
 //! Queries and statistics over HTTP.
 
-use hyper::body::Incoming;
-
-use super::exchange::{Exchange, Failure, read};
+use super::exchange::{Exchange, Failure, Upload, read};
 use super::response::{JSON, Response, json, stream};
 use crate::agent::protocol::data::Data;
 use crate::agent::protocol::gauges::Collect;
@@ -22,7 +20,7 @@ struct Document {
 }
 
 impl Exchange {
-    pub(super) async fn ask(self, name: String, body: Incoming) -> Result<Response, Failure> {
+    pub(super) async fn ask(self, name: String, body: Upload) -> Result<Response, Failure> {
         let to = self.query.into_selection()?;
         let payload = Data(read(body, MAX_MESSAGE).await?);
         let asked = Some(self.service.query(Query { name, payload, to }).await?);

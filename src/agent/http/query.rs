@@ -1,6 +1,6 @@
 //! The parameters of a URL. An unknown one is an error, so no condition of a request is silently ignored.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -9,18 +9,26 @@ use percent_encoding::percent_decode_str;
 use crate::agent::protocol::confirmation::Confirmation;
 use crate::agent::protocol::selection::Selection;
 
-/// The parameters that have not been taken yet.
-pub(super) struct Query(Vec<(String, String)>);
+pub(super) struct Query {
+    /// The parameters that have not been taken yet.
+    rest: Vec<(String, String)>,
+    /// The names that the route has asked for.
+    known: BTreeSet<&'static str>,
+}
 
 /// What is wrong with a URL.
 #[derive(PartialEq, Debug, thiserror::Error)]
 pub(super) enum BadUrl {
     #[error("the URL is not percent-encoded UTF-8")]
     Encoding,
-    #[error("the parameter {0:?} is unknown here, or repeated")]
-    Unknown(String),
+    #[error("the parameter {0:?} is unknown; this request takes {1}")]
+    Unknown(String, String),
+    #[error("the parameter `{0}` is repeated")]
+    Repeated(String),
     #[error("{1:?} is not a value of the parameter `{0}`")]
     Value(&'static str, String),
+    #[error("{1:?} is not a value of the parameter `{0}`; use {2}")]
+    Choice(&'static str, String, String),
 }
 
 pub(super) fn decode(text: &str) -> Result<String, BadUrl> {
@@ -35,12 +43,13 @@ impl Query {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
             Ok((decode(name)?, decode(value)?))
         });
-        pairs.collect::<Result<_, _>>().map(Self)
+        Ok(Self { rest: pairs.collect::<Result<_, _>>()?, known: BTreeSet::new() })
     }
 
     pub(super) fn take<T: FromStr>(&mut self, name: &'static str) -> Result<Option<T>, BadUrl> {
-        let index = self.0.iter().position(|(key, _)| key == name);
-        let value = index.map(|index| self.0.remove(index).1);
+        self.known.insert(name);
+        let index = self.rest.iter().position(|(key, _)| key == name);
+        let value = index.map(|index| self.rest.remove(index).1);
         value.map(|value| value.parse().or(Err(BadUrl::Value(name, value)))).transpose()
     }
 
@@ -49,13 +58,13 @@ impl Query {
         match self.take::<String>(name)?.as_deref() {
             None | Some("false") => Ok(false),
             Some("" | "true") => Ok(true),
-            Some(other) => Err(BadUrl::Value(name, other.into())),
+            Some(other) => Err(BadUrl::Choice(name, other.into(), "true or false".into())),
         }
     }
 
     /// Takes all other parameters as a delivery requirement. `None` if there are none.
     pub(super) fn into_requirement(mut self) -> Result<Option<Confirmation>, BadUrl> {
-        if self.0.is_empty() {
+        if self.rest.is_empty() {
             return Ok(None);
         }
         let within = self.take("within_ms")?.map(Duration::from_millis);
@@ -82,7 +91,7 @@ impl Query {
         while let Some(tag) = self.take::<String>("tag")? {
             match tag.split_once('=') {
                 Some((key, value)) if tags.insert(key.into(), value.into()).is_none() => {}
-                _ => return Err(BadUrl::Value("tag", tag)),
+                _ => return Err(BadUrl::Choice("tag", tag, "KEY=VALUE, once for each key".into())),
             }
         }
         Ok(tags)
@@ -90,7 +99,12 @@ impl Query {
 
     /// Checks that all parameters were taken.
     pub(super) fn finish(self) -> Result<(), BadUrl> {
-        self.0.into_iter().next().map_or(Ok(()), |(name, _)| Err(BadUrl::Unknown(name)))
+        let Some((name, _)) = self.rest.into_iter().next() else { return Ok(()) };
+        Err(match Vec::from_iter(self.known) {
+            known if known.contains(&&name[..]) => BadUrl::Repeated(name),
+            known if known.is_empty() => BadUrl::Unknown(name, "none".into()),
+            known => BadUrl::Unknown(name, known.join(", ")),
+        })
     }
 }
 

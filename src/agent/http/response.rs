@@ -21,7 +21,7 @@ use crate::agent::service::stream::Source;
 pub(super) const JSON: &str = "application/json";
 pub(super) const EVENTS: &str = "text/event-stream";
 
-/// The time without an event after which a client gets a comment as a keep-alive.
+/// The time without an event after which a client gets a keep-alive. Writing it shows whether the client has gone.
 const QUIET: Duration = Duration::from_secs(4);
 
 /// A complete body, or a stream.
@@ -49,7 +49,11 @@ pub(super) fn content(kind: &'static str, content: impl Into<Bytes>) -> Response
 /// A response whose body is made by a task, which ends with the connection.
 pub(super) fn stream(kind: &'static str, source: impl Source, service: Service) -> Response {
     let (client, batches) = mpsc::channel(1);
-    let keep_alive = if kind == EVENTS { ":\n\n" } else { "" };
+    let keep_alive = match kind {
+        EVENTS => ":\n\n",
+        JSON => "\n",
+        _ => "",
+    };
     tokio::spawn(async move {
         tokio::select! {
             () = client.closed() => {}

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use hyper::body::Incoming;
 use hyper::header::{self, HeaderValue};
 use hyper::http::request::Parts;
 use hyper::{Method, Request, StatusCode};
@@ -12,7 +11,7 @@ use rand::TryRng;
 use rand::rngs::SysRng;
 use tokio::time::timeout;
 
-use super::exchange::{Exchange, Failure};
+use super::exchange::{Exchange, Failure, Upload};
 use super::guard::{Access, Guard, Refusal};
 use super::query::{Query, decode};
 use super::response::{EVENTS, Response, content, json, stream, text};
@@ -118,14 +117,14 @@ pub(super) fn kind(path: &str) -> Kind {
 }
 
 pub(super) async fn respond(
-    request: Request<Incoming>,
+    request: Request<Upload>,
     slot: &Slot,
     guard: &Guard,
     service: &Service,
 ) -> Response {
     let (head, body) = request.into_parts();
     let Some((route, name)) = Route::of(head.uri.path()) else {
-        return text(StatusCode::NOT_FOUND, "there is no such page");
+        return text(StatusCode::NOT_FOUND, &unknown(head.uri.path()));
     };
     let (access, allowed) = (route.access(&head.method), route.methods());
     if let Err(refusal) = guard.check(&head, access) {
@@ -148,11 +147,23 @@ pub(super) async fn respond(
     }
 }
 
+/// Explains a path without a route.
+fn unknown(path: &str) -> String {
+    let usage = match path {
+        "/publish" => "POST /publish/TOPIC",
+        "/subscribe" => "GET /subscribe/PATTERN",
+        "/query" => "POST /query/NAME",
+        "/stats" => "GET /stats/NAME",
+        _ => return "there is no such page".into(),
+    };
+    format!("the path is incomplete; use {usage}")
+}
+
 async fn dispatch(
     route: Route,
     name: &str,
     head: &Parts,
-    body: Incoming,
+    body: Upload,
     service: &Service,
 ) -> Result<Response, Failure> {
     let name = decode(name)?;
@@ -179,7 +190,7 @@ async fn dispatch(
         Route::List => exchange()?.list().await,
         Route::Watch => exchange()?.watch().await,
         Route::Export => exchange()?.export().await,
-        Route::Import => exchange()?.import(body).await,
+        Route::Import => exchange()?.import(&head.headers, body).await,
         Route::Publish => exchange()?.publish(name, body).await,
         Route::Subscribe => exchange()?.subscribe(&name).await,
         Route::Query => exchange()?.ask(name, body).await,

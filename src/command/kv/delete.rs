@@ -6,20 +6,23 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use rumormill::agent::protocol::Answer;
-use rumormill::agent::protocol::map::{self, DeletePrefix, Written};
+use rumormill::agent::protocol::map::{self, Change, DeletePrefix, Get, Lookup, Prefix, Written};
 use rumormill::agent::protocol::request::Request;
 use rumormill::cluster::map::Write;
 use serde_json::Value;
 use tokio::time::timeout;
 
-use super::warn_unless;
 use super::write::{Confirming, report, report_keys};
+use super::{stream, warn_unless};
 use crate::command::Outcome;
 use crate::command::local::{Target, unexpected};
-use crate::command::output::Output;
+use crate::command::output::{Output, log_warn, printable};
 
 /// How often the node is checked while it deletes many keys.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+
+/// How long a hint may delay a delete. Reads wait on a node that is not synchronised.
+const HINT_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Args)]
 pub(super) struct Delete {
@@ -41,9 +44,14 @@ pub(super) async fn run(target: &Target, delete: &Delete, output: Output) -> Res
     let (key, wanted) = (key.clone().unwrap_or_default(), confirming.wanted()?);
     if !prefix && !everything {
         Write::delete(&key).validate()?;
+        let hint = timeout(HINT_TIMEOUT, hint(target, &key)).await;
         let request = Request::Delete(map::Delete { key, wanted });
         let written = confirming.send(&mut target.connect().await?, &request).await?;
-        return report(&written, "deleted", output);
+        let outcome = report(&written, "deleted", output)?;
+        if let Ok(Ok(Some(hint))) = hint {
+            log_warn(printable(&hint));
+        }
+        return Ok(outcome);
     }
     ensure!(
         everything || !key.is_empty(),
@@ -53,6 +61,24 @@ pub(super) async fn run(target: &Target, delete: &Delete, output: Output) -> Res
     let written = send(target, &request).await?;
     warn_unless(written.synchronized != Some(false));
     report_keys(&written, "deleted", output)
+}
+
+/// A hint if the key does not exist, and seems to be meant as a prefix.
+async fn hint(target: &Target, key: &str) -> Result<Option<String>> {
+    let (mut node, prefix) = (target.connect().await?, key.trim_end_matches('*'));
+    let lookup = node.ask::<Value>(&Request::Get(Get { key: key.into() })).await?;
+    if !matches!(lookup, Answer::Value(Lookup { item: None, .. })) {
+        return Ok(None);
+    }
+    node.write(&Request::List(Prefix { prefix: prefix.into() })).await?;
+    let remaining = match prefix {
+        "" => "all keys remain; to delete them, use --everything".into(),
+        _ => format!(
+            "those that begin with `{prefix}` remain; to delete them, give that with --prefix"
+        ),
+    };
+    let has_keys = matches!(stream::next(&mut node).await?, Change::Put(_));
+    Ok(has_keys.then(|| format!("there was no key `{key}`, and {remaining}")))
 }
 
 /// The time depends on the number of keys, so this waits as long as the node answers other requests.

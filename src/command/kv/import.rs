@@ -8,6 +8,7 @@ mod etcd;
 mod format;
 mod json;
 mod plain;
+mod shell;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -118,7 +119,10 @@ fn read(
     let mut entries = Entries::within(capacity);
     let read = match format {
         None | Some(Format::Jsonl | Format::Plain) => plain::read(text, stated, &mut entries),
-        Some(Format::Env) => dotenv::read(text, &mut entries),
+        Some(Format::Env) => {
+            let is_guessed = stated.or_else(|| file.and_then(Format::of_name)).is_none();
+            dotenv::read(text, is_guessed, &mut entries)
+        }
         Some(Format::Csv) => csv::read(text, &mut entries),
         Some(Format::Consul) => consul::read(text, stated.is_some(), &mut entries),
         Some(Format::Etcd) => etcd::read(text, stated.is_some(), &mut entries),

@@ -35,6 +35,14 @@ async fn begin(cluster: &Cluster, request: &str, length: usize) -> Result<Duplex
     Ok(client)
 }
 
+/// Sends a whole request, and closes the writing half.
+async fn half_closed(cluster: &Cluster, request: &str, body: &str) -> Result<DuplexStream> {
+    let mut client = begin(cluster, request, body.len()).await?;
+    client.write_all(body.as_bytes()).await?;
+    client.shutdown().await?;
+    Ok(client)
+}
+
 async fn rest(mut client: DuplexStream) -> Result<String> {
     let mut response = String::new();
     client.read_to_string(&mut response).await?;
@@ -129,10 +137,82 @@ async fn a_quiet_stream_has_keep_alives_and_an_end() -> Result<()> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_probe_may_close_its_writing_half() -> Result<()> {
-    let cluster = node().await?;
-    let mut client = begin(&cluster, "GET /live", 0).await?;
-    client.shutdown().await?;
-    assert!(rest(client).await?.ends_with("\r\n\r\nlive\n"));
+async fn a_finite_request_is_answered_after_a_half_close() -> Result<()> {
+    let (cluster, long) = (node().await?, "x".repeat(8 * BUFFER));
+    cluster.respond("slow", |_| async {
+        sleep(HALF_CLOSED_TIMEOUT * 2).await;
+        Ok("late")
+    })?;
+    for (request, body, status, part) in [
+        ("GET /live", "", 200, "\r\n\r\nlive\n"),
+        ("PUT /kv/a?all", &long[..], 200, r#""outcome":"met""#),
+        ("GET /kv/a", "", 200, &long),
+        ("POST /import", "b=1", 200, r#""writes":1"#),
+        ("GET /export", "", 200, "{\"key\":\"b\",\"text\":\"1\"}\n"),
+        ("GET /kv", "", 200, "]}\n"),
+        ("DELETE /kv/a", "", 200, r#""writes":1"#),
+        ("POST /messages", "a", 200, r#""sequence":0"#),
+        ("POST /publish/a", "a", 200, r#""messages":1"#),
+        ("GET /stats/a", "", 200, r#""total""#),
+        ("POST /query/slow?within_ms=600000", "", 200, r#""answered":1"#),
+        ("GET /watch?since=1", "", 400, "since"),
+    ] {
+        let response = rest(half_closed(&cluster, request, body).await?).await?;
+        let has_status = response.starts_with(&format!("HTTP/1.0 {status}"));
+        assert!(has_status && response.contains(part), "{request}: {response}");
+    }
     Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_chunked_body_counts_only_with_its_last_chunk() -> Result<()> {
+    let cluster = node().await?;
+    for (end, status, value) in [("", 400, None), ("0\r\n\r\n", 200, Some("on".into()))] {
+        let mut client = connect(&cluster).await?;
+        let head =
+            format!("PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {TOKEN}");
+        let request = format!("{head}\r\nTransfer-Encoding: chunked\r\n\r\n2\r\non\r\n{end}");
+        client.write_all(request.as_bytes()).await?;
+        client.shutdown().await?;
+        let response = rest(client).await?;
+        assert!(response.starts_with(&format!("HTTP/1.1 {status}")), "{response}");
+        assert_eq!(cluster.map().get("a"), value);
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_endless_stream_ends_with_its_input() -> Result<()> {
+    let cluster = node().await?;
+    for request in ["GET /watch", "GET /subscribe/a", "GET /updates"] {
+        timeout(IDLE_TIMEOUT, rest(half_closed(&cluster, request, "").await?)).await??;
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_client_with_an_open_connection_waits_for_any_time() -> Result<()> {
+    let (cluster, request) = (node().await?, "PUT /kv/a?at_least=2&within_ms=600000");
+    let (open, closed) =
+        (begin(&cluster, request, 0).await?, half_closed(&cluster, request, "").await?);
+    let response = timeout(HALF_CLOSED_TIMEOUT * 2, rest(closed)).await??;
+    assert!(response.starts_with("HTTP/1.0 500") && response.contains("cancelled"), "{response}");
+    assert!(rest(open).await?.starts_with("HTTP/1.0 503"));
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_abandoned_query_frees_its_slot() -> Result<()> {
+    let cluster = node().await?;
+    cluster.respond("never", |_| pending::<Result<&str>>())?;
+    let (guard, (mut client, stream)) = (Guard::new(true, &[]), duplex(BUFFER));
+    guard.set_token(Some(TOKEN.parse()?));
+    let (slot, service) = (Slots::new(Duration::ZERO).acquire().await, Service::new(&cluster));
+    let head =
+        format!("POST /query/never?within_ms=600000 HTTP/1.0\r\nAuthorization: Bearer {TOKEN}");
+    client.write_all(format!("{head}\r\n\r\n").as_bytes()).await?;
+    let mut served = std::pin::pin!(serve(stream, &slot, &guard, &service));
+    assert!(timeout(IDLE_TIMEOUT, &mut served).await.is_err());
+    drop(client);
+    Ok(timeout(IDLE_TIMEOUT, served).await?)
 }

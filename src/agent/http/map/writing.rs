@@ -1,9 +1,10 @@
 //! Writes to the map over HTTP.
 
-use hyper::StatusCode;
-use hyper::body::Incoming;
+use hyper::header::CONTENT_TYPE;
+use hyper::{HeaderMap, StatusCode};
+use serde::Serialize;
 
-use crate::agent::http::exchange::{Exchange, Failure, read};
+use crate::agent::http::exchange::{Exchange, Failure, Upload, read};
 use crate::agent::http::response::{Response, json};
 use crate::agent::protocol::confirmation::Kind;
 use crate::agent::protocol::map::import::{self, ImportError};
@@ -14,34 +15,62 @@ use crate::cluster::map::{InvalidEntry, MAX_VALUE, Refusal, WriteError};
 /// The maximum size of an import in bytes. Any one line of an export fits.
 const LARGEST_IMPORT: usize = 4 << 20;
 
+const NO_CSV: &str = "nothing was imported: the body must be JSON lines or lines of key=value; \
+    for CSV, use `rumormill kv import --format csv`";
+
+/// The response to a write.
+#[derive(Serialize)]
+struct Document {
+    #[serde(flatten)]
+    written: Written,
+    /// What an import may have misread.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
+}
+
 impl Exchange {
     pub(in crate::agent::http) async fn put(
         mut self,
         key: String,
-        body: Incoming,
+        body: Upload,
     ) -> Result<Response, Failure> {
-        let value = read(body, MAX_VALUE).await?;
         let is_ephemeral = self.query.flag("ephemeral")?;
-        let (entry, wanted) = (Entry::new(key, value)?, self.query.into_requirement()?);
-        Ok(outcome(self.service.put(&entry, is_ephemeral, wanted.as_ref()).await?))
+        let wanted = self.query.into_requirement()?;
+        let entry = Entry::new(key, read(body, MAX_VALUE).await?)?;
+        Ok(outcome(self.service.put(&entry, is_ephemeral, wanted.as_ref()).await?, Vec::new()))
     }
 
     pub(in crate::agent::http) async fn delete(self, key: &str) -> Result<Response, Failure> {
         let wanted = self.query.into_requirement()?;
-        Ok(outcome(self.service.delete(key, wanted.as_ref()).await?))
+        Ok(outcome(self.service.delete(key, wanted.as_ref()).await?, Vec::new()))
     }
 
-    pub(in crate::agent::http) async fn import(self, body: Incoming) -> Result<Response, Failure> {
-        let entries = import::parse(&read(body, LARGEST_IMPORT).await?).map_err(Unwritten::from)?;
+    pub(in crate::agent::http) async fn import(
+        self,
+        headers: &HeaderMap,
+        body: Upload,
+    ) -> Result<Response, Failure> {
         let wanted = self.query.into_requirement()?;
-        Ok(outcome(self.service.import(entries, wanted.as_ref()).await?))
+        if is_csv(headers) {
+            return Err(Failure(StatusCode::UNSUPPORTED_MEDIA_TYPE, NO_CSV.into()));
+        }
+        let file = read(body, LARGEST_IMPORT).await?;
+        let (entries, warnings) = import::parse(&file).map_err(Unwritten::from)?;
+        Ok(outcome(self.service.import(entries, wanted.as_ref()).await?, warnings))
     }
 }
 
+fn is_csv(headers: &HeaderMap) -> bool {
+    let value = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok());
+    let media_type = value.and_then(|value| value.split(';').next());
+    media_type.is_some_and(|it| it.trim().eq_ignore_ascii_case("text/csv"))
+}
+
 /// A requirement that is not met is an error status, although the write was made.
-fn outcome(written: Written) -> Response {
-    let mut response = json(&written);
-    if written.proof.is_some_and(|proof| proof.outcome != Kind::Met) {
+fn outcome(written: Written, warnings: Vec<String>) -> Response {
+    let is_missed = written.proof.as_ref().is_some_and(|proof| proof.outcome != Kind::Met);
+    let mut response = json(&Document { written, warnings });
+    if is_missed {
         *response.status_mut() = StatusCode::GATEWAY_TIMEOUT;
     }
     response

@@ -3,23 +3,49 @@
 //! A file has one entry per line: all as JSON objects, as an export writes them, or all as `key=value`. Blank lines and
 //! `#` comments are ignored.
 
+mod warnings;
+
 use std::collections::HashMap;
 
 use super::Entry;
 use crate::cluster::map::InvalidEntry;
 use crate::node::{NotText, decode_text};
+pub use warnings::{Resemblance, Warnings};
 
 /// Why nothing is imported.
 #[derive(Debug, thiserror::Error)]
 pub enum ImportError {
     #[error(transparent)]
-    Encoding(#[from] NotText),
+    Encoding(NotText),
+    #[error(
+        "line {0} is not text: the input seems to be binary; export from etcd with `-w json`, or store a file as one value with `rumormill kv put KEY --file FILE`"
+    )]
+    Binary(usize),
     #[error("line {0}: {1}")]
     Line(usize, LineError),
     #[error(
         "the map would take {needed} of {capacity} bytes; delete keys, or raise --map-capacity on all nodes"
     )]
     Full { needed: u64, capacity: u64 },
+}
+
+impl ImportError {
+    /// Tells binary data from UTF-16 by the beginning of the file. Text in UTF-16 is mostly ASCII characters.
+    pub fn of_encoding(error: NotText, beginning: &[u8]) -> Self {
+        let units = beginning.as_chunks::<2>().0;
+        let is_ascii = |unit: &&[u8; 2]| match **unit {
+            [0, byte] | [byte, 0] => byte.is_ascii_graphic() || byte.is_ascii_whitespace(),
+            _ => false,
+        };
+        match error {
+            NotText::Unmarked { line }
+                if units.iter().filter(is_ascii).count() <= units.len() / 2 =>
+            {
+                Self::Binary(line)
+            }
+            error => Self::Encoding(error),
+        }
+    }
 }
 
 /// What is wrong with a line.
@@ -43,19 +69,26 @@ pub enum LineError {
 
 const EXAMPLE: &str = r#"{"key":"flags/dark-mode","text":"on"}"#;
 
-/// The entries of a [text file](decode_text).
-pub fn parse(file: &[u8]) -> Result<Vec<Entry>, ImportError> {
-    let text = decode_text(file)?;
+/// The entries of a [text file](decode_text), and the warnings for a client that cannot state a format.
+pub fn parse(file: &[u8]) -> Result<(Vec<Entry>, Vec<String>), ImportError> {
+    let text = decode_text(file).map_err(|error| ImportError::of_encoding(error, file))?;
     let lines = text.lines().zip(1..).filter_map(|(line, number)| Some((content(line)?, number)));
     let mut lines = lines.peekable();
     let is_json = lines.peek().is_some_and(|(line, _)| line.starts_with('{'));
-    let mut numbers = HashMap::new();
+    let (mut numbers, mut warnings) = (HashMap::new(), Warnings::default());
     let mut read = |line, number| {
         let entry = if is_json { json(line) } else { assignment(line) }?;
+        if !is_json && let Some(Resemblance { format, reading }) = Resemblance::of(line) {
+            let advice =
+                format!("if that is not intended, use `rumormill kv import --format {format}`");
+            warnings.add(format_args!("line {number}"), &format!("{reading}; {advice}"));
+        }
         let first = numbers.insert(entry.key().to_owned(), number);
         first.map_or(Ok(entry), |first| Err(LineError::Duplicate(first)))
     };
-    lines.map(|(line, at)| read(line, at).map_err(|error| ImportError::Line(at, error))).collect()
+    let entries =
+        lines.map(|(line, at)| read(line, at).map_err(|error| ImportError::Line(at, error)));
+    Ok((entries.collect::<Result<_, _>>()?, warnings.into_lines()))
 }
 
 /// A line without the spaces around it; `None` if it is blank or a comment.
@@ -134,7 +167,7 @@ mod tests {
         ) {
             let entries: Vec<_> = map.iter().map(|(key, value)| entry(key, value)).collect();
             let lines = entries.iter().map(serde_json::to_string).collect::<Result<Vec<_>, _>>()?;
-            prop_assert_eq!(parse(&saved(&lines, &ending, encoding))?, entries);
+            prop_assert_eq!(parse(&saved(&lines, &ending, encoding))?.0, entries);
         }
 
         #[test]
@@ -147,14 +180,14 @@ mod tests {
             let line = |(key, value)| ["", key, "=", value, ""].join(&space);
             let lines: Vec<_> = map.iter().map(|(key, value)| line((&key[..], &value[..]))).collect();
             let entries: Vec<_> = map.iter().map(|(key, value)| entry(key, value)).collect();
-            prop_assert_eq!(parse(&saved(&lines, &ending, encoding))?, entries);
+            prop_assert_eq!(parse(&saved(&lines, &ending, encoding))?.0, entries);
         }
 
         #[test]
         fn any_text_is_read_or_refused_at_one_of_its_lines(text in "[{}\"'=#:,a \t\n]{0,30}") {
             match parse(text.as_bytes()) {
                 Err(ImportError::Line(line, _)) => prop_assert!((1..=text.lines().count()).contains(&line)),
-                other => prop_assert!(other?.len() <= text.matches('=').count()),
+                other => prop_assert!(other?.0.len() <= text.matches('=').count()),
             }
         }
     }
@@ -171,6 +204,10 @@ mod tests {
             (b"export A=1", "line 1: the key has a space"),
             (b"=1", "line 1: the key is empty"),
             (b"a=1\nb=\xe4", "line 2"),
+            (b"a\0=\0b\0", "line 1 has a NUL byte: the file seems to be in UTF-16"),
+            (b"\0a\0=\0\xe4", "line 1 has a NUL byte: the file seems to be in UTF-16"),
+            (&[0; 64], "line 1 is not text: the input seems to be binary"),
+            (b"app/binary\n\xff\xfe\0\napp/db\non\n", "line 2 is not text"),
         ] {
             let error = parse(file).expect_err(reason).to_string();
             assert!(error.starts_with(reason), "{error}");

@@ -41,6 +41,10 @@ pub(super) fn read(text: &mut Text<'_>, into: &mut Entries) -> Result<()> {
         if line.trim().is_empty() {
             continue;
         }
+        // Export-Csv of PowerShell names the type of its objects above the header.
+        if columns.is_none() && line.starts_with("#TYPE ") {
+            continue;
+        }
         // Excel takes the delimiter from a first line such as `sep=;`.
         if parser.is_none()
             && line.trim_end_matches(['\n', '\r']).trim_end_matches(DELIMITERS) == "sep="

@@ -1,12 +1,13 @@
 //! `.env` files. Nothing is taken from the environment, and nothing is run.
 
-use adotenv::{DiagnosticCode, Dialect, KeySyntax, Quote, ReferenceRules, parse_strict_with};
+use adotenv::{DiagnosticCode, Dialect, KeySyntax, Quote, parse_strict_with};
 use anyhow::{Context, Result, anyhow, ensure};
 use rumormill::agent::protocol::map::Entry;
 use rumormill::agent::protocol::map::import::content;
 use rumormill::cluster::map::MAX_VALUE;
 
 use super::entries::{Entries, Position};
+use super::shell;
 use super::text::{Line, Text};
 use crate::command::numbers::bytes;
 
@@ -17,8 +18,10 @@ const DIALECT: Dialect = Dialect::PORTABLE.with_keys(KeySyntax::NonWhitespace);
 const LONGEST: usize = 3 * MAX_VALUE;
 
 const EXPECTED: &str = "expected KEY=value, without spaces, quotes or commas in the key";
-const NOT_EXPANDED: &str = "the value refers to a variable or a command, and is stored as it is written; \
-    if that is intended, put it in single quotes";
+const AFTER_QUOTE: &str = "unexpected text after the closing quote; put the whole value within the quotes, \
+    a space before a comment, and each assignment in its own line";
+const COMMENT: &str = "this looks like a .env file, so the # and what follows are dropped as a comment; \
+    quote the value to keep them, or confirm with --format env";
 
 /// Whether a line begins an assignment.
 pub(super) fn is_assignment(line: &str) -> bool {
@@ -31,12 +34,14 @@ fn is_key(key: &str) -> bool {
     !key.contains(['"', '\'', ',', ';'])
 }
 
-/// The parser keeps much about each line, so it gets one assignment at a time.
-pub(super) fn read(text: &mut Text<'_>, into: &mut Entries) -> Result<()> {
+/// The parser keeps much about each line, so it gets one assignment at a time. If the format `is_guessed` from the
+/// content, a comment that could be part of its value gets a warning.
+pub(super) fn read(text: &mut Text<'_>, is_guessed: bool, into: &mut Entries) -> Result<()> {
     while let Some(line) = text.line()? {
         if content(&line.text).is_some() {
             let position = Position::Line(line.number);
-            let entry = statement(&line, text).and_then(|it| entry(&it, position, into));
+            let entry =
+                statement(&line, text).and_then(|it| entry(&it, position, is_guessed, into));
             into.add(position, entry)?;
         }
     }
@@ -67,15 +72,25 @@ fn is_unterminated(statement: &str) -> bool {
         .is_err_and(|error| error.code() == DiagnosticCode::UnterminatedQuote)
 }
 
-fn entry(statement: &str, position: Position, into: &mut Entries) -> Result<Entry> {
-    let document = parse_strict_with(statement, DIALECT).map_err(|it| anyhow!(it.message()))?;
+fn entry(
+    statement: &str,
+    position: Position,
+    is_guessed: bool,
+    into: &mut Entries,
+) -> Result<Entry> {
+    let document = parse_strict_with(statement, DIALECT).map_err(|error| match error.code() {
+        DiagnosticCode::TrailingText => anyhow!(AFTER_QUOTE),
+        _ => anyhow!(error.message()),
+    })?;
     let assignment = document.entries().next().context(EXPECTED)?;
     let value = assignment.value().context(EXPECTED)?;
     let entry = Entry::new(assignment.key(), value.to_owned())?;
-    let rules = ReferenceRules::COMPOSE.with_commands(true);
-    let has_backticks = assignment.quote() != Quote::Single && value.matches('`').count() > 1;
-    if has_backticks || assignment.references().iter().any(|it| it.is_eligible(rules)) {
-        into.warn(position, NOT_EXPANDED);
+    if let Some(warning) = shell::difference(assignment) {
+        into.warn(position, warning);
+    }
+    let is_quoted = matches!(assignment.quote(), Quote::Single | Quote::Double);
+    if is_guessed && !is_quoted && assignment.inline_comment().is_some() {
+        into.warn(position, COMMENT);
     }
     Ok(entry)
 }

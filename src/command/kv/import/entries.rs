@@ -5,8 +5,7 @@ use std::fmt::{self, Display};
 
 use anyhow::{Context, Result, bail, ensure};
 use rumormill::agent::protocol::map::Entry;
-
-use crate::command::numbers::count;
+use rumormill::agent::protocol::map::import::Warnings;
 
 /// Where an entry is in the input, from 1.
 #[derive(Clone, Copy)]
@@ -22,14 +21,7 @@ pub(super) struct Entries {
     /// What the entries take of the map's capacity, and the most that they may take.
     size: u64,
     capacity: u64,
-    warnings: Vec<Warning>,
-}
-
-/// What applies to one or more parts of the input.
-struct Warning {
-    text: &'static str,
-    first: String,
-    others: usize,
+    warnings: Warnings,
 }
 
 impl Entries {
@@ -61,21 +53,17 @@ impl Entries {
         Ok(())
     }
 
-    /// Each text is reported once, with its first subject. No warning quotes a value, which may be a secret.
-    pub(super) fn warn(&mut self, subject: impl Display, text: &'static str) {
-        match self.warnings.iter_mut().find(|warning| warning.text == text) {
-            Some(warning) => warning.others += 1,
-            None => self.warnings.push(Warning { text, first: subject.to_string(), others: 0 }),
-        }
+    pub(super) fn warn(&mut self, subject: impl Display, text: &str) {
+        self.warnings.add(subject, text);
+    }
+
+    pub(super) fn warn_in_general(&mut self, text: &str) {
+        self.warnings.add_general(text);
     }
 
     /// The entries and the warnings.
     pub(super) fn finish(self) -> (Vec<Entry>, Vec<String>) {
-        let warnings = self.warnings.iter().map(|Warning { text, first, others }| match *others {
-            0 => format!("{first}: {text}"),
-            others => format!("{first} and {} more: {text}", count(others)),
-        });
-        (self.entries, warnings.collect())
+        (self.entries, self.warnings.into_lines())
     }
 }
 

@@ -14,7 +14,7 @@ use super::json::{Array, Document, base64};
 use super::text::Text;
 
 const LEASE: &str = "the lease is not imported, so the key never expires";
-const MORE: &str = "it lacks keys that etcd has; export without --limit to get all of them";
+const MORE: &str = "etcd has more keys than this export; export without --limit to get all of them";
 const NO_VALUES: &str = "no key has a value, as after --keys-only";
 
 #[derive(Deserialize)]
@@ -52,12 +52,12 @@ pub(super) fn read(text: &mut Text<'_>, is_stated: bool, into: &mut Entries) -> 
     };
     let document = Document::default();
     if document.read(text, Response(document.array(&mut add)))? {
-        into.warn("the export", MORE);
+        into.warn_in_general(MORE);
     }
     // etcd omits an empty value, too.
     if !has_values && into.len() > 0 {
         ensure!(is_stated, "{NO_VALUES}; to import empty values, add --format etcd");
-        into.warn("the export", NO_VALUES);
+        into.warn_in_general(NO_VALUES);
     }
     Ok(())
 }

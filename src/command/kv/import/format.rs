@@ -43,7 +43,7 @@ impl Format {
         })
     }
 
-    fn of_name(file: &Path) -> Option<Self> {
+    pub(super) fn of_name(file: &Path) -> Option<Self> {
         let name = file.file_name()?.to_string_lossy().to_lowercase();
         if name.ends_with(".csv") {
             return Some(Self::Csv);

@@ -42,8 +42,9 @@ proptest! {
         encoding in 0..4_u8,
     ) {
         let file = saved(&text, encoding);
-        if let Ok(entries) = import::parse(&file) {
-            prop_assert_eq!(named("-", &file).expect("entries").0, entries);
+        if let Ok((entries, warnings)) = import::parse(&file) {
+            let read = named("-", &file).expect("entries");
+            prop_assert_eq!((read.0, read.1.len()), (entries, warnings.len()));
         }
     }
 
@@ -118,6 +119,24 @@ fn a_file_is_read_as_its_author_means_it_or_with_a_warning() {
         (".env", "a='$b `c`'", "$b `c`", None),
         (".env", "a=$(b)", "$(b)", Some("line 1: the value refers to")),
         (".env", "a=`b`", "`b`", Some("line 1: the value refers to")),
+        ("-", "export a=b #42", "b", Some("line 1: this looks like a .env file, so the #")),
+        ("-", "a='b' # c", "b", None),
+        (".env", "export a=1 b=2", "1 b=2", Some("line 1: the value reaches to the end")),
+        (".env", "export a=2;", "2;", Some("line 1: the value reaches to the end")),
+        (".env", "a=1; export a", "1; export a", Some("line 1: the value reaches to the end")),
+        (".env", "a=1 B=2", "1 B=2", Some("line 1: the value reaches to the end")),
+        (".env", "a=1;", "1;", Some("line 1: the value reaches to the end")),
+        (".env", "export a=1 # b; c", "1", None),
+        (".env", "export a='1 B=2;'", "1 B=2;", None),
+        (".env", "a=how to export -Db=c", "how to export -Db=c", None),
+        (".env", "a=Server=b;UID=c;", "Server=b;UID=c;", None),
+        (".env", "a=text/html; charset=utf-8", "text/html; charset=utf-8", None),
+        (".env", r#"a="C:\tools\new""#, "C:\tools\new", Some(r"line 1: \n, \r and \t")),
+        (".env", r#"a="b\lib\new""#, "b\\lib\new", Some(r"line 1: \n, \r and \t")),
+        (".env", r#"a="C:\\tools\\new""#, r"C:\tools\new", None),
+        (".env", r#"a="Note:\n\tb""#, "Note:\n\tb", None),
+        ("-", "#TYPE System.Object\r\n\"Name\",\"Value\"\r\n\"a\",\"b\"\r\n", "b", None),
+        ("a.csv", "#TYPE System.Object\nName;Value\na;b", "b", None),
         ("a.csv", r#"{"key":"a","text":"b"}"#, "b", None),
         ("-", "Value;Key\n1,5;a\n;\n", "1,5", None),
         ("a.csv", "key,value,,\na,5\" disk,,", "5\" disk", None),
@@ -151,6 +170,17 @@ fn a_warning_is_given_once_with_its_number() {
 }
 
 #[test]
+fn only_a_guessed_format_warns_of_a_dropped_comment() -> Result<()> {
+    let file = "A=\"x\"\nT=Issue #42 is open";
+    let (_, warnings) = named("-", file)?;
+    assert!(
+        matches!(&warnings[..], [it] if it.starts_with("line 2: ") && it.ends_with("--format env"))
+    );
+    assert_eq!(read(file.as_bytes(), None, Some(Format::Env), 1000)?.1, [""; 0]);
+    Ok(())
+}
+
+#[test]
 fn what_would_be_misread_is_refused() {
     let pair = r#"{"key":"YQ==","flags":0,"value":"YQ=="}"#;
     for (name, file, reason) in [
@@ -159,6 +189,9 @@ fn what_would_be_misread_is_refused() {
         (".env", "a=1\nb='2\n'\nexport a=3", "line 4: line 1 has the same key"),
         (".env", "a=1\nb=\"2\nc=3", "line 2: the quote is never closed"),
         (".env", "a=\"1\nb=\"2\"", "line 1: unexpected text after the closing quote"),
+        (".env", "a=\"x\"#c", "a space before a comment"),
+        ("-", "a\0=\0b\0", "seems to be in UTF-16"),
+        ("-", "app/a\n\u{1}\0\0\0\n", "line 2 is not text: the input seems to be binary"),
         (".env", "export a", "line 1: expected KEY=value"),
         (".env", "a,b=c", "line 1: expected KEY=value"),
         ("a.csv", "a,\"1\r\n\"\r\n\r\na,2", "line 4: line 1 has the same key"),

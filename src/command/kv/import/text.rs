@@ -3,6 +3,7 @@
 use std::io::{self, Read};
 
 use anyhow::{Result, ensure};
+use rumormill::agent::protocol::map::import::ImportError;
 use rumormill::cluster::map::MAX_VALUE;
 use rumormill::node::NotText;
 
@@ -112,11 +113,13 @@ impl<'a> Text<'a> {
         let unfinished = if self.has_ended { 0 } else { 3 };
         if self.undecoded.len() - length > unfinished {
             let line = self.endings + endings(&chunk) + 1;
-            return Err(io::Error::other(match self.utf16 {
+            let error = match self.utf16 {
                 Some(_) => NotText::Utf16 { line },
                 None if self.undecoded.contains(&0) => NotText::Unmarked { line },
                 None => NotText::CodePage { line },
-            }));
+            };
+            let beginning = if self.length <= CHUNK as u64 { &self.undecoded[..] } else { &[] };
+            return Err(io::Error::other(ImportError::of_encoding(error, beginning)));
         }
         if !self.has_ended && chunk.ends_with('\r') {
             chunk.pop();
@@ -191,7 +194,8 @@ mod tests {
                 false => text.into_bytes(),
             };
             file.extend(garbage);
-            let whole = decode_text(&file).map(|it| it.to_string()).map_err(|it| it.to_string());
+            let whole = decode_text(&file).map(|it| it.to_string());
+            let whole = whole.map_err(|it| ImportError::of_encoding(it, &file).to_string());
             prop_assert!(read(&file).map_err(|it| it.to_string()) == whole);
         }
     }

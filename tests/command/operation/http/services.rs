@@ -76,6 +76,8 @@ fn timeless(mut document: Value) -> Value {
 fn the_curl_lines_of_the_manual_work() {
     let pair = Pair::start("curl");
     fs::write(pair.nodes.sockets.with_file_name("token"), TOKEN).expect("a file of the test");
+    fs::write(pair.nodes.sockets.with_file_name("flags.txt"), "a=1\nb=2\n")
+        .expect("a file of the test");
     let manual = include_str!("../../../../docs/operating.md");
     let lines = Vec::from_iter(manual.lines().filter(|line| line.starts_with("curl ")));
     let mut started = Vec::new();
@@ -93,6 +95,7 @@ fn the_curl_lines_of_the_manual_work() {
     subscription.says(r#"data: {"event":"subscribed","unaware":[]}"#);
     assert_eq!(curl("/kv/").finish().json()["outcome"], "met");
     watch.says(r#"data: {"event":"put","key":"flags/dark-mode","text":"on""#);
+    assert_eq!(curl("/import").finish().json()["writes"], 2);
     assert_eq!(curl("/publish/").finish().json()["confirmations"][0]["outcome"], "met");
     let message = subscription.says(r#"data: {"event":"message","topic":"orders.eu""#);
     assert!(message.ends_with("\"name\":\"web-1\",\"text\":\"two pizzas\"}\n"), "{message}");
@@ -169,7 +172,16 @@ fn bad_requests_get_their_cause_and_send_nothing() {
         ("POST /query/a?member=web-3", 404, "the name or address web-3"),
         ("GET /stats/a?tag=zone=b", 404, "the tag zone=b"),
         ("GET /stats/a?share=1", 400, "share"),
-        ("GET /members?state=up", 400, "state"),
+        ("GET /members?state=dead", 400, "`state`; use one of alive, suspected, failed, left"),
+        ("GET /stats/a?within=1s", 400, "takes all, by, member, tag, within_ms"),
+        ("POST /publish/a?within=1s", 400, "within_ms"),
+        ("GET /kv/a?all", 400, "takes none"),
+        ("GET /stats/a?by=a&by=b", 400, "`by` is repeated"),
+        ("GET /stats/a?all=1", 400, "use true or false"),
+        ("POST /publish", 404, "use POST /publish/TOPIC"),
+        ("GET /subscribe", 404, "use GET /subscribe/PATTERN"),
+        ("POST /query", 404, "use POST /query/NAME"),
+        ("GET /stats?by=zone", 404, "use GET /stats/NAME"),
     ] {
         let (code, reason) = pair.call(request, "");
         assert!(

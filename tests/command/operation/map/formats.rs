@@ -56,7 +56,7 @@ fn what_the_map_cannot_hold_is_named() {
             "key `more/leased`: the lease is not imported",
             "more/leased\ton\nmore/plain\ton\n",
         ),
-        ("etcd-limit.json", "the export: it lacks keys", "app/binary\t(3 bytes of binary data)\n"),
+        ("etcd-limit.json", "etcd has more keys than", "app/binary\t(3 bytes of binary data)\n"),
     ] {
         let imported = node.import(export, &[]);
         assert!(imported.err.starts_with(warning), "{imported:?}");
@@ -109,4 +109,11 @@ fn a_variable_of_the_importing_process_is_not_substituted() {
     let imported = import.finish();
     assert!(imported.err.starts_with("line 1: the value refers to a variable"), "{imported:?}");
     assert_eq!(node.ok("get URL"), "db/${SECRET}");
+}
+
+#[test]
+fn a_directory_is_refused_with_its_path() {
+    let nodes = Nodes::of("kv-directory");
+    let refused = nodes.replica(&[]).import("", &[]);
+    assert!(refused.error().contains("map/exports/: it is a directory"), "{refused:?}");
 }

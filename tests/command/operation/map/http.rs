@@ -122,3 +122,33 @@ fn a_node_without_seeds_is_not_ready_while_former_members_may_find_it() {
     let (code, _, reason) = get(site, "/ready");
     assert!(code == 503 && reason.contains("may still find the node"), "{code} {reason}");
 }
+
+#[test]
+fn an_import_names_what_it_may_have_misread() {
+    let nodes = Nodes::of("kv-import-http");
+    let (_node, _, site) = server(&nodes, &["--expected-size", "1"]);
+    let import = |body| document(&call(&site, "POST /import", body).1);
+    let doubtful = import("PORT=8080 # public\ndb,postgres://db/app?ssl=on\nb=2 # c");
+    let warnings = doubtful["warnings"].as_array().expect("warnings");
+    assert_eq!(warnings.len(), 2);
+    for (warning, (lines, format)) in
+        warnings.iter().zip([("line 1 and 1 more: ", "env"), ("line 2: ", "csv")])
+    {
+        let (warning, advice) =
+            (warning.to_string(), format!("`rumormill kv import --format {format}`"));
+        assert!(warning.contains(lines) && warning.contains(&advice), "{warning}");
+    }
+    assert_eq!(get(&site, "/kv/PORT").2, "8080 # public");
+    for body in ["a=1", r#"{"key":"a,b","text":"c=d #e"}"#] {
+        assert_eq!(import(body), json!({"writes": 1, "neighbors": 0}));
+    }
+
+    let (code, reason) = call(&site, "POST /import?format=csv", "new,1");
+    assert!(code == 400 && reason.contains(r#""format" is unknown"#), "{reason}");
+    let headers = format!(
+        "Host: {site}\r\nAuthorization: Bearer {TOKEN}\r\nContent-Type: Text/CSV; header=absent\r\n"
+    );
+    let (code, _, reason) = ask(&site, "POST /import", &headers, "new,a=1");
+    assert!(code == 415 && reason.contains("kv import --format csv"), "{reason}");
+    assert_eq!(get(&site, "/kv/new,a").0, 404);
+}

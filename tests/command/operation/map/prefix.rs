@@ -60,3 +60,23 @@ fn an_empty_prefix_or_a_refused_requirement_deletes_nothing() {
     }
     assert_eq!(node.ok("list"), "a/1\t1\na/2\t2\n");
 }
+
+#[test]
+fn a_prefix_without_the_flag_gets_a_hint() {
+    let nodes = Nodes::of("kv-prefix-hint");
+    let node = nodes.replica(&[]);
+    node.feed(&["import"], b"app=1\napp/a=2");
+    for (key, hint) in [
+        ("app/", Some("`app/` remain; to delete them, give that with --prefix")),
+        ("app/*", Some("`app/` remain; to delete them, give that with --prefix")),
+        ("*", Some("--everything")),
+        ("app", None),
+        ("other/", None),
+    ] {
+        let deleted = node.kv(&format!("delete {key}"));
+        assert!(deleted.code == Some(0) && deleted.err.starts_with("deleted"), "{deleted:?}");
+        assert_eq!(deleted.err.lines().count(), 1 + usize::from(hint.is_some()), "{deleted:?}");
+        assert!(hint.is_none_or(|hint| deleted.err.contains(hint)), "{deleted:?}");
+    }
+    assert_eq!(node.ok("list"), "app/a\t2\n");
+}
