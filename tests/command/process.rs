@@ -237,9 +237,11 @@ impl Lines {
         Self { lines, so_far: String::new() }
     }
 
+    /// Other lines do not prolong the wait.
     pub(crate) fn wait_for(&mut self, words: &str) -> String {
+        let since = Instant::now();
         loop {
-            match self.lines.recv_timeout(LIMIT) {
+            match self.lines.recv_timeout(LIMIT.saturating_sub(since.elapsed())) {
                 Ok(line) => {
                     self.so_far.push_str(&line);
                     if line.contains(words) {

@@ -177,7 +177,7 @@ fn both_sides_report_a_clock_that_is_a_day_ahead() {
     ahead.process.says_aside(&format!("the clock of {at} (a) is 24 h behind"));
     assert!(ahead.output("status", 0).contains(&format!("\nclocks: {at} (a) is 24 h behind")));
     ahead.output("kv put key value --share 1", 0);
-    node.says_aside("a write of the key \"key\"");
+    node.says_aside("the key \"key\", received from");
     let metrics = get(&site, "/metrics").2;
     let value = |name: &str| {
         metrics.lines().find_map(|line| line.strip_prefix(name)?.trim().parse::<f64>().ok())
