@@ -30,11 +30,15 @@ class Serving(Group):
             self.go_on(number)
         self.await_ready()
 
+    def map_size(self) -> int:
+        """The size of the map in kB."""
+        return int(self.ask(self.runs[0])["map"]["bytes"]) // 1024
+
     def check_peak(self) -> float:
         """Returns the highest peak memory of any process so far, in MB."""
         peaks = {run: run.peak for run in [*self.former, *self.runs]}
         peaks |= {run: run.memory("VmHWM") for run in self.live()}
-        bound = MOST_MEMORY + self.ask(self.runs[0])["map"]["bytes"] // 1024
+        bound = MOST_MEMORY + self.map_size()
         self.problems += [
             f"{run.peer} has taken {peak} kB, more than {bound}"
             for run, peak in peaks.items()
