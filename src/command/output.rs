@@ -112,8 +112,7 @@ impl Output {
         // The process exits, whether its output is read or not.
         let _written = stdout::finish();
         stderr::flush_stderr();
-        file::remove_incomplete();
-        end();
+        file::remove_incomplete(end);
     }
 }
 

@@ -34,12 +34,14 @@ pub(in crate::command) fn check(path: &Path) -> Result<()> {
 /// All temporary files that were created. Complete ones have been renamed.
 static TEMPORARY: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
 
-/// Removes the incomplete files of a process that is interrupted.
-pub(super) fn remove_incomplete() {
-    for path in TEMPORARY.lock().unwrap_or_else(PoisonError::into_inner).drain(..) {
+/// Removes the incomplete files of a process that is interrupted. No other thread creates one while `end` runs.
+pub(super) fn remove_incomplete(end: impl FnOnce()) {
+    let mut temporary = TEMPORARY.lock().unwrap_or_else(PoisonError::into_inner);
+    for path in temporary.drain(..) {
         // A complete file is no longer there.
         let _complete = fs::remove_file(path);
     }
+    end();
 }
 
 /// A file that atomically replaces the previous one at its path when it is complete, and inherits its permissions. If
@@ -104,11 +106,12 @@ impl Content {
         builder.prefix(".rumormill-").suffix(".part");
         #[cfg(unix)]
         builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(mode));
+        let mut temporary = TEMPORARY.lock().unwrap_or_else(PoisonError::into_inner);
         let file = builder.tempfile_in(folder)?;
         if exists && mode != SECRET {
             file.as_file().set_permissions(fs::metadata(&target)?.permissions())?;
         }
-        TEMPORARY.lock().unwrap_or_else(PoisonError::into_inner).push(file.path().to_owned());
+        temporary.push(file.path().to_owned());
         Ok(Self::Temporary { file, target })
     }
 
