@@ -29,6 +29,9 @@ static PAYLOAD: Bytes = Bytes::from_static(&[7; 1000]);
 /// The simulated time of a round.
 const ROUND: Duration = Duration::from_millis(10);
 
+/// The exchanges of datagrams in a round. An `Endpoint` paces its datagrams, so one is too few.
+const TURNS: u32 = 10;
+
 /// The rounds of each phase before the measurement: the nodes join, form a tree, and fill their stores.
 const WARM_UP: usize = 300;
 
@@ -154,15 +157,18 @@ impl Host for Bare {
 fn measure<H: Host>([mut sender, mut receiver]: [H; 2]) -> impl FnMut(&mut Bencher<'_>) {
     let (mut now, mut forth, mut back, mut in_flight) = (Duration::ZERO, Vec::new(), Vec::new(), 0);
     let mut round = move |messages| {
-        now += ROUND;
         (0..messages).for_each(|_| sender.publish(now));
-        forth.clear();
-        sender.turn(now, SocketPeer::numbered(2), &mut back, &mut forth);
-        back.clear();
-        let start = Instant::now();
-        let delivered = receiver.turn(now, SocketPeer::numbered(1), &mut forth, &mut back);
-        let time = start.elapsed();
-        in_flight = in_flight + messages - delivered;
+        in_flight += messages;
+        let mut time = Duration::ZERO;
+        for _ in 0..TURNS {
+            now += ROUND / TURNS;
+            forth.clear();
+            sender.turn(now, SocketPeer::numbered(2), &mut back, &mut forth);
+            back.clear();
+            let start = Instant::now();
+            in_flight -= receiver.turn(now, SocketPeer::numbered(1), &mut forth, &mut back);
+            time += start.elapsed();
+        }
         assert!(in_flight <= 4 * MESSAGES, "the messages do not arrive");
         time
     };
