@@ -1,26 +1,34 @@
-# What .ci/run and .ci/full share. The step NAME is the function step_NAME.
+# What the scripts of this folder share. The step NAME is the function step_NAME.
 
-name='' times=''
-
-end_step() {
-    [ -z "$name" ] || times+=$(printf '%5d s  %s%s' "$SECONDS" "$name" "${1:-}")$'\n'
-    name=''
-}
-
-# Runs the given steps, or all of the array `steps`, until one fails. Then prints their times.
+# Runs the given steps, or all of the array `steps`. Then prints their times, and all failures.
 run_steps() {
+    local name status log times='' failures=''
     [ $# -gt 0 ] || set -- "${steps[@]}"
     for name in "$@"; do
         declare -F "step_$name" > /dev/null ||
             { echo "there is no step '$name'; choose from: ${steps[*]}" >&2; exit 2; }
     done
-    trap 'end_step ": FAILED"; printf "\n%s" "$times"' EXIT
+    log=$(mktemp)
     for name in "$@"; do
         SECONDS=0
         printf '\n== %s\n' "$name"
-        "step_$name"
-        end_step
+        # Within `if` or before `||`, a step would go on after a command has failed.
+        set +e
+        (set -e; "step_$name") 2>&1 | tee "$log"
+        status=${PIPESTATUS[0]}
+        set -e
+        times+=$(printf '%5d s  %s' "$SECONDS" "$name")$'\n'
+        [ "$status" -eq 0 ] || failures+=$'\n'$(echo "FAILED: $name"; errors_in "$log")$'\n'
     done
+    rm "$log"
+    printf '\n%s%s' "$times" "$failures"
+    [ -z "$failures" ]
+}
+
+# The failed tests and the errors in a log, each once. An error of the compiler has its place in the next line.
+errors_in() {
+    awk '/^test .* FAILED$|^error|: error: |^Diff in |^FAILED/ || after_error && /^ *--> / { if (!seen[$0]++) print "    " $0 }
+        { after_error = /^error/ }' "$1"
 }
 
 # need PROGRAM PACKAGE installs the Debian package if the program is missing.

@@ -1,4 +1,6 @@
 //! `rumormill stress`. It keeps all processors busy, so it does not run beside the tests that use sockets.
+//!
+//! The ignored tests are a step of `.ci/run`.
 
 use std::process::Command;
 
@@ -15,11 +17,17 @@ fn stress(arguments: &[&str]) -> String {
 
 /// `.ci/full` runs more seeds, and finds seeded bugs with them.
 #[test]
+#[ignore = "takes minutes: .ci/run stress"]
 fn no_seed_violates_an_invariant_and_every_fault_occurs() {
     let report: Value = serde_json::from_str(&stress(&["--json"])).expect("a document");
     assert_eq!(report["runs"], 1000);
     let counts = report["coverage"].as_object().expect("counters");
     assert!(counts.len() > 30 && counts.values().all(|count| count != 0), "{report:#}");
+}
+
+#[test]
+fn a_sample_of_the_seeds_violates_no_invariant() {
+    assert!(stress(&["--seed", "22", "--runs", "50"]).ends_with("no violation in 50 runs\n"));
 }
 
 #[test]
@@ -32,6 +40,7 @@ fn the_same_seeds_give_the_same_runs_on_any_number_of_threads() {
 
 /// `.ci/full` places two.
 #[test]
+#[ignore = "takes minutes: .ci/run stress"]
 fn no_placement_of_one_fault_violates_an_invariant() {
     let report: Value =
         serde_json::from_str(&stress(&["--faults", "1", "--json"])).expect("a document");

@@ -21,7 +21,11 @@ fn main() -> Result<(), Box<dyn Error>> {
     let core = core_sources(Path::new(&env::var("CARGO_MANIFEST_DIR")?));
     let mut bugs = Bugs::new();
     for (number, bug) in BUGS.iter().enumerate() {
-        bugs.entry(bug.file).or_default().push((number, bug));
+        if core.join(bug.file).exists() {
+            bugs.entry(bug.file).or_default().push((number, bug));
+        } else {
+            report(bug, "is expected in the missing file");
+        }
     }
     // A bug may be in a part of a protocol, which is in the protocol's folder.
     let protocol = |file: &&str| {
@@ -92,13 +96,16 @@ fn core_sources(here: &Path) -> PathBuf {
     }
 }
 
-/// The code. Each function with bugs selects its body at run time.
+/// The code. Each function with bugs selects its body at run time. A bug that does not fit fails the
+/// build when all have been tried.
 fn seeded(code: &str, bugs: &[(usize, &Bug)]) -> Result<String, Box<dyn Error>> {
     let bodies = bodies(code)?;
     let mut arms = vec![String::new(); bodies.len()];
     for (number, bug) in bugs {
-        let (index, body) = wrong_body(code, &bodies, bug)?;
-        writeln!(arms[index], "{number} => {body}")?;
+        match wrong_body(code, &bodies, bug) {
+            Ok((index, body)) => writeln!(arms[index], "{number} => {body}")?,
+            Err(misfit) => report(bug, misfit),
+        }
     }
     let mut chosen = code.to_owned();
     for (body, arms) in bodies.iter().zip(arms).rev().filter(|(_, arms)| !arms.is_empty()) {
@@ -109,30 +116,30 @@ fn seeded(code: &str, bugs: &[(usize, &Bug)]) -> Result<String, Box<dyn Error>> 
     Ok(chosen)
 }
 
+fn report(Bug { name, right, file, .. }: &Bug, misfit: &str) {
+    println!(
+        "cargo::error=the seeded bug `{name}` no longer fits: {right:?} {misfit} core/src/{file}; correct it in models/suites/src/bugs/list/"
+    );
+}
+
 /// The index of the function with the bug, and its body with the bug.
 fn wrong_body(
     code: &str,
     right: &[Range<usize>],
     bug: &Bug,
-) -> Result<(usize, String), Box<dyn Error>> {
-    let misfit = |what: &str| {
-        let Bug { name, right, file, .. } = bug;
-        format!(
-            "the seeded bug `{name}` no longer fits: `{right}` {what} core/src/{file}; correct it in src/bugs/list/"
-        )
-    };
+) -> Result<(usize, String), &'static str> {
     if code.matches(bug.right).count() != 1 {
-        return Err(misfit("must stand exactly once in").into());
+        return Err("must stand exactly once in");
     }
     let with_bug = code.replace(bug.right, bug.wrong);
-    let wrong = bodies(&with_bug)?;
+    let wrong = bodies(&with_bug).map_err(|_| "must leave the brackets balanced in")?;
     let differs = |index: &usize| code[right[*index].clone()] != with_bug[wrong[*index].clone()];
     let different: Vec<usize> = (0..right.len().min(wrong.len())).filter(differs).collect();
     match different[..] {
         [index] if right.len() == wrong.len() => {
             Ok((index, with_bug[wrong[index].clone()].to_owned()))
         }
-        _ => Err(misfit("must be in one function of").into()),
+        _ => Err("must be in one function of"),
     }
 }
 

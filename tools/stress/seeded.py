@@ -156,13 +156,17 @@ def seed() -> None:
     (COPY / link).unlink()
     (COPY / link).symlink_to((ROOT / link).resolve())
     safeguards = [(name, bug.also) for name, bug in BUGS.items() if bug.also]
+    outdated = []
     for name, bug in [*BUGS.items(), *safeguards]:
         path = COPY / "core/src" / bug.file
-        text = path.read_text()
+        text = path.read_text() if path.exists() else ""
         if text.count(bug.right) != 1:
-            sys.exit(f"{name} is outdated: `{bug.right}` must occur once in {bug.file}")
+            outdated.append(f"error: {name}: `{bug.right}` must occur once in {bug.file}")
+            continue
         choice = f'(if crate::is_seeded("{name}") {{ {bug.wrong} }} else {{ {bug.right} }})'
         path.write_text(text.replace(bug.right, choice))
+    if outdated:
+        sys.exit("\n".join(outdated))
     with (COPY / "core/src/lib.rs").open("a") as file:
         file.write(SWITCH)
 
