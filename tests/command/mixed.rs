@@ -42,7 +42,12 @@ fn released() -> PathBuf {
 
 /// Whether a command has the map, topics, queries and statistics, as all have but that of f6fc386.
 fn has_services(program: &Path) -> bool {
-    Agent::launch(program, Path::new("."), &["kv", "--help"]).finish().code == Some(0)
+    accepts(program, &["kv"])
+}
+
+fn accepts(program: &Path, arguments: &[&str]) -> bool {
+    let arguments = [arguments, &["--help"]].concat();
+    Agent::launch(program, Path::new("."), &arguments).finish().code == Some(0)
 }
 
 /// Folders with copies of one key.
@@ -355,17 +360,29 @@ fn topics_queries_and_statistics_work_beside_a_released_node_which_is_named_as_l
 
 #[test]
 fn a_node_skips_the_history_of_a_released_one() -> Result {
-    let [old, new] = homes("mixed-history");
-    let old = Agent::start(released(), &old, &[]);
-    old.call(&["send", "before"], "");
-    let flags = ["--join", &old.address, "--skip-history"];
-    let mut new = Agent::start(THIS_COMMAND.into(), &new, &flags);
+    skip_history("mixed-history", released(), THIS_COMMAND.into())
+}
+
+/// The releases before 854c48c lack the flag.
+#[test]
+fn a_released_node_skips_the_history() -> Result {
+    if !accepts(&released(), &["run", "--skip-history"]) {
+        return Ok(());
+    }
+    skip_history("mixed-history-released", THIS_COMMAND.into(), released())
+}
+
+fn skip_history(test: &str, seed: PathBuf, late: PathBuf) -> Result {
+    let homes = homes::<2>(test);
+    let seed = Agent::start(seed, &homes[0], &[]);
+    seed.call(&["send", "before"], "");
+    let mut late = Agent::start(late, &homes[1], &["--join", &seed.address, "--skip-history"]);
     let since = Instant::now();
-    while new.begin(&["status"]).finish().code != Some(0) {
+    while late.begin(&["status"]).finish().code != Some(0) {
         assert!(since.elapsed() < LIMIT, "it does not become ready");
     }
-    old.call(&["send", "after"], "");
-    new.node.says(": after");
-    assert!(!new.node.has_said("before"));
-    old.has_understood_all()
+    seed.call(&["send", "after"], "");
+    late.node.says(": after");
+    assert!(!late.node.has_said("before"));
+    seed.has_understood_all()
 }

@@ -3,8 +3,8 @@
 //!
 //! The programs use the public items of that version and no others; whatever they need must stay, if
 //! only as a deprecated alias. The files below `data` are as that version wrote them. `flags.txt` and
-//! `fields.txt` list what its command takes and prints. `f6fc386` and `83baa90` have the
-//! same for the later releases.
+//! `fields.txt` list what its command takes and prints. `f6fc386`, `83baa90` and `854c48c` have
+//! the same for the later releases.
 #![cfg(unix)]
 #![allow(deprecated, reason = "a renamed item stays under its old name")]
 
@@ -19,8 +19,11 @@ mod parts;
 #[path = "../command/process.rs"]
 #[expect(dead_code, reason = "the tests of the command need more of it")]
 mod process;
+#[macro_use]
 #[path = "83baa90/mod.rs"]
 mod release_83baa90;
+#[path = "854c48c/mod.rs"]
+mod release_854c48c;
 mod simulating;
 mod stored;
 mod suites;

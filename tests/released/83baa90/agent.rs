@@ -15,7 +15,7 @@ use crate::process::LIMIT;
 const METRICS: &str = include_str!("metrics.txt");
 
 /// `web-1` with the stored settings, and `db-1` without handlers. Both have a data directory.
-fn pair(test: &str) -> Result<Pair> {
+pub(crate) fn pair(test: &str) -> Result<Pair> {
     let folder = copy_of_data(test)?;
     let flags = "--name db-1 --tag role=db --value 1 --label released --key-file group.key --data-dir other";
     let pair = Pair::of(folder, flags)?;

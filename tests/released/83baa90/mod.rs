@@ -1,11 +1,12 @@
 //! What commit 83baa90 added. All of it compiles and passes with that commit.
 
-mod agent;
+pub(crate) mod agent;
 mod checking;
 mod cluster;
 mod endpoint;
+#[macro_use]
 mod shapes;
-mod stored;
+pub(crate) mod stored;
 
 use std::path::PathBuf;
 

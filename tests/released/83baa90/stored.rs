@@ -16,7 +16,7 @@ use crate::process::{Running, command, finish, folder};
 const EXPORT: &str = include_str!("data/export.jsonl");
 
 /// A node that serves its control socket. Its network is in memory, since it contacts the members that it remembers.
-fn node(runtime: &Runtime, folder: &Path) -> Result<Cluster> {
+pub(crate) fn node(runtime: &Runtime, folder: &Path) -> Result<Cluster> {
     runtime.block_on(async {
         let mut config = Config::default();
         (config.label, config.name) = ("released".into(), "web-1".into());
