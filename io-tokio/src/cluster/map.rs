@@ -36,7 +36,7 @@ use bytes::Bytes;
 pub use rumormill_core::cluster::map::*;
 
 pub(super) use self::store::Store;
-pub use self::store::StoreError;
+pub use self::store::{StoreError, read_data_dir};
 pub use self::typed::{DecodeError, Decoded, TypedMap};
 pub use self::watch::Watch;
 pub use self::writing::{ConfirmedWrite, PendingWrite};

@@ -6,7 +6,7 @@ use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use rumormill_tokio::cluster::map::{StoreError, WriteError};
+use rumormill_tokio::cluster::map::{StoreError, WriteError, read_data_dir};
 use rumormill_tokio::cluster::{Cluster, JoinError, MemoryNetwork, Outcome};
 use tempfile::{TempDir, tempdir};
 use tokio::task::{spawn_blocking, yield_now};
@@ -327,5 +327,41 @@ async fn a_commit_that_a_power_failure_has_interrupted_is_no_damage() -> Result 
     let slots = 64..320;
     file[slots.clone()].copy_from_slice(&fs::read(&durable.file)?[slots]);
     assert_eq!(contents(&start_with(&file).await?.0.map()), expected);
+    Ok(())
+}
+
+/// The keys of a directory with this file, which must stay as it is.
+fn keys_of_backup(file: &[u8]) -> Result<Vec<String>> {
+    let directory = tempdir()?;
+    let path = directory.path().join("map.redb");
+    fs::write(&path, file)?;
+    let read = read_data_dir(&directory);
+    assert!(fs::read(&path)? == file && fs::read_dir(&directory)?.count() == 1);
+    Ok(read?.items().map(|item| item.key().into()).collect())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backup_is_read_without_a_change_however_its_node_has_stopped() -> Result {
+    let durable = Durable::new().await?;
+    let mut interrupted = fs::read(&durable.file)?;
+    durable.store("late").await?;
+    let crashed = fs::read(&durable.file)?;
+    interrupted[64..320].copy_from_slice(&crashed[64..320]);
+    assert_eq!(keys_of_backup(&interrupted)?, ["early"]);
+
+    assert!(matches!(read_data_dir(durable.directory()), Err(StoreError::InUse(_))));
+    durable.node.leave().await?;
+    for file in [&crashed, &flipped(&crashed, 8 * FLAGS), &fs::read(&durable.file)?] {
+        assert_eq!(keys_of_backup(file)?, ["early", "late"]);
+    }
+
+    let mut altered = crashed.clone();
+    for (at, _) in crashed.windows(5).enumerate().filter(|(_, bytes)| bytes == b"value") {
+        altered[at] = b'V';
+    }
+    for file in [&[], &crashed[..100], &crashed[..8192], &altered[..]] {
+        let error = keys_of_backup(file).expect_err("damage").to_string();
+        assert!(error.contains("is damaged"), "{error}");
+    }
     Ok(())
 }

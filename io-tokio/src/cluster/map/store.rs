@@ -3,6 +3,8 @@
 //! While the node runs, the replica in memory is the authority. A file that is lost or damaged is written anew from it,
 //! before the commit that has met the loss counts as stored.
 
+mod backup;
+mod copy_on_write;
 mod directory;
 mod disk;
 mod file;
@@ -11,15 +13,16 @@ mod header;
 mod place;
 mod retry;
 
-use std::io;
-use std::path::PathBuf;
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use rumormill_core::cluster::map::{Commit, Snapshot};
+use rumormill_core::cluster::map::{Commit, LoadError, Snapshot};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
+pub use self::backup::read_data_dir;
 use self::disk::{Disk, Failure, Outcome};
 use crate::cluster::shared::Shared;
 use crate::system::lock;
@@ -68,6 +71,27 @@ pub enum StoreError {
         /// The cause.
         source: io::Error,
     },
+}
+
+impl StoreError {
+    fn of_redb(error: redb::Error, directory: &Path, file: &Path) -> Self {
+        match error {
+            redb::Error::Io(source)
+                if !matches!(source.kind(), ErrorKind::InvalidData | ErrorKind::UnexpectedEof) =>
+            {
+                Self::Io { path: directory.into(), source }
+            }
+            redb::Error::DatabaseAlreadyOpen => Self::InUse(directory.into()),
+            error => Self::Damaged { path: file.into(), cause: error.to_string() },
+        }
+    }
+
+    fn of_records(error: LoadError, file: &Path) -> Self {
+        match error {
+            LoadError::Format(format) => Self::LaterFormat { path: file.into(), format },
+            error => Self::Damaged { path: file.into(), cause: error.to_string() },
+        }
+    }
 }
 
 pub(in crate::cluster) struct Store {

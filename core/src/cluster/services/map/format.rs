@@ -15,6 +15,7 @@ use alloc::vec::Vec;
 
 use bytes::Bytes;
 
+use super::Item;
 use crate::SocketPeer;
 use crate::protocols::map::{Entry, Interval, Replica};
 
@@ -97,6 +98,11 @@ impl Snapshot {
             return Err(LoadError::Checksum);
         }
         Ok(Self { replica, members, label: Some(label) })
+    }
+
+    /// The keys and their values, in the order of their bytes. The ephemeral ones have an [owner](Item::owner).
+    pub fn items(&self) -> impl Iterator<Item = Item> {
+        self.replica.entries(&[]).filter(|entry| !entry.is_tombstone()).cloned().map(Item)
     }
 }
 

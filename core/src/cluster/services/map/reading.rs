@@ -14,7 +14,7 @@ use crate::protocols::map::{Entry, Replica};
 
 /// A key with its value. Cheap to clone.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Item(Entry);
+pub struct Item(pub(super) Entry);
 
 impl Item {
     /// The key.

@@ -1,11 +1,11 @@
 //! Keeps the map's file in its directory. Everything here blocks.
 
 use std::fs::{File, Metadata, TryLockError};
-use std::io::{self, ErrorKind};
+use std::io;
 use std::iter;
 use std::path::{Path, PathBuf};
 
-use rumormill_core::cluster::map::{Commit, LoadError, Snapshot};
+use rumormill_core::cluster::map::{Commit, Snapshot};
 use tokio::time::Instant;
 
 use super::directory::{Directory, FILE, Identity};
@@ -84,23 +84,9 @@ impl Disk {
         })?;
 
         let name = path.join(FILE);
-        let damaged = |cause: &dyn ToString| StoreError::Damaged {
-            path: name.clone(),
-            cause: cause.to_string(),
-        };
-        let is_content = |error: &io::Error| {
-            matches!(error.kind(), ErrorKind::InvalidData | ErrorKind::UnexpectedEof)
-        };
         let read = open_or_create(&mut directory).and_then(|mut file| Ok((file.read()?, file)));
-        let (snapshot, file) = read.map_err(|error| match error {
-            redb::Error::Io(error) if !is_content(&error) => failed(error),
-            redb::Error::DatabaseAlreadyOpen => StoreError::InUse(path.into()),
-            error => damaged(&error),
-        })?;
-        let snapshot = snapshot.map_err(|error| match error {
-            LoadError::Format(format) => StoreError::LaterFormat { path: name.clone(), format },
-            error => damaged(&error),
-        })?;
+        let (snapshot, file) = read.map_err(|error| StoreError::of_redb(error, path, &name))?;
+        let snapshot = snapshot.map_err(|error| StoreError::of_records(error, &name))?;
         let state = State::open(file).map_err(failed)?;
         Ok((Self { state, failure: None, directory }, snapshot))
     }

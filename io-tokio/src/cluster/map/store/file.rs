@@ -10,6 +10,7 @@ use redb::{
 };
 use rumormill_core::cluster::map::{Commit, LoadError, Snapshot};
 
+use super::copy_on_write::CopyOnWrite;
 use super::guard::{Condition, Guard};
 use super::{TARGET, header};
 
@@ -53,9 +54,6 @@ impl MapFile {
 
     pub(super) fn open(file: File) -> Result<Self, redb::Error> {
         let opened = Self::new(file)?;
-        if opened.metadata()?.len() == 0 {
-            return Err(io::Error::new(ErrorKind::InvalidData, "it is empty").into());
-        }
         catch(|| select_newest_commit(&opened.guard))?;
         Ok(opened)
     }
@@ -69,16 +67,7 @@ impl MapFile {
     }
 
     pub(super) fn read(&mut self) -> Result<Result<Snapshot, LoadError>, redb::Error> {
-        self.with(|database| {
-            let table = database.begin_read()?.open_table(RECORDS)?;
-            let mut error = None;
-            let records = table
-                .iter()?
-                .map_while(|record| record.map_err(|it| error = Some(it)).ok())
-                .map(|(key, value)| (key.value().to_vec(), value.value().to_vec()));
-            let snapshot = Snapshot::load(records);
-            error.map_or(Ok(snapshot), |error| Err(error.into()))
-        })
+        self.with(|database| read(database))
     }
 
     /// Without a commit, it only checks the file. `map` is the size of the map.
@@ -169,6 +158,15 @@ impl Drop for MapFile {
     }
 }
 
+/// Reads a file as a starting node would. The repairs after a crash stay in memory.
+pub(super) fn read_unchanged(file: File) -> Result<Result<Snapshot, LoadError>, redb::Error> {
+    let file = CopyOnWrite::new(file)?;
+    catch(|| {
+        select_newest_commit(&file)?;
+        read(&builder().create_with_backend(file)?)
+    })
+}
+
 /// redb verifies checksums only when it opens a file, and panics on a page that is damaged later.
 fn catch<T>(work: impl FnOnce() -> Result<T, redb::Error>) -> Result<T, redb::Error> {
     catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
@@ -186,8 +184,10 @@ fn builder() -> redb::Builder {
 
 /// If the [header] hides a commit, lets redb take it if it is whole. Then it was either confirmed, or is as good as one
 /// that was. Otherwise a crash has interrupted it.
-fn select_newest_commit(file: &Guard) -> Result<(), redb::Error> {
-    if !header::hides_a_commit(&file.header()) {
+fn select_newest_commit(file: &(impl StorageBackend + Clone)) -> Result<(), redb::Error> {
+    if file.len()? == 0 {
+        return Err(io::Error::new(ErrorKind::InvalidData, "it is empty").into());
+    } else if !header::hides_a_commit(&header::read(file)?) {
         return Ok(());
     }
     // This verifies the primary slot, which may only seem older because it is damaged.
@@ -196,9 +196,20 @@ fn select_newest_commit(file: &Guard) -> Result<(), redb::Error> {
         Err(error) => return Err(error.into()),
     }
     tracing::info!(target: TARGET, "the file has a commit beyond its primary one, which counts if it is whole");
-    let mut bytes = file.header();
+    let mut bytes = header::read(file)?;
     header::distrust_the_primary(&mut bytes);
     Ok(file.write(0, &bytes)?)
+}
+
+fn read(database: &Database) -> Result<Result<Snapshot, LoadError>, redb::Error> {
+    let table = database.begin_read()?.open_table(RECORDS)?;
+    let mut error = None;
+    let records = table
+        .iter()?
+        .map_while(|record| record.map_err(|it| error = Some(it)).ok())
+        .map(|(key, value)| (key.value().to_vec(), value.value().to_vec()));
+    let snapshot = Snapshot::load(records);
+    error.map_or(Ok(snapshot), |error| Err(error.into()))
 }
 
 /// With one phase, redb would take a damaged commit for an interrupted one, and silently return to the previous.

@@ -51,7 +51,7 @@ struct Expected {
 impl Guard {
     pub(super) fn new(file: File) -> io::Result<Self> {
         let (backend, length) = (FileBackend::new(file.try_clone()?), file.metadata()?.len());
-        let header = read_header(&backend, length.min(header::LENGTH as u64) as usize)?;
+        let header = header::read(&backend)?;
         let condition = Condition::Intact;
         let expected = Expected { header, length, modified: None, condition, is_read_only: false };
         Ok(Self(Arc::new(Inner { backend, file, expected: Mutex::new(expected) })))
@@ -59,10 +59,6 @@ impl Guard {
 
     pub(super) fn metadata(&self) -> io::Result<Metadata> {
         self.0.file.metadata()
-    }
-
-    pub(super) fn header(&self) -> Vec<u8> {
-        lock(&self.0.expected).header.clone()
     }
 
     /// Reports each touch once.

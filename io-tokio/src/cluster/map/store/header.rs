@@ -3,6 +3,10 @@
 //! No checksum covers the flags, and after a two-phase commit redb trusts them. So if the primary bit flips, it silently
 //! returns to the previous commit. But each slot has the number of its transaction, which gives the flip away.
 
+use std::io;
+
+use redb::StorageBackend;
+
 /// The length of the header, in version 3 of redb's format.
 pub(super) const LENGTH: usize = 320;
 
@@ -12,6 +16,13 @@ const TWO_PHASE: u8 = 4;
 
 /// Where each slot has the number of its transaction.
 const TRANSACTIONS: [usize; 2] = [168, 296];
+
+/// The header, or as much of it as the file has.
+pub(super) fn read(file: &impl StorageBackend) -> io::Result<Vec<u8>> {
+    let mut header = vec![0; file.len()?.min(LENGTH as u64) as usize];
+    file.read(0, &mut header)?;
+    Ok(header)
+}
 
 /// Whether the other slot is newer than the primary one. A crash between the two phases of a commit leaves that, too.
 pub(super) fn hides_a_commit(header: &[u8]) -> bool {

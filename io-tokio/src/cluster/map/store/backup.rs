@@ -1,0 +1,34 @@
+//! Reads a data directory without a node.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::Path;
+
+use rumormill_core::cluster::map::Snapshot;
+
+use super::StoreError;
+use super::directory::FILE;
+use super::file::read_unchanged;
+
+/// Reads the map in a data directory, or in a copy of its file `map.redb`, also after a crash. This blocks, needs only
+/// read access, and changes nothing.
+///
+/// Use it for backups: a node that starts on one rejoins its cluster, and applies all later deletes to it.
+///
+/// # Errors
+/// If there is no map, if it is damaged, or if a node runs on it.
+pub fn read_data_dir(path: impl AsRef<Path>) -> Result<Snapshot, StoreError> {
+    let path = path.as_ref();
+    let name = if path.is_dir() { path.join(FILE) } else { path.into() };
+    let file = open(&name).map_err(|source| StoreError::Io { path: path.into(), source })?;
+    let snapshot = read_unchanged(file).map_err(|error| StoreError::of_redb(error, path, &name))?;
+    snapshot.map_err(|error| StoreError::of_records(error, &name))
+}
+
+/// To open a pipe would wait for its writer.
+fn open(path: &Path) -> io::Result<File> {
+    match fs::metadata(path)?.is_file() {
+        true => File::open(path),
+        false => Err(io::Error::other("it is not a regular file")),
+    }
+}
