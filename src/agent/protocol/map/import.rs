@@ -53,6 +53,12 @@ impl ImportError {
 pub enum LineError {
     #[error("{0}; expected an entry such as {EXAMPLE}")]
     Json(String),
+    #[error(
+        "the JSON does not end in this line, so the file is cut short or pretty-printed; expected one entry such as \
+         {EXAMPLE} in each line, or lines of key=value; `rumormill kv import` also reads .env files, CSV, and exports \
+         of Consul and etcd"
+    )]
+    Unfinished,
     #[error("expected key=value, or a file of entries such as {EXAMPLE}")]
     NoValue,
     #[error(
@@ -100,8 +106,9 @@ pub fn content(line: &str) -> Option<&str> {
 
 /// A line of an export.
 pub fn json(line: &str) -> Result<Entry, LineError> {
-    serde_json::from_str(line).map_err(|error| {
-        LineError::Json(error.to_string().replace(" at line 1 column ", " at column "))
+    serde_json::from_str(line).map_err(|error| match error.is_eof() {
+        true => LineError::Unfinished,
+        false => LineError::Json(error.to_string().replace(" at line 1 column ", " at column ")),
     })
 }
 
@@ -201,6 +208,7 @@ mod tests {
             (b"a=1\n{\"key\":\"b\",\"base64\":\"AA==\"}", "line 2: it is unclear"),
             (b"{\"key\":\"a\",\"text\":\"\"}\nb=1", "line 2: expected value at column 1"),
             (b"{\"key\":\"a\",\"value\":\"\"}", "line 1: unknown field `value`"),
+            (b"{\n  \"a\": \"1\"\n}", "line 1: the JSON does not end in this line"),
             (b"export A=1", "line 1: the key has a space"),
             (b"=1", "line 1: the key is empty"),
             (b"a=1\nb=\xe4", "line 2"),

@@ -94,6 +94,15 @@ proptest! {
     }
 
     #[test]
+    fn escaped_single_quotes_are_read_as_python_dotenv_does(
+        map in btree_map(KEY, "[a\\\\ \n]{0,4}'[a'][a=#$'\"\\\\ \n]{0,9}", 0..5),
+    ) {
+        let escaped = |it: &str| it.replace('\\', r"\\").replace('\'', r"\'");
+        let lines: Vec<_> = map.iter().map(|(key, value)| format!("{key}='{}'", escaped(value))).collect();
+        prop_assert_eq!(named("-", lines.join("\n")).expect("entries"), (entries(map), vec![]));
+    }
+
+    #[test]
     fn exports_of_consul_and_etcd_are_read_as_they_were_written(
         map in btree_map("\\PC{1,9}", proptest::collection::vec(any::<u8>(), 0..9), 0..5),
         encoding in 0..4_u8,
@@ -117,6 +126,9 @@ fn a_file_is_read_as_its_author_means_it_or_with_a_warning() {
         ("a/.env.local", "a= # none", "", None),
         ("A.ENV", "a = \"b\\n\\$c\"", "b\n$c", None),
         (".env", "a='$b `c`'", "$b `c`", None),
+        (".env", r"a='It\'s open'", "It's open", None),
+        (".env", r"a='\\host\dir\'", r"\\host\dir\", None),
+        (".env", r"a='C:\' # the admins'", r"C:\", None),
         (".env", "a=$(b)", "$(b)", Some("line 1: the value refers to")),
         (".env", "a=`b`", "`b`", Some("line 1: the value refers to")),
         ("-", "export a=b #42", "b", Some("line 1: this looks like a .env file, so the #")),
@@ -164,6 +176,11 @@ fn a_file_is_read_as_its_author_means_it_or_with_a_warning() {
 }
 
 #[test]
+fn an_installation_without_the_lock_file_gets_the_tested_parser() {
+    assert!(include_str!("../../../../Cargo.toml").contains(r#"adotenv = { version = "="#));
+}
+
+#[test]
 fn a_warning_is_given_once_with_its_number() {
     let (_, warnings) = named("-", "a=1\nb=2 # c\nd=3 # e\nf=4 # g").expect("entries");
     assert!(matches!(&warnings[..], [it] if it.starts_with("line 2 and 2 more: ")), "{warnings:?}");
@@ -185,6 +202,8 @@ fn what_would_be_misread_is_refused() {
     let pair = r#"{"key":"YQ==","flags":0,"value":"YQ=="}"#;
     for (name, file, reason) in [
         ("-", "a,1", "line 1: expected key=value"),
+        ("a.json", "{\n  \"a\": \"1\"\n}", "or lines of key=value"),
+        (".env", r"a='It\'s", "line 1: the quote is never closed"),
         ("-", "a,1", "--format csv"),
         (".env", "a=1\nb='2\n'\nexport a=3", "line 4: line 1 has the same key"),
         (".env", "a=1\nb=\"2\nc=3", "line 2: the quote is never closed"),
