@@ -22,10 +22,12 @@ use super::protocol::events::{Encoder, Record};
 use super::protocol::map::{Delete, Import, Prefix, Put};
 use super::protocol::request::{LONGEST, Request, Rotate};
 use super::protocol::status::{Member, Status};
+use super::service::accept::back_off;
 use super::service::queries::Asked;
 use super::service::slots::{Kind, Slot, Slots};
 use super::service::stream::Framing;
 use super::service::subscription::Deliveries;
+use super::service::throttle::Throttle;
 use super::service::{IDLE_TIMEOUT, Result, Service, count_refused, count_slow};
 use crate::cluster::{Cluster, Event, Events, Rotation, RotationError};
 use crate::node::KeyRing;
@@ -33,9 +35,6 @@ use socket::{Socket, SocketError};
 
 /// How long a new client may be idle while others wait: less than a subcommand waits for its first response.
 const GRACE: Duration = Duration::from_secs(2);
-
-/// The back-off after an accept error, such as too many open files.
-const PAUSE: Duration = Duration::from_millis(100);
 
 /// How often the node checks that a waiting client is still connected, and that the socket file still exists.
 const BETWEEN_CHECKS: Duration = Duration::from_secs(1);
@@ -100,6 +99,7 @@ impl ControlSocket {
 }
 
 async fn accept(mut socket: Socket, service: &Service, slots: &Slots) {
+    let warnings = Throttle::default();
     loop {
         let Ok(accepted) = timeout(BETWEEN_CHECKS, socket.listener.accept()).await else {
             if let Err(error) = socket.restore() {
@@ -110,8 +110,7 @@ async fn accept(mut socket: Socket, service: &Service, slots: &Slots) {
         let client = match accepted {
             Ok((client, _)) => client,
             Err(error) => {
-                tracing::debug!(%error, "cannot accept a local client");
-                sleep(PAUSE).await;
+                back_off("the control socket", error, &warnings).await;
                 continue;
             }
         };

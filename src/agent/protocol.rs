@@ -74,8 +74,8 @@ pub enum Answer<S> {
 
 /// A response or an event as a line of JSON, with escapes for what a terminal would interpret.
 pub fn line(record: &impl Serialize) -> String {
-    text::escape(serde_json::to_string(record).expect("a record is an object with text keys"))
-        + "\n"
+    let json = serde_json::to_string(record).expect("a record is an object with text keys");
+    text::escape_line(json) + "\n"
 }
 
 /// A message that the node has accepted, without confirmation that another node has it.

@@ -1,5 +1,8 @@
 //! The operations that both servers share: reporting the status, and sending messages and writes for clients.
 
+pub(super) mod accept;
+mod contact;
+pub(super) mod export;
 pub(super) mod map;
 #[cfg(unix)]
 mod monitoring;
@@ -7,6 +10,7 @@ pub(super) mod queries;
 pub(super) mod slots;
 pub(super) mod stream;
 pub(super) mod subscription;
+pub(super) mod throttle;
 mod topics;
 mod watch;
 
@@ -136,6 +140,7 @@ impl Service {
             ready: problem.is_none(),
             obstacle: problem.and_then(Obstacle::of),
             reason: reason.map(|reason| reason.to_string()),
+            cut_off: self.check_contact().err().map(|cause| cause.to_string()),
             behind: metrics.paused,
             members,
             absent: cluster.absent_members().iter().map(|it| Member::new(it, None)).collect(),

@@ -1,6 +1,7 @@
 //! `rumormill kv`: reads and writes the replicated map through a running node.
 
 mod delete;
+mod export;
 mod format;
 mod get;
 mod import;
@@ -15,6 +16,7 @@ use super::local::Target;
 use super::output::{Output, log_warn};
 use super::signals::exit_on_signal;
 use delete::Delete;
+use export::Export;
 use import::Import;
 use stream::Form;
 use write::Put;
@@ -53,7 +55,9 @@ enum Action {
     /// Print the keys, and then their changes; a slow reader skips to the latest value of each key
     Watch(Selection),
     /// Print the keys and their exact values as JSON lines for `import`, without the ephemeral ones
-    Export(Selection),
+    ///
+    /// It fails if the node may lack keys: it is not synchronised, is full, or is cut off from the majority of its cluster.
+    Export(Export),
     /// Set the keys of a file; nothing is written if a line is invalid, or the keys do not fit
     ///
     /// Without --format, exports of `kv`, Consul and etcd are recognised by their content, and `.env`, `.env.*`, `*.env`
@@ -86,7 +90,7 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
         Action::List(keys) => print(keys, Form::List).await,
         Action::Watch(keys) if *json => print(keys, Form::Events).await,
         Action::Watch(keys) => print(keys, Form::Changes).await,
-        Action::Export(keys) => print(keys, Form::Export).await,
+        Action::Export(export) => export::run(target, export).await,
         Action::Import(import) => import::run(target, import, output).await,
     }
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use anyhow::Result;
 use rumormill::agent::protocol::data;
-use rumormill::agent::protocol::text::escape;
+use rumormill::agent::protocol::text::escape_line;
 use serde::Serialize;
 
 use super::numbers::counted;
@@ -45,5 +45,5 @@ pub(super) fn binary(bytes: &[u8]) -> String {
 
 /// One line of JSON, with escapes for what a terminal would interpret.
 pub(super) fn json(document: &impl Serialize) -> Result<String> {
-    Ok(escape(serde_json::to_string(document)?))
+    Ok(escape_line(serde_json::to_string(document)?))
 }

@@ -4,16 +4,17 @@
 //! replica may be stale, and another node may write at the same time.
 
 use hyper::header::{
-    CONTENT_ENCODING, CONTENT_RANGE, IF_MATCH, IF_NONE_MATCH, IF_UNMODIFIED_SINCE,
+    CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_RANGE, IF_MATCH, IF_NONE_MATCH, IF_UNMODIFIED_SINCE,
+    TRANSFER_ENCODING,
 };
-use hyper::{HeaderMap, StatusCode};
+use hyper::http::request::Parts;
+use hyper::{HeaderMap, StatusCode, Version};
 
 use super::exchange::Failure;
 use super::response::{Response, text};
 
 /// Refuses a change that would not be what the client has asked for. `exists` says whether its target has a value.
 pub(super) fn check_change(headers: &HeaderMap, exists: impl Fn() -> bool) -> Result<(), Failure> {
-    let refuse = |status, why: &str| Err(Failure(status, format!("nothing was changed: {why}")));
     if headers.contains_key(CONTENT_RANGE) {
         return refuse(StatusCode::BAD_REQUEST, "send the whole body, without Content-Range");
     }
@@ -21,6 +22,12 @@ pub(super) fn check_change(headers: &HeaderMap, exists: impl Fn() -> bool) -> Re
     if codings.any(|coding| !coding.as_bytes().eq_ignore_ascii_case(b"identity")) {
         let why = "the node does not decode a body; send it without Content-Encoding";
         return refuse(StatusCode::UNSUPPORTED_MEDIA_TYPE, why);
+    }
+    let mut codings = headers.get_all(TRANSFER_ENCODING).iter();
+    let is_chunked = codings.next().map(|it| it.as_bytes().eq_ignore_ascii_case(b"chunked"));
+    if is_chunked == Some(false) || codings.next().is_some() {
+        let why = "the node does not decode a body; use no Transfer-Encoding but chunked";
+        return refuse(StatusCode::NOT_IMPLEMENTED, why);
     }
     let conditions = [IF_MATCH, IF_NONE_MATCH, IF_UNMODIFIED_SINCE];
     let Some(condition) = conditions.iter().find(|name| headers.contains_key(*name)) else {
@@ -32,6 +39,18 @@ pub(super) fn check_change(headers: &HeaderMap, exists: impl Fn() -> bool) -> Re
         false => StatusCode::NOT_IMPLEMENTED,
     };
     refuse(status, &format!("there is no compare-and-set; send the request without {condition}"))
+}
+
+/// Refuses a body that would end with the connection, since the server takes it for an empty one.
+pub(super) fn check_length(head: &Parts) -> Result<(), Failure> {
+    if head.version == Version::HTTP_10 && !head.headers.contains_key(CONTENT_LENGTH) {
+        return refuse(StatusCode::LENGTH_REQUIRED, "send Content-Length, also for an empty body");
+    }
+    Ok(())
+}
+
+fn refuse(status: StatusCode, why: &str) -> Result<(), Failure> {
+    Err(Failure(status, format!("nothing was changed: {why}")))
 }
 
 /// The response to a read, given the one that it would have without its conditions.

@@ -1,7 +1,10 @@
 //! One HTTP connection, which serves one request.
 //!
-//! A client is too slow if its head takes longer than the idle timeout, or if its body or the response makes no progress
-//! for so long. The time that the node takes does not count.
+//! A client is too slow if its head takes longer than the idle timeout, or if its body makes no progress for so long. The
+//! time that the node takes does not count.
+//!
+//! A reader gets much longer, unless slots are scarce. TCP shows its progress only when it has emptied a good part of its
+//! receive buffer, so a slow and steady one can look idle for minutes.
 //!
 //! The end of the input does not tell whether the client has gone, or has closed only its writing half. It ends an endless
 //! stream. Any other request is answered, and a write then fails if the client has gone.
@@ -10,6 +13,7 @@ use std::convert::Infallible;
 use std::future::pending;
 use std::io::{self, IoSlice};
 use std::mem;
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::task::{Context, Poll, ready};
@@ -22,13 +26,13 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf, copy, sink};
 use tokio::sync::watch;
-use tokio::time::{Sleep, sleep, timeout};
+use tokio::time::{Instant, Sleep, sleep, timeout};
 
 use super::exchange::Upload;
-use super::guard::Guard;
+use super::guard::{Grant, Guard};
 use super::response::{Response, text};
-use super::routes::{self, respond};
-use crate::agent::service::slots::{Kind, Slot};
+use super::routes::respond;
+use crate::agent::service::slots::Slot;
 use crate::agent::service::{IDLE_TIMEOUT, Service, count_refused, count_slow};
 
 /// The maximum size of a request head in bytes, and the maximum number of headers.
@@ -43,12 +47,15 @@ const LINGER: Duration = Duration::from_secs(1);
 /// holds, and exceeds the default timeouts of all operations.
 const HALF_CLOSED_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// How long a response may make no progress. Our choice: a reader of 8 kB a second takes 4.8 MB meanwhile.
+const STALL_TIMEOUT: Duration = Duration::from_secs(600);
+
 /// How far a connection has come.
 #[derive(Default)]
 struct Progress {
     has_head: AtomicBool,
-    /// Whether the response to a request for an endless stream has begun.
-    is_endless: AtomicBool,
+    /// The grant of an endless stream that has begun.
+    endless: watch::Sender<Option<Grant>>,
     input_ended: watch::Sender<bool>,
 }
 
@@ -56,12 +63,15 @@ struct Progress {
 struct Socket<'a, S> {
     stream: &'a mut S,
     progress: &'a Progress,
-    /// Runs while a write waits for the client.
-    stall: Option<Pin<Box<Sleep>>>,
+    client: SocketAddr,
+    slot: &'a Slot,
+    /// Since when a write waits for the client, and when to look at that again.
+    stall: Option<(Instant, Pin<Box<Sleep>>)>,
 }
 
 pub(super) async fn serve(
     mut stream: impl AsyncRead + AsyncWrite + Unpin,
+    client: SocketAddr,
     slot: &Slot,
     guard: &Guard,
     service: &Service,
@@ -69,7 +79,6 @@ pub(super) async fn serve(
     let progress = &Progress::default();
     let routes = service_fn(|request: hyper::Request<Incoming>| {
         progress.has_head.store(true, Relaxed);
-        let is_stream = routes::kind(request.uri().path()) == Kind::Stream;
         let request = request.map(|body| Upload::new(body, progress.input_ended.subscribe()));
         async move {
             let response = tokio::select! {
@@ -77,14 +86,14 @@ pub(super) async fn serve(
                 response = respond(request, slot, guard, service) => response,
                 response = progress.give_up() => response,
             };
-            progress.is_endless.store(is_stream && response.status().is_success(), Relaxed);
+            progress.endless.send_replace(response.extensions().get().cloned());
             Ok::<_, Infallible>(response)
         }
     });
     let mut server = http1::Builder::new();
     server.keep_alive(false).max_buf_size(LONGEST_HEAD).max_headers(MOST_HEADERS);
     server.timer(TokioTimer::new()).header_read_timeout(IDLE_TIMEOUT);
-    let socket = TokioIo::new(Socket { stream: &mut stream, progress, stall: None });
+    let socket = TokioIo::new(Socket { stream: &mut stream, progress, client, slot, stall: None });
     let evicted = async {
         slot.evicted().await;
         if progress.has_head.load(Relaxed) {
@@ -93,6 +102,9 @@ pub(super) async fn serve(
     };
     let ended = tokio::select! {
         biased;
+        () = progress.revoked() => {
+            return tracing::info!("closed the stream of the HTTP client {client}, since its token was replaced");
+        }
         ended = server.serve_connection(socket, routes) => ended,
         () = evicted => return count_slow(),
     };
@@ -102,14 +114,19 @@ pub(super) async fn serve(
         Err(error) if error.is_timeout() => return count_slow(),
         Err(_broken) => return,
     }
-    let mut nowhere = sink();
-    tokio::select! {
-        _closed = timeout(LINGER, copy(&mut stream, &mut nowhere)) => {}
-        () = slot.evicted() => {}
+    if slot.linger() {
+        let _closed = timeout(LINGER, copy(&mut stream, &mut sink())).await;
     }
 }
 
 impl Progress {
+    /// Returns when an endless stream has lost its permission.
+    async fn revoked(&self) {
+        let _never_closed = self.endless.subscribe().wait_for(Option::is_some).await.is_ok();
+        let mut grant = self.endless.borrow().clone().unwrap_or_default();
+        grant.revoked().await;
+    }
+
     /// Returns when the client may have been gone for too long.
     async fn give_up(&self) -> Response {
         let _never_closed = self.input_ended.subscribe().wait_for(|&ended| ended).await.is_ok();
@@ -122,6 +139,21 @@ impl Progress {
     }
 }
 
+impl<S> Socket<'_, S> {
+    /// Ready with the duration of a stall when it is too long.
+    fn poll_stall(&mut self, context: &mut Context<'_>) -> Poll<Duration> {
+        let (since, timer) =
+            self.stall.get_or_insert_with(|| (Instant::now(), Box::pin(sleep(IDLE_TIMEOUT))));
+        loop {
+            ready!(timer.as_mut().poll(context));
+            if since.elapsed() >= STALL_TIMEOUT || self.slot.is_scarce() {
+                return Poll::Ready(since.elapsed());
+            }
+            timer.set(sleep(IDLE_TIMEOUT));
+        }
+    }
+}
+
 impl<S: AsyncRead + Unpin> AsyncRead for Socket<'_, S> {
     /// The server drops a request when it sees the end of the input, so that is hidden from it during a finite one.
     fn poll_read(
@@ -131,8 +163,9 @@ impl<S: AsyncRead + Unpin> AsyncRead for Socket<'_, S> {
     ) -> Poll<io::Result<()>> {
         let before = buffer.filled().len();
         ready!(Pin::new(&mut *self.stream).poll_read(context, buffer))?;
-        let Progress { has_head, is_endless, input_ended } = self.progress;
-        if buffer.filled().len() > before || !has_head.load(Relaxed) || is_endless.load(Relaxed) {
+        let Progress { has_head, endless, input_ended } = self.progress;
+        let is_endless = endless.borrow().is_some();
+        if buffer.filled().len() > before || !has_head.load(Relaxed) || is_endless {
             return Poll::Ready(Ok(()));
         }
         input_ended.send_if_modified(|ended| !mem::replace(ended, true));
@@ -159,8 +192,10 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Socket<'_, S> {
             self.stall = None;
             return written;
         }
-        let stall = self.stall.get_or_insert_with(|| Box::pin(sleep(IDLE_TIMEOUT)));
-        ready!(stall.as_mut().poll(context));
+        let (seconds, client) = (ready!(self.poll_stall(context)).as_secs(), self.client);
+        tracing::warn!(
+            "disconnected the HTTP client {client}, which has taken no data for {seconds} s; it misses the rest of its response"
+        );
         count_slow();
         Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
     }

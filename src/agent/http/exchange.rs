@@ -9,6 +9,7 @@ use hyper::body::{Body, Incoming};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
+use super::guard::Grant;
 use super::query::{BadUrl, Query};
 use crate::agent::service::{IDLE_TIMEOUT, Service, count_slow};
 use crate::cluster::{SendError, ServiceError};
@@ -23,6 +24,7 @@ pub(super) struct Exchange {
 pub(super) struct Upload {
     body: Incoming,
     input_ended: watch::Receiver<bool>,
+    grant: Grant,
 }
 
 /// An error response.
@@ -61,7 +63,12 @@ impl From<ServiceError> for Failure {
 
 impl Upload {
     pub(super) fn new(body: Incoming, input_ended: watch::Receiver<bool>) -> Self {
-        Self { body, input_ended }
+        Self { body, input_ended, grant: Grant::default() }
+    }
+
+    /// Makes the upload fail if the grant is revoked before its end.
+    pub(super) fn under(self, grant: Grant) -> Self {
+        Self { grant, ..self }
     }
 
     /// The next part; `None` after the last. The server has passed on all that it has read when the input ends, so a body
@@ -70,6 +77,10 @@ impl Upload {
         let broken = || Failure::invalid("the body is truncated or malformed");
         tokio::select! {
             biased;
+            () = self.grant.revoked() => {
+                let reason = "nothing was changed: the token was replaced during the upload; use the new one";
+                Err(Failure(StatusCode::FORBIDDEN, reason.into()))
+            }
             frame = self.body.frame() => {
                 let frame = frame.transpose().map_err(|_| broken())?;
                 Ok(frame.map(|frame| frame.into_data().unwrap_or_default()))

@@ -3,34 +3,47 @@
 //! - The `Host` header must be an IP address, `localhost` or a configured name, which prevents DNS rebinding. A browser
 //!   always sends it, so HTTP/1.0 may leave it out.
 //! - Cross-site requests are rejected, except for following a link to the status page.
-//! - Requests that change state need the token. Unless the server is bound to a loopback address, so do all others
-//!   except the health probes.
+//! - Requests that change state need the token. So do all others except the health probes, unless the server is open: it
+//!   is bound to a loopback address, and its options do not require the token.
 
 use std::fmt;
+use std::future::pending;
+use std::mem;
 use std::net::IpAddr;
 use std::str::FromStr;
-use std::sync::{PoisonError, RwLock};
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use hyper::header::{AUTHORIZATION, HOST, ORIGIN};
+use hyper::header::{AUTHORIZATION, CONNECTION, HOST, ORIGIN};
 use hyper::http::request::Parts;
 use hyper::http::uri::Authority;
 use hyper::{StatusCode, Version};
 use subtle::ConstantTimeEq;
+use tokio::sync::watch;
+
+use crate::agent::service::throttle::Throttle;
 
 /// The minimum length of a token. Our choice: too long to guess if it is random.
 const SHORTEST: usize = 16;
 
+/// The headers that proxies add.
+const FORWARDING: [&str; 6] =
+    ["forwarded", "via", "x-forwarded-for", "x-forwarded-host", "x-forwarded-proto", "x-real-ip"];
+
 /// The access policy of a server.
 #[derive(Debug)]
 pub(super) struct Guard {
-    token: RwLock<Option<Token>>,
-    /// Whether the server is bound to a loopback address.
-    is_local: bool,
+    token: watch::Sender<Option<Token>>,
+    /// Whether reads need no token.
+    is_open: bool,
     /// Additional host names of the server.
     names: Vec<String>,
+    proxy_warnings: Throttle,
 }
+
+/// The permission of a request. It lasts as long as the token that it has needed.
+#[derive(Clone, Default)]
+pub(super) struct Grant(Option<watch::Receiver<Option<Token>>>);
 
 /// The bearer token of an HTTP server.
 ///
@@ -100,20 +113,26 @@ impl Access {
 }
 
 impl Guard {
-    pub(super) fn new(is_local: bool, names: &[String]) -> Self {
+    pub(super) fn new(is_open: bool, names: &[String]) -> Self {
         let names = names.iter().map(|name| canonical(name)).collect();
-        Self { token: RwLock::new(None), is_local, names }
+        Self {
+            token: watch::Sender::new(None),
+            is_open,
+            names,
+            proxy_warnings: Throttle::default(),
+        }
+    }
+
+    pub(super) fn is_open(&self) -> bool {
+        self.is_open
     }
 
     /// Returns whether the token has changed.
     pub(super) fn set_token(&self, token: Option<Token>) -> bool {
-        let mut known = self.token.write().unwrap_or_else(PoisonError::into_inner);
-        let differs = *known != token;
-        *known = token;
-        differs
+        self.token.send_if_modified(|known| mem::replace(known, token) != *known)
     }
 
-    pub(super) fn check(&self, head: &Parts, access: Access) -> Result<(), Refusal> {
+    pub(super) fn check(&self, head: &Parts, access: Access) -> Result<Grant, Refusal> {
         let header = |name| head.headers.get(name).and_then(|value| value.to_str().ok());
         let host = authority(head)?;
         if host.as_ref().is_some_and(|host| !self.knows(host.host())) {
@@ -131,12 +150,20 @@ impl Guard {
         {
             return Err(Refusal::Site);
         }
-        let needs_token = match access {
-            Access::Probe => false,
-            Access::Page | Access::Read => !self.is_local,
-            Access::Change => true,
-        };
-        if needs_token { self.check_token(header(AUTHORIZATION.as_str()), access) } else { Ok(()) }
+        let by_token = || self.check_token(header(AUTHORIZATION.as_str()), access);
+        match access {
+            Access::Probe => Ok(Grant::default()),
+            Access::Page | Access::Read if self.is_open => {
+                if seems_forwarded(head) && by_token().is_err() && self.proxy_warnings.allows() {
+                    tracing::warn!(
+                        "a request that seems to come through a proxy has read without the token, so all clients of \
+                         that proxy can read the map and the topics; start the node with --http-require-token"
+                    );
+                }
+                Ok(Grant::default())
+            }
+            _ => by_token(),
+        }
     }
 
     fn knows(&self, host: &str) -> bool {
@@ -146,8 +173,8 @@ impl Guard {
     }
 
     /// Browsers attach Basic credentials automatically, even to cross-site requests, so those grant read access only.
-    fn check_token(&self, given: Option<&str>, access: Access) -> Result<(), Refusal> {
-        let token = self.token.read().unwrap_or_else(PoisonError::into_inner);
+    fn check_token(&self, given: Option<&str>, access: Access) -> Result<Grant, Refusal> {
+        let token = self.token.borrow();
         let token = token.as_ref().ok_or(Refusal::NoToken)?;
         let (scheme, value) =
             given.and_then(|given| given.split_once(' ')).ok_or(Refusal::Token)?;
@@ -162,9 +189,26 @@ impl Guard {
         match is_right {
             false => Err(Refusal::Token),
             true if is_password && access == Access::Change => Err(Refusal::Password),
-            true => Ok(()),
+            // The token is still borrowed, so no replacement is missed.
+            true => Ok(Grant(Some(self.token.subscribe()))),
         }
     }
+}
+
+impl Grant {
+    /// Returns when the token is replaced or removed.
+    pub(super) async fn revoked(&mut self) {
+        match &mut self.0 {
+            Some(token) => token.changed().await.unwrap_or_default(),
+            None => pending().await,
+        }
+    }
+}
+
+/// By default nginx adds no header. But it asks to close a connection of HTTP/1.0, which other clients take for granted.
+fn seems_forwarded(Parts { headers, version, .. }: &Parts) -> bool {
+    FORWARDING.iter().any(|name| headers.contains_key(*name))
+        || *version == Version::HTTP_10 && headers.get(CONNECTION).is_some_and(|it| it == "close")
 }
 
 /// The host and port that a request addresses. An absolute URL overrides the header (RFC 9112, 3.2).
@@ -221,9 +265,10 @@ mod tests {
 
     const SECRET: &str = "0123456789abcdef";
 
-    fn guard(is_local: bool) -> Guard {
-        let token = RwLock::new(Some(Token(SECRET.into())));
-        Guard { token, is_local, names: vec!["node.example".into()] }
+    fn guard(is_open: bool) -> Guard {
+        let guard = Guard::new(is_open, &["node.example".into()]);
+        guard.set_token(Some(Token(SECRET.into())));
+        guard
     }
 
     fn check(guard: &Guard, access: Access, headers: &[(&str, &str)]) -> Result<(), Refusal> {
@@ -231,7 +276,7 @@ mod tests {
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
-        guard.check(&request.body(()).expect("a request").into_parts().0, access)
+        guard.check(&request.body(()).expect("a request").into_parts().0, access).map(drop)
     }
 
     proptest::proptest! {
@@ -244,6 +289,22 @@ mod tests {
                 let headers = [("host", "localhost"), ("authorization", &bearer)];
                 assert_eq!(check(&guard, Access::Change, &headers), Ok(()));
             }
+        }
+    }
+
+    #[test]
+    fn only_a_forwarded_read_without_the_token_is_warned_of() {
+        let (proxy, bearer) = (("x-forwarded-for", "192.0.2.1"), format!("Bearer {SECRET}"));
+        for (access, headers, warns) in [
+            (Access::Read, vec![proxy], true),
+            (Access::Read, vec![proxy, ("authorization", "Bearer wrong")], true),
+            (Access::Read, vec![proxy, ("authorization", &bearer)], false),
+            (Access::Read, vec![("connection", "close")], false),
+            (Access::Probe, vec![proxy], false),
+        ] {
+            let (guard, headers) = (guard(true), [vec![("host", "localhost")], headers].concat());
+            assert_eq!(check(&guard, access, &headers), Ok(()));
+            assert_eq!(!guard.proxy_warnings.allows(), warns, "{headers:?}");
         }
     }
 
@@ -270,7 +331,9 @@ mod tests {
             let request = Request::builder().version(version).uri(url);
             let request =
                 headers.iter().fold(request, |it, (name, value)| it.header(*name, *value));
-            guard(true).check(&request.body(()).expect("a request").into_parts().0, Access::Read)
+            guard(true)
+                .check(&request.body(()).expect("a request").into_parts().0, Access::Read)
+                .map(drop)
         };
         let (old, new, own) = (Version::HTTP_10, Version::HTTP_11, ("host", "localhost"));
         assert_eq!(of(old, "/", &[]), Ok(()));
@@ -304,17 +367,17 @@ mod tests {
     fn changes_need_the_token_and_so_does_everything_beyond_this_computer() {
         let basic = |password: &str| format!("Basic {}", BASE64_STANDARD.encode(password));
         let (bearer, password) = (format!("Bearer {SECRET}"), basic(&format!("any:{SECRET}")));
-        let with = |is_local, access, token: &str| {
-            check(&guard(is_local), access, &[("host", "10.0.0.1"), ("authorization", token)])
+        let with = |is_open, access, token: &str| {
+            check(&guard(is_open), access, &[("host", "10.0.0.1"), ("authorization", token)])
         };
         assert_eq!(with(true, Access::Read, "none"), Ok(()));
         assert_eq!(with(false, Access::Probe, "none"), Ok(()));
-        for (is_local, access) in
+        for (is_open, access) in
             [(false, Access::Read), (false, Access::Page), (true, Access::Change)]
         {
-            assert_eq!(with(is_local, access, &bearer), Ok(()));
+            assert_eq!(with(is_open, access, &bearer), Ok(()));
             for wrong in ["", "none", "Bearer ", &SECRET[1..], &basic("any:"), &basic(SECRET)] {
-                assert_eq!(with(is_local, access, wrong), Err(Refusal::Token), "{wrong}");
+                assert_eq!(with(is_open, access, wrong), Err(Refusal::Token), "{wrong}");
             }
         }
         assert_eq!(with(false, Access::Read, &password), Ok(()));

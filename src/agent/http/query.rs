@@ -85,6 +85,12 @@ impl Query {
         self.finish().map(|()| Selection { tags, member, all, within_ms })
     }
 
+    /// Takes the prefix of keys as the last parameter.
+    pub(super) fn into_prefix(mut self) -> Result<String, BadUrl> {
+        let prefix = self.take("prefix")?.unwrap_or_default();
+        self.finish().map(|()| prefix)
+    }
+
     /// Takes each `tag=KEY=VALUE`.
     pub(super) fn tags(&mut self) -> Result<BTreeMap<String, String>, BadUrl> {
         let mut tags = BTreeMap::new();

@@ -19,7 +19,7 @@ use crate::agent::service::Service;
 use crate::agent::service::stream::Source;
 
 pub(super) const JSON: &str = "application/json";
-pub(super) const EVENTS: &str = "text/event-stream";
+pub(super) const EVENTS: &str = "text/event-stream; charset=utf-8";
 
 /// The time without an event after which a client gets a keep-alive. Writing it shows whether the client has gone.
 const QUIET: Duration = Duration::from_secs(4);
@@ -60,7 +60,10 @@ pub(super) fn stream(kind: &'static str, source: impl Source, service: Service) 
             () = pass_on(source, &client, keep_alive, &service) => {}
         }
     });
-    with_headers(kind, Either::Right(Batches(batches)))
+    let mut response = with_headers(kind, Either::Right(Batches(batches)));
+    // Otherwise nginx holds the stream back until it fills a buffer.
+    response.headers_mut().insert("x-accel-buffering", HeaderValue::from_static("no"));
+    response
 }
 
 async fn pass_on(

@@ -111,11 +111,7 @@ impl Route {
     }
 }
 
-/// How long a request for this path can take.
-pub(super) fn kind(path: &str) -> Kind {
-    Route::of(path).map_or(Kind::Immediate, |(route, _)| route.kind())
-}
-
+/// An endless stream has its [`Grant`](super::guard::Grant) among the extensions of the response.
 pub(super) async fn respond(
     request: Request<Upload>,
     slot: &Slot,
@@ -127,10 +123,13 @@ pub(super) async fn respond(
         return text(StatusCode::NOT_FOUND, &unknown(head.uri.path()));
     };
     let (access, allowed) = (route.access(&head.method), route.methods());
-    if let Err(refusal) = guard.check(&head, access) {
-        count_refused();
-        return refused(refusal, access);
-    }
+    let grant = match guard.check(&head, access) {
+        Ok(grant) => grant,
+        Err(refusal) => {
+            count_refused();
+            return refused(refusal, access);
+        }
+    };
     if !allowed.split(", ").any(|method| head.method == method) {
         let mut response = text(StatusCode::METHOD_NOT_ALLOWED, &format!("use {allowed}"));
         response.headers_mut().insert(header::ALLOW, HeaderValue::from_static(allowed));
@@ -140,11 +139,16 @@ pub(super) async fn respond(
         count_refused();
         return text(StatusCode::SERVICE_UNAVAILABLE, &full.to_string());
     }
-    match dispatch(route, name, &head, body, service).await {
+    let mut response = match dispatch(route, name, &head, body.under(grant.clone()), service).await
+    {
         Ok(response) if access == Access::Change => response,
         Ok(response) => conditions::apply_to_read(&head.headers, response),
         Err(Failure(status, reason)) => text(status, &reason),
+    };
+    if route.kind() == Kind::Stream && response.status().is_success() {
+        response.extensions_mut().insert(grant);
     }
+    response
 }
 
 /// Explains a path without a route.
@@ -170,6 +174,10 @@ async fn dispatch(
     if route.access(&head.method) == Access::Change {
         let exists = || route == Route::Key && service.cluster.map().item(&name).is_some();
         conditions::check_change(&head.headers, exists)?;
+        // These two usually have no body, and a proxy then adds no length.
+        if route != Route::Query && head.method != Method::DELETE {
+            conditions::check_length(head)?;
+        }
     }
     let exchange = || -> Result<_, Failure> {
         let query = Query::parse(head.uri.query().unwrap_or_default())?;

@@ -7,13 +7,14 @@ use std::time::Duration;
 
 use socket2::SockRef;
 use tokio::net::{TcpListener, TcpStream};
-use tokio::time::sleep;
 
 use super::connection;
 use super::guard::{Guard, Token};
 use crate::Cluster;
 use crate::agent::service::Service;
+use crate::agent::service::accept::back_off;
 use crate::agent::service::slots::Slots;
+use crate::agent::service::throttle::Throttle;
 
 /// The connections that may wait to be accepted: all watchers come back at once after a restart.
 const BACKLOG: i32 = 4096;
@@ -21,15 +22,13 @@ const BACKLOG: i32 = 4096;
 /// How long a new client may be silent while others wait: half of the default timeout of a probe in Kubernetes.
 const GRACE: Duration = Duration::from_millis(500);
 
-/// The back-off after an accept error, such as too many open files.
-const PAUSE: Duration = Duration::from_millis(100);
-
 /// The configuration of an HTTP server. An address converts into it.
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct HttpOptions {
     address: String,
     token: Option<Token>,
+    requires_token: bool,
     hosts: Vec<String>,
 }
 
@@ -59,15 +58,19 @@ pub enum HttpError {
     /// This address is not a loopback address, and there is no token.
     #[error("other hosts can reach {0}; set a token, or serve at 127.0.0.1")]
     TokenRequired(SocketAddr),
+    /// The options [require a token](HttpOptions::require_token), and there is none.
+    #[error("the server requires a token for all requests; set one")]
+    TokenMissing,
 }
 
 /// Serves the status page, health probes, metrics, the members, messages, the map, topics, queries and statistics until the
-/// node stops. On a loopback address, any local user can read the map, and subscribe to topics.
+/// node stops. On a loopback address, any local user can read the map, and subscribe to topics, unless the options
+/// [require the token](HttpOptions::require_token).
 ///
 /// The limit of open files should be at least 2,560. A lower one allows fewer watchers and subscribers.
 ///
 /// # Errors
-/// If the address cannot be bound, or other hosts can reach it and there is no [token](HttpOptions::token).
+/// If the address cannot be bound, or reads need a [token](HttpOptions::token) and there is none.
 pub async fn serve_http(
     cluster: &Cluster,
     options: impl Into<HttpOptions>,
@@ -78,13 +81,18 @@ pub async fn serve_http(
 impl HttpOptions {
     /// Creates options to listen on `address`: an IP address or a host name, with a port.
     pub fn new(address: impl ToString) -> Self {
-        Self { address: address.to_string(), token: None, hosts: Vec::new() }
+        Self { address: address.to_string(), token: None, requires_token: false, hosts: Vec::new() }
     }
 
     /// Sets the token that messages, queries and writes need. Unless the address is a loopback address, all requests but the probes
     /// need it.
     pub fn token(self, token: Token) -> Self {
         Self { token: Some(token), ..self }
+    }
+
+    /// Requires the token for all requests but the probes, also on a loopback address. Use it behind a reverse proxy.
+    pub fn require_token(self) -> Self {
+        Self { requires_token: true, ..self }
     }
 
     /// Accepts this host name in URLs, besides `localhost` and IP addresses.
@@ -102,7 +110,8 @@ impl HttpOptions {
         let listener = TcpListener::bind(&self.address).await.map_err(refused)?;
         SockRef::from(&listener).listen(BACKLOG).map_err(refused)?;
         let address = listener.local_addr().map_err(refused)?;
-        let guard = Arc::new(Guard::new(address.ip().is_loopback(), &self.hosts));
+        let is_open = address.ip().is_loopback() && !self.requires_token;
+        let guard = Arc::new(Guard::new(is_open, &self.hosts));
         let server = HttpServer { address, guard, slots: Slots::new(GRACE) };
         server.set_token(self.token)?;
         Ok(HttpListener { listener, server })
@@ -138,22 +147,20 @@ impl HttpListener {
     }
 
     async fn accept(self, service: &Service) {
+        let warnings = Throttle::default();
         loop {
             match self.listener.accept().await {
-                Ok((client, _)) => {
+                Ok((client, from)) => {
                     if let Err(error) = tune(&client) {
                         tracing::debug!(%error, "cannot set the options of a connection");
                     }
                     let slot = self.server.slots.acquire().await;
                     let (guard, service) = (Arc::clone(&self.server.guard), service.clone());
                     tokio::spawn(async move {
-                        connection::serve(client, &slot, &guard, &service).await;
+                        connection::serve(client, from, &slot, &guard, &service).await;
                     });
                 }
-                Err(error) => {
-                    tracing::debug!(%error, "cannot accept a connection");
-                    sleep(PAUSE).await;
-                }
+                Err(error) => back_off("the HTTP server", error, &warnings).await,
             }
         }
     }
@@ -173,15 +180,16 @@ impl HttpServer {
         self.address
     }
 
-    /// Replaces or removes the token. Returns whether it has changed.
+    /// Replaces or removes the token. Returns whether it has changed, which ends the streams and uploads that needed the old one.
     ///
     /// # Errors
-    /// If the token is removed although the address is not a loopback address. The old token then stays.
+    /// If the token is removed although reads need it. The old token then stays.
     pub fn set_token(&self, token: Option<Token>) -> Result<bool, HttpError> {
-        if token.is_none() && !self.address.ip().is_loopback() {
-            return Err(HttpError::TokenRequired(self.address));
+        match token {
+            None if !self.address.ip().is_loopback() => Err(HttpError::TokenRequired(self.address)),
+            None if !self.guard.is_open() => Err(HttpError::TokenMissing),
+            token => Ok(self.guard.set_token(token)),
         }
-        Ok(self.guard.set_token(token))
     }
 
     /// Gives the clients of a stopped node up to a second to read their last events.
@@ -195,6 +203,12 @@ impl HttpServer {
 mod tests {
     use super::*;
     use crate::agent::service::Result;
+
+    #[tokio::test]
+    async fn a_required_token_must_be_given() {
+        let bound = HttpOptions::new("127.0.0.1:0").require_token().bind().await;
+        assert!(matches!(bound, Err(HttpError::TokenMissing)));
+    }
 
     #[test]
     fn a_server_that_others_reach_keeps_its_token() -> Result<()> {

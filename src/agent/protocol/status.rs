@@ -36,6 +36,9 @@ pub struct Status {
     /// The details of the obstacle, as a sentence.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
+    /// Why a map that was synchronised may lack the latest writes of the cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cut_off: Option<String>,
     /// Whether the node applies backpressure because its events are read too slowly.
     pub behind: bool,
     /// The members that the node knows, itself included.

@@ -9,8 +9,16 @@ pub fn printable(text: &str) -> String {
 /// Writes the same characters as `\u202e` and so on, except for line breaks. JSON keeps its meaning, since it can have
 /// them only within strings.
 pub fn escape(text: String) -> String {
-    let is_kept = |c: char| c == '\n' || is_harmless(c);
-    if text.chars().all(is_kept) {
+    escape_unless(text, |c| c == '\n' || is_harmless(c))
+}
+
+/// As [`escape`], for JSON that must stay one line for readers that split at every line break of Unicode.
+pub fn escape_line(json: String) -> String {
+    escape_unless(json, |c| is_harmless(c) && !matches!(c, '\u{2028}' | '\u{2029}'))
+}
+
+fn escape_unless(text: String, is_kept: impl Fn(char) -> bool) -> String {
+    if text.chars().all(&is_kept) {
         return text;
     }
     let mut escaped = String::with_capacity(text.len());
@@ -51,6 +59,15 @@ mod tests {
     use super::*;
 
     proptest! {
+        #[test]
+        fn a_line_of_json_has_no_line_break_and_the_same_value(
+            text in "[a\\\\\n-\r\u{1c}-\u{1e}\u{85}\u{2028}\u{2029}]{0,8}",
+        ) {
+            let line = escape_line(serde_json::to_string(&text)?);
+            prop_assert!(line.chars().all(|c| c.is_ascii_graphic()));
+            prop_assert_eq!(serde_json::from_str::<String>(&line)?, text);
+        }
+
         #[test]
         fn escaped_json_is_harmless_and_has_the_same_value(
             text in "[a\\\\\"\n\r\t\u{1b}\u{7f}\u{9b}\u{202e}\u{2066}😀]{0,8}",

@@ -19,6 +19,9 @@ const ARRIVALS: usize = 64;
 /// The slots of a server for operations.
 const OPERATIONS: usize = 128;
 
+/// The slots of a server for connections that are answered, and wait for their clients to close.
+const CLOSING: usize = 64;
+
 /// The slots for streams. The servers of a process share them, as they share its file descriptors.
 const STREAMS: u64 = 2048;
 
@@ -58,17 +61,23 @@ pub(in crate::agent) enum Full {
 /// The slots of one server.
 #[derive(Clone, Debug)]
 pub(in crate::agent) struct Slots {
-    arrivals: Arc<Semaphore>,
-    operations: Arc<Semaphore>,
+    pools: Pools,
     /// Whether a new client waits. Each slot holds a receiver.
     is_crowded: watch::Sender<bool>,
     grace: Duration,
 }
 
+#[derive(Clone, Debug)]
+struct Pools {
+    arrivals: Arc<Semaphore>,
+    operations: Arc<Semaphore>,
+    closing: Arc<Semaphore>,
+}
+
 /// The slot of one connection.
 pub(in crate::agent) struct Slot {
     permit: Mutex<Permit>,
-    operations: Arc<Semaphore>,
+    pools: Pools,
     is_crowded: watch::Receiver<bool>,
     end_of_grace: Instant,
 }
@@ -77,6 +86,7 @@ enum Permit {
     Arrival { _held: OwnedSemaphorePermit },
     Operation { _held: OwnedSemaphorePermit },
     Stream { _held: StreamPermit },
+    Closing { _held: OwnedSemaphorePermit },
 }
 
 struct StreamPermit;
@@ -84,18 +94,21 @@ struct StreamPermit;
 impl Slots {
     /// A new client is not [evicted](Slot::evicted) within `grace`.
     pub(in crate::agent) fn new(grace: Duration) -> Self {
-        let [arrivals, operations] = [ARRIVALS, OPERATIONS].map(Semaphore::new).map(Arc::new);
-        Self { arrivals, operations, is_crowded: watch::Sender::new(false), grace }
+        let [arrivals, operations, closing] =
+            [ARRIVALS, OPERATIONS, CLOSING].map(Semaphore::new).map(Arc::new);
+        let pools = Pools { arrivals, operations, closing };
+        Self { pools, is_crowded: watch::Sender::new(false), grace }
     }
 
     /// Waits for a slot for a new client.
     pub(in crate::agent) async fn acquire(&self) -> Slot {
-        self.is_crowded.send_replace(self.arrivals.available_permits() == 0);
-        let held = Arc::clone(&self.arrivals).acquire_owned().await.expect("it is never closed");
+        self.is_crowded.send_replace(self.pools.arrivals.available_permits() == 0);
+        let held =
+            Arc::clone(&self.pools.arrivals).acquire_owned().await.expect("it is never closed");
         self.is_crowded.send_replace(false);
         Slot {
             permit: Mutex::new(Permit::Arrival { _held: held }),
-            operations: Arc::clone(&self.operations),
+            pools: self.pools.clone(),
             is_crowded: self.is_crowded.subscribe(),
             end_of_grace: Instant::now() + self.grace,
         }
@@ -113,13 +126,31 @@ impl Slot {
         let mut permit = lock(&self.permit);
         *permit = match (kind, &*permit) {
             (Kind::Operation, Permit::Arrival { .. }) => {
-                let held = Arc::clone(&self.operations).try_acquire_owned();
+                let held = Arc::clone(&self.pools.operations).try_acquire_owned();
                 Permit::Operation { _held: held.or(Err(Full::Operations))? }
             }
             (Kind::Stream, _) => Permit::Stream { _held: StreamPermit::acquire()? },
             _ => return Ok(()),
         };
         Ok(())
+    }
+
+    /// Frees the slot of a request that is answered. Returns whether the connection may stay open.
+    pub(in crate::agent) fn linger(&self) -> bool {
+        let held = Arc::clone(&self.pools.closing).try_acquire_owned();
+        held.map(|held| *lock(&self.permit) = Permit::Closing { _held: held }).is_ok()
+    }
+
+    /// Whether more than three quarters of the slots of this kind are taken.
+    pub(in crate::agent) fn is_scarce(&self) -> bool {
+        match *lock(&self.permit) {
+            Permit::Arrival { .. } => self.pools.arrivals.available_permits() < ARRIVALS / 4,
+            Permit::Operation { .. } => self.pools.operations.available_permits() < OPERATIONS / 4,
+            Permit::Closing { .. } => self.pools.closing.available_permits() < CLOSING / 4,
+            Permit::Stream { .. } => {
+                OPEN_STREAMS.load(Relaxed) > stream_limit(descriptor_limit()) * 3 / 4
+            }
+        }
     }
 
     /// Returns when a new client needs this slot. An idle connection then has to close.

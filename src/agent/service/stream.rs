@@ -6,7 +6,7 @@ use std::future::ready;
 pub(super) const BATCH: usize = 1 << 13;
 
 /// The size of a batch of a list in bytes, and its maximum number of keys.
-const LIST_BATCH: usize = 1 << 16;
+pub(super) const LIST_BATCH: usize = 1 << 16;
 const LIST_KEYS: usize = 512;
 
 /// The text of a response. A server waits until it is ready, then for a [turn](super::Service::turn), and sends a batch.

@@ -1,8 +1,8 @@
-//! `rumormill kv list`, `watch` and `export`: they print the keys as they arrive.
+//! `rumormill kv list` and `watch`: they print the keys as they arrive.
 
 use std::mem;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use rumormill::agent::protocol::map::{Change, Prefix};
 use rumormill::agent::protocol::request::Request;
 
@@ -20,8 +20,6 @@ pub(super) enum Form {
     List,
     /// A list as one JSON document.
     Document,
-    /// The entries that are not ephemeral, as JSON lines.
-    Export,
     /// A watch as text.
     Changes,
     /// A watch as JSON lines.
@@ -42,14 +40,13 @@ pub(super) async fn next(node: &mut Connection) -> Result<Change> {
 }
 
 async fn print_changes(node: &mut Connection, form: Form) -> Result<()> {
-    let (mut texts, mut is_first, mut is_partial) = (String::new(), true, false);
+    let (mut texts, mut is_first) = (String::new(), true);
     loop {
         let change = next(node).await?;
         texts += &form.text(&change, mem::take(&mut is_first))?;
         let is_last = match change {
             Change::EndOfSnapshot { synchronized } => {
                 warn_unless(synchronized);
-                is_partial = !synchronized && form == Form::Export;
                 !form.is_watch()
             }
             Change::End => {
@@ -63,10 +60,6 @@ async fn print_changes(node: &mut Connection, form: Form) -> Result<()> {
             output::print(mem::take(&mut texts));
         }
         if is_last {
-            ensure!(
-                !is_partial,
-                "the export may be incomplete; try again later, or on another node"
-            );
             return Ok(());
         }
     }
@@ -88,7 +81,6 @@ impl Form {
                 let start = if is_first { START } else { "\n" };
                 format!("{start}],\"synchronized\":{synchronized}}}\n")
             }
-            (Self::Export, Change::Put(item)) if item.owner.is_none() => json(&item.entry)? + "\n",
             (Self::Changes, Change::Put(item)) => format!("put\t{}\n", row(item)),
             (Self::Changes, Change::Delete { key }) => format!("delete\t{}\n", printable(key)),
             (Self::Changes, Change::EndOfSnapshot { .. }) => "end of snapshot\n".into(),

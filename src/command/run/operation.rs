@@ -25,6 +25,7 @@ pub(super) struct Operation {
     /// Where to serve HTTP.
     pub(super) http: Option<SocketAddr>,
     pub(super) http_token_file: Option<PathBuf>,
+    pub(super) http_require_token: bool,
     /// Additional host names of the server.
     pub(super) http_host: Vec<String>,
     pub(super) log_format: Option<logs::Form>,
@@ -54,6 +55,9 @@ impl Operation {
         if let Some(token) = self.token()? {
             options = options.token(token);
         }
+        if self.http_require_token {
+            options = options.require_token();
+        }
         Ok(Some(options.bind().await.context("--http")?))
     }
 
@@ -68,6 +72,10 @@ impl Operation {
             (text::read(path, LARGEST_FILE)?, source)
         } else if let Some(token) = env::var_os(TOKEN) {
             (token.to_string_lossy().into(), TOKEN.into())
+        } else if self.http.is_some() && self.http_require_token {
+            bail!(
+                "--http-require-token needs a token; give one with --http-token-file FILE or in {TOKEN}"
+            );
         } else if self.http.is_none_or(|address| address.ip().is_loopback()) {
             return Ok(None);
         } else {

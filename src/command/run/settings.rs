@@ -312,6 +312,10 @@ struct Flags {
     /// --http is a loopback address
     #[arg(long, value_name = "FILE")]
     http_token_file: Option<PathBuf>,
+    /// Require the token for all requests but the health probes, also on a loopback address; use it behind a proxy
+    #[arg(long)]
+    #[serde(default)]
+    http_require_token: bool,
     /// A host name that the HTTP server accepts besides `localhost` and IP addresses; may be repeated
     #[arg(long, value_name = "NAME")]
     #[serde(default, deserialize_with = "list")]
@@ -495,6 +499,7 @@ impl Settings {
             operation: Operation {
                 http: errors.note(http).and_then(|addresses| addresses.first().copied()),
                 http_token_file: flags.http_token_file.clone().or(file.http_token_file),
+                http_require_token: flags.http_require_token || file.http_require_token,
                 http_host,
                 log_format: flags.log_format.or(file.log_format),
                 log_level: errors.note(log_level),

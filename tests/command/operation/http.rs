@@ -159,6 +159,31 @@ fn an_open_server_without_a_token_is_refused() {
 }
 
 #[test]
+fn a_required_token_guards_all_but_the_probes_on_the_loopback() {
+    let nodes = Nodes::of("required-token");
+    let (_node, _, site) = server(&nodes, &["--http-require-token", "--expected-size", "1"]);
+    for path in
+        "/ /metrics /status /updates /members /kv /kv/a /watch /export /subscribe/a /stats/a"
+            .split(' ')
+    {
+        assert_eq!(get(&site, path).0, 401, "{path}");
+    }
+    assert!(get(&site, "/live").0 == 200 && get(&site, "/ready").0 != 401);
+    let headers = format!("Host: {site}\r\nAuthorization: Bearer {TOKEN}\r\n");
+    assert_eq!(ask(&site, "GET /kv", &headers, "").0, 200);
+    let without = nodes.ask(&["run", "--http", "127.0.0.1:0", "--http-require-token"], "");
+    assert!(without.error().contains("needs a token"), "{without:?}");
+}
+
+#[test]
+fn a_read_through_nginx_without_the_token_is_logged() {
+    let (mut node, _, site) = server(&Nodes::of("forwarded-read"), &[]);
+    let request = format!("GET /kv HTTP/1.0\r\nHost: {site}\r\nConnection: close\r\n\r\n");
+    assert!(raw(&site, request.as_bytes()).starts_with("HTTP/1.0 200"));
+    node.says_aside("start the node with --http-require-token");
+}
+
+#[test]
 fn a_hang_up_reloads_the_token() {
     let nodes = Nodes::of("reloaded-token");
     let file = token_file("changed-token", 0o600);

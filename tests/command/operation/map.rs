@@ -1,5 +1,6 @@
 //! The replicated map, through `rumormill kv` and the control socket.
 
+mod backups;
 mod disks;
 mod durable;
 mod formats;
@@ -169,6 +170,7 @@ fn a_read_says_if_the_map_is_not_synchronised() {
     }
     let export = nodes.ask(&["kv", "export", "--node", &at], "");
     assert!(export.code == Some(2) && export.err.contains("may be incomplete"), "{export:?}");
+    assert_eq!(nodes.ask(&["kv", "export", "--allow-stale", "--node", &at], "").code, Some(0));
 }
 
 #[test]

@@ -1,5 +1,8 @@
 //! The paused clock advances whenever the runtime is idle.
 
+use std::net::{IpAddr, Ipv4Addr};
+use std::sync::Arc;
+
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 use tokio::time::Instant;
 
@@ -10,6 +13,8 @@ use crate::cluster::{Cluster, MemoryNetwork};
 
 const TOKEN: &str = "0123456789abcdef";
 
+const CLIENT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 1);
+
 /// The buffer of a connection in bytes.
 const BUFFER: usize = 1 << 10;
 
@@ -19,20 +24,41 @@ async fn node() -> Result<Cluster> {
     Ok(cluster)
 }
 
-async fn connect(cluster: &Cluster) -> Result<DuplexStream> {
-    let (guard, (client, stream)) = (Guard::new(true, &[]), duplex(BUFFER));
-    guard.set_token(Some(TOKEN.parse()?));
-    let (slot, service) = (Slots::new(Duration::ZERO).acquire().await, Service::new(cluster));
-    tokio::spawn(async move { serve(stream, &slot, &guard, &service).await });
-    Ok(client)
+struct Server {
+    guard: Arc<Guard>,
+    slots: Slots,
+    service: Service,
 }
 
-/// Sends the head of a request with a body of this length.
+impl Server {
+    fn new(cluster: &Cluster, is_open: bool) -> Result<Self> {
+        let guard = Arc::new(Guard::new(is_open, &[]));
+        guard.set_token(Some(TOKEN.parse()?));
+        Ok(Self { guard, slots: Slots::new(Duration::ZERO), service: Service::new(cluster) })
+    }
+
+    async fn connect(&self) -> DuplexStream {
+        let (slot, (client, stream)) = (self.slots.acquire().await, duplex(BUFFER));
+        let (guard, service) = (Arc::clone(&self.guard), self.service.clone());
+        tokio::spawn(async move { serve(stream, CLIENT, &slot, &guard, &service).await });
+        client
+    }
+
+    /// Sends the head of a request with a body of this length.
+    async fn begin(&self, request: &str, length: usize) -> Result<DuplexStream> {
+        let mut client = self.connect().await;
+        let headers = format!("Authorization: Bearer {TOKEN}\r\nContent-Length: {length}");
+        client.write_all(format!("{request} HTTP/1.0\r\n{headers}\r\n\r\n").as_bytes()).await?;
+        Ok(client)
+    }
+}
+
+async fn connect(cluster: &Cluster) -> Result<DuplexStream> {
+    Ok(Server::new(cluster, true)?.connect().await)
+}
+
 async fn begin(cluster: &Cluster, request: &str, length: usize) -> Result<DuplexStream> {
-    let mut client = connect(cluster).await?;
-    let headers = format!("Authorization: Bearer {TOKEN}\r\nContent-Length: {length}");
-    client.write_all(format!("{request} HTTP/1.0\r\n{headers}\r\n\r\n").as_bytes()).await?;
-    Ok(client)
+    Server::new(cluster, true)?.begin(request, length).await
 }
 
 /// Sends a whole request, and closes the writing half.
@@ -43,7 +69,7 @@ async fn half_closed(cluster: &Cluster, request: &str, body: &str) -> Result<Dup
     Ok(client)
 }
 
-async fn rest(mut client: DuplexStream) -> Result<String> {
+async fn rest(mut client: impl AsyncRead + Unpin) -> Result<String> {
     let mut response = String::new();
     client.read_to_string(&mut response).await?;
     Ok(response)
@@ -99,9 +125,9 @@ async fn an_upload_that_stops_gets_a_status_and_changes_nothing() -> Result<()> 
 
 #[tokio::test(start_paused = true)]
 async fn a_download_is_cut_off_only_if_it_stops() -> Result<()> {
-    let (cluster, value) = (node().await?, "x".repeat(8 * BUFFER));
+    let (cluster, value) = (node().await?, "x".repeat(2 * BUFFER));
     cluster.map().put("a", value.clone()).await?;
-    for (pause, is_whole) in [(IDLE_TIMEOUT * 3 / 4, true), (IDLE_TIMEOUT * 5 / 4, false)] {
+    for (pause, is_whole) in [(STALL_TIMEOUT * 3 / 4, true), (STALL_TIMEOUT * 5 / 4, false)] {
         let (mut client, mut response) = (begin(&cluster, "GET /kv/a", 0).await?, Vec::new());
         while (&mut client).take(BUFFER as u64).read_to_end(&mut response).await? > 0 {
             sleep(pause).await;
@@ -211,8 +237,158 @@ async fn an_abandoned_query_frees_its_slot() -> Result<()> {
     let head =
         format!("POST /query/never?within_ms=600000 HTTP/1.0\r\nAuthorization: Bearer {TOKEN}");
     client.write_all(format!("{head}\r\n\r\n").as_bytes()).await?;
-    let mut served = std::pin::pin!(serve(stream, &slot, &guard, &service));
+    let mut served = std::pin::pin!(serve(stream, CLIENT, &slot, &guard, &service));
     assert!(timeout(IDLE_TIMEOUT, &mut served).await.is_err());
     drop(client);
     Ok(timeout(IDLE_TIMEOUT, served).await?)
+}
+
+/// Lets the servers do all that they can.
+async fn settle() {
+    sleep(Duration::from_secs(1)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reader_that_looks_idle_for_a_minute_misses_nothing() -> Result<()> {
+    for request in ["GET /subscribe/a", "GET /watch", "GET /export"] {
+        let (cluster, long) = (node().await?, "x".repeat(8 * BUFFER));
+        cluster.map().put("a", long.clone()).await?;
+        let client = begin(&cluster, request, 0).await?;
+        settle().await;
+        cluster.publish("a", long.clone()).await?;
+        sleep(IDLE_TIMEOUT * 6).await;
+        drop(cluster);
+        assert!(rest(client).await?.contains(&long), "{request}");
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn stalled_readers_give_way_when_slots_are_scarce() -> Result<()> {
+    let (cluster, long) = (node().await?, "x".repeat(2 * BUFFER));
+    cluster.map().put("a", long.clone()).await?;
+    let (server, mut stalled) = (Server::new(&cluster, true)?, Vec::new());
+    for _ in 0..128 {
+        stalled.push(server.begin("GET /kv/a", 0).await?);
+    }
+    settle().await;
+    assert!(rest(server.begin("GET /kv/a", 0).await?).await?.starts_with("HTTP/1.0 503"));
+    sleep(IDLE_TIMEOUT).await;
+    assert!(rest(server.begin("GET /kv/a", 0).await?).await?.ends_with(&long));
+    let mut cut = 0;
+    for client in stalled {
+        cut += u64::from(!rest(client).await?.ends_with(&long));
+    }
+    assert!(cut == 32 && server.service.status().totals.slow_clients >= cut, "{cut}");
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_answered_request_frees_its_slot_before_its_client_closes() -> Result<()> {
+    let cluster = node().await?;
+    let (server, mut open) = (Server::new(&cluster, true)?, Vec::new());
+    for _ in 0..300 {
+        let mut client = server.begin("GET /kv", 0).await?;
+        assert!(rest(&mut client).await?.starts_with("HTTP/1.0 200"), "{}", open.len());
+        open.push(client);
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stream_ends_with_the_token_that_it_has_needed() -> Result<()> {
+    let (cluster, other) = (node().await?, "fedcba9876543210");
+    for request in ["GET /watch", "GET /subscribe/a", "GET /updates"] {
+        for (is_open, token, ends) in
+            [(false, other, true), (false, TOKEN, false), (true, other, false)]
+        {
+            let server = Server::new(&cluster, is_open)?;
+            let mut client = server.begin(request, 0).await?;
+            client.read_u8().await?;
+            server.guard.set_token(Some(token.parse()?));
+            assert_eq!(timeout(IDLE_TIMEOUT, rest(client)).await.is_ok(), ends, "{request}");
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_token_stops_an_upload_but_not_the_answer_to_a_whole_request() -> Result<()> {
+    let cluster = node().await?;
+    cluster.respond("slow", |_| async {
+        sleep(IDLE_TIMEOUT).await;
+        Ok("late")
+    })?;
+    let server = Server::new(&cluster, true)?;
+    let query = server.begin("POST /query/slow?within_ms=60000", 0).await?;
+    let mut upload = server.begin("PUT /kv/a", 2).await?;
+    settle().await;
+    server.guard.set_token(None);
+    upload.write_all(b"on").await?;
+    assert!(rest(upload).await?.starts_with("HTTP/1.0 403") && cluster.map().get("a").is_none());
+    assert!(rest(query).await?.contains("late"));
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_body_that_would_be_misread_is_refused() -> Result<()> {
+    let cluster = node().await?;
+    cluster.map().put("a", "kept").await?;
+    for request in ["PUT /kv/a", "POST /import", "POST /messages", "POST /publish/a"] {
+        for (version, header, status) in [
+            ("1.0", "Accept: */*", 411),
+            ("1.1", "Transfer-Encoding: gzip", 400),
+            ("1.1", "Transfer-Encoding: gzip, chunked", 501),
+            ("1.1", "Transfer-Encoding: gzip\r\nTransfer-Encoding: chunked", 501),
+            ("1.1", "Transfer-Encoding: chunked\r\nTransfer-Encoding: chunked", 501),
+        ] {
+            let mut client = connect(&cluster).await?;
+            let headers = format!("Host: localhost\r\nAuthorization: Bearer {TOKEN}\r\n{header}");
+            let text =
+                format!("{request} HTTP/{version}\r\n{headers}\r\n\r\n3\r\na=1\r\n0\r\n\r\n");
+            client.write_all(text.as_bytes()).await?;
+            let response = rest(client).await?;
+            assert!(response.starts_with(&format!("HTTP/{version} {status}")), "{text}{response}");
+        }
+    }
+    assert_eq!(cluster.map().get("a"), Some("kept".into()));
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn events_pass_proxies_and_line_readers_intact() -> Result<()> {
+    for request in ["GET /subscribe/a", "GET /watch"] {
+        let (cluster, text) = (node().await?, "Grüße\r\n\u{85}\u{2028}\u{2029}");
+        let client = begin(&cluster, request, 0).await?;
+        settle().await;
+        cluster.map().put("a", text).await?;
+        cluster.publish("a", text).await?;
+        settle().await;
+        drop(cluster);
+        let response = rest(client).await?;
+        for part in [
+            "text/event-stream; charset=utf-8",
+            "x-accel-buffering: no",
+            r"Grüße\r\n\u0085\u2028\u2029",
+        ] {
+            assert!(response.contains(part), "{response}");
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_export_states_its_length() -> Result<()> {
+    let cluster = node().await?;
+    cluster.map().put("a", "ü").await?;
+    for (request, length, body) in [
+        ("GET /export", 24, "{\"key\":\"a\",\"text\":\"ü\"}\n"),
+        ("HEAD /export", 24, ""),
+        ("GET /export?prefix=b", 0, ""),
+    ] {
+        let response = rest(begin(&cluster, request, 0).await?).await?;
+        assert!(response.contains(&format!("content-length: {length}\r\n")), "{response}");
+        assert!(response.ends_with(&format!("\r\n\r\n{body}")), "{response}");
+    }
+    Ok(())
 }

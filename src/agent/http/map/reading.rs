@@ -3,21 +3,19 @@
 use std::iter;
 
 use hyper::StatusCode;
-use hyper::header::HeaderValue;
+use hyper::header::{CONTENT_LENGTH, HeaderValue};
 use serde_json::json;
 
 use crate::agent::http::exchange::{Exchange, Failure};
 use crate::agent::http::response::{EVENTS, JSON, Response, content, stream, text};
 use crate::agent::protocol::line;
-use crate::agent::protocol::map::{Entry, Item};
+use crate::agent::protocol::map::Item;
 use crate::agent::protocol::text::{beginning, printable};
 use crate::agent::service::stream::{Framing, List};
 use crate::cluster::map::{self, Write};
 
 /// More bytes of a value than its preview shows.
 const PREVIEWED: usize = 256;
-
-const INCOMPLETE: &str = "the map is not synchronised, or is full, so an export may be incomplete; try again later, or on another node";
 
 impl Exchange {
     pub(in crate::agent::http) async fn get(self, key: &str) -> Result<Response, Failure> {
@@ -32,54 +30,42 @@ impl Exchange {
     }
 
     /// One JSON document.
-    pub(in crate::agent::http) async fn list(mut self) -> Result<Response, Failure> {
-        let limit = self.query.take("limit")?.unwrap_or(usize::MAX);
-        let is_preview = self.query.flag("preview")?;
+    pub(in crate::agent::http) async fn list(self) -> Result<Response, Failure> {
+        let Self { mut query, service } = self;
+        let limit = query.take("limit")?.unwrap_or(usize::MAX);
+        let (is_preview, prefix) = (query.flag("preview")?, query.into_prefix()?);
         let encode = move |(index, item)| {
             let item = if is_preview { preview(&item) } else { line(&Item::from(item)) };
             if index > 0 { format!(",{item}") } else { item }
         };
-        self.stream_items(JSON, move |items, synchronized| {
-            let start = format!("{{\"synchronized\":{synchronized},\"items\":[\n");
-            let items = items.take(limit).enumerate().map(encode);
-            Ok(iter::once(start).chain(items).chain(["]}\n".into()]))
-        })
-        .await
+        let synchronized = service.synchronize().await;
+        let start = format!("{{\"synchronized\":{synchronized},\"items\":[\n");
+        let items = service.cluster.map().list(&prefix).take(limit).enumerate().map(encode);
+        let texts = iter::once(start).chain(items).chain(["]}\n".into()]);
+        Ok(marked(stream(JSON, List(texts), service), synchronized))
     }
 
-    /// JSON lines, without the ephemeral entries. A backup that may lack keys is refused.
+    /// JSON lines, without the ephemeral entries. A backup that may lack keys must be asked for.
     pub(in crate::agent::http) async fn export(self) -> Result<Response, Failure> {
-        let encode = |item: map::Item| match item.owner() {
-            Some(_) => String::new(),
-            None => line(&Entry::from(&item)),
-        };
-        self.stream_items("application/jsonl", move |items, synchronized| match synchronized {
-            true => Ok(items.map(encode)),
-            false => Err(Failure(StatusCode::SERVICE_UNAVAILABLE, INCOMPLETE.into())),
-        })
-        .await
+        let Self { mut query, service } = self;
+        let (allows_stale, prefix) = (query.flag("allow_stale")?, query.into_prefix()?);
+        let check = service.check_export().await;
+        if let (Err(stale), false) = (&check, allows_stale) {
+            return Err(Failure::unavailable(format_args!(
+                "{stale}; try again later or on another node, or add the parameter allow_stale"
+            )));
+        }
+        let export = service.export(&prefix).await;
+        let length = export.length.into();
+        let mut response = stream("application/jsonl", export.into_source(), service);
+        response.headers_mut().insert(CONTENT_LENGTH, length);
+        Ok(marked(response, check.is_ok()))
     }
 
     /// Server-sent events.
     pub(in crate::agent::http) async fn watch(self) -> Result<Response, Failure> {
-        let Self { mut query, service } = self;
-        let prefix: String = query.take("prefix")?.unwrap_or_default();
-        query.finish()?;
-        Ok(stream(EVENTS, service.watch(&prefix, Framing::EVENTS).await, service))
-    }
-
-    /// Streams the texts that `encode` makes of the items with the requested prefix.
-    async fn stream_items<T: Iterator<Item = String> + Send + 'static>(
-        self,
-        kind: &'static str,
-        encode: impl FnOnce(Box<dyn Iterator<Item = map::Item> + Send>, bool) -> Result<T, Failure>,
-    ) -> Result<Response, Failure> {
-        let Self { mut query, service } = self;
-        let prefix: String = query.take("prefix")?.unwrap_or_default();
-        query.finish()?;
-        let synchronized = service.synchronize().await;
-        let texts = encode(Box::new(service.cluster.map().list(&prefix)), synchronized)?;
-        Ok(marked(stream(kind, List(texts), service), synchronized))
+        let Self { query, service } = self;
+        Ok(stream(EVENTS, service.watch(&query.into_prefix()?, Framing::EVENTS).await, service))
     }
 }
 

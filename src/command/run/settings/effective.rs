@@ -47,6 +47,9 @@ fn defaults(settings: &Settings) -> Value {
     if settings.key_file.is_some() {
         defaults["encryption"] = json!(config.encryption);
     }
+    if settings.operation.http.is_some() {
+        defaults["http_require_token"] = settings.operation.http_require_token.into();
+    }
     if let Some(overlay) = &config.overlay {
         defaults["size"] = overlay.initial_size.into();
         defaults["view"] = overlay.view.into();

@@ -145,6 +145,20 @@ fn the_stream_too_many_is_told_the_limit_and_the_rest_is_served() {
 }
 
 #[test]
+fn a_node_without_free_descriptors_warns_and_recovers() {
+    let nodes = Nodes::of("no-descriptors");
+    let mut node = Node::start(&nodes, "-n 48");
+    let connect = |_| TcpStream::connect(&node.site).expect("a backlog");
+    let remote = Vec::from_iter((0..48).map(connect));
+    node.process.says_aside("the HTTP server cannot accept clients: Too many open files");
+    let connect = |_| UnixStream::connect(nodes.socket(&node.at)).expect("a backlog");
+    let local = Vec::from_iter((0..48).map(connect));
+    node.process.says_aside("the control socket cannot accept clients: Too many open files");
+    drop((remote, local));
+    assert_eq!(get(&node.site, "/live").0, 200);
+}
+
+#[test]
 fn silent_connections_give_way_to_probes() {
     let nodes = Nodes::of("silent-connections");
     let node = Node::start(&nodes, "-n 400");

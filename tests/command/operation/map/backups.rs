@@ -1,0 +1,78 @@
+//! Exports of data directories, and of nodes that are cut off or crash.
+
+use std::fs;
+use std::io::Read;
+
+use super::super::http::{get, server};
+use super::{Nodes, members};
+use crate::process::folder;
+
+const LINE: &str = "{\"key\":\"app/a\",\"text\":\"1\"}\n";
+
+#[test]
+fn a_delete_is_undone_from_the_directory_of_a_crashed_node() {
+    let (nodes, backup) = (Nodes::of("kv-backup"), folder("kv-backup-data"));
+    let (directory, file) = (backup.to_string_lossy(), backup.join("map.redb"));
+    let export = |path: &str| nodes.ask(&["kv", "export", "app/", "--data-dir", path], "");
+    assert!(export(&directory).error().contains("there is no map"));
+
+    let [a, b] = nodes.pair(&[], &["--data-dir", &directory]);
+    for write in ["put app/a 1", "put app/b 2 --ephemeral", "put app/c 3", "delete app/c"] {
+        b.ok(write);
+    }
+    b.ok("put other 4 --stored --at-least 1 --within 1m");
+    assert!(export(&directory).error().contains("a node runs on"));
+    assert!(b.kv("export --data-dir x").error().contains("either --node or --data-dir"));
+    drop(b);
+    a.ok("delete app/a");
+
+    let before = fs::read(&file).expect("a file");
+    for exported in [export(&directory), export(&file.to_string_lossy())] {
+        assert_eq!((exported.code, &exported.out[..]), (Some(0), LINE), "{exported:?}");
+        a.feed(&["import"], exported.out.as_bytes());
+    }
+    assert!(a.ok("get app/a") == "1" && fs::read(&file).expect("a file") == before);
+    fs::write(&file, LINE).expect("our file");
+    assert!(export(&directory).error().contains("is damaged, or is no map"));
+}
+
+#[test]
+fn a_node_that_is_cut_off_exports_only_on_demand() {
+    let nodes = Nodes::of("kv-cut-off");
+    let (_node, at, site) = server(&nodes, &["--expected-size", "1"]);
+    let ask = |words: &[&str]| nodes.ask(&[words, &["--node", &at]].concat(), "");
+    nodes.wait_for(&at, "a synchronised map", |status| status["map"]["synchronized"] == true);
+    ask(&["kv", "put", "app/a", "1"]);
+    let (other, _) = nodes.node(&["--join", &at]);
+    nodes.wait_for(&at, "the other node", |status| members(status, "alive") == 2);
+    drop(other);
+    nodes.wait_for(&at, "the failure", |status| members(status, "failed") == 1);
+
+    let refused = ask(&["kv", "export"]);
+    assert!(refused.error().contains("is cut off (") && refused.error().ends_with("--allow-stale"));
+    let stale = ask(&["kv", "export", "--allow-stale"]);
+    assert!(stale.code == Some(0) && stale.out == LINE && stale.err.contains("is cut off ("));
+    let (code, _, reason) = get(&site, "/export");
+    assert!(code == 503 && reason.contains("is cut off (") && reason.contains("allow_stale"));
+    let (_, head, body) = get(&site, "/export?allow_stale");
+    assert!(body == LINE && head.contains("rumormill-synchronized: false"), "{head}");
+    assert_eq!([ask(&["kv", "get", "app/a"]).out, get(&site, "/kv/app/a").2], ["1", "1"]);
+}
+
+#[test]
+fn an_export_whose_node_crashes_cannot_be_imported() {
+    let nodes = Nodes::of("kv-cut-export");
+    let (source, target) = (nodes.replica(&[]), nodes.replica(&[]));
+    // More than the socket, the queue of the command and its pipe hold.
+    let lines = (0..400).map(|key| format!("{key}={}\n", "x".repeat(10_000)));
+    source.feed(&["import"], String::from_iter(lines).as_bytes());
+    let mut export =
+        nodes.command(&["kv", "export", "--node", &source.at]).spawn().expect("it starts");
+    let mut first = [0];
+    export.stdout.as_mut().expect("a pipe").read_exact(&mut first).expect("a byte");
+    drop(source);
+    let cut = export.wait_with_output().expect("it exits");
+    assert_eq!(cut.status.code(), Some(2));
+    let refused = target.feed(&["import"], &[&first, &cut.stdout[..]].concat());
+    assert!(refused.error().contains("cut short"), "{refused:?}");
+}
