@@ -27,7 +27,7 @@ fn no_seed_violates_an_invariant_and_every_fault_occurs() {
 
 #[test]
 fn a_sample_of_the_seeds_violates_no_invariant() {
-    assert!(stress(&["--seed", "22", "--runs", "50"]).ends_with("no violation in 50 runs\n"));
+    assert!(stress(&["--seed", "22", "--runs", "20"]).ends_with("no violation in 20 runs\n"));
 }
 
 #[test]

@@ -177,7 +177,7 @@ impl Keys<'_> {
             self.notify(notice, key);
         }
         sent.into_iter().for_each(|(to, message)| self.send(&to, message, loopback));
-        debug_assert_eq!(self.ring().ids(), self.rotation.node.protocol.keys().accepted);
+        assert_eq!(self.ring().ids(), self.rotation.node.protocol.keys().accepted);
     }
 
     fn send(&mut self, to: &[SocketPeer], mut message: Message, loopback: &mut VecDeque<KeyFrame>) {
