@@ -27,7 +27,7 @@ run_steps() {
 
 # The failed tests and the errors in a log, each once. An error of the compiler has its place in the next line.
 errors_in() {
-    awk '/^test .* FAILED$|^error|: error: |^Diff in |^FAILED/ || after_error && /^ *--> / { if (!seen[$0]++) print "    " $0 }
+    awk '/ FAILED$|^error|: error: |^Diff in |^FAILED/ || after_error && /^ *--> / { if (!seen[$0]++) print "    " $0 }
         { after_error = /^error/ }' "$1"
 }
 
