@@ -4,7 +4,7 @@
     tools/stress/seeded.py [BUG...]
 
 Builds a copy of the sources in which an environment variable switches each bug on. Exits with 1
-unless a thousand seeds find each of them, with a counterexample of at most 60 lines.
+unless the command finds each of them, with a counterexample of at most 60 lines.
 """
 
 import json
@@ -31,8 +31,8 @@ class Bug(NamedTuple):
     wrong: str
     # A later safeguard that would mask the bug.
     also: "Bug | None" = None
-    # Where the search begins, if the bug is too rare for the default seeds.
-    first_seed: int = 0
+    # What to search, if the bug is too rare for the default seeds.
+    search: str = "--seed=0"
 
 
 BUGS = {
@@ -48,6 +48,12 @@ BUGS = {
     "all-means-live": Bug("cluster/requirement.rs", "!self.only_live", "false"),
     "a-restarted-seed-confirms": Bug(
         "cluster/lifecycle/standing.rs", "self.machine.may_be_restarting()", "false"
+    ),
+    "restarted-seeds-found-at-once": Bug(
+        "protocols/lifecycle.rs",
+        "self.settings.expected_size.is_some_and(|expected| live >= expected)",
+        "true",
+        search="--faults=1",
     ),
     "a-stranded-node-confirms": Bug(
         "protocols/lifecycle/seeds.rs", "self.others.is_empty() && !self.is_incomplete", "true"
@@ -134,7 +140,7 @@ BUGS = {
         "protocols/sample_and_collide.rs", "estimate.seen.contains(&peer)", "false"
     ),
     "a-burst-is-a-black-hole": Bug(
-        "protocols/path.rs", "sent.serial >= self.next_round", "true", first_seed=19917
+        "protocols/path.rs", "sent.serial >= self.next_round", "true", search="--seed=19917"
     ),
 }
 
@@ -173,8 +179,7 @@ def seed() -> None:
 
 def is_found(name: str) -> bool:
     """Runs the command with one bug, and prints what it finds."""
-    first = f"--seed={BUGS[name].first_seed}"
-    command = [str(COPY.parent / "debug/rumormill"), "stress", "--json", first]
+    command = [str(COPY.parent / "debug/rumormill"), "stress", "--json", BUGS[name].search]
     start = time.monotonic()
     environment = os.environ | {"SEEDED_BUG": name}
     done = subprocess.run(command, env=environment, capture_output=True, timeout=TIMEOUT)

@@ -3,6 +3,7 @@
 //! ```text
 //! start: give the member list the seeds, and the members from before a restart   ▷ seeds, remembered
 //! when the list is complete and has another member: announce this node to all    ▷ joining
+//! if none has a cluster: wait for former members, for a limited time; then found one together
 //! function Announce(q)
 //!   send(STATUS, stage, digest) to q
 //! function Recall(q)                    ▷ q looks for an earlier process at this address
@@ -39,6 +40,7 @@ pub use crate::protocols::lifecycle::history::History;
 pub use crate::protocols::lifecycle::interface::{
     Flush, List, Message, Notice, Request, Role, Settings, Stage, Status, Timer, Trust, Work,
 };
+use crate::protocols::lifecycle::joining::Fallback;
 pub use crate::protocols::lifecycle::joining::Joining;
 pub use crate::protocols::lifecycle::leaving::Leaving;
 pub use crate::protocols::lifecycle::remembered::{REMEMBERED_SEEDS, Remembered};
@@ -49,6 +51,10 @@ pub use crate::protocols::lifecycle::synchronization::Synchronization;
 
 /// The most seeds in an inquiry. Our choice: a cluster that knows none of these knows no other.
 const INQUIRED: usize = 8;
+
+/// The [longest wait](Settings::founding) of nodes that found a cluster together. Our choice: twice
+/// the time in which members declare a restarted seed failed, and try its address again.
+pub const FOUNDING_INTERVALS: u8 = 30;
 
 /// The life cycle of one node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -109,6 +115,13 @@ impl<P: Peer> Lifecycle<P> {
         self.is_starting() && self.settings.expected_size.is_none()
     }
 
+    /// Whether the node has met its seeds without a cluster, and will have one within a bounded time.
+    #[must_use]
+    pub fn is_cofounding(&self, view: &Neighborhood<P>) -> bool {
+        let is_finishing = self.joining.has_waited(1) && self.joining.has_source();
+        is_finishing || self.has_reached_seed(view) && self.joining.all_wait()
+    }
+
     /// Whether the node has sent messages, and is leaving without having joined.
     #[must_use]
     pub fn has_sent_unjoined(&self, view: &Neighborhood<P>) -> bool {
@@ -136,20 +149,40 @@ impl<P: Peer> Lifecycle<P> {
             Stage::Founding
         } else if self.joining.has_source() {
             Stage::Announcing
-        } else if self.may_cofound(view) {
+        } else if self.has_reached_seed(view) {
             Stage::Waiting
         } else {
             Stage::Stranded
         };
         let Settings { expected_size, started, .. } = self.settings;
-        Status { stage, digest: self.list.digest, expected_size, started }
+        let objects = stage == Stage::Waiting && !self.may_cofound(view);
+        Status { stage, digest: if objects { 0 } else { self.list.digest }, expected_size, started }
     }
 
-    /// If a seed is silent, a node waits for the time in which it would have answered. So do those that
-    /// have this node as their seed.
+    fn has_reached_seed(&self, view: &Neighborhood<P>) -> bool {
+        self.seeds.has_reached_one(view) || self.remembered.has_met_one()
+    }
+
+    /// Seeds that reach each other may all have restarted. So a node waits for the time in which former
+    /// members would find it, and a silent seed would answer.
     fn may_cofound(&self, view: &Neighborhood<P>) -> bool {
-        let has_reached_one = self.seeds.has_reached_one(view) || self.remembered.has_met_one();
-        has_reached_one && (self.seeds.has_reached_all(view) || !self.seeds.has_just_started())
+        let live = members(view).count() as u32 + 1;
+        let is_whole = self.settings.expected_size.is_some_and(|expected| live >= expected);
+        is_whole && self.seeds.has_reached_all(view) || !self.seeds.has_just_started()
+    }
+
+    fn fallback(&self, view: &Neighborhood<P>) -> Fallback {
+        if self.seeds.is_founder() {
+            Fallback::Found
+        } else if !self.has_reached_seed(view) {
+            Fallback::Wait
+        } else if self.settings.founding.is_some_and(|limit| self.joining.has_waited(limit)) {
+            Fallback::CofoundNow
+        } else if self.may_cofound(view) {
+            Fallback::Cofound { digest: self.list.digest }
+        } else {
+            Fallback::WatchSeeds
+        }
     }
 
     fn continue_joining(&mut self, context: &mut Context<'_, P, Self>) {
@@ -159,9 +192,8 @@ impl<P: Peer> Lifecycle<P> {
             self.joining.begin(self.settings.role);
         }
         if self.joining.is_due() && !self.list.is_ahead {
-            let is_founder = self.seeds.is_founder();
-            let shared = (!is_founder && self.may_cofound(view)).then_some(self.list.digest);
-            self.joining.attempt(context, &self.settings, is_founder, shared);
+            let fallback = self.fallback(view);
+            self.joining.attempt(context, &self.settings, &self.seeds, fallback);
         }
     }
 
@@ -172,6 +204,9 @@ impl<P: Peer> Lifecycle<P> {
             self.update_contacts(context);
         }
         let view = context.neighborhood();
+        if self.is_cofounding(view) {
+            self.joining.count_interval(&self.settings);
+        }
         self.leaving.retain_newcomers(|it| view.contains(it) || self.departed.contains(it));
     }
 

@@ -20,6 +20,7 @@ fn settings(role: Role) -> Settings {
         expected_size: None,
         started: 2,
         startup: Ticks(60),
+        founding: Some(30),
         seed_retry: Ticks(40),
         search: Ticks(50),
         retention: Ticks(72_000),

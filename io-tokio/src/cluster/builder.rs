@@ -8,6 +8,7 @@ use std::{fmt, io};
 
 use rumormill_core::cluster::{Config, EndpointBuilder, NotReady, StartError};
 use rumormill_core::endpoint::Mismatch;
+use rumormill_core::unstable::lifecycle;
 use rumormill_core::{Bias, SocketPeer};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
@@ -25,8 +26,8 @@ use crate::bind::bind_error;
 use crate::catalogue::{Catalogue, Memory};
 use crate::{KeyFileError, KeyRing, SpawnError};
 
-/// The probe intervals within which a node founds a cluster, unless others keep looking for it.
-const FOUNDING_INTERVALS: u32 = 8;
+/// The probe intervals within which a node founds a cluster: its longest wait, and then its announcements.
+const FOUNDING_INTERVALS: u32 = lifecycle::FOUNDING_INTERVALS as u32 + 10;
 
 /// A bind address that allows every address of the host.
 const ANYWHERE: SocketAddr = SocketAddr::new(IpAddr::V6(Ipv6Addr::UNSPECIFIED), 0);

@@ -5,7 +5,7 @@ use rumormill_tokio::cluster::{
     Cluster, Event, MemberState, MemoryNetwork, NotReady, Outcome, Recipients, Requirement,
     RotationError, SendError, Uncertainty,
 };
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use crate::support::*;
 
@@ -102,21 +102,6 @@ async fn nodes_that_join_at_once_through_different_seeds_know_each_other() -> Re
         let join = |via: &Cluster| node(&network).seed(via.address()).join();
         let new = <[_; 3]>::from(tokio::try_join!(join(&old[0]), join(&old[1]), join(&old[2]))?);
         assert!(old.iter().chain(&new).all(|node| node.members().len() == 9), "seed {seed}");
-    }
-    Ok(())
-}
-
-#[tokio::test(start_paused = true)]
-async fn nodes_that_are_each_others_seeds_found_a_cluster() -> Result {
-    let address = |number| format!("127.0.0.1:710{number}");
-    // A ring; and the same three seeds, of which one is down.
-    for (seeds, waits) in [([&[1][..], &[0]], false), ([&[0, 1, 2]; 2], true)] {
-        let (network, start) = (MemoryNetwork::new(1), Instant::now());
-        let join = |me: usize| {
-            node(&network).bind(address(me)).seeds(seeds[me].iter().copied().map(address)).join()
-        };
-        let (a, _b) = tokio::try_join!(join(0), join(1))?;
-        assert_eq!((a.send("x").await?.reach().have, start.elapsed() > secs(5)), (2, waits));
     }
     Ok(())
 }

@@ -3,6 +3,7 @@
 mod confirmations;
 mod consumers;
 mod encryption;
+mod founding;
 mod joining;
 mod keys;
 mod leaving;

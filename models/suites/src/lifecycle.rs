@@ -11,6 +11,7 @@
 //! - At most one message is lost, since a member is skipped after two unanswered announcements.
 //! - No newcomer joins a restarted seed before the former members have found that seed. It would
 //!   have joined without them.
+//! - Nodes that found a cluster together agree before their longest wait ends, except in one world.
 
 mod history;
 mod host;
@@ -32,7 +33,7 @@ use host::{Host, Machine, NEVER, Step};
 use list::Id;
 use process::{Process, established, member, survivor};
 use properties::{
-    CLOSED, COUNTED, ENDED, FLUSHED, JOINED, MUTUAL, RELEASED, ROOTED, SEPARATE, TRUSTED,
+    CLOSED, COUNTED, ENDED, FLUSHED, JOINED, MUTUAL, PATIENT, RELEASED, ROOTED, SEPARATE, TRUSTED,
     properties,
 };
 
@@ -53,6 +54,9 @@ fn joining() -> Vec<Suite> {
     let racing_about = "joining: two nodes join a cluster of two at once, through different seeds; \
                         one message is lost";
     let cofounders_about = "joining: two nodes are each other's seeds; one message is lost";
+    let sought_about = "joining: two nodes are each other's seeds, and a former member seeks one";
+    let overdue_about =
+        "joining: two nodes are each other's seeds; one is sought for longer than they wait";
     let ring_about = "joining: each of three nodes is the seed of the next";
     let shared_about = "joining: three nodes have the same two of them as seeds";
     let crash_about = "joining: a node joins a cluster of two; one node crashes";
@@ -74,6 +78,18 @@ fn joining() -> Vec<Suite> {
         Suite::new("lifecycle-cofounders-2", cofounders_about, cofounders::<Machine>).with_bugs(
             cofounders::<Seeded>,
             &[("waits_for_a_founder", JOINED), ("attempts_only_on_a_reply", JOINED)],
+        ),
+        Suite::new("lifecycle-sought-2", sought_about, || sought::<Machine>(None, &[PATIENT]))
+            .with_bugs(
+                || sought::<Seeded>(None, &[PATIENT]),
+                &[("founds_once_its_seeds_answer", PATIENT), ("waits_only_for_itself", PATIENT)],
+            ),
+        Suite::new("lifecycle-overdue-2", overdue_about, || {
+            sought::<Machine>(Some(1), &[MUTUAL, JOINED])
+        })
+        .with_bugs(
+            || sought::<Seeded>(Some(1), &[JOINED]),
+            &[("waits_while_it_is_sought", JOINED)],
         ),
         Suite::new("lifecycle-ring-3", ring_about, || three_cofounders([&[1], &[2], &[0]])),
         Suite::new("lifecycle-shared-3", shared_about, || three_cofounders([&[0, 1]; 3])),
@@ -221,6 +237,11 @@ fn racing<X: Protocol<Id>>() -> World<X> {
 
 fn cofounders<X: Protocol<Id>>() -> World<X> {
     lossy(&[member(0, &[1]), member(1, &[0])].map(Host::new), &[MUTUAL, JOINED])
+}
+
+fn sought<X: Protocol<Id>>(founding: Option<u8>, claims: &[&str]) -> World<X> {
+    let host = |it| Host::new(Process { is_sought: it == 0, founding, ..member(it, &[1 - it]) });
+    world(&[0, 1].map(host), claims)
 }
 
 fn three_cofounders(seeds: [&[u8]; 3]) -> World<Machine> {

@@ -56,8 +56,8 @@ impl Service {
     }
 
     async fn join(&self) -> Result<()> {
-        use NotReady::{Joining, Mismatch, SeedNotJoined};
-        if let Err(Joining | Mismatch(..) | SeedNotJoined) = self.cluster.readiness() {
+        use NotReady::{Founding, Joining, Mismatch, SeedNotJoined};
+        if let Err(Founding | Joining | Mismatch(..) | SeedNotJoined) = self.cluster.readiness() {
             timeout(JOIN_TIMEOUT, self.cluster.ready()).await.or(Err(SendError::NotJoined))??;
         }
         Ok(())

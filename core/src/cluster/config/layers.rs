@@ -206,6 +206,7 @@ impl Config {
             expected_size: self.expected_size,
             started: epoch.0,
             startup: ticks(period * (backoff + 1)),
+            founding: Some(lifecycle::FOUNDING_INTERVALS),
             seed_retry: ticks(period * backoff.saturating_sub(1)),
             // Several attempts, within the default timeout of a join.
             search: ticks(Duration::from_secs(5)),

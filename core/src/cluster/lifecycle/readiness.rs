@@ -32,7 +32,9 @@ pub enum NotReady {
     #[error("no seed answers; check that one runs with the same label and key")]
     Joining,
     /// The seeds that answer have not joined a cluster themselves.
-    #[error("the seed has not joined its cluster; check that its own seeds run")]
+    #[error(
+        "the seed has not joined its cluster; unless it has just started, check that its own seeds run"
+    )]
     SeedNotJoined,
     /// The seed of a client has [just started](crate::cluster::Uncertainty::JustStarted), so its member list
     /// may be incomplete.
@@ -59,7 +61,8 @@ pub enum NotReady {
     /// The node is leaving, or has stopped.
     #[error("the node has left the cluster; start a new one")]
     Closed,
-    /// The node is about to found a cluster. It first waits for members of an earlier one.
+    /// The node is about to found a cluster. It first waits for members of an earlier one; together
+    /// with other nodes, for at most 30 probe intervals.
     #[error("the node has just started, and members of an earlier run may still find it")]
     Founding,
 }
@@ -129,6 +132,8 @@ impl Standing<'_> {
             Err(NotReady::Isolated)
         } else if machine.seeds.is_founder() && !machine.remembered.is_searching() {
             Ok(())
+        } else if !view.config.client && machine.is_cofounding(view.neighborhood()) {
+            Err(NotReady::Founding)
         } else {
             Err(match machine.joining.best_stage() {
                 Some(Stage::Stranded | Stage::Waiting) => NotReady::SeedNotJoined,

@@ -84,7 +84,7 @@ pub(super) fn read(
             return Some(Event::Message { from, message: Message::Announce });
         }
         (Kind::Ack { number: ANNOUNCEMENT, prober: None }, _) => {
-            let stage = if digest == 0 { Stage::Waiting } else { Stage::Joined };
+            let stage = if digest == 0 { Stage::Stranded } else { Stage::Joined };
             return Some(Event::Message { from, message: status(from, stage, digest, None) });
         }
         (Kind::Piece { next, .. }, _) => {

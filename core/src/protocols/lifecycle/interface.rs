@@ -22,6 +22,9 @@ pub struct Settings {
     pub started: u64,
     /// The time within which members try a lost seed or a failed member again.
     pub startup: Ticks,
+    /// The probe intervals after which nodes found a cluster together, even if one of them has just
+    /// started or is still sought.
+    pub founding: Option<u8>,
     /// The time between two retries of the seeds.
     pub seed_retry: Ticks,
     /// How long a node without seeds looks for remembered members before it is ready alone.
@@ -103,7 +106,8 @@ pub enum Message<P: Peer> {
 pub struct Status {
     /// How far it has joined.
     pub stage: Stage,
-    /// The digest of its member list.
+    /// The digest of its member list; or 0 if it is [waiting](Stage::Waiting), and does not agree to
+    /// found a cluster yet.
     pub digest: u32,
     /// The size that it expects.
     pub expected_size: Option<u32>,
@@ -114,7 +118,7 @@ pub struct Status {
 /// How far a node has joined, in order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub enum Stage {
-    /// It has reached none of its seeds, or still waits for one.
+    /// It has reached none of its seeds.
     Stranded,
     /// It has reached a seed, but no node that has joined.
     Waiting,

@@ -4,7 +4,7 @@
 //! copy the list of a seed
 //! repeat at most twice
 //!   announce this node to each live member, until it replies with its status
-//!   wait until one of them has joined; or until all have the same list, and have a seed on it
+//!   wait until one of them has joined; or until all agree to found a cluster with the same list
 //!   copy the list of the oldest that has joined; stop if no member is new
 //! announce this node to the new members
 //! ```
@@ -21,7 +21,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use crate::protocols::lifecycle::{
-    Lifecycle, Message, Notice, Role, Settings, Stage, Status, Timer, Trust,
+    Lifecycle, Message, Notice, Role, Seeds, Settings, Stage, Status, Timer, Trust,
 };
 use crate::{Context, Peer, Ticks};
 
@@ -40,6 +40,8 @@ pub struct Joining<P: Peer> {
     /// Whether no member was new since the latest of them.
     is_current: bool,
     is_cofounder: bool,
+    /// The probe intervals for which it has waited to become one.
+    waited: u8,
     /// For a client: the best status of a seed.
     seed: Option<Status>,
 }
@@ -60,10 +62,26 @@ enum Step<P: Peer> {
     Done,
 }
 
+/// What a node does if no member has the list of a cluster.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Fallback {
+    Wait,
+    /// It waits for former members. While all wait, it asks only its seeds again.
+    WatchSeeds,
+    /// It founds a cluster if all agree, and have a list with this digest.
+    Cofound {
+        digest: u32,
+    },
+    /// It has waited long enough for their agreement.
+    CofoundNow,
+    /// It is a cluster by itself.
+    Found,
+}
+
 impl<P: Peer> Default for Joining<P> {
     fn default() -> Self {
-        let (asked, is_due, copies, is_current, is_cofounder, seed) = Default::default();
-        Self { step: Step::Seeking, asked, is_due, copies, is_current, is_cofounder, seed }
+        let (asked, is_due, copies, is_current, is_cofounder, waited, seed) = Default::default();
+        Self { step: Step::Seeking, asked, is_due, copies, is_current, is_cofounder, waited, seed }
     }
 }
 
@@ -107,6 +125,19 @@ impl<P: Peer> Joining<P> {
         self.best_stage() >= Some(Stage::Founding)
     }
 
+    /// Whether all that have replied have reached a seed, and no cluster.
+    pub(super) fn all_wait(&self) -> bool {
+        self.best_stage().is_some() && self.replies().all(|(_, it)| it.stage == Stage::Waiting)
+    }
+
+    pub(super) fn has_waited(&self, intervals: u8) -> bool {
+        self.waited >= intervals
+    }
+
+    pub(super) fn count_interval(&mut self, settings: &Settings) {
+        self.waited += u8::from(settings.founding.is_some_and(|limit| self.waited < limit));
+    }
+
     /// The node has found another one. Only a member has to announce itself.
     pub(super) fn begin(&mut self, role: Role) {
         match role {
@@ -116,14 +147,13 @@ impl<P: Peer> Joining<P> {
         }
     }
 
-    /// Takes the step that is due. `shared` is the digest of the node's list, if it may found a
-    /// cluster with those that have the same.
+    /// Takes the step that is due.
     pub(super) fn attempt(
         &mut self,
         context: &mut Context<'_, P, Lifecycle<P>>,
         settings: &Settings,
-        is_founder: bool,
-        shared: Option<u32>,
+        seeds: &Seeds<P>,
+        fallback: Fallback,
     ) {
         self.is_due = false;
         context.set_timer(settings.retry, Timer::Attempt);
@@ -144,8 +174,12 @@ impl<P: Peer> Joining<P> {
             return self.announce(context, settings, &pending);
         }
 
-        self.is_cofounder |= shared.is_some_and(|digest| self.all_wait_with(digest));
-        let is_founding = is_founder || self.is_cofounder;
+        self.is_cofounder |= match fallback {
+            Fallback::Cofound { digest } => self.all_wait_with(digest),
+            Fallback::CofoundNow => self.all_wait(),
+            _ => false,
+        };
+        let is_founding = fallback == Fallback::Found || self.is_cofounder;
         if self.is_current || self.copies >= 2 || is_founding && !self.has_source() {
             context.cancel_timer(Timer::Attempt);
             self.finish();
@@ -155,8 +189,10 @@ impl<P: Peer> Joining<P> {
         } else {
             // They may join meanwhile.
             context.set_timer(Ticks(settings.retry.0.saturating_mul(3)), Timer::Attempt);
+            let asks_all = fallback != Fallback::WatchSeeds || !self.all_wait();
+            let members = context.neighborhood().peers().iter().copied();
             let members =
-                Vec::from_iter(context.neighborhood().peers().iter().copied().take(BURST));
+                Vec::from_iter(members.filter(|it| asks_all || seeds.contains(it)).take(BURST));
             self.announce(context, settings, &members);
         }
     }

@@ -3,7 +3,8 @@
 //! The manual promises that a member is counted from the moment it is ready, if it could reach the
 //! others while it joined; otherwise once the network has been calm for a while. It is counted until
 //! it leaves, is replaced or is forgotten. A restarted node without seeds has to count the others if
-//! they can reach it. A node of an overlay has to count no member.
+//! they can reach it, and so do seeds that restart together while a quarter of the nodes survive. A
+//! node of an overlay has to count no member.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -47,6 +48,11 @@ impl Audiences {
 
     pub(super) fn is_established(&self, member: Pid) -> bool {
         self.established.contains(&member)
+    }
+
+    /// Whether enough of this many nodes run to find restarted seeds in time.
+    pub(super) fn has_survivors(&self, nodes: usize) -> bool {
+        4 * self.established.len() >= nodes
     }
 
     /// Whether no recent fault can explain a wrong member list.

@@ -19,6 +19,9 @@ const START: Action = Action::Start { moves: false };
 /// A node tries its seeds within the first probe interval.
 const JOINED: Duration = Duration::from_secs(1);
 
+/// Seeds that found a cluster together first wait for former members.
+const FOUNDING: Duration = Duration::from_secs(6);
+
 /// The scripts, with their names. Their nodes have the default settings.
 pub(super) fn scripts() -> Vec<(&'static str, Scenario)> {
     vec![
@@ -89,7 +92,9 @@ fn leave() -> Scenario {
 /// Four nodes share two seeds.
 fn seeds() -> Scenario {
     let steps = [(300, 3, Action::Write(PUT)), (900, 0, Action::Send(CONFIRMED))];
-    Scenario { seeds: 2, ..script(4, steps) }
+    let mut script = Scenario { seeds: 2, ..script(4, steps) };
+    script.steps.iter_mut().for_each(|step| step.at += FOUNDING);
+    script
 }
 
 /// The steps are the milliseconds since all have joined, a node, and what it does.

@@ -236,11 +236,12 @@ impl World<'_> {
         let has_cluster = (0..self.scenario.seeds)
             .filter_map(|it| self.running(it))
             .any(|it| self.audiences.is_established(it));
+        let is_sought = !is_founder && self.audiences.has_survivors(self.scenario.nodes);
         let is_first =
             self.nodes.iter().all(|it| it.lives.iter().all(|pid| !self.processes[*pid].was_ready));
         if node < self.scenario.seeds
             && !is_first
-            && !(has_cluster && self.audiences.is_calm(self.now))
+            && !((has_cluster || is_sought) && self.audiences.is_calm(self.now))
         {
             self.audiences.start_founder(self.now, pid, is_founder);
         } else {

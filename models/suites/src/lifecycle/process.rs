@@ -20,6 +20,9 @@ pub(super) struct Process {
     pub(super) name: String,
     pub(super) seeds: Vec<Id>,
     pub(super) remembered: Vec<(Id, String)>,
+    /// Whether an earlier process at its address is sought for ever, so that its start never ends.
+    pub(super) is_sought: bool,
+    pub(super) founding: Option<u8>,
     /// The cluster for which its operator means it. Only the properties read it.
     pub(super) cluster: u8,
 }
@@ -32,8 +35,17 @@ pub(super) fn first(address: u8) -> Id {
 /// A member with seeds at these addresses.
 pub(super) fn member(address: u8, seeds: &[u8]) -> Process {
     let seeds = seeds.iter().map(|seed| first(*seed).to_contact()).collect();
-    let (name, remembered, cluster) = Default::default();
-    Process { id: first(address), role: Role::Member, name, seeds, remembered, cluster }
+    let (name, remembered, is_sought, founding, cluster) = Default::default();
+    Process {
+        id: first(address),
+        role: Role::Member,
+        name,
+        seeds,
+        remembered,
+        is_sought,
+        founding,
+        cluster,
+    }
 }
 
 impl Process {
@@ -62,7 +74,8 @@ impl Process {
             name: self.name.clone(),
             expected_size: None,
             started: self.id.epoch.into(),
-            startup: Ticks(1),
+            startup: if self.is_sought { NEVER } else { Ticks(1) },
+            founding: self.founding,
             seed_retry: Ticks(1),
             search: NEVER,
             retention: NEVER,

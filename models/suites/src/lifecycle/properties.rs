@@ -12,6 +12,7 @@ pub(super) const MUTUAL: &str = "two members that have joined list each other";
 pub(super) const ROOTED: &str = "a node that has joined lists the founder of its cluster";
 pub(super) const JOINED: &str = "while all nodes run, each has joined";
 pub(super) const ENDED: &str = "each running node has joined, although a member may have crashed";
+pub(super) const PATIENT: &str = "no cluster is founded while one of its nodes is sought";
 pub(super) const TRUSTED: &str = "a client accepts only the list of a seed that has joined";
 pub(super) const SEPARATE: &str = "no node lists a process of another cluster";
 pub(super) const COUNTED: &str =
@@ -38,6 +39,9 @@ pub(super) fn properties<X: Protocol<Id>>(claims: &[&str]) -> Vec<Property<Host<
             at.locals().any(|it| !it.alive) || all(at).all(|it| it.has_joined)
         }),
         Property::new(ENDED, AgainIfFair, |at| running(at).all(|it| it.has_joined)),
+        Property::new(PATIENT, Always, |at| {
+            joined(at).next().is_none() || all(at).all(|it| !it.process.is_sought)
+        }),
         Property::new(TRUSTED, Always, |at| all(at).all(|it| !it.has_copied_unjoined)),
         Property::new(SEPARATE, Always, |at| {
             all(at).all(|one| {
