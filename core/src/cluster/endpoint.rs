@@ -97,7 +97,10 @@ impl Endpoint {
         let (services, cx) = &mut endpoint.parts();
         services.map.start(cx);
         endpoint.request_lifecycle(start);
-        endpoint.handle_timeout(now);
+        // The map waits for the first timeout, before which the caller may still announce seeds.
+        let members = endpoint.view.review(&mut endpoint.events);
+        let (services, cx) = &mut endpoint.parts();
+        super::services::Service::review(&mut services.broadcast, cx, &members);
         endpoint
     }
 

@@ -377,6 +377,7 @@ impl ClusterBuilder {
         let shared = Shared::new(endpoint, socket.address(), choice, self.network.clone());
         moving::watch(&shared);
         resolver.follow(&shared);
+        shared.update(|state, now| state.endpoint.handle_timeout(now));
         let store = KeyStore::spawn(&shared, self.key_file.clone(), self.store_keys.clone());
         tokio::spawn(
             Task::new(Arc::clone(&shared), socket, Arc::clone(&self.catalogue), store).run(data),

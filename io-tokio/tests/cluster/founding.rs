@@ -105,3 +105,20 @@ async fn a_cluster_with_another_key_does_not_prevent_the_founding() -> Result {
     assert_eq!(a.send("x").await?.reach().of, 2);
     Ok(())
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_expects_only_itself_waits_for_the_names_of_its_seeds() -> Result {
+    let network = MemoryNetwork::new(1);
+    let builder = node(&network).config(config(|it| it.expected_size = Some(1)));
+    let seed = builder.clone().start().await?;
+    assert!(seed.map().status().synchronized);
+    seed.map().put("config", "v1").await?;
+
+    let late = builder.bind(address(1)).seed("seed.test:1").start().await?;
+    sleep(secs(20)).await;
+    assert!(!late.map().status().synchronized);
+    network.set_name("seed.test:1", [seed.address()]);
+    late.map().synchronized().await?;
+    assert!(late.map().get("config").is_some());
+    Ok(())
+}

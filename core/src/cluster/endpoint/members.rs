@@ -121,7 +121,8 @@ impl Endpoint {
     }
 
     /// States that further seeds are being resolved. Until the next [`set_seeds`](Self::set_seeds),
-    /// the node does not consider itself a cluster of one.
+    /// the node does not consider itself a cluster of one. At the start, call it before the first
+    /// [`handle_timeout`](Self::handle_timeout).
     pub fn expect_seeds(&mut self) {
         self.request_lifecycle(lifecycle::Request::ExpectSeeds);
     }
