@@ -44,6 +44,10 @@ pub enum Uncertainty {
     /// All other members failed so long ago that they are no longer listed.
     #[error("the node has lost all other members")]
     Isolated,
+    /// It was paused for so long that members may have joined without it. This ends when it has
+    /// copied the list of another member.
+    #[error("the node was paused, and has not refreshed its member list yet")]
+    Resumed,
 }
 
 /// A delivery requirement: which share of the recipients must have a message, with which

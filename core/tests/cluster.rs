@@ -8,6 +8,8 @@ mod clocks;
 mod counting;
 #[path = "cluster/history.rs"]
 mod history;
+#[path = "cluster/pauses.rs"]
+mod pauses;
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -35,6 +37,8 @@ struct Nodes {
     /// The nodes that neither send nor receive, and a sender with a receiver that it does not reach.
     cut_off: Vec<usize>,
     broken_link: Option<(usize, usize)>,
+    /// The nodes that do not run. Datagrams to them are lost.
+    suspended: Vec<usize>,
 }
 
 impl Nodes {
@@ -45,8 +49,8 @@ impl Nodes {
             builder.start(id, &[index as u8; 32], Duration::ZERO).expect("valid settings")
         };
         let all = (0..count).map(start).collect();
-        let (now, datagram, cut_off, broken_link) = Default::default();
-        let mut nodes = Self { all, now, datagram, cut_off, broken_link };
+        let (now, datagram, cut_off, broken_link, suspended) = Default::default();
+        let mut nodes = Self { all, now, datagram, cut_off, broken_link, suspended };
         nodes.wait(3000 * MS);
         nodes
     }
@@ -91,13 +95,16 @@ impl Nodes {
 
     fn pass(&mut self, time: Duration) {
         self.now += time;
-        for from in 0..self.all.len() {
+        for from in (0..self.all.len()).filter(|it| !self.suspended.contains(it)) {
             self.all[from].handle_timeout(self.now);
             while let Some(transmit) = self.all[from].poll_transmit(1) {
                 transmit.contents.clone_into(&mut self.datagram);
                 let to = usize::from(transmit.destination.port()) - 1;
                 let is_cut_off = self.cut_off.contains(&from) || self.cut_off.contains(&to);
-                if !is_cut_off && self.broken_link != Some((from, to)) {
+                if !is_cut_off
+                    && !self.suspended.contains(&to)
+                    && self.broken_link != Some((from, to))
+                {
                     self.all[to].handle_datagram(self.now, address(from), &mut self.datagram);
                 }
             }

@@ -109,7 +109,7 @@ impl Endpoint {
         if self.is_closed() {
             return;
         }
-        self.view.advance(now);
+        self.advance(now);
         self.adjust_flow();
         let accepts_chunks = !self.services.broadcast.inbound.is_full();
         let (now, neighbors) = (self.view.now, self.view.neighborhood().peers());
@@ -132,7 +132,7 @@ impl Endpoint {
         if self.is_closed() {
             return;
         }
-        self.view.advance(now);
+        self.advance(now);
         let now = self.view.now;
         self.lifecycle.on_timeout(&self.view, &mut self.transport);
         self.follow_lifecycle();
@@ -213,11 +213,11 @@ impl Endpoint {
     }
 
     /// Sets the time since 1970 at the moment `now`. Optional: the node otherwise counts on from
-    /// its epoch, and does not notice a [separation](super::Warning::Separation) while its host is
-    /// suspended.
+    /// its epoch, and does not notice a [pause](super::Uncertainty::Resumed) or a
+    /// [separation](super::Warning::Separation) while its host is suspended.
     pub fn set_system_time(&mut self, now: Duration, since_1970: Duration) {
         self.view.advance(now);
-        self.view.system_time = since_1970;
+        self.view.set_system_time(since_1970);
     }
 
     /// The identity of this node.

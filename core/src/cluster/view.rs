@@ -18,12 +18,18 @@ use crate::stacks::overlay;
 use crate::stacks::provider::Provider;
 use crate::{Neighborhood, Peer, SocketPeer};
 
+/// No shorter pause gets a node declared failed, in probe intervals. A running node wakes in each.
+const LONG_PAUSE: u32 = 4;
+
 pub(crate) struct View {
     pub(super) config: Config,
     /// The latest time that the caller has passed.
     pub(super) now: Duration,
     /// The same moment as the time since 1970.
     pub(super) system_time: Duration,
+    /// The length of a long pause that has just ended, until the life cycle has learned of it.
+    pub(super) pause: Option<Duration>,
+    long_pause: Duration,
     /// The state of the node's own machine.
     pub(super) node: Machine,
     roster: Roster,
@@ -35,7 +41,8 @@ impl View {
         let system_time = Duration::from_millis(node.me().epoch().0);
         let roster = Roster::new(config.membership().longest_profile());
         let separations = Separations::new(node.me(), config.retention());
-        Self { config, now, system_time, node, roster, separations }
+        let long_pause = config.probe_interval() * LONG_PAUSE;
+        Self { config, now, system_time, pause: None, long_pause, node, roster, separations }
     }
 
     pub(super) fn id(&self) -> SocketPeer {
@@ -116,8 +123,19 @@ impl View {
 
     /// Time never runs backwards.
     pub(super) fn advance(&mut self, now: Duration) {
-        self.system_time += now.saturating_sub(self.now);
-        self.now = self.now.max(now);
+        if now > self.now {
+            self.set_system_time(self.system_time + (now - self.now));
+            self.now = now;
+        }
+    }
+
+    /// Only this clock runs while the host is suspended.
+    pub(super) fn set_system_time(&mut self, time: Duration) {
+        let step = time.saturating_sub(self.system_time);
+        if step >= self.long_pause {
+            self.pause = self.pause.max(Some(step));
+        }
+        self.system_time = time;
     }
 
     /// Reports a change on the member list. Returns the member, if the notice is one.

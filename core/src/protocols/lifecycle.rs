@@ -4,6 +4,7 @@
 //! start: give the member list the seeds, and the members from before a restart   ▷ seeds, remembered
 //! when the list is complete and has another member: announce this node to all    ▷ joining
 //! if none has a cluster: wait for former members, for a limited time; then found one together
+//! after a long pause: refresh the list, by the same steps as in joining
 //! function Announce(q)
 //!   send(STATUS, stage, digest) to q
 //! function Recall(q)                    ▷ q looks for an earlier process at this address
@@ -70,6 +71,8 @@ pub struct Lifecycle<P: Peer> {
     pub remembered: Remembered<P>,
     /// The progress of joining.
     pub joining: Joining<P>,
+    /// The same after a pause, until the member list is current again.
+    refreshing: Option<Joining<P>>,
     /// The progress of leaving.
     pub leaving: Leaving<P>,
 }
@@ -78,8 +81,8 @@ impl<P: Peer> Lifecycle<P> {
     /// A node that waits for [`Request::Start`].
     #[must_use]
     pub fn new(settings: Settings) -> Self {
-        let (list, departed, seeds, remembered, joining, leaving) = Default::default();
-        Self { settings, list, departed, seeds, remembered, joining, leaving }
+        let (list, departed, seeds, remembered, joining, refreshing, leaving) = Default::default();
+        Self { settings, list, departed, seeds, remembered, joining, refreshing, leaving }
     }
 
     /// Whether the node has the whole member list. A node with seeds is not a cluster on its own.
@@ -122,6 +125,12 @@ impl<P: Peer> Lifecycle<P> {
         is_finishing || self.has_reached_seed(view) && self.joining.all_wait()
     }
 
+    /// Whether the list may lack members that have joined during a pause, and there is a member to ask.
+    #[must_use]
+    pub fn is_refreshing(&self, view: &Neighborhood<P>) -> bool {
+        self.refreshing.is_some() && !is_alone(view)
+    }
+
     /// Whether the node has sent messages, and is leaving without having joined.
     #[must_use]
     pub fn has_sent_unjoined(&self, view: &Neighborhood<P>) -> bool {
@@ -131,7 +140,7 @@ impl<P: Peer> Lifecycle<P> {
     /// Whether [`Request::Continue`] can have an effect.
     #[must_use]
     pub fn is_in_transition(&self) -> bool {
-        !self.joining.is_done() || self.leaving.has_begun()
+        !self.joining.is_done() || self.refreshing.is_some() || self.leaving.has_begun()
     }
 
     /// In an overlay a neighbour shows nothing to a founder: it may be a client.
@@ -141,7 +150,9 @@ impl<P: Peer> Lifecycle<P> {
     }
 
     fn status(&self, view: &Neighborhood<P>) -> Status {
-        let stage = if self.has_joined(view) && !(is_alone(view) && self.may_be_restarting()) {
+        let stage = if self.is_refreshing(view) {
+            Stage::Announcing
+        } else if self.has_joined(view) && !(is_alone(view) && self.may_be_restarting()) {
             Stage::Joined
         } else if self.joining.is_done() {
             Stage::Announcing
@@ -194,6 +205,24 @@ impl<P: Peer> Lifecycle<P> {
         if self.joining.is_due() && !self.list.is_ahead {
             let fallback = self.fallback(view);
             self.joining.attempt(context, &self.settings, &self.seeds, fallback);
+        }
+    }
+
+    /// A node that was paused has not heard whether former members seek it, either.
+    fn resume(&mut self, context: &mut Context<'_, P, Self>) {
+        if self.seeds.has_just_started() {
+            self.seeds.restart(context, &self.settings);
+        }
+        if self.settings.role == Role::Member && self.joining.is_done() {
+            self.refreshing.insert(Joining::default()).begin(Role::Member);
+        }
+    }
+
+    fn continue_refreshing(&mut self, context: &mut Context<'_, P, Self>) {
+        let can_ask = !is_alone(context.neighborhood()) && !self.list.is_ahead;
+        if let Some(refreshing) = self.refreshing.as_mut().filter(|it| it.is_due() && can_ask) {
+            refreshing.attempt(context, &self.settings, &self.seeds, Fallback::Keep);
+            self.refreshing.take_if(|it| it.is_done());
         }
     }
 
@@ -279,7 +308,8 @@ impl<P: Peer> Protocol<P> for Lifecycle<P> {
         match message {
             Message::Announce => context.send(Message::Status(self.status(view)), &[from]),
             Message::Status(status) => {
-                self.joining.on_status(context, self.settings.role, from, status)
+                let joining = self.refreshing.as_mut().unwrap_or(&mut self.joining);
+                joining.on_status(context, self.settings.role, from, status)
             }
             Message::Inquiry { seed } if self.knows_address(view, &seed) => {
                 context.send(Message::Vouch { seed }, &[from]);
@@ -300,7 +330,7 @@ impl<P: Peer> Protocol<P> for Lifecycle<P> {
             Timer::Search => self.remembered.end_search(),
             Timer::Retention if self.remembered.expire() => self.update_contacts(context),
             Timer::Retention => {}
-            Timer::Attempt => self.joining.on_timer(),
+            Timer::Attempt => self.refreshing.as_mut().unwrap_or(&mut self.joining).on_timer(),
             Timer::FlushRetry | Timer::Timeout => self.leaving.on_timer(timer),
         }
     }
@@ -329,6 +359,7 @@ impl<P: Peer> Protocol<P> for Lifecycle<P> {
                 self.seeds.restart(context, &self.settings);
             }
             Request::Sought { .. } => {}
+            Request::Resume => self.resume(context),
 
             Request::Observe(list) => self.list = list,
             Request::Joined(peer) if self.has_joined(view) => self.leaving.add_newcomer(peer),
@@ -340,7 +371,8 @@ impl<P: Peer> Protocol<P> for Lifecycle<P> {
                 self.review(context, &members);
             }
             Request::Page { from, is_last, is_complete } => {
-                self.joining.on_page(context, &self.settings, from, is_last, is_complete);
+                let joining = self.refreshing.as_mut().unwrap_or(&mut self.joining);
+                joining.on_page(context, &self.settings, from, is_last, is_complete);
             }
             Request::Recall(from, recall) => self.on_recall(context, from, &recall),
 
@@ -356,6 +388,9 @@ impl<P: Peer> Protocol<P> for Lifecycle<P> {
                         self.leaving.await_members(context);
                         return context.notify(Notice::Joined);
                     }
+                }
+                if !self.leaving.has_begun() {
+                    self.continue_refreshing(context);
                 }
                 let is_flushed = work.is_flushed && !self.has_sent_unjoined(context.neighborhood());
                 self.leaving.advance(context, &self.settings, Work { is_flushed, ..work });

@@ -52,7 +52,9 @@ impl Cluster {
     /// # Errors
     /// Why a message with this requirement would have to wait, or be refused.
     pub fn check_members(&self, requirement: &Requirement) -> Result<(), SendError> {
-        self.shared.lock().endpoint.check_members(requirement)
+        let mut state = self.shared.lock();
+        self.shared.read_clock(&mut state, self.shared.start.elapsed());
+        state.endpoint.check_members(requirement)
     }
 
     /// Reports that the application has processed this message, for senders that [require it](ConfirmedSend::processed).
@@ -131,6 +133,7 @@ impl ConfirmedSend {
         let time_left = countdown(limit);
         let mut attempt = |state: &mut State, now| {
             requirement.timeout = time_left();
+            cluster.shared.read_clock(state, now);
             let progress = state.endpoint.send(now, payload.clone(), &requirement)?;
             let (reporter, receiver) = Reporter::new(progress.number, progress.reach);
             state.waiters.add_message(progress.number, reporter);

@@ -112,6 +112,11 @@ impl Shared {
         lock(&self.state)
     }
 
+    /// Lets the endpoint notice that its host was suspended, even before the task's next turn.
+    pub(super) fn read_clock(&self, state: &mut State, now: Duration) {
+        state.endpoint.set_system_time(now, self.network.system_time());
+    }
+
     /// Changes the state, and lets the task carry out the effects.
     pub(super) fn update<T>(&self, change: impl FnOnce(&mut State, Duration) -> T) -> T {
         let result = change(&mut self.lock(), self.start.elapsed());
@@ -179,6 +184,7 @@ impl Shared {
     ) -> Result<T, E> {
         let retrying = self.retry_within(requirement.timeout, is_transient, |state, now, left| {
             requirement.timeout = left;
+            self.read_clock(state, now);
             attempt(state, now, &requirement)
         });
         retrying.await

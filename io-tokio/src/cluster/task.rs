@@ -94,7 +94,7 @@ impl Task {
     /// Returns the next deadline, and whether there is more to do at once.
     fn turn(&mut self, shared: &Shared) -> (Option<Duration>, bool) {
         let (mut state, now) = (shared.lock(), shared.start.elapsed());
-        state.endpoint.set_system_time(now, shared.network.system_time());
+        shared.read_clock(&mut state, now);
         let has_more = self.receive(&mut state.endpoint, now);
         state.endpoint.handle_timeout(now);
         let State { endpoint, handlers, .. } = &mut *state;

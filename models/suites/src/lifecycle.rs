@@ -33,8 +33,8 @@ use host::{Host, Machine, NEVER, Step};
 use list::Id;
 use process::{Process, established, member, survivor};
 use properties::{
-    CLOSED, COUNTED, ENDED, FLUSHED, JOINED, MUTUAL, PATIENT, RELEASED, ROOTED, SEPARATE, TRUSTED,
-    properties,
+    CLOSED, COUNTED, CURRENT, ENDED, FLUSHED, JOINED, MUTUAL, PATIENT, REFRESHED, RELEASED, ROOTED,
+    SEPARATE, TRUSTED, properties,
 };
 
 /// The copy of the protocol with seeded bugs.
@@ -43,7 +43,7 @@ type Seeded = bugs::lifecycle::Lifecycle<Id>;
 type World<X> = Case<Host<X>, ()>;
 
 pub(super) fn suites() -> Vec<Suite> {
-    [joining(), restarting(), leaving(), synchronization::suites(), history::suites()]
+    [joining(), restarting(), resuming(), leaving(), synchronization::suites(), history::suites()]
         .into_iter()
         .flatten()
         .collect()
@@ -163,6 +163,23 @@ fn restarting() -> Vec<Suite> {
         Suite::new("lifecycle-rejoining-2", rejoining_about, rejoining::<Machine>)
             .among_strangers()
             .with_bugs(rejoining::<Seeded>, &[("forgets_before_it_has_joined", COUNTED)]),
+    ]
+}
+
+fn resuming() -> Vec<Suite> {
+    let resumed_about = "a pause: two of three members have missed a fourth; two messages are lost";
+    let paused_about = "a pause: both members resume at any time; one message is lost";
+    vec![
+        Suite::new("lifecycle-resumed-4", resumed_about, resumed::<Machine>).with_bugs(
+            resumed::<Seeded>,
+            &[
+                ("ignores_a_pause", CURRENT),
+                ("offers_its_list_after_a_pause", CURRENT),
+                ("keeps_its_list_despite_silence", CURRENT),
+            ],
+        ),
+        Suite::new("lifecycle-paused-2", paused_about, paused::<Machine>)
+            .with_bugs(paused::<Seeded>, &[("waits_for_a_member_without_a_pause", REFRESHED)]),
     ]
 }
 
@@ -373,6 +390,22 @@ fn early<X: Protocol<Id>>() -> World<X> {
 fn newcomer<X: Protocol<Id>>() -> World<X> {
     let mut world = growing();
     world.setting.requests = steps(1, &[Step::Broadcast, Step::Leave { timeout: NEVER }]);
+    world
+}
+
+fn resumed<X: Protocol<Id>>() -> World<X> {
+    let [a, b, _] = established([member(0, &[]), member(1, &[0]), member(2, &[0])]);
+    let [_, _, c, d] =
+        established([member(0, &[]), member(1, &[0]), member(2, &[0]), member(3, &[0])]);
+    let mut world = sequential(world(&[a, b, c, d], &[CURRENT, REFRESHED]));
+    world.setting.faults.loss = Fault::AtMost(2);
+    world.setting.first_requests = [0, 1].map(|it| (ModelPeer(it), Step::Resume)).into();
+    world
+}
+
+fn paused<X: Protocol<Id>>() -> World<X> {
+    let mut world = lossy(&established([member(0, &[]), member(1, &[0])]), &[REFRESHED]);
+    world.setting.requests = [0, 1].map(|it| (ModelPeer(it), Step::Resume)).into();
     world
 }
 

@@ -42,6 +42,14 @@ impl Endpoint {
         self.parts()
     }
 
+    /// The life cycle learns of a pause before the input that has waited.
+    pub(super) fn advance(&mut self, now: Duration) {
+        self.view.advance(now);
+        if self.view.pause.take().is_some() {
+            self.request_lifecycle(lifecycle::Request::Resume);
+        }
+    }
+
     pub(super) fn each_service(&mut self, act: impl Fn(&mut dyn Service, &mut Cx<'_>)) {
         let (services, cx) = &mut self.parts();
         services.all_mut().into_iter().for_each(|service| act(service, cx));

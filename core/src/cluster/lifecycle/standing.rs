@@ -1,7 +1,7 @@
 //! Where a node stands in its life cycle, and how far its member list can be trusted.
 //!
-//! The list is wrong exactly when a confirmation matters most: during a join, a restart or a
-//! partition. A node that knows of such a risk sends no confirmed message.
+//! The list is wrong exactly when a confirmation matters most: during a join, a restart, a pause
+//! or a partition. A node that knows of such a risk sends no confirmed message.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -61,6 +61,8 @@ impl Standing<'_> {
             Some(Uncertainty::BelowExpectedSize { known, expected })
         } else if self.view.is_alone() && self.machine.may_be_restarting() {
             Some(Uncertainty::JustStarted)
+        } else if self.has_resumed() {
+            Some(Uncertainty::Resumed)
         } else {
             (known == 1 && self.is_isolated(members)).then_some(Uncertainty::Isolated)
         }
@@ -104,6 +106,12 @@ impl Standing<'_> {
     /// The size that the node expects while it remembers members.
     pub(super) fn remembered_size(self) -> Option<u32> {
         (!self.machine.remembered.is_empty()).then(|| self.count(&self.view.members()).expected)
+    }
+
+    fn has_resumed(self) -> bool {
+        let Self { view, machine, .. } = self;
+        let has_just_resumed = view.pause.is_some() && view.list().is_some() && !view.is_alone();
+        has_just_resumed || machine.is_refreshing(view.neighborhood())
     }
 
     fn unlisted(self, members: &[Member]) -> Vec<(SocketPeer, String)> {

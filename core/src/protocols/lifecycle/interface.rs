@@ -188,6 +188,8 @@ pub enum Request<P: Peer> {
         /// Any host can send one for an unknown session. That only prolongs the start.
         is_certain: bool,
     },
+    /// The node runs again after a pause in which it could have been declared failed.
+    Resume,
     /// The member list has changed.
     Observe(List),
     /// It has a new live member.

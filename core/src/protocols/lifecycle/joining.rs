@@ -76,6 +76,8 @@ pub(super) enum Fallback {
     CofoundNow,
     /// It is a cluster by itself.
     Found,
+    /// It keeps the list from before its pause once all have replied, since all were paused.
+    Keep,
 }
 
 impl<P: Peer> Default for Joining<P> {
@@ -179,8 +181,12 @@ impl<P: Peer> Joining<P> {
             Fallback::CofoundNow => self.all_wait(),
             _ => false,
         };
-        let is_founding = fallback == Fallback::Found || self.is_cofounder;
-        if self.is_current || self.copies >= 2 || is_founding && !self.has_source() {
+        let needs_no_copy = match fallback {
+            Fallback::Found => true,
+            Fallback::Keep => self.replies().count() == self.asked.len(),
+            _ => self.is_cofounder,
+        };
+        if self.is_current || self.copies >= 2 || needs_no_copy && !self.has_source() {
             context.cancel_timer(Timer::Attempt);
             self.finish();
         } else if let Some(from) = self.source(context) {

@@ -202,6 +202,7 @@ fn counter(error: SendError) -> Option<Counter> {
         SendError::Deadlock => Counter::Deadlock,
         SendError::NotJoined => Counter::NotJoined,
         SendError::Uncertain(Uncertainty::JustStarted) => Counter::JustStarted,
+        SendError::Uncertain(Uncertainty::Resumed) => Counter::Resumed,
         SendError::Uncertain(Uncertainty::NoMajority { .. }) => Counter::NoMajority,
         SendError::Uncertain(Uncertainty::BelowExpectedSize { .. }) => Counter::BelowExpected,
         _ => return None,

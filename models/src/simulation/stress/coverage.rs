@@ -50,6 +50,7 @@ counters! {
     NotMet: "confirmations missed",
     NotJoined: "sends held back: not joined",
     JustStarted: "sends held back: just started alone",
+    Resumed: "sends held back: after a pause",
     NoMajority: "sends held back: no majority",
     BelowExpected: "sends held back: below the expected size",
     Flushed: "departures with all messages confirmed",

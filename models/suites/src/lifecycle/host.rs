@@ -65,6 +65,8 @@ pub(super) enum Step {
     Resolve,
     /// Appends a letter to the name.
     Rename,
+    /// A long pause ends.
+    Resume,
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
@@ -365,6 +367,7 @@ impl<X: Protocol<Id>> Protocol<ModelPeer> for Host<X> {
             Step::Abort => return,
             _ if self.phase != Phase::Running => return,
             Step::Resolve => _ = self.request(context, Request::Seeds(self.process.seeds.clone())),
+            Step::Resume => _ = self.request(context, Request::Resume),
             Step::Rename => {
                 self.process.name.push('x');
                 self.request(context, Request::Rename(self.process.name.clone()));

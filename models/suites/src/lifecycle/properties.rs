@@ -13,6 +13,8 @@ pub(super) const ROOTED: &str = "a node that has joined lists the founder of its
 pub(super) const JOINED: &str = "while all nodes run, each has joined";
 pub(super) const ENDED: &str = "each running node has joined, although a member may have crashed";
 pub(super) const PATIENT: &str = "no cluster is founded while one of its nodes is sought";
+pub(super) const CURRENT: &str = "after a pause, a node trusts only a list with all members";
+pub(super) const REFRESHED: &str = "after a pause, a node trusts its list again";
 pub(super) const TRUSTED: &str = "a client accepts only the list of a seed that has joined";
 pub(super) const SEPARATE: &str = "no node lists a process of another cluster";
 pub(super) const COUNTED: &str =
@@ -42,6 +44,11 @@ pub(super) fn properties<X: Protocol<Id>>(claims: &[&str]) -> Vec<Property<Host<
         Property::new(PATIENT, Always, |at| {
             joined(at).next().is_none() || all(at).all(|it| !it.process.is_sought)
         }),
+        Property::new(CURRENT, Always, |at| {
+            let mut trusting = all(at).zip(at.of_each(is_refreshing)).filter(|it| !*it.1);
+            trusting.all(|(one, _)| all(at).all(|other| one.list.has(other.process.id)))
+        }),
+        Property::new(REFRESHED, AgainIfFair, |at| at.of_each(is_refreshing).all(|it| !*it)),
         Property::new(TRUSTED, Always, |at| all(at).all(|it| !it.has_copied_unjoined)),
         Property::new(SEPARATE, Always, |at| {
             all(at).all(|one| {
@@ -77,6 +84,11 @@ fn running<'a, X: Protocol<Id>>(at: &'a At<'_, X>) -> impl Iterator<Item = &'a H
 
 fn joined<'a, X: Protocol<Id>>(at: &'a At<'_, X>) -> impl Iterator<Item = &'a Host<X>> {
     running(at).filter(|it| it.has_joined && it.process.role == Role::Member)
+}
+
+fn is_refreshing<X: Protocol<Id>>(local: &Local<Host<X>, ()>) -> bool {
+    let host = &local.node.protocol;
+    host.machine().is_refreshing(&host.list.view())
 }
 
 /// The remembered members that the machine still counts.

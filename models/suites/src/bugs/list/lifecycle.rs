@@ -306,4 +306,32 @@ pub(super) const BUGS: &[Bug] = &[
         right: "self.joining.count_interval(&self.settings);",
         wrong: "",
     },
+    Bug {
+        name: "ignores_a_pause",
+        thought: "every newcomer announces itself to this node",
+        file: LIFECYCLE,
+        right: "self.resume(context)",
+        wrong: "()",
+    },
+    Bug {
+        name: "offers_its_list_after_a_pause",
+        thought: "only one node is paused at a time",
+        file: LIFECYCLE,
+        right: "if self.is_refreshing(view) {",
+        wrong: "if false {",
+    },
+    Bug {
+        name: "keeps_its_list_despite_silence",
+        thought: "the network is back as soon as the node is",
+        file: JOINING,
+        right: "self.replies().count() == self.asked.len()",
+        wrong: "true",
+    },
+    Bug {
+        name: "waits_for_a_member_without_a_pause",
+        thought: "some member has kept running",
+        file: JOINING,
+        right: "self.replies().count() == self.asked.len()",
+        wrong: "false",
+    },
 ];

@@ -1,0 +1,50 @@
+//! A node that was suspended refreshes its member list before it confirms a share.
+
+use rumormill_core::cluster::{Config, Endpoint, Requirement, SendError, Uncertainty};
+
+use crate::{MS, Nodes};
+
+const RESUMED: Result<u32, SendError> = Err(SendError::Uncertain(Uncertainty::Resumed));
+
+/// Sends a message to all, and returns their number.
+fn recipients(nodes: &mut Nodes, index: usize) -> Result<u32, SendError> {
+    Ok(nodes.all[index].send(nodes.now, "x", &Requirement::default())?.reach.of)
+}
+
+#[test]
+fn a_member_that_joins_during_a_pause_is_counted() {
+    for (suspended, outage) in [(vec![2], 0), (vec![1, 2], 0), (vec![1, 2], 4000)] {
+        let mut nodes = Nodes::new(3, &Config::default());
+        nodes.suspended = suspended;
+        nodes.wait(30_000 * MS);
+        nodes.add(Endpoint::builder());
+        nodes.wait(30_000 * MS);
+        assert_eq!(recipients(&mut nodes, 2), RESUMED);
+
+        // The network may come back later than the host.
+        (nodes.suspended, nodes.cut_off) = (vec![], vec![0, 3]);
+        nodes.wait(outage * MS);
+        assert_eq!(recipients(&mut nodes, 2), RESUMED);
+        nodes.cut_off.clear();
+        nodes.until(|nodes| recipients(nodes, 2).inspect(|all| assert_eq!(*all, 4)).is_ok());
+    }
+}
+
+#[test]
+fn the_system_time_shows_that_the_host_of_all_nodes_was_suspended() {
+    let mut nodes = Nodes::new(3, &Config::default());
+    nodes.all.iter_mut().for_each(|it| it.set_system_time(nodes.now, nodes.now + 60_000 * MS));
+    assert_eq!(recipients(&mut nodes, 0), RESUMED);
+    nodes.wait(100 * MS);
+    assert_eq!([0, 1, 2].map(|index| recipients(&mut nodes, index)), [Ok(3); 3]);
+}
+
+#[test]
+fn a_short_pause_or_one_of_a_lone_node_delays_nothing() {
+    for (count, pause) in [(3, 3000), (1, 60_000)] {
+        let mut nodes = Nodes::new(count, &Config::default());
+        nodes.wait(4000 * MS);
+        nodes.now += pause * MS;
+        assert_eq!(recipients(&mut nodes, 0), Ok(count as u32));
+    }
+}
