@@ -6,6 +6,8 @@ mod bottlenecks;
 mod clocks;
 #[path = "all/counting.rs"]
 mod counting;
+#[path = "cluster/failures.rs"]
+mod failures;
 #[path = "cluster/history.rs"]
 mod history;
 #[path = "cluster/pauses.rs"]
@@ -39,6 +41,8 @@ struct Nodes {
     broken_link: Option<(usize, usize)>,
     /// The nodes that do not run. Datagrams to them are lost.
     suspended: Vec<usize>,
+    /// The nodes below this index are partitioned from the others.
+    split: usize,
 }
 
 impl Nodes {
@@ -49,8 +53,8 @@ impl Nodes {
             builder.start(id, &[index as u8; 32], Duration::ZERO).expect("valid settings")
         };
         let all = (0..count).map(start).collect();
-        let (now, datagram, cut_off, broken_link, suspended) = Default::default();
-        let mut nodes = Self { all, now, datagram, cut_off, broken_link, suspended };
+        let (now, datagram, cut_off, broken_link, suspended, split) = Default::default();
+        let mut nodes = Self { all, now, datagram, cut_off, broken_link, suspended, split };
         nodes.wait(3000 * MS);
         nodes
     }
@@ -100,7 +104,9 @@ impl Nodes {
             while let Some(transmit) = self.all[from].poll_transmit(1) {
                 transmit.contents.clone_into(&mut self.datagram);
                 let to = usize::from(transmit.destination.port()) - 1;
-                let is_cut_off = self.cut_off.contains(&from) || self.cut_off.contains(&to);
+                let is_cut_off = self.cut_off.contains(&from)
+                    || self.cut_off.contains(&to)
+                    || (from < self.split) != (to < self.split);
                 if !is_cut_off
                     && !self.suspended.contains(&to)
                     && self.broken_link != Some((from, to))

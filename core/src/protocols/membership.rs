@@ -36,6 +36,9 @@
 //!   So a node that has missed a refutation learns of it before it declares the member failed.
 //! - Line 13 ignores membership updates from a node that is considered failed, until it has refuted
 //!   that. A node that receives nothing would otherwise declare all others failed.
+//! - When a partition heals, each side has declared the other failed. So a reported failure counts as
+//!   a suspicion, unless this node's own suspicion is about to expire; the member learns of it at once.
+//!   And a node in a minority gossips no failures.
 //! - If two running nodes have the same address, each claims it until both know of the conflict.
 //!   The later one then stays on the list, and the other returns when that has failed or left.
 //! - A member cannot raise the maximum incarnation number, which only forged records reach. At this
@@ -414,14 +417,17 @@ impl<P: Peer> Protocol<P> for Membership<P> {
                 if record.incarnation == u32::MAX && !self.admit_last(from, &record) {
                     continue;
                 }
-                if page.is_some()
-                    && record.state == State::Failed
+                let is_doubted = record.state == State::Failed
                     && self.members.is_live(&record.peer)
-                {
+                    && (page.is_some() || !self.is_about_to_fail(&record.peer));
+                if is_doubted {
                     record.state = State::Suspected { confirmations: 0 };
                 }
                 let spreads = page.is_none_or(|(copying, _)| copying.is_news);
                 self.take(context, &record, Cause::Report, spreads);
+                if is_doubted && page.is_none() {
+                    self.ask_to_refute(context, record.peer);
+                }
             }
         }
         let has_left = self.members.has_left(&me);

@@ -32,6 +32,7 @@ const IN_TIME: &str = "all nodes remove a failed member within five periods";
 const REFUTED: &str = "a live member refutes every suspicion";
 const NEWEST: &str = "older information never replaces newer information";
 const STAYS_FAILED: &str = "old messages do not revive a failed member";
+const HEALED: &str = "no report makes a node fail a member that it reaches";
 const MERGED: &str = "clusters with a common seed merge";
 const BOUNDED: &str = "the member list and the view are bounded";
 const FALSE_ALARM: &str = "a live member is suspected after a probe";
@@ -45,6 +46,7 @@ pub(super) fn suites() -> Vec<Suite> {
         merging_suite(),
         orders_suite(),
         old_suite(),
+        healing_suite(),
         invented_suite(),
         alarm_suite("membership-alarm-3", alarm::<Machine, 3>, alarm::<Seeded, 3>),
         alarm_suite("membership-alarm-4", alarm::<Machine, 4>, alarm::<Seeded, 4>),
@@ -94,6 +96,13 @@ fn old_suite() -> Suite {
     Suite::new("membership-old-1", about, old::<Machine>)
         .among_strangers()
         .with_bugs(old::<Seeded>, &[("believes_signs_of_life", STAYS_FAILED)])
+}
+
+fn healing_suite() -> Suite {
+    let about = "membership: a third member returns, and reports that one of the two has failed";
+    Suite::new("membership-healing-2", about, healing::<Machine>)
+        .among_strangers()
+        .with_bugs(healing::<Seeded>, &[("believes_every_failure", HEALED)])
 }
 
 fn invented_suite() -> Suite {
@@ -323,6 +332,23 @@ fn old<X: Protocol<ModelPeer>>() -> Case<X, Reporter> {
         informed.all(|local| local.node.neighborhood.peers().is_empty())
     });
     Case { setting, properties: vec![stays_failed] }
+}
+
+/// The world ends with the refutation, or when repeated reports have filled the network.
+fn healing<X: Protocol<ModelPeer>>() -> Case<X, Reporter> {
+    let settings = Settings { helpers: 0, suspicion: 3, ..tiny() };
+    let nodes = converged((3, 2), &settings);
+    let mut setting = Setting::new(nodes, Reporter::default(), Scheduler::Timed { delay: 0 });
+    let report = news([Record::new(ModelPeer(1), 1, State::Failed)]);
+    setting.forgeries.push((ModelPeer(2), ModelPeer(0), recast(&report)));
+    setting.stop = Some(Box::new(|at| {
+        at.in_flight().count() > 2
+            || at.of_each(|local| known(local, 1)).all(|known| *known == Some((2, State::Alive)))
+    }));
+    let healed = Claim::new(HEALED, PropertyKind::Always, |at| {
+        at.of_each(|local| known(local, 1)).all(|known| known.is_some_and(|it| it.1.is_live()))
+    });
+    Case { setting, properties: vec![healed] }
 }
 
 /// Node 1 is the adversary. It refutes its failure, since updates from a failed member are ignored.

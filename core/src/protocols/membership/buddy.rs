@@ -12,10 +12,17 @@
 //! A node with a full list asks no node to rejoin. Two nodes with full lists would otherwise
 //! introduce themselves to each other for ever.
 
-use crate::Peer;
-use crate::protocols::membership::{Membership, Record, State};
+use crate::protocols::membership::{Kind, Membership, Record, State};
+use crate::{Context, Peer};
 
 impl<P: Peer> Membership<P> {
+    /// Sends a member the record that it should refute, if any, ahead of gossip.
+    pub(super) fn ask_to_refute(&self, context: &mut Context<'_, P, Self>, peer: P) {
+        if let Some(record) = self.record_to_refute(&peer) {
+            context.send(self.message(Kind::News, [record].into()), &[peer]);
+        }
+    }
+
     /// The record that `peer` should refute, if it is not alive in the list. The record may be of a
     /// later epoch of its address. If only an earlier epoch is listed, `peer` counts as unknown:
     /// another layer has heard from it first.

@@ -3,7 +3,9 @@
 use core::mem;
 
 use crate::protocols::membership::members::Full;
-use crate::protocols::membership::{Cause, Member, Membership, Notice, Record, State};
+use crate::protocols::membership::{
+    Cause, MAX_CONFIRMATIONS, Member, Membership, Notice, Record, State, suspicion,
+};
 use crate::{Change, Context, Peer};
 
 /// How often a node reclaims its address from a later node at the same address. Both know of the
@@ -53,9 +55,19 @@ impl<P: Peer> Membership<P> {
                 context.notify(Notice::SameName(record.peer));
             }
         }
-        if spreads && (record.state.is_live() || before.is_some()) {
+        // A new profile alone must not repeat an old failure.
+        if spreads && (self.members.is_live(&record.peer) || merged.is_news && before.is_some()) {
             self.news.learn(record.peer, merged.has_new_profile);
         }
+        if record.state == State::Failed && self.members.failed() > self.members.live() {
+            self.news.drop_failures(&self.members);
+        }
+    }
+
+    /// Whether a member was suspected for a whole period, and the shortest timeout ends with this one.
+    pub(super) fn is_about_to_fail(&self, peer: &P) -> bool {
+        let shortest = suspicion::time_out(&self.settings, self.size(), MAX_CONFIRMATIONS);
+        self.members.get(peer).is_some_and(|it| it.age >= shortest.saturating_sub(1).max(2))
     }
 
     /// Returns whether a record with the maximum incarnation is accepted. If the member itself

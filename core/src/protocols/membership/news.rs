@@ -24,7 +24,7 @@ use serde::{Deserialize, Serialize};
 use crate::Peer;
 use crate::protocols::membership::members::Members;
 use crate::protocols::membership::message::MAX_RECORDS;
-use crate::protocols::membership::record::Record;
+use crate::protocols::membership::record::{Record, State};
 
 /// The queue of membership updates to disseminate, the least transmitted first.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -107,6 +107,12 @@ impl<P: Peer> News<P> {
     /// Drops the updates about nodes that are no longer on the list.
     pub fn retain(&mut self, members: &Members<P>) {
         self.queue.retain(|item| members.get(&item.peer).is_some());
+    }
+
+    /// Drops the updates about failed members.
+    pub(super) fn drop_failures(&mut self, members: &Members<P>) {
+        self.queue
+            .retain(|item| members.get(&item.peer).is_some_and(|it| it.state != State::Failed));
     }
 
     fn remove(&mut self, peer: &P) -> Option<Item<P>> {

@@ -4,7 +4,7 @@ use rumormill_core::protocols::membership::{
     MAX_RECORDS, MIN_MESSAGE, Profile, Record, Request, Settings, State, Timer,
 };
 
-use super::node::{SUSPECTED, Tested, alive, answer, fire, gossip, named, news, node};
+use super::node::{SUSPECTED, Tested, alive, answer, fire, gossip, named, news, node, state};
 use super::small;
 use crate::common::{armed, sent, sorted};
 
@@ -92,4 +92,19 @@ fn an_unchanged_profile_keeps_its_version() {
         machine.ask(Request::Describe(Profile::new("web", []).expect("a profile")));
         assert_eq!(machine.node.protocol.member(&0).expect("itself").version, 2);
     }
+}
+
+#[test]
+fn neither_a_new_profile_nor_a_minority_spreads_a_failure() {
+    let failed = |peer| Record::new(peer, 1, State::Failed);
+    let mut machine = node(1, &[], small());
+    machine.receive(1, news([failed(2)]));
+    machine.receive(1, news([named(2, "new", 2)]));
+    assert_eq!((gossip(&mut machine), state(&machine, 2)), (vec![], Some(State::Failed)));
+
+    let again = |incarnation| Record { incarnation, ..failed(2) };
+    machine.receive(1, news([again(2)]));
+    assert!(gossip(&mut machine).contains(&again(2)));
+    machine.receive(1, news([again(3), failed(3), failed(4)]));
+    assert_eq!(gossip(&mut machine), []);
 }

@@ -86,4 +86,11 @@ pub(super) const BUGS: &[Bug] = &[
         right: "let message = self.message(Kind::News, Vec::from([record]));",
         wrong: "let message = self.message(Kind::News, Vec::from([Record { state: State::Failed, ..record }]));",
     },
+    Bug {
+        name: "believes_every_failure",
+        thought: "only a copied list has failures from a partition",
+        file: MEMBERSHIP,
+        right: "(page.is_some() || !self.is_about_to_fail(&record.peer))",
+        wrong: "page.is_some()",
+    },
 ];

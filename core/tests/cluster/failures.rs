@@ -1,0 +1,61 @@
+//! Failure detection when most members die, or are cut off.
+
+use rumormill_core::cluster::{Config, Endpoint, Event, MemberState};
+
+use crate::{MS, Nodes, address};
+
+fn all_are_alive(nodes: &mut Nodes) -> bool {
+    let alive =
+        |it: &Endpoint| it.members().iter().filter(|it| it.state() == MemberState::Alive).count();
+    nodes.wait(500 * MS);
+    nodes.all.iter().all(|node| alive(node) == nodes.all.len())
+}
+
+fn settled(count: usize) -> Nodes {
+    let mut nodes = Nodes::new(count, &Config::default());
+    nodes.until(all_are_alive);
+    nodes.wait(5000 * MS);
+    nodes
+}
+
+/// Cuts off one to three nodes for each of these times, in which all change a tag.
+fn heal(count: usize, seconds: impl Iterator<Item = u32>) {
+    let (mut nodes, mut failures) = (settled(count), 0);
+    for (seconds, minority) in seconds.flat_map(|it| [(it, 1), (it, 2), (it, 3)]) {
+        nodes.split = minority;
+        nodes.wait(seconds * 500 * MS);
+        for node in &mut nodes.all {
+            let tags = [("time".into(), nodes.now.as_secs().to_string())].into();
+            node.set_metadata(nodes.now, String::new(), tags, 0.0).expect("valid tags");
+        }
+        nodes.wait(seconds * 500 * MS);
+        nodes.split = 0;
+        nodes.until(all_are_alive);
+        nodes.wait(10_000 * MS);
+        for (index, node) in nodes.all.iter_mut().enumerate() {
+            while let Some(event) = node.poll_event() {
+                let Event::Failed(member) = event else { continue };
+                let is_across = (index < minority) != (member.address() < address(minority));
+                assert!(
+                    is_across,
+                    "{minority} of {count} for {seconds} s: {index} failed {member:?}"
+                );
+                failures += 1;
+            }
+        }
+    }
+    assert!(failures > 0, "no partition was noticed");
+}
+
+#[test]
+fn no_node_fails_a_member_of_its_own_side_when_a_partition_heals() {
+    heal(7, (5..=15).chain([20, 30, 40, 60]));
+    heal(20, [7, 11, 40].into_iter());
+}
+
+#[test]
+#[ignore = "slow; `.ci/full slow` runs it"]
+fn nor_after_any_time_at_any_size() {
+    [4, 5, 10, 23].into_iter().for_each(|count| heal(count, 5..=60));
+    heal(100, (5..=15).chain([30, 45, 60]));
+}
