@@ -21,6 +21,7 @@ mod member;
 mod metrics;
 mod queue;
 mod requirement;
+mod roll_call;
 mod services;
 mod view;
 

@@ -120,4 +120,7 @@ pub mod unstable {
     pub mod path {
         pub use crate::protocols::path::*;
     }
+    pub mod roll_call {
+        pub use crate::protocols::roll_call::*;
+    }
 }

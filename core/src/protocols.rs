@@ -34,6 +34,7 @@ pub mod random_walk;
 pub mod reach;
 pub mod rendezvous;
 pub mod renyi_erdos;
+pub(crate) mod roll_call;
 pub mod sample_and_collide;
 pub mod search;
 pub mod streams;

@@ -55,6 +55,7 @@ BUGS = {
         "true",
         search="--faults=1",
     ),
+    "survivors-blame-themselves": Bug("protocols/roll_call.rs", "list.lacks_relays()", "false"),
     "a-stranded-node-confirms": Bug(
         "protocols/lifecycle/seeds.rs", "self.others.is_empty() && !self.is_incomplete", "true"
     ),

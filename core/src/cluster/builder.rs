@@ -10,6 +10,7 @@ use sha2::{Digest, Sha256};
 use super::config::TICK;
 use super::lifecycle::Lifecycle;
 use super::map::{Replication, Snapshot};
+use super::roll_call::RollCall;
 use super::services::Services;
 use super::services::broadcast::{Broadcast, Duplicates, History, Skipped};
 use super::view::View;
@@ -196,6 +197,7 @@ impl EndpointBuilder {
         let map = Replication::new(&config, writer(id, entropy), snapshot);
         let view = View::new(config, node, now);
         let lifecycle = Lifecycle::new(&view, trust, former_id, rng_seed.rotate_left(8));
+        let roll_call = RollCall::new(&view, rng_seed.rotate_left(48));
         let history = History::new(&view, skipped, rng_seed.rotate_left(40));
         let broadcast = Broadcast::new(
             &view,
@@ -204,7 +206,7 @@ impl EndpointBuilder {
             rng_seed.rotate_left(16),
         );
         let services = Services::new(&view, broadcast, map);
-        Ok(Endpoint::new(view, host, lifecycle, transport, services, start))
+        Ok(Endpoint::new(view, host, lifecycle, roll_call, transport, services, start))
     }
 }
 

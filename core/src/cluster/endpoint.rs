@@ -13,7 +13,8 @@ use core::time::Duration;
 use super::builder::Handover;
 use super::events::Events;
 use super::lifecycle::Lifecycle;
-use super::services::Services;
+use super::roll_call::RollCall;
+use super::services::{Service, Services};
 use super::view::View;
 use super::{Config, EndpointBuilder, Event, Metrics};
 use crate::SocketPeer;
@@ -68,6 +69,7 @@ pub struct Endpoint {
     /// Runs the machine in the view.
     host: Host<Standard<SocketPeer>>,
     lifecycle: Lifecycle,
+    roll_call: RollCall,
     transport: Transport,
     services: Services,
     events: Events,
@@ -85,13 +87,23 @@ impl Endpoint {
         view: View,
         host: Host<Standard<SocketPeer>>,
         lifecycle: Lifecycle,
+        roll_call: RollCall,
         transport: Transport,
         services: Services,
         start: lifecycle::Request<SocketPeer>,
     ) -> Self {
         let (now, (events, metrics)) = (view.now, Default::default());
-        let mut endpoint =
-            Self { view, host, lifecycle, transport, services, events, metrics, next_review: now };
+        let mut endpoint = Self {
+            view,
+            host,
+            lifecycle,
+            roll_call,
+            transport,
+            services,
+            events,
+            metrics,
+            next_review: now,
+        };
         endpoint.step_machine(crate::Event::Start);
         endpoint.set_key_storage(Storage::Application);
         let (services, cx) = &mut endpoint.parts();
@@ -100,7 +112,7 @@ impl Endpoint {
         // The map waits for the first timeout, before which the caller may still announce seeds.
         let members = endpoint.view.review(&mut endpoint.events);
         let (services, cx) = &mut endpoint.parts();
-        super::services::Service::review(&mut services.broadcast, cx, &members);
+        services.broadcast.review(cx, &members);
         endpoint
     }
 
@@ -143,6 +155,7 @@ impl Endpoint {
             let Some(timer) = self.host.pop_due(now) else { break };
             self.step_machine(timer);
         }
+        self.continue_roll_call();
         if let Some(source) = self.transport.datagrams.poll_unreachable() {
             self.lifecycle.connectivity.on_unreachable(now, &mut self.events, source);
         }
@@ -166,6 +179,7 @@ impl Endpoint {
             must_adjust.then_some(self.view.now),
             self.host.deadline(),
             self.lifecycle.deadline(),
+            self.roll_call.deadline(),
             self.transport.deadline(),
         ];
         let services = self.services.all().map(|service| service.deadline(&self.view));

@@ -39,6 +39,8 @@
 //! - When a partition heals, each side has declared the other failed. So a reported failure counts as
 //!   a suspicion, unless this node's own suspicion is about to expire; the member learns of it at once.
 //!   And a node in a minority gossips no failures.
+//! - No member reports itself as suspected or failed. Such a record is the verdict of a failure
+//!   detector beside this one, which a complete node has for the case that most members are silent.
 //! - If two running nodes have the same address, each claims it until both know of the conflict.
 //!   The later one then stays on the list, and the other returns when that has failed or left.
 //! - A member cannot raise the maximum incarnation number, which only forged records reach. At this
@@ -208,6 +210,11 @@ impl<P: Peer> Membership<P> {
     /// Whether the list has changes that the neighbourhood does not have yet.
     pub(crate) fn is_ahead(&self) -> bool {
         !self.changes.is_empty()
+    }
+
+    /// Whether most relays of a failed probe are silent.
+    pub(crate) fn lacks_relays(&self) -> bool {
+        self.probing.lacks_relays()
     }
 
     /// A hash of the live members.
@@ -413,6 +420,10 @@ impl<P: Peer> Protocol<P> for Membership<P> {
                     self.seen = Seen::Elsewhere;
                     context.notify(Notice::SeenElsewhere(record.peer));
                 }
+            } else if record.peer == from
+                && matches!(record.state, State::Suspected { .. } | State::Failed)
+            {
+                self.take_verdict(context, &record);
             } else if record.peer == from || self.members.is_live(&from) {
                 if record.incarnation == u32::MAX && !self.admit_last(from, &record) {
                     continue;

@@ -59,3 +59,33 @@ fn nor_after_any_time_at_any_size() {
     [4, 5, 10, 23].into_iter().for_each(|count| heal(count, 5..=60));
     heal(100, (5..=15).chain([30, 45, 60]));
 }
+
+fn live(node: &Endpoint) -> usize {
+    node.members().iter().filter(|member| member.is_live()).count()
+}
+
+#[test]
+fn the_survivors_detect_a_mass_crash() {
+    for (survivors, count, seconds) in [(3, 23, 20), (3, 50, 20), (10, 100, 20), (1, 20, 60)] {
+        let mut nodes = settled(count);
+        let start = nodes.now;
+        nodes.suspended = (survivors..count).collect();
+        nodes.until(|nodes| nodes.all[..survivors].iter().all(|it| live(it) == survivors));
+        let time = nodes.now - start;
+        println!("{} of {count}: {time:?}", count - survivors);
+        assert!(time <= seconds * 1000 * MS);
+    }
+}
+
+#[test]
+fn few_dead_workers_are_listed_while_they_keep_crashing() {
+    let (mut nodes, mut most) = (settled(5), 0);
+    for _ in 0..200 {
+        let newest = nodes.add(Endpoint::builder());
+        nodes.suspended.push(newest - 2);
+        nodes.wait(1200 * MS);
+        most = most.max(live(&nodes.all[0]) - 5);
+    }
+    println!("{most} of 200");
+    assert!(most <= 20);
+}

@@ -144,6 +144,13 @@ async fn most_of_the_live_members_are_never_a_minority_of_all() -> Result {
     let network = MemoryNetwork::new(1);
     let nodes: [_; 7] = cluster(&network).await?;
     let (few, most) = nodes.split_at(3);
+    // The smaller side detects two failures before the others.
+    network.partition(
+        nodes[..5].iter().map(Cluster::address),
+        nodes[5..].iter().map(Cluster::address),
+    );
+    until(|| few[0].members().iter().filter(|it| it.is_live()).count() == 5).await;
+    network.heal();
     network.partition(few.iter().map(Cluster::address), most.iter().map(Cluster::address));
     let mut requirement = Requirement::from(Recipients::live());
     (requirement.share, requirement.timeout) = (0.51, secs(1) / 4);

@@ -22,6 +22,7 @@ mod draw;
 mod enumeration;
 mod history;
 mod ledger;
+mod membership;
 mod network;
 mod overlay;
 mod process;

@@ -39,6 +39,7 @@ mod released_names;
 mod rendezvous;
 mod renyi_erdos;
 mod report;
+mod roll_call;
 mod sampling;
 mod scripted;
 mod search;
@@ -122,6 +123,7 @@ pub fn catalogue() -> Vec<Suite> {
         queries::suites(),
         gauges::suites(),
         rendezvous::suites(),
+        roll_call::suites(),
         handshake::suites(),
         reference::suites(),
     ];

@@ -95,6 +95,8 @@ impl Config {
             period,
             time_out: scaled(preset.time_out),
             beat: scaled(preset.beat),
+            // The others are those of roll calls.
+            numbers: 1 << 15,
             max_message: self.max_message() as u32,
             ..preset
         }

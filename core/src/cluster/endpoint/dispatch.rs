@@ -92,6 +92,7 @@ impl Endpoint {
         else {
             return;
         };
+        self.roll_call.on_message(view, transport, from, &message);
         if !services.broadcast.history.observe(view, from, &message) {
             return;
         }
@@ -216,6 +217,7 @@ impl Endpoint {
             List(notice) => {
                 changed = view.on_list_notice(events, &notice);
                 lifecycle.on_list_notice(view, transport, events, &notice);
+                self.roll_call.on_list_notice(view, transport, &notice);
             }
             Overlay(crowd::Notice::Overlay(notice)) => {
                 changed = view.on_overlay_notice(events, metrics, notice)
@@ -241,8 +243,16 @@ impl Endpoint {
         let members = self.view.review(&mut self.events);
         self.lifecycle.review(&self.view, &mut self.transport, &members);
         self.follow_lifecycle();
+        self.roll_call.review(&self.view, &mut self.transport);
         self.each_service(|service, cx| service.review(cx, &members));
         self.transport.review(self.view.now, |id| self.view.neighborhood().contains(id));
+    }
+
+    pub(super) fn continue_roll_call(&mut self) {
+        self.roll_call.on_timeout(&self.view, &mut self.transport);
+        while let Some((member, verdict)) = self.roll_call.poll_verdict(&self.view) {
+            self.pass_message(member, verdict);
+        }
     }
 
     pub(super) fn request_lifecycle(&mut self, request: lifecycle::Request<SocketPeer>) {

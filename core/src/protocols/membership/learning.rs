@@ -64,6 +64,12 @@ impl<P: Peer> Membership<P> {
         }
     }
 
+    /// Takes a verdict that was reached without a majority. Only a suspicion is gossiped.
+    pub(super) fn take_verdict(&mut self, context: &mut Context<'_, P, Self>, record: &Record<P>) {
+        self.take(context, record, Cause::Silence, true);
+        self.news.drop_failures(&self.members);
+    }
+
     /// Whether a member was suspected for a whole period, and the shortest timeout ends with this one.
     pub(super) fn is_about_to_fail(&self, peer: &P) -> bool {
         let shortest = suspicion::time_out(&self.settings, self.size(), MAX_CONFIRMATIONS);

@@ -158,6 +158,12 @@ impl<P: Peer> Probing<P> {
         Some(probe)
     }
 
+    /// Whether a probe of an earlier period has no ack, and NACKs from at most half of its relays.
+    pub(super) fn lacks_relays(&self) -> bool {
+        let mut failed = self.probes.iter().rev().skip(1).filter(|probe| !probe.is_answered);
+        failed.any(|probe| probe.asked > 0 && probe.confirmed <= probe.asked / 2)
+    }
+
     /// Handles a relay's NACK for the probe with this number.
     pub fn confirm(&mut self, number: u16) {
         if let Some(probe) = self.probes.iter_mut().rfind(|probe| probe.number == number) {

@@ -5,8 +5,8 @@ use rumormill_core::protocols::membership::{
 };
 
 use super::node::{
-    PING, SUSPECTED, Tested, alive, bare, fire, gossip, healthy_period, is_joining, named, news,
-    node, only_message, requests, state,
+    PING, SUSPECTED, Tested, alive, bare, fail, fire, gossip, healthy_period, is_joining, named,
+    news, node, only_message, requests, state,
 };
 use super::small;
 use crate::common::{armed, sorted};
@@ -81,7 +81,7 @@ fn pending_updates_explain_a_difference_unless_they_exceed_a_message() {
 fn the_list_of_a_new_or_recovered_member_is_copied_at_once() {
     for sender in [2, 7] {
         let mut machine = node(2, &[], small());
-        machine.receive(1, news([Record::new(2, 1, State::Failed)]));
+        fail(&mut machine, 2);
         let effects = machine.receive(sender, different(&[Record::new(sender, 2, State::Alive)]));
         assert_eq!(requests(&effects), [(sender, 0)]);
     }

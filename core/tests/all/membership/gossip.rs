@@ -4,7 +4,9 @@ use rumormill_core::protocols::membership::{
     MAX_RECORDS, MIN_MESSAGE, Profile, Record, Request, Settings, State, Timer,
 };
 
-use super::node::{SUSPECTED, Tested, alive, answer, fire, gossip, named, news, node, state};
+use super::node::{
+    SUSPECTED, Tested, about_to_fail, alive, answer, fire, gossip, named, news, node, state,
+};
 use super::small;
 use crate::common::{armed, sent, sorted};
 
@@ -79,7 +81,7 @@ fn a_later_update_replaces_a_pending_one_and_has_a_profile_only_if_that_is_new()
 
 #[test]
 fn the_failure_of_an_unknown_node_is_not_passed_on() {
-    let mut machine = node(2, &[], small());
+    let mut machine = about_to_fail();
     let [known, unknown] = [2, 7].map(|peer| Record::new(peer, 1, State::Failed));
     machine.receive(1, news([known.clone(), unknown, alive(8)]));
     assert_eq!(sorted(answer(&mut machine, &[])), [known, alive(8)]);

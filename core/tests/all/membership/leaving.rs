@@ -5,7 +5,7 @@ use rumormill_core::protocols::membership::{
     Cause, Kind, Membership, Message, Notice, Record, Request, State, Timer,
 };
 
-use super::node::{PING, bare, fire, gossip, news, node, only_message, state};
+use super::node::{PING, about_to_fail, bare, fire, gossip, news, node, only_message, state};
 use super::small;
 use crate::common::{notices, sent};
 
@@ -32,7 +32,7 @@ fn a_member_is_reported_once_when_it_leaves_or_fails() {
     for (first, second, notice) in
         [(State::Left, State::Failed, left), (State::Failed, State::Left, failed)]
     {
-        let mut machine = node(2, &[], small());
+        let mut machine = about_to_fail();
         assert_eq!(notices(&machine.receive(1, news([Record::new(2, 1, first)]))), [notice]);
         assert_eq!(notices(&machine.receive(1, news([Record::new(2, 2, second)]))), []);
         let reply = only_message(&machine.receive(1, bare(PING)));

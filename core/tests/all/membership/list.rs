@@ -6,7 +6,9 @@ use rumormill_core::protocols::membership::{
     MIN_MESSAGE, Members, Membership, Notice, Profile, Record, Request, Settings, State,
 };
 
-use super::node::{SUSPECTED, alive, healthy_period, member, named, news, node, started, state};
+use super::node::{
+    SUSPECTED, alive, fail, healthy_period, member, named, news, node, started, state,
+};
 use super::small;
 use crate::common::{life, notices, sent, sorted};
 
@@ -31,7 +33,7 @@ fn a_failure_is_remembered_from_when_it_is_declared() {
     let mut machine = node(2, &[], Settings { suspicion: 5, ..small() });
     machine.receive(1, news([Record::new(2, 1, SUSPECTED)]));
     (0..3).for_each(|_| drop(healthy_period(&mut machine)));
-    machine.receive(1, news([failed(2)]));
+    fail(&mut machine, 2);
     let forgotten = (1..50).find(|_| {
         healthy_period(&mut machine);
         state(&machine, 2).is_none()

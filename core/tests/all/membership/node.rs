@@ -121,3 +121,16 @@ pub(super) fn requests(effects: &Effects) -> Vec<(u32, u32)> {
 pub(super) fn is_joining(machine: &Tested) -> bool {
     rumormill_core::Protocol::is_joining(&machine.node.protocol, &machine.node.neighborhood)
 }
+
+/// The node itself concludes that a member has failed, as after a roll call.
+pub(super) fn fail(machine: &mut Tested, peer: u32) -> Effects {
+    machine.receive(peer, news([Record::new(peer, 1, State::Failed)]))
+}
+
+/// Node 0 of three, which has suspected member 2 for so long that it believes a report of its failure.
+pub(super) fn about_to_fail() -> Tested {
+    let mut machine = node(2, &[], Settings { suspicion: 3, ..small() });
+    machine.receive(1, news([Record::new(2, 1, SUSPECTED)]));
+    (0..2).for_each(|_| drop(healthy_period(&mut machine)));
+    machine
+}

@@ -3,8 +3,8 @@
 use rumormill_core::protocols::membership::{Cause, Kind, Notice, Record, Settings, State, Timer};
 
 use super::node::{
-    PING, SUSPECTED, Tested, acknowledge, alive, answer, bare, fire, gossip, healthy_period, named,
-    news, node, only_message, ping_in, state,
+    PING, SUSPECTED, Tested, acknowledge, alive, answer, bare, fail, fire, gossip, healthy_period,
+    named, news, node, only_message, ping_in, state,
 };
 use super::small;
 use crate::common::{notices, sent, sorted};
@@ -141,7 +141,8 @@ fn a_ping_carries_up_to_twelve_suspicions_of_which_half_the_time_has_passed() {
 fn an_acknowledgement_corrects_outdated_records_but_not_with_a_failure() {
     let mut machine = node(3, &[], small());
     let refutation = Record::new(2, 2, State::Alive);
-    machine.receive(1, news([refutation.clone(), Record::new(3, 1, State::Failed)]));
+    machine.receive(1, news([refutation.clone()]));
+    fail(&mut machine, 3);
     gossip(&mut machine);
     assert_eq!(answer(&mut machine, &[Record::new(2, 1, SUSPECTED), alive(3)]), [refutation]);
 }

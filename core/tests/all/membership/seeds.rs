@@ -2,7 +2,7 @@
 
 use rumormill_core::protocols::membership::{Kind, Notice, Record, Request, State};
 
-use super::node::{healthy_period, is_joining, news, node, requests};
+use super::node::{fail, healthy_period, is_joining, news, node, requests};
 use super::small;
 use crate::common::{notices, sent, sorted};
 
@@ -46,7 +46,8 @@ fn a_failed_member_is_told_less_and_less_often_and_one_that_left_never() {
     let mut machine = node(3, &[], small());
     (0..10).for_each(|_| drop(healthy_period(&mut machine)));
     let failure = Record::new(2, 1, State::Failed);
-    machine.receive(1, news([failure.clone(), Record::new(3, 1, State::Left)]));
+    fail(&mut machine, 2);
+    machine.receive(1, news([Record::new(3, 1, State::Left)]));
     let mut told = Vec::new();
     for period in 1..=30 {
         for (to, message) in sent(&healthy_period(&mut machine)) {

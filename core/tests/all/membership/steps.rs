@@ -6,7 +6,7 @@ use rumormill_core::protocols::membership::{
 };
 use rumormill_core::{Effect, Event, SocketPeer};
 
-use super::node::{SUSPECTED, member, news, pass_periods, started, state};
+use super::node::{SUSPECTED, fail, member, news, pass_periods, started, state};
 use super::small;
 use crate::common::{life, notices, sent, sorted, source};
 
@@ -26,8 +26,8 @@ fn a_suspicion_of_oneself_is_refuted_at_once() {
 #[test]
 fn old_messages_do_not_revive_a_failed_member() {
     let mut machine = member([1, 2]);
-    let effects = machine.receive(1, news([Record::new(2, 1, State::Failed)]));
-    assert_eq!(notices(&effects), [Notice::Failed { peer: 2, cause: Cause::Report }]);
+    let effects = fail(&mut machine, 2);
+    assert_eq!(notices(&effects), [Notice::Failed { peer: 2, cause: Cause::Silence }]);
     assert_eq!(machine.neighbors(), [1]);
     for kind in [Kind::News, Kind::Ping { number: 0, prober: None }, Kind::Ask { at: 0 }] {
         let records = vec![Record::new(2, 1, State::Alive)];
@@ -269,7 +269,9 @@ proptest! {
         let learn = |records: &[Record<u32>]| {
             let mut machine = member([1, 2, 3, 9]);
             for record in records {
-                machine.receive(9, news([record.clone()]));
+                // A failure that another node reports would only be a suspicion.
+                let from = if record.state == State::Failed { record.peer } else { 9 };
+                machine.receive(from, news([record.clone()]));
             }
             let members = machine.node.protocol.members().iter();
             let known = members.map(|it| (it.peer, it.incarnation, it.state, it.version));
@@ -302,4 +304,13 @@ proptest! {
             prop_assert!(machine.neighbors().len() <= 4);
         }
     }
+}
+
+#[test]
+fn a_reported_failure_is_a_suspicion_of_which_the_member_learns_at_once() {
+    let mut machine = member([1, 2]);
+    let effects = machine.receive(1, news([Record::new(2, 1, State::Failed)]));
+    assert_eq!(notices(&effects), [Notice::Suspected { peer: 2, cause: Cause::Report }]);
+    let [(to, message)] = &sent(&effects)[..] else { panic!("{effects:?}") };
+    assert_eq!((&to[..], &message.records[..]), (&[2][..], &[Record::new(2, 1, SUSPECTED)][..]));
 }

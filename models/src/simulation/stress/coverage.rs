@@ -40,6 +40,7 @@ counters! {
     DroppedFrames: "frames and chunks dropped by a path",
     Deadlock: "sends refused as a deadlock",
     Failed: "members declared failed",
+    MassCrash: "lists judged after most members had crashed",
     Recovered: "members recovered",
     Separation: "long separations reported",
     Indirect: "acknowledgements through another member",

@@ -12,7 +12,9 @@ use std::time::Duration;
 use rumormill_core::cluster::{Config, Limits, Preset};
 
 use super::Scenario;
+use super::membership::LONE_DETECTION;
 use super::scenario::{Action, Burst, Confirmation, Fault, Quorum, Step};
+use super::world::SETTLING;
 use crate::simulate::{Source, below, seeded};
 
 /// The most bytes and messages that a burst delivers in the whole cluster, so that a run stays short.
@@ -79,6 +81,9 @@ impl Scenario {
             draw.use_overlay(span + 15_000);
         }
         draw.scenario.config.skip_history = draw.sometimes(8);
+        if !is_overlay && draw.sometimes(if draw.scenario.nodes > 8 { 3 } else { 16 }) {
+            draw.mass_crash();
+        }
         draw.scenario.steps.sort_by_key(|step| step.at);
         draw.scenario
     }
@@ -182,6 +187,18 @@ impl Draw {
             self.push(at + pause / 2, node, Action::Start { moves: false });
             at += pause;
         }
+    }
+
+    /// It comes last, when the network is usually calm. The survivors have the time to detect it.
+    fn mass_crash(&mut self) {
+        let (interval, nodes) = (self.scenario.config.probe_interval(), self.scenario.nodes);
+        let last = self.scenario.steps.iter().map(|step| step.at).max().unwrap_or_default();
+        let (at, first) = (last + interval * SETTLING, self.node());
+        for other in self.magnitude(1..=nodes / 2)..nodes {
+            self.push(at, (first + other) % nodes, Action::Crash);
+        }
+        let question = self.question();
+        self.push(at + interval * LONE_DETECTION, first, Action::Send(question));
     }
 
     fn late_start(&mut self, at: Duration) {

@@ -45,6 +45,8 @@ pub enum Invariant {
     Searches,
     /// After the faults, the nodes of an overlay estimate its size and its aggregate. Each sampling has one result.
     Size,
+    /// On a calm network, any number of crashes is detected within a bounded time.
+    Detection,
 }
 
 /// An invariant that does not hold.
@@ -96,6 +98,7 @@ impl fmt::Display for Invariant {
             Self::Statistics => "statistics are exact for the members that they cover",
             Self::Searches => "a search asks each node at most once, and yields its true results",
             Self::Size => "an overlay estimates its size",
+            Self::Detection => "crashes are detected in time",
             Self::NoPanic => "the node does not panic",
         })
     }

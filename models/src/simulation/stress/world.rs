@@ -28,10 +28,10 @@ use super::{Invariant, Scenario};
 use crate::simulate::{EventQueue, Slab, Source, seeded, source};
 
 /// The probe intervals without a fault after which all lists are right.
-const SETTLING: u32 = 40;
+pub(super) const SETTLING: u32 = 40;
 
 /// The time between two checks of the limits.
-const AUDIT_INTERVAL: Duration = Duration::from_millis(500);
+pub(super) const AUDIT_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Payloads are slices of this.
 static NOISE: LazyLock<Bytes> = LazyLock::new(|| {
@@ -377,6 +377,7 @@ impl<'a> World<'a> {
             );
         }
         members.iter().try_for_each(|pid| self.judge_map_limits(*pid))?;
+        members.iter().try_for_each(|pid| self.judge_detection(*pid))?;
         // Only the seeds are sure to bring all members together.
         let has_seeds = (0..self.scenario.seeds).all(|seed| self.running(seed).is_some());
         if !has_seeds || members.iter().any(|pid| !self.processes[*pid].was_ready) {

@@ -21,6 +21,7 @@ mod random_walk;
 mod reach;
 mod rendezvous;
 mod renyi_erdos;
+mod roll_call;
 mod sampling;
 mod search;
 mod standard;
@@ -68,6 +69,7 @@ const BY_PROTOCOL: &[&[Bug]] = &[
     rendezvous::BUGS,
     handshake::BUGS,
     lifecycle::BUGS,
+    roll_call::BUGS,
 ];
 
 const COUNT: usize = {

@@ -148,7 +148,7 @@ fn every_protocol_has_a_seeded_bug() {
 
 /// The machines that the node runs beside its stack: where each defines its requests, and where its
 /// suites make them.
-const HOSTED: [(&str, &[&str]); 8] = [
+const HOSTED: [(&str, &[&str]); 9] = [
     ("gauges/settings.rs", &["gauges.rs"]),
     ("key_rotation/messages.rs", &["key_rotation.rs"]),
     ("lifecycle/history.rs", &["lifecycle/history.rs"]),
@@ -156,6 +156,7 @@ const HOSTED: [(&str, &[&str]); 8] = [
     ("lifecycle/synchronization.rs", &["lifecycle/synchronization.rs"]),
     ("map/settings.rs", &["map.rs", "map/host.rs"]),
     ("queries/settings.rs", &["queries.rs"]),
+    ("roll_call.rs", &["roll_call.rs"]),
     ("topics/settings.rs", &["topics/user.rs"]),
 ];
 

@@ -1,0 +1,96 @@
+//! Runs the [roll call](crate::protocols::roll_call) beside the member list.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use super::Message;
+use super::config::TICK;
+use super::view::View;
+use crate::driver::{Host, Input};
+use crate::protocols::membership;
+use crate::protocols::roll_call::{self, Request, Settings};
+use crate::stacks::provider::Message::List;
+use crate::transport::Transport;
+use crate::transport::frame::Frame;
+use crate::{Event, SocketPeer};
+
+type Machine = roll_call::RollCall<SocketPeer>;
+
+pub(super) struct RollCall {
+    machine: Machine,
+    host: Host<Machine>,
+}
+
+impl RollCall {
+    pub(super) fn new(view: &View, seed: u64) -> Self {
+        let machine = Machine::new(Settings::beside(view.config.membership()));
+        Self { machine, host: Host::new(TICK, seed) }
+    }
+
+    pub(super) fn is_calling(&self) -> bool {
+        self.machine.is_calling()
+    }
+
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.host.deadline()
+    }
+
+    pub(super) fn review(&mut self, view: &View, transport: &mut Transport) {
+        if view.list().is_some_and(roll_call::is_needed) {
+            self.step(view, transport, Event::Request(Request::Call));
+        }
+    }
+
+    pub(super) fn on_timeout(&mut self, view: &View, transport: &mut Transport) {
+        if let Some(timer) = self.host.pop_due(view.now) {
+            // Even after a pause, the members have a whole period to reply.
+            self.host.ignore_lateness();
+            self.step(view, transport, timer);
+        }
+    }
+
+    pub(super) fn on_message(
+        &mut self,
+        view: &View,
+        transport: &mut Transport,
+        from: SocketPeer,
+        message: &Message,
+    ) {
+        if let Message::Neighbors(List(message)) = message
+            && self.is_calling()
+        {
+            self.step(view, transport, Event::Message { from, message: message.kind });
+        }
+    }
+
+    pub(super) fn on_list_notice(
+        &mut self,
+        view: &View,
+        transport: &mut Transport,
+        notice: &membership::Notice<SocketPeer>,
+    ) {
+        if let membership::Notice::Recovered(id) = *notice {
+            self.step(view, transport, Event::Request(Request::Recovered(id)));
+        }
+    }
+
+    /// The next verdict, as a message for the member list, and its sender.
+    pub(super) fn poll_verdict(&mut self, view: &View) -> Option<(SocketPeer, Message)> {
+        loop {
+            let verdict = self.host.poll_notice()?;
+            if let Some(message) = verdict.message(view.list()?) {
+                return Some((verdict.member, Message::Neighbors(List(message))));
+            }
+        }
+    }
+
+    fn step(&mut self, view: &View, transport: &mut Transport, event: Event<SocketPeer, Machine>) {
+        let Self { machine, host } = self;
+        for (to, kind) in
+            host.step_beside(view.now, machine, view.neighborhood(), Input::Event(event))
+        {
+            let message = membership::Message { kind, digest: 0, records: Vec::new() };
+            transport.send(view.now, &to, Frame::Machine(Message::Neighbors(List(message))));
+        }
+    }
+}

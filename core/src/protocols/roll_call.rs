@@ -1,0 +1,250 @@
+//! A roll call: failure detection when most members are silent.
+//!
+//! [SWIM](crate::protocols::membership) probes one member in a period, and relies on the others for the
+//! rest. If most have died, few are left to do that, and without replies from relays Lifeguard slows them down.
+//!
+//! ```text
+//! when most relays of a failed probe are silent, or the last call has found failures
+//!   repeat while a member is silent, or was not called
+//!     call more members: a sample at first, then four times as many, up to a window
+//!     send(PING) to each silent member m; after a miss, also send(RELAY, m) to one that has replied
+//!     wait for a period
+//!     if half of the called members have replied then stop       ▷ SWIM copes with the others
+//!     if any member has replied, suspect those that have missed `patience` rounds
+//!     declare those failed that have missed the suspicion timeout, too
+//!     if none has replied, wait for some periods                 ▷ This node may be slow, or cut off
+//!   rest
+//! ```
+//!
+//! The machine runs beside the member list. Its messages are those of SWIM, with sequence numbers of their
+//! own, and the lists of the other nodes answer them.
+//!
+//! Survivors cannot tell that they are not a cut-off minority. So a [verdict](Verdict::message) of failure is not
+//! gossiped: each survivor comes to its own.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use crate::protocols::membership::{
+    self, Kind, MAX_CONFIRMATIONS, Membership, Record, State, suspicion,
+};
+use crate::{Context, Peer, Protocol, Ticks, as_set};
+
+/// The roll calls of one node; see the [module documentation](self).
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub struct RollCall<P: Peer> {
+    settings: Settings,
+    /// Whether a call is under way, or the rest after it.
+    is_busy: bool,
+    /// The members at the beginning of the call are in one of these three, until they have failed.
+    #[serde(serialize_with = "as_set")]
+    uncalled: Vec<P>,
+    silent: BTreeMap<P, Probe>,
+    #[serde(serialize_with = "as_set")]
+    present: Vec<P>,
+    called: u32,
+    /// Whether the call has found a failure. More members may have died meanwhile.
+    has_failure: bool,
+    /// The sequence number of the next probe, counted from the first.
+    next: u16,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+struct Probe {
+    number: u16,
+    misses: u16,
+}
+
+/// The settings.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct Settings {
+    /// Those of the member list. The sequence numbers of a call follow those of its probes.
+    pub list: membership::Settings,
+    /// How many sequence numbers there are; at least a window.
+    pub numbers: u16,
+    /// The members of the first round. A call is followed by a period of rest for each such number of members.
+    pub sample: u32,
+    /// The most members that are probed at a time.
+    pub window: u32,
+    /// The periods between two rounds, while no member replies.
+    pub backoff: u32,
+}
+
+/// The requests.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub enum Request<P: Peer> {
+    /// A call [is needed](is_needed).
+    Call,
+    /// This member has refuted a suspicion.
+    Recovered(P),
+}
+
+/// A silent member is suspected, or has failed.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub struct Verdict<P: Peer> {
+    /// The member.
+    pub member: P,
+    /// Its state.
+    pub state: State,
+}
+
+/// The timers. At most one is armed.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub enum Timer {
+    /// A round ends.
+    Round,
+    /// The next one begins.
+    Backoff,
+    /// The next call may begin.
+    Rest,
+}
+
+/// Whether most relays of a failed probe of this list are silent. Ask once in a period.
+#[must_use]
+pub fn is_needed<P: Peer>(list: &Membership<P>) -> bool {
+    list.lacks_relays()
+}
+
+impl Settings {
+    /// The numbers are our choices. The replies to a window fit into a socket's buffer. With the backoff, a node
+    /// that hears no member waits about as long as Lifeguard does for an unconfirmed suspicion.
+    #[must_use]
+    pub fn beside(list: membership::Settings) -> Self {
+        Self { numbers: u16::MAX - list.numbers, list, sample: 16, window: 512, backoff: 5 }
+    }
+}
+
+impl<P: Peer> Verdict<P> {
+    /// What the list shall handle, as a message from the member itself.
+    #[must_use]
+    pub fn message(self, list: &Membership<P>) -> Option<membership::Message<P>> {
+        let record = Record::new(self.member, list.member(&self.member)?.incarnation, self.state);
+        Some(membership::Message { kind: Kind::News, digest: 0, records: [record].into() })
+    }
+}
+
+impl<P: Peer> RollCall<P> {
+    /// Creates the state without a call.
+    #[must_use]
+    pub fn new(settings: Settings) -> Self {
+        let (is_busy, uncalled, silent, present, called, has_failure, next) = Default::default();
+        Self { settings, is_busy, uncalled, silent, present, called, has_failure, next }
+    }
+
+    /// Whether a call is under way. Messages matter only then.
+    #[must_use]
+    pub fn is_calling(&self) -> bool {
+        self.called > 0
+    }
+
+    /// How many further members the next round calls.
+    fn next_batch(&self) -> u32 {
+        let Settings { sample, window, .. } = self.settings;
+        let capacity = window - self.silent.len() as u32;
+        sample.max(4 * self.called).min(capacity).min(self.uncalled.len() as u32)
+    }
+
+    fn begin_call(&mut self, context: &mut Context<'_, P, Self>) {
+        (self.is_busy, self.has_failure) = (true, false);
+        self.uncalled = context.neighborhood().peers().to_vec();
+        self.begin_round(context);
+    }
+
+    fn begin_round(&mut self, context: &mut Context<'_, P, Self>) {
+        for _ in 0..self.next_batch() {
+            let member =
+                self.uncalled.swap_remove(context.random(self.uncalled.len() as u32) as usize);
+            self.silent.insert(
+                member,
+                Probe { number: self.settings.list.numbers + self.next, misses: 0 },
+            );
+            (self.called, self.next) = (self.called + 1, (self.next + 1) % self.settings.numbers);
+        }
+        for (&to, &Probe { number, misses }) in &self.silent {
+            context.send(Kind::Ping { number, prober: None }, &[to]);
+            if misses > 0 {
+                let relay = context.choose(&self.present, 1);
+                context.send(Kind::Relay { number, to }, &relay);
+            }
+        }
+        self.wait(context, 1, Timer::Round);
+    }
+
+    fn end_round(&mut self, context: &mut Context<'_, P, Self>) {
+        let are_most_present = 2 * self.present.len() as u32 >= self.called;
+        if !are_most_present {
+            self.judge(context);
+        }
+        if are_most_present || self.silent.is_empty() && self.uncalled.is_empty() {
+            self.wait(context, self.called.div_ceil(self.settings.sample), Timer::Rest);
+            let Self { is_busy, has_failure, next, .. } = *self;
+            *self = Self { is_busy, has_failure, next, ..Self::new(self.settings.clone()) };
+        } else if !self.present.is_empty() || self.next_batch() > 0 {
+            self.begin_round(context);
+        } else {
+            self.wait(context, self.settings.backoff, Timer::Backoff);
+        }
+    }
+
+    fn judge(&mut self, context: &mut Context<'_, P, Self>) {
+        let (list, view) = (&self.settings.list, context.neighborhood());
+        let (patience, size) = (u16::from(list.patience), view.peers().len() as u32 + 1);
+        let limit = patience + suspicion::time_out(list, size, MAX_CONFIRMATIONS);
+        self.silent.retain(|member, _| view.contains(member));
+        self.silent.retain(|&member, Probe { misses, .. }| {
+            *misses += 1;
+            if *misses >= limit {
+                self.has_failure = true;
+                context.notify(Verdict { member, state: State::Failed });
+            } else if *misses >= patience && !self.present.is_empty() {
+                context.notify(Verdict { member, state: State::Suspected { confirmations: 0 } });
+            }
+            *misses < limit
+        });
+    }
+
+    fn note_present(&mut self, member: P) {
+        self.present.extend(self.silent.remove(&member).map(|_| member));
+    }
+
+    fn wait(&self, context: &mut Context<'_, P, Self>, periods: u32, timer: Timer) {
+        context.set_timer(Ticks(self.settings.list.period.0.saturating_mul(periods)), timer);
+    }
+}
+
+impl<P: Peer> Protocol<P> for RollCall<P> {
+    type Message = Kind<P>;
+    type Timer = Timer;
+    type Request = Request<P>;
+    type Notice = Verdict<P>;
+
+    /// An ack that a relay forwards names its member only by the number.
+    fn on_message(&mut self, _: &mut Context<'_, P, Self>, _: P, message: Kind<P>) {
+        let Kind::Ack { number, prober: None } = message else { return };
+        if let Some((&member, _)) = self.silent.iter().find(|(_, probe)| probe.number == number) {
+            self.note_present(member);
+        }
+    }
+
+    fn on_timer(&mut self, context: &mut Context<'_, P, Self>, timer: Timer) {
+        match timer {
+            Timer::Round => self.end_round(context),
+            Timer::Backoff => self.begin_round(context),
+            Timer::Rest if self.has_failure => self.begin_call(context),
+            Timer::Rest => self.is_busy = false,
+        }
+    }
+
+    fn on_request(&mut self, context: &mut Context<'_, P, Self>, request: Request<P>) {
+        match request {
+            Request::Call if self.is_busy => {}
+            Request::Call => self.begin_call(context),
+            Request::Recovered(member) => self.note_present(member),
+        }
+    }
+}
