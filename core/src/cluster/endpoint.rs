@@ -128,7 +128,7 @@ impl Endpoint {
         if let Some(from) =
             self.transport.receive(now, neighbors, (source, datagram), accepts_chunks)
         {
-            self.lifecycle.connectivity.on_heard(now);
+            self.lifecycle.connectivity.on_heard(&self.view);
             while let Some(frame) = self.transport.poll_frame(now, from) {
                 self.receive(from, frame);
             }

@@ -23,7 +23,7 @@ use super::{Member, MemberState, Message, Metrics, Warning};
 use crate::driver::session::OpenError;
 use crate::driver::{Dropped, Host, Input, Mismatch, Refused};
 use crate::protocols::lifecycle::{self, List, Notice, Request, Trust};
-use crate::protocols::membership;
+use crate::protocols::membership::{self, Kind};
 use crate::stacks::provider::{self, Provider};
 use crate::transport::Transport;
 use crate::transport::frame::{Extension, Frame};
@@ -139,6 +139,7 @@ impl Lifecycle {
         extension: Extension,
     ) {
         if let Extension::Status { .. } = extension {
+            self.connectivity.on_reply(view.now);
             transport.paths.open(view.now, from);
         }
         if let Some(message) = wire::read_extension(from, extension) {
@@ -276,6 +277,9 @@ impl Lifecycle {
         from: SocketPeer,
         message: &mut membership::Message<SocketPeer>,
     ) -> bool {
+        if let Kind::Ack { .. } | Kind::Nack { .. } | Kind::Piece { .. } = message.kind {
+            self.connectivity.on_reply(view.now);
+        }
         wire::departures(message).for_each(|id| self.request(view, transport, Request::Forget(id)));
         let Some(event) = wire::read(view, from, message) else { return true };
         if let Event::Message { message: lifecycle::Message::Announce, .. } = event {
@@ -322,7 +326,7 @@ mod tests {
     use super::*;
     use crate::cluster::testing::{Fixture, exchange, peer};
     use crate::protocols::lifecycle::{Stage, Work};
-    use crate::protocols::membership::{Kind, Record, State};
+    use crate::protocols::membership::{Record, State};
     use crate::{Epoch, Peer};
 
     /// The sender as the member list sees it, if it gets the message.
@@ -387,12 +391,12 @@ mod tests {
     }
 
     #[test]
-    fn a_node_is_ready_until_nothing_has_arrived_for_sixteen_probe_intervals() {
+    fn a_node_is_ready_until_no_reply_has_arrived_for_sixteen_probe_intervals() {
         let mut one = Fixture::joined(1, &[2]);
         assert_eq!(one.cx().standing.readiness(), Ok(()));
         one.view.advance(Duration::from_secs(16));
         assert_eq!(one.cx().standing.readiness(), Err(NotReady::Silence));
-        one.lifecycle.connectivity.on_heard(one.view.now);
+        receive(&mut one, peer(2), &mut list(Kind::Ack { number: 0, prober: None }, &[]));
         assert_eq!(one.cx().standing.readiness(), Ok(()));
     }
 }

@@ -109,3 +109,19 @@ async fn members_announce_their_release_beside_their_tags() -> Result {
     assert_eq!(member.capabilities().map(|all| all.len()), Some(5));
     Ok(())
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_receives_but_cannot_send_is_not_ready() -> Result {
+    let network = MemoryNetwork::new(1);
+    let [mute, others @ ..] = cluster::<6>(&network).await?;
+    others.iter().for_each(|other| network.block(mute.address(), other.address()));
+    sleep(secs(17)).await;
+    assert_eq!(mute.readiness(), Err(NotReady::Silence));
+    for _ in 0..100 {
+        sleep(secs(1)).await;
+        assert!(mute.readiness().is_err() && others[0].readiness().is_ok());
+    }
+    network.heal();
+    until(|| mute.readiness().is_ok()).await;
+    Ok(())
+}

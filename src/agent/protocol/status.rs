@@ -69,7 +69,7 @@ pub enum Obstacle {
         "the other members have failed; check that a seed runs, and the key, firewalls and routes for UDP"
     )]
     Deserted,
-    #[error("nothing arrives from the other members; check the key, firewalls and routes for UDP")]
+    #[error("no reply arrives from the other members; check the key, firewalls and routes for UDP")]
     Silence,
     #[error(
         "other nodes see this one at another address, and do not reach it at the one that it advertises; check --advertise"

@@ -15,7 +15,7 @@ use crate::protocols::membership::Membership;
 use crate::wire::DEFAULT_MAX_DATAGRAM;
 use crate::{Peer, SocketPeer};
 
-/// A node that receives nothing for this number of probe intervals is cut off, whatever its list
+/// A node that gets no reply for this number of probe intervals is cut off, whatever its list
 /// says: a large cluster is declared failed only member by member.
 ///
 /// Our choice: in this time, even a node with stretched intervals probes twice.
@@ -47,8 +47,8 @@ pub enum NotReady {
     /// All other members have failed.
     #[error("the other members have failed; check the seeds, the key, firewalls and routes")]
     Isolated,
-    /// Nothing has arrived for 16 probe intervals.
-    #[error("nothing arrives from the other members; check the key, firewalls and routes")]
+    /// No member has replied for 16 probe intervals.
+    #[error("no reply arrives from the other members; check the key, firewalls and routes")]
     Silence,
     /// The others cannot list this node, since they do not reach it at its advertised address.
     #[error("other nodes see this one at another address; check the address that it advertises")]
@@ -76,7 +76,7 @@ pub(crate) struct Connectivity {
     /// Whether a peer has not reached the advertised address, since the latest message arrived.
     pub(super) is_unreachable: bool,
     lost_address: Option<IpAddr>,
-    /// When the latest message arrived.
+    /// When the node was last in contact.
     heard: Duration,
 }
 
@@ -85,8 +85,17 @@ impl Connectivity {
         Self { heard: now, ..Self::default() }
     }
 
-    pub(crate) fn on_heard(&mut self, now: Duration) {
-        (self.heard, self.is_unreachable) = (now, false);
+    /// For a node that probes the members of a list, only a [reply](Self::on_reply) is contact.
+    pub(crate) fn on_heard(&mut self, view: &View) {
+        self.is_unreachable = false;
+        if view.is_overlay() || view.is_alone() {
+            self.heard = view.now;
+        }
+    }
+
+    /// It shows that the node can send, too.
+    pub(super) fn on_reply(&mut self, now: Duration) {
+        self.heard = now;
     }
 
     /// A peer sees this node at `source`, and has not reached it at its advertised address.
