@@ -153,6 +153,14 @@ impl Cluster {
         self.shared.update(|state, now| state.endpoint.forget(now, member))
     }
 
+    /// [Forgets](Self::forget) all failed members, and returns them.
+    ///
+    /// # Errors
+    /// If the node sees no majority, unless `force` is set; see [`Endpoint::forget_failed`].
+    pub fn forget_failed(&self, force: bool) -> Result<Vec<Member>, ForgetError> {
+        self.shared.update(|state, now| state.endpoint.forget_failed(now, force))
+    }
+
     /// The members that this node knew before its restart, and still waits for; see [`ClusterBuilder::data_dir`].
     #[must_use]
     pub fn absent_members(&self) -> Vec<Member> {

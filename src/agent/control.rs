@@ -29,7 +29,7 @@ use super::service::stream::Framing;
 use super::service::subscription::Deliveries;
 use super::service::throttle::Throttle;
 use super::service::{IDLE_TIMEOUT, Result, Service, count_refused, count_slow};
-use crate::cluster::{Cluster, Event, Events, Rotation, RotationError};
+use crate::cluster::{Cluster, Event, Events, ForgetError, Rotation, RotationError};
 use crate::node::KeyRing;
 use socket::{Socket, SocketError};
 
@@ -293,6 +293,14 @@ async fn answer(service: &Service, request: Request) -> Result<Reply> {
         }
         Request::Forget(request) => {
             let members = service.cluster.forget(&request.member)?;
+            Answer::Forgotten(members.iter().map(|member| Member::new(member, None)).collect())
+        }
+        Request::ForgetFailed(request) => {
+            let members =
+                service.cluster.forget_failed(request.force).map_err(|error| match error {
+                    ForgetError::Uncertain(_) => format!("{error} with --force"),
+                    _ => error.to_string(),
+                })?;
             Answer::Forgotten(members.iter().map(|member| Member::new(member, None)).collect())
         }
         Request::Get(request) => Answer::Value(service.get(&request.key).await),

@@ -11,6 +11,7 @@
 //! {"keys":{}}                 {"keys":{"members":3,"keys":[{"key":"5e6f7a8b","active":3,…}],"silent":[],…}}
 //! {"rotate":{}}               {"rotation":{"key":"5e6f7a8b","members":3,"progress":"accepts",…}}
 //! {"forget":{"member":"web-1"}}   {"forgotten":[…]}
+//! {"forget_failed":{}}            {"forgotten":[…]}
 //! {"events":{}}               {"event":"message",…}, and a line for each further event
 //! {"get":{"key":"a"}}         {"value":{"item":{"key":"a","text":"on",…},"synchronized":true}}
 //! {"put":{"key":"a","text":"on"}}, {"delete":{"key":"a"}}, {"delete_prefix":{"prefix":"a/"}}, {"import":{"entries":[…]}}

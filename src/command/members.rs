@@ -7,7 +7,7 @@ use anyhow::Result;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, Subcommand};
 use rumormill::agent::protocol::Answer;
-use rumormill::agent::protocol::request::{Forget, Nothing, Request};
+use rumormill::agent::protocol::request::{Forget, ForgetFailed, Nothing, Request};
 use rumormill::agent::protocol::status::{Member, State, now};
 use serde_json::Value;
 
@@ -38,11 +38,17 @@ pub(crate) struct Arguments {
 
 #[derive(Subcommand)]
 enum Action {
-    /// Mark a failed member as having left, on all nodes, so that confirmations no longer wait for it
+    /// Mark failed members as having left, on all nodes, so that confirmations no longer wait for them
     Forget {
         /// The member
-        #[arg(value_name = "NAME|ADDRESS")]
-        member: String,
+        #[arg(value_name = "NAME|ADDRESS", required_unless_present = "failed")]
+        member: Option<String>,
+        /// Forget all failed members; the node must see a majority
+        #[arg(long, conflicts_with = "member")]
+        failed: bool,
+        /// With --failed: go ahead without a majority. If the others are only cut off, both sides then confirm without each other
+        #[arg(long, conflicts_with = "member")]
+        force: bool,
     },
 }
 
@@ -57,8 +63,8 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     let tags = by_key(&arguments.tag)?;
     exit_on_signal(output)?;
     let mut node = arguments.target.connect().await?;
-    if let Some(Action::Forget { member }) = &arguments.action {
-        return forget(&mut node, member, output).await;
+    if let Some(Action::Forget { member, force, .. }) = &arguments.action {
+        return forget(&mut node, member.as_deref(), *force, output).await;
     }
     let Answer::Members(mut members) = node.ask::<Value>(&Request::Members(Nothing {})).await?
     else {
@@ -87,13 +93,24 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     Ok(Outcome::Holds)
 }
 
-async fn forget(node: &mut Connection, member: &str, output: Output) -> Result<Outcome> {
-    let request = Request::Forget(Forget { member: member.into() });
+async fn forget(
+    node: &mut Connection,
+    member: Option<&str>,
+    force: bool,
+    output: Output,
+) -> Result<Outcome> {
+    let request = match member {
+        Some(member) => Request::Forget(Forget { member: member.into() }),
+        None => Request::ForgetFailed(ForgetFailed { force }),
+    };
     let Answer::Forgotten(members) = node.ask::<Value>(&request).await? else {
         return Err(unexpected());
     };
     if members.is_empty() {
-        log_info(format_args!("{} has left already", printable(member)));
+        match member {
+            Some(member) => log_info(format_args!("{} has left already", printable(member))),
+            None => log_info("no member has failed"),
+        }
     }
     for member in &members {
         output

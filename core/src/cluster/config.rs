@@ -27,6 +27,12 @@ pub const MAX_MESSAGE: usize = 1 << 20;
 /// Our choice: a new member copies such a list within a second on a local network.
 pub const MAX_MEMBERS: u32 = 5000;
 
+/// The default [retention](Config::member_retention), in probe intervals.
+const RETENTION: u32 = 7200;
+
+/// Its range. The longest suspicion timeout of a preset is 40, and the list counts in 16 bits.
+const RETENTIONS: RangeInclusive<u32> = 60..=65_535;
+
 /// The tag that carries [`Config::value`], unless it is 0.
 pub(super) const VALUE_TAG: &str = "value";
 
@@ -84,6 +90,11 @@ pub struct Config {
     /// least this size, and one by the live members needs a majority of it. A client takes that of its
     /// seed. Default: none.
     pub expected_size: Option<u32>,
+    /// How long a failed member counts, and a departed one stays listed: 60 to 65,535 probe intervals.
+    /// Default: 7,200. A shorter time runs only while the node sees a majority; the member is then
+    /// [forgotten](super::Endpoint::forget) on all nodes.
+    #[serde(with = "duration::optional")]
+    pub member_retention: Option<Duration>,
     /// Keep a partial view instead of the member list. Names, tags and confirmations need the list.
     pub overlay: Option<OverlayConfig>,
     /// Use the cluster briefly without becoming a member. A client copies the member list once, can
@@ -185,6 +196,7 @@ impl From<Preset> for Config {
             fanout_margin: 4.0,
             max_datagram: DEFAULT_MAX_DATAGRAM,
             expected_size: None,
+            member_retention: None,
             overlay: None,
             client: false,
             map_capacity: 512 << 20,
@@ -231,6 +243,11 @@ impl Config {
                 self.expected_size.is_none_or(|it| (1..=MAX_MEMBERS).contains(&it)),
                 "1 to 5000",
             ),
+            (
+                "member_retention",
+                RETENTIONS.contains(&self.retained_intervals()),
+                "60 to 65535 probe intervals, which is 1m to 18h with the preset local",
+            ),
             ("overlay.view", OverlayConfig::VIEWS.contains(&overlay.view), "1 to 250"),
             ("overlay.initial_size", overlay.initial_size > 0, "at least 1"),
         ] {
@@ -246,6 +263,18 @@ impl Config {
     #[must_use]
     pub fn probe_interval(&self) -> Duration {
         self.probe_interval.unwrap_or_else(|| TICK * self.preset.membership().period.0)
+    }
+
+    /// The retention of members in probe intervals, if it is shorter than the default.
+    pub(super) fn shortened_retention(&self) -> Option<u32> {
+        Some(self.retained_intervals())
+            .filter(|it| *it < RETENTION && self.overlay.is_none() && !self.client)
+    }
+
+    fn retained_intervals(&self) -> u32 {
+        let interval = self.probe_interval().as_nanos().max(1);
+        self.member_retention
+            .map_or(RETENTION, |it| (it.as_nanos() / interval).try_into().unwrap_or(u32::MAX))
     }
 
     /// The [`profile`](Self::profile) of a node that has all capabilities.

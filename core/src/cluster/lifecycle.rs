@@ -14,7 +14,9 @@ use core::time::Duration;
 pub use forgetting::ForgetError;
 pub use readiness::NotReady;
 pub(super) use standing::{Counts, Standing};
+pub(super) use wire::departure;
 
+use self::forgetting::Retention;
 use self::readiness::Connectivity;
 use super::config::TICK;
 use super::events::{Events, Subject};
@@ -23,7 +25,8 @@ use super::{Member, MemberState, Message, Metrics, Warning};
 use crate::driver::session::OpenError;
 use crate::driver::{Dropped, Host, Input, Mismatch, Refused};
 use crate::protocols::lifecycle::{self, List, Notice, Request, Trust};
-use crate::protocols::membership::{self, Kind};
+use crate::protocols::membership::record::RECORD;
+use crate::protocols::membership::{self, Kind, MAX_RECORDS};
 use crate::stacks::provider::{self, Provider};
 use crate::transport::Transport;
 use crate::transport::frame::{Extension, Frame};
@@ -35,6 +38,7 @@ pub(super) struct Lifecycle {
     machine: Machine,
     host: Host<Machine>,
     pub(super) connectivity: Connectivity,
+    retention: Retention,
     /// The identity of this node before its address was gone.
     former_id: Option<SocketPeer>,
 }
@@ -46,6 +50,7 @@ impl Lifecycle {
             machine,
             host: Host::new(TICK, seed),
             connectivity: Connectivity::new(view.now),
+            retention: Retention::default(),
             former_id,
         }
     }
@@ -249,23 +254,28 @@ impl Lifecycle {
         Some(view.describe(former?)).filter(|it| it.state != MemberState::Left)
     }
 
-    /// Announces that a member has left. Returns the message, which the member list treats as the
-    /// member's own, and spreads by gossip, too.
-    pub(super) fn announce_departure(
+    /// The failed members whose shortened retention ends with this probe interval.
+    pub(super) fn expired(&mut self, view: &View, members: &[Member]) -> Vec<Member> {
+        let Self { machine, connectivity, retention, .. } = self;
+        retention.review(Standing { view, machine, connectivity }, members)
+    }
+
+    /// Announces to the other nodes that these members have left.
+    pub(super) fn announce_departures(
         &mut self,
         view: &View,
         transport: &mut Transport,
-        member: &Member,
-    ) -> Message {
-        self.connectivity.is_isolated = false;
-        let message = wire::departure(member);
-        transport.send(
-            view.now,
-            &Vec::from_iter(view.neighbors()),
-            Frame::Machine(message.clone()),
-        );
-        self.request(view, transport, Request::Forget(member.id));
-        message
+        members: &[Member],
+    ) {
+        for some in members.chunks(MAX_RECORDS.min(view.config.membership().room() / RECORD)) {
+            self.connectivity.is_isolated = false;
+            transport.send(
+                view.now,
+                &Vec::from_iter(view.neighbors()),
+                Frame::Machine(departure(some)),
+            );
+        }
+        members.iter().for_each(|it| self.request(view, transport, Request::Forget(it.id)));
     }
 
     /// Returns whether the member list gets the message.

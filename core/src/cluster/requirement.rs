@@ -24,7 +24,7 @@ pub struct Recipients {
 impl Recipients {
     /// All members. A failed member counts, since it may only be cut off, until a process with its
     /// name or address replaces it, it is [forgotten](super::Endpoint::forget), or it drops off the
-    /// list after 7,200 probe intervals.
+    /// list after the [retention](super::Config::member_retention).
     pub fn all() -> Self {
         Self::default()
     }

@@ -14,6 +14,7 @@ mod predecessors;
 mod queries;
 #[cfg(unix)]
 mod recovery;
+mod retention;
 mod sending;
 mod services;
 mod storage;

@@ -199,7 +199,7 @@ impl Confirmation {
                     }
                     Uncertainty::NoMajority { .. } => {
                         "this may be a partition, so wait for the others; if they are gone for good, remove them with \
-                         `rumormill members forget` and lower any --expected-size"
+                         `rumormill members forget --failed --force` and lower any --expected-size"
                     }
                     _ => "wait for the other members",
                 };

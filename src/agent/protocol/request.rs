@@ -32,6 +32,8 @@ pub enum Request {
     Keys(Nothing),
     Rotate(Rotate),
     Forget(Forget),
+    #[serde(rename = "forget_failed")]
+    ForgetFailed(ForgetFailed),
     Get(Get),
     Put(Put),
     Delete(Delete),
@@ -62,6 +64,14 @@ pub struct Edit<T: Default> {
 pub struct Forget {
     /// Its name or address.
     pub member: String,
+}
+
+/// Marks all failed members as having left.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct ForgetFailed {
+    /// Even without a majority.
+    pub force: bool,
 }
 
 /// No fields yet.

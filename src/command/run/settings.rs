@@ -265,6 +265,15 @@ struct Flags {
     )]
     #[serde(default, deserialize_with = "readers::members::file")]
     expected_size: Option<u32>,
+    /// How long a failed member counts for confirmations, such as 5m: 60 to 65535 probe intervals. A time below the
+    /// default runs only while the node sees a majority, and then applies on all nodes; not for --overlay [default: 7200 probe intervals]
+    #[arg(long, value_name = "TIME", value_parser = readers::duration::flag)]
+    #[serde(
+        default,
+        deserialize_with = "readers::duration::file",
+        serialize_with = "handlers::seconds"
+    )]
+    member_retention: Option<Duration>,
     /// The maximum datagram size in bytes; must be the same on all nodes [default: 1200]
     #[arg(
         long,
@@ -530,6 +539,7 @@ fn config(flags: &Flags, file: &Flags, errors: &mut Errors) -> Config {
     config.max_datagram = flags.max_datagram.or(file.max_datagram).unwrap_or(config.max_datagram);
     config.encryption = flags.encryption.or(file.encryption).unwrap_or_default();
     config.expected_size = flags.expected_size.or(file.expected_size);
+    config.member_retention = flags.member_retention.or(file.member_retention);
     config.map_capacity = flags.map_capacity.or(file.map_capacity).unwrap_or(config.map_capacity);
     config.skip_history = flags.skip_history || file.skip_history;
     config.value = flags.value.or(file.value).unwrap_or(config.value);

@@ -70,9 +70,10 @@ fn a_minority_refuses_unless_the_caller_says_what_counts() {
     let forget = |member| nodes.ask(&["members", "forget", member, "--node", &at], "");
     assert_says(&forget("n1"), 2, "has not failed");
     assert_says(&forget("n9"), 2, "no member has the name or address `n9`");
-    for member in ["n2", "n3", "n4"] {
-        assert_says(&forget(member), 0, "forgotten: ");
-    }
+    assert_says(&forget("n2"), 0, "forgotten: ");
+    assert_says(&forget("--failed"), 2, "no majority, so the others may only be cut off");
+    let forced = nodes.ask(&["members", "forget", "--failed", "--force", "--node", &at], "");
+    assert_eq!(forced.out.matches("forgotten: ").count(), 2, "{forced:?}");
     assert_says(&nodes.send(&["--node", &at, "--all"]), 0, "2 of 2 members");
 }
 

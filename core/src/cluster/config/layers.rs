@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::{Config, ConfigError, MAX_MEMBERS, OverlayConfig, Preset, millionths};
+use super::{Config, ConfigError, MAX_MEMBERS, OverlayConfig, Preset, RETENTION, millionths};
 use crate::protocols::averaging::counts_within;
 use crate::protocols::lifecycle::{self, Role, Trust, history, synchronization};
 use crate::protocols::membership::guest::Guest;
@@ -97,6 +97,8 @@ impl Config {
             beat: scaled(preset.beat),
             // The others are those of roll calls.
             numbers: 1 << 15,
+            // After a shortened retention, the record of a departure keeps older ones from coming back.
+            remember: self.retained_intervals().max(RETENTION).try_into().unwrap_or(u16::MAX),
             max_message: self.max_message() as u32,
             ..preset
         }
@@ -213,7 +215,7 @@ impl Config {
             // Several attempts, within the default timeout of a join.
             search: ticks(Duration::from_secs(5)),
             // As long as a failed member stays on the list.
-            retention: ticks(period * 7200),
+            retention: ticks(period * self.membership().remember.into()),
             // These leave time for a handshake at the longest round trip of a preset.
             retry: ticks(period / 10),
             attempts: 20,

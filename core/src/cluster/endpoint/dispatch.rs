@@ -1,10 +1,11 @@
 //! Passes frames and notices to the parts that they concern.
 
+use core::slice;
 use core::time::Duration;
 
 use super::Endpoint;
 use crate::cluster::context::Cx;
-use crate::cluster::lifecycle::Standing;
+use crate::cluster::lifecycle::{Standing, departure};
 use crate::cluster::services::keys::KeyJobs;
 use crate::cluster::services::{Service, Services, search};
 use crate::cluster::{Member, Message, Notice, Request, Warning};
@@ -246,6 +247,11 @@ impl Endpoint {
         self.roll_call.review(&self.view, &mut self.transport);
         self.each_service(|service, cx| service.review(cx, &members));
         self.transport.review(self.view.now, |id| self.view.neighborhood().contains(id));
+        // During a roll call, the majority on the list may be gone.
+        if !self.roll_call.is_calling() {
+            let expired = self.lifecycle.expired(&self.view, &members);
+            self.announce_departures(&expired);
+        }
     }
 
     pub(super) fn continue_roll_call(&mut self) {
@@ -284,9 +290,8 @@ impl Endpoint {
             match notice {
                 lifecycle::Notice::Contacts(contacts) => self.request(Request::contacts(contacts)),
                 lifecycle::Notice::Joined => {
-                    self.lifecycle
-                        .on_joined(&self.view)
-                        .inspect(|former| self.announce_departure(former));
+                    let former = self.lifecycle.on_joined(&self.view);
+                    self.announce_departures(former.as_slice());
                     self.review();
                     self.continue_lifecycle();
                 }
@@ -302,10 +307,17 @@ impl Endpoint {
         }
     }
 
-    pub(super) fn announce_departure(&mut self, member: &Member) {
-        let message = self.lifecycle.announce_departure(&self.view, &mut self.transport, member);
-        self.pass_message(member.id, message);
-        self.drain();
+    pub(super) fn announce_departures(&mut self, members: &[Member]) {
+        self.lifecycle.announce_departures(&self.view, &mut self.transport, members);
+        self.mark_as_left(members);
+    }
+
+    /// The list treats each departure as the member's own announcement, and spreads it by gossip.
+    fn mark_as_left(&mut self, members: &[Member]) {
+        for member in members {
+            self.pass_message(member.id, departure(slice::from_ref(member)));
+            self.drain();
+        }
     }
 
     pub(super) fn flush_paths(&mut self) {

@@ -24,7 +24,13 @@ impl Endpoint {
     /// [`Member::is_live`]. In an overlay, it is the partial view.
     #[must_use]
     pub fn members(&self) -> Vec<Member> {
-        self.view.members()
+        let (mut members, view) = (self.view.members(), &self.view);
+        if let Some(retention) = view.config.member_retention {
+            members.retain(|it| {
+                it.state != MemberState::Left || view.system_time < it.changed + retention
+            });
+        }
+        members
     }
 
     /// The member with this identity.
@@ -38,7 +44,7 @@ impl Endpoint {
     /// that is set, until they are back or [forgotten](Self::forget).
     #[must_use]
     pub fn absent_members(&self) -> Vec<Member> {
-        self.standing().absent(&self.members())
+        self.standing().absent(&self.view.members())
     }
 
     /// The neighbours, and their roles in the broadcast trees.
@@ -101,8 +107,30 @@ impl Endpoint {
     pub fn forget(&mut self, now: Duration, member: &str) -> Result<Vec<Member>, ForgetError> {
         self.view.advance(now);
         let failed = self.standing().to_forget(member)?;
+        Ok(self.forget_members(failed))
+    }
+
+    /// [Forgets](Self::forget) all failed members, and returns them.
+    ///
+    /// # Errors
+    /// If the node sees no majority, unless `force` is set. Force it only if the others are gone for
+    /// good: a minority that forgets them confirms for "all members" by itself.
+    pub fn forget_failed(
+        &mut self,
+        now: Duration,
+        force: bool,
+    ) -> Result<Vec<Member>, ForgetError> {
+        self.view.advance(now);
+        let failed = self.standing().all_to_forget(force)?;
+        if self.roll_call.is_calling() && !force {
+            return Err(ForgetError::Probing);
+        }
+        Ok(self.forget_members(failed))
+    }
+
+    fn forget_members(&mut self, failed: Vec<Member>) -> Vec<Member> {
         if !failed.is_empty() {
-            failed.iter().for_each(|member| self.announce_departure(member));
+            self.announce_departures(&failed);
             self.review();
         }
         let left = |it: Member| Member {
@@ -110,7 +138,7 @@ impl Endpoint {
             profile: it.profile,
             ..self.view.describe(it.id)
         };
-        Ok(failed.into_iter().map(left).collect())
+        failed.into_iter().map(left).collect()
     }
 
     /// Replaces the seeds, for example after their host names were resolved again.

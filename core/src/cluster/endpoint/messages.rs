@@ -72,7 +72,7 @@ impl Endpoint {
     /// # Errors
     /// Why a message with this requirement would be refused now.
     pub fn check_members(&self, requirement: &Requirement) -> Result<(), SendError> {
-        check_list(self.standing(), requirement, &self.members())
+        check_list(self.standing(), requirement, &self.view.members())
     }
 
     /// Reports that the application has processed these messages of `sender`, for senders that

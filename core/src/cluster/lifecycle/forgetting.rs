@@ -1,13 +1,14 @@
-//! Which members an operator declares not to return.
+//! Which members are declared not to return: by an operator, or after a shortened retention.
 
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 
 use super::Standing;
 use crate::SocketPeer;
-use crate::cluster::{Member, MemberState};
+use crate::cluster::{Member, MemberState, Uncertainty};
 
 /// Why no member was forgotten.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
@@ -22,14 +23,50 @@ pub enum ForgetError {
     /// The node is a client, runs in an overlay, or has left.
     #[error("the node keeps no member list; do this on a member of the cluster")]
     NoList,
+    /// The failed members may be running, as the larger side of a partition.
+    #[error("{0}, so the others may only be cut off; if they are gone for good, force it")]
+    Uncertain(Uncertainty),
+    /// Most members have stopped answering, and not all of them count as failed yet.
+    #[error(
+        "most members do not answer, and the node is still probing them; try again in a minute"
+    )]
+    Probing,
+}
+
+/// The probe intervals for which each member has been failed while this node saw a majority.
+#[derive(Default)]
+pub(crate) struct Retention(BTreeMap<SocketPeer, u32>);
+
+impl Retention {
+    /// Counts an interval. Returns the members whose shortened retention has ended.
+    pub(crate) fn review(&mut self, standing: Standing<'_>, members: &[Member]) -> Vec<Member> {
+        let Some(limit) = standing.view.config.shortened_retention() else { return Vec::new() };
+        let counts = u32::from(
+            standing.readiness().is_ok() && standing.uncertainty(true, members).is_none(),
+        );
+        let mut failed = standing.failed(members);
+        self.0 =
+            failed.iter().map(|it| (it.id, self.0.get(&it.id).unwrap_or(&0) + counts)).collect();
+        failed.retain(|member| self.0[&member.id] > limit);
+        failed
+    }
 }
 
 impl Standing<'_> {
+    /// All failed members.
+    pub(crate) fn all_to_forget(self, force: bool) -> Result<Vec<Member>, ForgetError> {
+        self.check_list()?;
+        let members = self.view.members();
+        let failed = self.failed(&members);
+        match self.uncertainty(true, &members) {
+            Some(why) if !force && !failed.is_empty() => Err(ForgetError::Uncertain(why)),
+            _ => Ok(failed),
+        }
+    }
+
     /// The failed members with this name or address; none if they have left already.
     pub(crate) fn to_forget(self, member: &str) -> Result<Vec<Member>, ForgetError> {
-        if self.is_leaving() || self.view.list().is_none() {
-            return Err(ForgetError::NoList);
-        }
+        self.check_list()?;
         let address = member.parse::<SocketAddr>().ok().map(|it| SocketPeer::contact(it).address());
         let mut named = self.view.members();
         named.extend(self.absent(&named));
@@ -43,5 +80,18 @@ impl Standing<'_> {
             None if named.is_empty() => Err(ForgetError::Unknown(member.to_string())),
             None => Ok(failed),
         }
+    }
+
+    fn check_list(self) -> Result<(), ForgetError> {
+        if self.is_leaving() || self.view.list().is_none() {
+            Err(ForgetError::NoList)
+        } else {
+            Ok(())
+        }
+    }
+
+    fn failed(self, members: &[Member]) -> Vec<Member> {
+        let failed = members.iter().filter(|it| it.state == MemberState::Failed).cloned();
+        failed.chain(self.absent(members)).collect()
     }
 }

@@ -113,9 +113,10 @@ pub(super) fn departures(message: &ListMessage) -> impl Iterator<Item = SocketPe
     message.records.iter().filter(is_departure).map(|record| record.peer)
 }
 
-pub(super) fn departure(member: &Member) -> cluster::Message {
-    let record = Record::new(member.id, member.incarnation.unwrap_or_default(), State::Left);
-    list_message(Kind::News, [record].into())
+/// The announcement that these members have left. The list takes it from one of them, or from a live member.
+pub(crate) fn departure(members: &[Member]) -> cluster::Message {
+    let record = |it: &Member| Record::new(it.id, it.incarnation.unwrap_or_default(), State::Left);
+    list_message(Kind::News, members.iter().map(record).collect())
 }
 
 impl Standing<'_> {

@@ -38,7 +38,7 @@ pub(super) struct Table {
     concurrency: Option<NonZeroU32>,
 }
 
-fn seconds<S: Serializer>(time: &Option<Duration>, file: S) -> Result<S::Ok, S::Error> {
+pub(super) fn seconds<S: Serializer>(time: &Option<Duration>, file: S) -> Result<S::Ok, S::Error> {
     time.map(|time| format!("{}s", time.as_secs_f64())).serialize(file)
 }
 
