@@ -2,6 +2,7 @@
 //! the node reaches its cluster.
 
 mod forgetting;
+mod outdated;
 mod readiness;
 mod standing;
 mod wire;
@@ -17,6 +18,7 @@ pub(super) use standing::{Counts, Standing};
 pub(super) use wire::departure;
 
 use self::forgetting::Retention;
+use self::outdated::Outdated;
 use self::readiness::Connectivity;
 use super::config::TICK;
 use super::events::{Events, Subject};
@@ -39,6 +41,7 @@ pub(super) struct Lifecycle {
     host: Host<Machine>,
     pub(super) connectivity: Connectivity,
     retention: Retention,
+    pub(super) outdated: Outdated,
     /// The identity of this node before its address was gone.
     former_id: Option<SocketPeer>,
 }
@@ -51,6 +54,7 @@ impl Lifecycle {
             host: Host::new(TICK, seed),
             connectivity: Connectivity::new(view.now),
             retention: Retention::default(),
+            outdated: Outdated::default(),
             former_id,
         }
     }
@@ -88,6 +92,13 @@ impl Lifecycle {
             Request::Seeds(seeds.iter().copied().map(SocketPeer::contact).collect()),
         );
         self.connectivity.mismatches.retain(|seed, _| self.machine.seeds.contains(seed));
+    }
+
+    pub(super) fn resume(&mut self, view: &View, transport: &mut Transport, pause: Duration) {
+        if view.list().is_some() && self.machine.joining.is_done() {
+            self.outdated.on_pause(view, pause);
+        }
+        self.request(view, transport, Request::Resume);
     }
 
     pub(super) fn on_timeout(&mut self, view: &View, transport: &mut Transport) {
@@ -144,6 +155,7 @@ impl Lifecycle {
         extension: Extension,
     ) {
         if let Extension::Status { .. } = extension {
+            self.outdated.confirm(from);
             self.connectivity.on_reply(view.now);
             transport.paths.open(view.now, from);
         }
@@ -240,6 +252,7 @@ impl Lifecycle {
 
     pub(super) fn review(&mut self, view: &View, transport: &mut Transport, members: &[Member]) {
         self.connectivity.is_isolated = self.standing(view).is_isolated(members);
+        self.outdated.review(view);
         let departed = members.iter().filter(|it| !it.is_live()).map(Member::id).collect();
         let needed = members.iter().filter(|_| !self.machine.remembered.is_empty());
         let members = needed.map(|it| (it.id, String::from(it.name()))).collect();
@@ -289,6 +302,9 @@ impl Lifecycle {
     ) -> bool {
         if let Kind::Ack { .. } | Kind::Nack { .. } | Kind::Piece { .. } = message.kind {
             self.connectivity.on_reply(view.now);
+        }
+        if let Kind::Piece { .. } = message.kind {
+            message.records.iter().for_each(|record| self.outdated.confirm(record.peer));
         }
         wire::departures(message).for_each(|id| self.request(view, transport, Request::Forget(id)));
         let Some(event) = wire::read(view, from, message) else { return true };

@@ -221,8 +221,12 @@ impl<P: Peer> Lifecycle<P> {
     fn continue_refreshing(&mut self, context: &mut Context<'_, P, Self>) {
         let can_ask = !is_alone(context.neighborhood()) && !self.list.is_ahead;
         if let Some(refreshing) = self.refreshing.as_mut().filter(|it| it.is_due() && can_ask) {
+            let has_copied = refreshing.has_source();
             refreshing.attempt(context, &self.settings, &self.seeds, Fallback::Keep);
-            self.refreshing.take_if(|it| it.is_done());
+            if refreshing.is_done() {
+                self.refreshing = None;
+                context.notify(Notice::Refreshed { has_copied });
+            }
         }
     }
 

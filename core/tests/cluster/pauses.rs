@@ -48,3 +48,22 @@ fn a_short_pause_or_one_of_a_lone_node_delays_nothing() {
         assert_eq!(recipients(&mut nodes, 0), Ok(count as u32));
     }
 }
+
+#[test]
+fn a_pause_that_outlasts_the_retention_brings_no_departed_member_back() {
+    let mut config = Config::default();
+    config.probe_interval = Some(100 * MS);
+    let mut nodes = Nodes::new(6, &config);
+    nodes.suspended = vec![2, 3, 5];
+    nodes.all[4].leave(nodes.now, 1000 * MS);
+    nodes.wait(750_000 * MS);
+    assert_eq!(nodes.all[0].members().len(), 2);
+
+    nodes.suspended = vec![5];
+    nodes.wait(10_000 * MS);
+    assert_eq!([0, 1].map(|index| nodes.all[index].members().len()), [4; 2]);
+    assert_eq!([0, 1, 2, 3].map(|index| recipients(&mut nodes, index)), [Ok(4); 4]);
+    nodes.suspended.clear();
+    nodes.wait(10_000 * MS);
+    assert_eq!([0, 2, 5].map(|index| recipients(&mut nodes, index)), [Ok(5); 3]);
+}

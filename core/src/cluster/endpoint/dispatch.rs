@@ -46,8 +46,8 @@ impl Endpoint {
     /// The life cycle learns of a pause before the input that has waited.
     pub(super) fn advance(&mut self, now: Duration) {
         self.view.advance(now);
-        if self.view.pause.take().is_some() {
-            self.request_lifecycle(lifecycle::Request::Resume);
+        if let Some(pause) = self.view.pause.take() {
+            self.lifecycle.resume(&self.view, &mut self.transport, pause);
         }
     }
 
@@ -169,6 +169,7 @@ impl Endpoint {
         let Self { view, host, lifecycle, transport, services, .. } = self;
         for (to, mut message) in host.step(view.now, &mut view.node, event) {
             lifecycle.standing(view).name_sought(&to, &mut message);
+            lifecycle.outdated.withhold(&to, &mut message);
             services.broadcast.history.restrict(view, &to, &mut message);
             transport.send(view.now, &to, Frame::Machine(message));
         }
@@ -294,6 +295,10 @@ impl Endpoint {
                     self.announce_departures(former.as_slice());
                     self.review();
                     self.continue_lifecycle();
+                }
+                lifecycle::Notice::Refreshed { has_copied } => {
+                    let departed = self.lifecycle.outdated.on_refreshed(&self.view, has_copied);
+                    self.mark_as_left(&departed);
                 }
                 lifecycle::Notice::Flush => self.each_service(|service, cx| service.flush(cx)),
                 lifecycle::Notice::Leave => {

@@ -248,6 +248,11 @@ pub enum Notice<P: Peer> {
     OtherCluster(P),
     /// The node has joined. Another [`Request::Continue`] has to follow.
     Joined,
+    /// The list is current again after a pause.
+    Refreshed {
+        /// Whether the node has copied another one. Otherwise all members were paused.
+        has_copied: bool,
+    },
     /// The services shall begin to flush to the members that are on the list now.
     Flush,
     /// They shall stop, and the member list shall announce the departure.

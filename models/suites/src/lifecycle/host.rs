@@ -194,7 +194,10 @@ impl<X: Protocol<Id>> Host<X> {
                 context.cancel_timer(Timer::Period);
                 self.list.others().for_each(|member| self.send(context, member, Message::Left));
             }
-            Notice::Accepted { .. } | Notice::OtherCluster(_) | Notice::Flush => {}
+            Notice::Accepted { .. }
+            | Notice::OtherCluster(_)
+            | Notice::Refreshed { .. }
+            | Notice::Flush => {}
         }
     }
 
