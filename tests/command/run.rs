@@ -254,9 +254,7 @@ fn a_node_joins_through_a_dead_address_as_soon_as_a_node_runs_there() {
 
 #[test]
 fn a_node_reports_that_all_neighbours_are_lost_and_that_it_has_joined_again() {
-    for (signal, said) in
-        [("TERM", "all neighbours have left"), ("KILL", "all neighbours are lost")]
-    {
+    for (signal, said) in [("TERM", "; 1 node remains"), ("KILL", "all neighbours are lost")] {
         let (first, at) = node(&[]);
         let (mut last, _) = node(&["--join", &at]);
         last.says_aside("joined: ");

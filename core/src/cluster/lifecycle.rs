@@ -115,6 +115,7 @@ impl Lifecycle {
                 is_complete: list.is_complete(),
                 is_ahead: list.is_ahead(),
                 is_slowed: list.slowdown() > 1,
+                is_last: list.size() == 1 && self.standing(view).is_last(),
                 digest: list.digest(),
                 ..known
             },

@@ -85,12 +85,22 @@ impl<P: Peer> Lifecycle<P> {
         Self { settings, list, departed, seeds, remembered, joining, refreshing, leaving }
     }
 
-    /// Whether the node has the whole member list. A node with seeds is not a cluster on its own.
+    /// Whether the node has the whole member list. A node with seeds is a cluster on its own only as its
+    /// last member.
     #[must_use]
     pub fn has_member_list(&self, view: &Neighborhood<P>) -> bool {
-        let is_complete =
-            if is_alone(view) { self.seeds.is_founder() } else { self.list.is_complete };
+        let is_complete = if is_alone(view) {
+            self.seeds.is_founder() || self.is_last()
+        } else {
+            self.list.is_complete
+        };
         is_complete && self.settings.role != Role::Overlay
+    }
+
+    /// Whether the node has joined a cluster, which all others have left in order.
+    #[must_use]
+    pub fn is_last(&self) -> bool {
+        self.list.is_last && self.joining.is_done()
     }
 
     /// Whether the node has the member list, and its members know the node.

@@ -81,13 +81,12 @@ async fn one_good_seed_is_enough() -> Result {
 async fn a_started_node_follows_the_name_of_its_seed() -> Result {
     let network = MemoryNetwork::new(1);
     let early = node(&network).bind("127.0.0.1:1").seed("seed.test:1").start().await?;
-    for _ in 0..2 {
+    for alone in [Err(NotReady::Joining), Ok(())] {
         sleep(secs(100)).await;
-        assert_eq!(early.readiness(), Err(NotReady::Joining));
+        assert_eq!(early.readiness(), alone);
         let [seed] = cluster(&network).await?;
         network.set_name("seed.test:1", [seed.address()]);
-        until(|| early.readiness().is_ok()).await;
-        assert!(early.member(seed.id()).is_some());
+        until(|| early.readiness().is_ok() && early.member(seed.id()).is_some()).await;
         seed.leave().await?;
     }
     Ok(())

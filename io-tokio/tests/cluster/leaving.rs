@@ -1,6 +1,7 @@
 //! The end of a node.
 
 use rumormill_tokio::cluster::{Event, MemberState, MemoryNetwork, NotReady, Outcome, SendError};
+use tokio::time::sleep;
 
 use crate::support::*;
 
@@ -116,5 +117,23 @@ async fn a_flush_finishes_the_join() -> Result {
         tokio::join!(sender.leave(), node(&network).bind("127.0.0.1:7101").join());
     left?;
     assert_eq!(founder?.metrics().delivered, 1);
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_last_member_is_a_cluster_of_one_that_looks_for_its_seeds() -> Result {
+    let network = MemoryNetwork::new(1);
+    let [seed, other, last] = cluster(&network).await?;
+    seed.leave().await?;
+    other.leave().await?;
+    sleep(secs(60)).await;
+    assert_eq!(last.readiness(), Ok(()));
+    assert!(matches!(last.send("x").await?, Outcome::Met(reach) if reach.of == 1));
+
+    let seed = node(&network).bind(seed.address()).join().await?;
+    assert_eq!(seed.send("x").await?.reach().have, 2);
+    seed.abort().await;
+    until(|| last.readiness() == Err(NotReady::Isolated)).await;
+    assert_eq!(last.send("x").await, Err(SendError::NotJoined));
     Ok(())
 }

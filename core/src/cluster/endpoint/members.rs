@@ -171,8 +171,9 @@ impl Endpoint {
         }
     }
 
-    /// Whether the node has joined, and still reaches its cluster. A node without seeds is ready
-    /// alone, unless other members have failed; one that remembers members first looks for them.
+    /// Whether the node has joined, and still reaches its cluster. A node without seeds, or the
+    /// last of its cluster, is ready alone, unless other members have failed;
+    /// one that remembers members first looks for them.
     ///
     /// # Errors
     /// The reason why it is not ready.

@@ -28,7 +28,7 @@ const SHORTEST_SILENCE: Duration = Duration::from_secs(5);
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum NotReady {
-    /// No seed has answered yet, or all other members have left.
+    /// No seed has answered yet; or in an overlay, all neighbours have left.
     #[error("no seed answers; check that one runs with the same label and key")]
     Joining,
     /// The seeds that answer have not joined a cluster themselves.
@@ -139,7 +139,9 @@ impl Standing<'_> {
             Err(rejection)
         } else if view.is_alone() && self.is_isolated(&view.members()) {
             Err(NotReady::Isolated)
-        } else if machine.seeds.is_founder() && !machine.remembered.is_searching() {
+        } else if machine.is_last()
+            || machine.seeds.is_founder() && !machine.remembered.is_searching()
+        {
             Ok(())
         } else if !view.config.client && machine.is_cofounding(view.neighborhood()) {
             Err(NotReady::Founding)

@@ -52,6 +52,13 @@ impl Standing<'_> {
             && (is_isolated || is_address_taken || missing(members).next().is_some())
     }
 
+    /// Whether a node with seeds is alone, and misses no member.
+    pub(super) fn is_last(self) -> bool {
+        !self.machine.seeds.is_founder()
+            && self.view.is_alone()
+            && !self.is_isolated(&self.view.members())
+    }
+
     /// Why these members may not be all, or not most of them if `only_live` count.
     pub(crate) fn uncertainty(self, only_live: bool, members: &[Member]) -> Option<Uncertainty> {
         let Counts { live, known, expected } = self.count(members);

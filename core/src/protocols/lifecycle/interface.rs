@@ -142,6 +142,8 @@ pub struct List {
     /// Whether another live member has compatible settings. Needed only while the node
     /// [seeks](super::Joining::is_seeking) its cluster.
     pub is_compatible: bool,
+    /// Whether all other members have left in order. Needed only when a node with seeds has joined.
+    pub is_last: bool,
     /// A hash of its live members.
     pub digest: u32,
 }

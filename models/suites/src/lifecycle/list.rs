@@ -87,7 +87,15 @@ impl MemberList {
     /// As in the real list, the digest names no member: the epochs stand for their random versions.
     pub(super) fn observation(&self) -> List {
         let digest = self.that_are(State::Alive).map(|(id, _)| 1 << id.epoch).sum();
-        List { is_complete: self.is_complete, is_compatible: true, digest, ..List::default() }
+        let is_last =
+            self.others().next().is_none() && self.that_are(State::Failed).next().is_none();
+        List {
+            is_last,
+            is_complete: self.is_complete,
+            is_compatible: true,
+            digest,
+            ..List::default()
+        }
     }
 
     pub(super) fn review(&self) -> Request<Id> {
