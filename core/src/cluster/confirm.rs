@@ -2,12 +2,14 @@
 
 mod audience;
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use core::time::Duration;
 
 pub(super) use audience::{Audience, check_list, required_share};
 
+use super::MemberState;
+use super::config::TICK;
 use super::view::View;
 use crate::SocketPeer;
 use crate::reach::{Millionths, Outcome, Reach};
@@ -17,6 +19,8 @@ pub(crate) struct Tracker<T = ()> {
     pub(super) pending: BTreeMap<u64, Pending<T>>,
     /// When the earliest of them needs attention; possibly earlier.
     deadline: Option<Duration>,
+    /// The members that have left, each with the time until which its acknowledgements may arrive.
+    departures: VecDeque<(Duration, SocketPeer)>,
 }
 
 pub(crate) struct Pending<T = ()> {
@@ -27,6 +31,8 @@ pub(crate) struct Pending<T = ()> {
     silent: BTreeSet<SocketPeer>,
     /// The silent recipients that will not acknowledge.
     unable: BTreeSet<SocketPeer>,
+    /// The members that have left meanwhile, and have no acknowledgement on its way.
+    departed: BTreeSet<SocketPeer>,
     pub(super) sent: Duration,
     until: Option<Duration>,
 }
@@ -40,13 +46,30 @@ pub(crate) struct Ended {
 
 impl<T> Default for Tracker<T> {
     fn default() -> Self {
-        Self { pending: BTreeMap::new(), deadline: None }
+        Self { pending: BTreeMap::new(), deadline: None, departures: VecDeque::new() }
     }
 }
 
 impl<T> Tracker<T> {
     pub(super) fn deadline(&self) -> Option<Duration> {
-        self.deadline
+        self.deadline.into_iter().chain(self.departures.front().map(|(at, _)| *at)).min()
+    }
+
+    /// A departure is final, whereas a failed member may return. It counts after the probe timeout.
+    pub(super) fn on_member(&mut self, view: &View, id: SocketPeer) {
+        if !self.pending.is_empty() && view.get(id).is_some_and(|it| it.state == MemberState::Left)
+        {
+            self.departures.push_back((view.now + TICK * view.config.membership().time_out.0, id));
+        }
+    }
+
+    /// Counts the departures that are due. Returns whether there was any.
+    pub(super) fn count_departures(&mut self, now: Duration) -> bool {
+        let before = self.departures.len();
+        while let Some((_, id)) = self.departures.pop_front_if(|(at, _)| *at <= now) {
+            self.pending.values_mut().for_each(|it| _ = it.departed.insert(id));
+        }
+        self.departures.len() < before
     }
 
     pub(super) fn is_full(&self, view: &View) -> bool {
@@ -68,7 +91,8 @@ impl<T> Tracker<T> {
         now: Duration,
         is_over: impl Fn(&Pending<T>) -> bool,
     ) -> Option<Vec<(u64, Pending<T>)>> {
-        self.deadline.filter(|at| *at <= now)?;
+        self.deadline().filter(|at| *at <= now)?;
+        self.count_departures(now);
         let is_due = |it: &Pending<T>| {
             it.until.is_some_and(|at| at <= now) || it.is_decided() || is_over(it)
         };
@@ -98,6 +122,7 @@ impl<T> Pending<T> {
             excluded,
             silent,
             unable: BTreeSet::new(),
+            departed: BTreeSet::new(),
             sent: now,
             until,
         }
@@ -125,14 +150,30 @@ impl<T> Pending<T> {
         self.is_met() || self.silent.len() == self.unable.len()
     }
 
+    /// Whether the requirement needs a recipient that has left without an acknowledgement.
+    pub(super) fn is_missed(&self, view: &View) -> bool {
+        !self.departed.is_empty() && self.is_missed_with(view, &self.reach())
+    }
+
+    /// A member that was forgotten may have come back.
+    pub(super) fn is_missed_with(&self, view: &View, reach: &Reach<SocketPeer>) -> bool {
+        let lost =
+            reach.silent.iter().filter(|id| self.departed.contains(id) && !view.is_live(**id));
+        reach.of - (lost.count() as u32) < self.share.of(reach.of)
+    }
+
     pub(super) fn awaited(&self) -> impl Iterator<Item = SocketPeer> {
         self.silent.difference(&self.unable).copied()
     }
 
+    fn reach(&self) -> Reach<SocketPeer> {
+        let (have, silent) = (self.have(), self.silent.iter().copied().collect());
+        Reach { have, of: self.recipients, doubt: Millionths::ZERO, silent }
+    }
+
     /// Ends with the acknowledgements so far.
     pub(super) fn end(self, view: &View) -> Ended {
-        let (have, silent) = (self.have(), self.silent.iter().copied().collect());
-        let reach = Reach { have, of: self.recipients, doubt: Millionths::ZERO, silent };
+        let reach = self.reach();
         let outcome = if self.is_met() { Outcome::Met(reach) } else { Outcome::Open(reach) };
         self.end_with(view, outcome)
     }

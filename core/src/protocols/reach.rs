@@ -49,7 +49,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::analysis::reach::{Question, most_shown, question};
 use crate::places::Positions;
-use crate::reach::{Goal, Millionths};
+use crate::reach::{Goal, Millionths, Reach};
 use crate::{Change, Context, Neighborhood, Peer, Protocol, Ticks, as_set};
 
 pub mod poll;
@@ -158,6 +158,11 @@ impl<P: Peer> Prover<P> {
     /// lack.
     pub(crate) fn overdue(&self) -> impl Iterator<Item = (P, u64)> {
         self.polls.iter().flat_map(Poll::overdue)
+    }
+
+    /// The tickets of the messages without an outcome, each with its reach so far.
+    pub(crate) fn pending(&self) -> impl Iterator<Item = (u64, Reach<P>)> {
+        self.polls.iter().flat_map(Poll::pending)
     }
 
     /// Whether another message can be tracked.

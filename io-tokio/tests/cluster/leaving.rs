@@ -1,7 +1,9 @@
 //! The end of a node.
 
-use rumormill_tokio::cluster::{Event, MemberState, MemoryNetwork, NotReady, Outcome, SendError};
-use tokio::time::sleep;
+use rumormill_tokio::cluster::{
+    All, Event, MemberState, MemoryNetwork, NotReady, Outcome, SendError,
+};
+use tokio::time::{Instant, sleep};
 
 use crate::support::*;
 
@@ -135,5 +137,64 @@ async fn the_last_member_is_a_cluster_of_one_that_looks_for_its_seeds() -> Resul
     seed.abort().await;
     until(|| last.readiness() == Err(NotReady::Isolated)).await;
     assert_eq!(last.send("x").await, Err(SendError::NotJoined));
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_departure_decides_a_confirmation_early_and_a_failure_does_not() -> Result {
+    for (leaves, seconds) in [(true, 0), (false, 30)] {
+        let network = MemoryNetwork::new(1);
+        let [a, b, c] = cluster(&network).await?;
+        let _subscription = c.subscribe("t").await?;
+        assert_eq!(a.publish("t", "x").confirmed_by(All).await?.reach().have, 1);
+        [&a, &b].iter().for_each(|node| network.block(node.address(), c.address()));
+        let (start, timeout) = (Instant::now(), secs(30) + secs(1) / 2);
+        let judge = |outcome| {
+            assert!(matches!(outcome, Outcome::Missed(it) if it.silent == [c.id()]));
+            assert_eq!(start.elapsed().as_secs(), seconds);
+        };
+        tokio::join!(
+            async { judge(a.send("x").timeout(timeout).await.expect("sent")) },
+            async {
+                judge(
+                    a.map()
+                        .put("k", "v")
+                        .confirmed_by(All)
+                        .timeout(timeout)
+                        .await
+                        .expect("written"),
+                )
+            },
+            async {
+                judge(
+                    a.publish("t", "x")
+                        .confirmed_by(All)
+                        .timeout(timeout)
+                        .await
+                        .expect("published"),
+                )
+            },
+            async {
+                if leaves { c.leave().await.expect("nothing to flush") } else { c.abort().await }
+            },
+        );
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_acknowledgement_that_a_departure_overtakes_still_counts() -> Result {
+    let network = MemoryNetwork::new(1);
+    let [a, b] = cluster(&network).await?;
+    let sent = a.send("x").processed().start().await?;
+    sleep(secs(1) / 10).await;
+    network.set_latency(secs(3) / 10, secs(0));
+    b.acknowledge(a.id(), sent.number());
+    sleep(secs(1) / 50).await;
+    network.set_latency(secs(0), secs(0));
+    b.leave().await?;
+    until(|| a.member(b.id()).is_some_and(|it| !it.is_live())).await;
+    assert_eq!(sent.reach().have, 1);
+    assert!(matches!(sent.outcome().await, Outcome::Met(_)));
     Ok(())
 }

@@ -43,7 +43,7 @@ use crate::driver::Host;
 use crate::protocols::lifecycle::Flush;
 use crate::protocols::reach::{self, Among, Progress, Prover, Refusal};
 use crate::protocols::streams;
-use crate::reach::Millionths;
+use crate::reach::{Millionths, Outcome};
 use crate::rumor::{Id, PayloadTooLong, Rumor};
 use crate::transport::frame::{Extension, Frame, Receipt};
 use crate::{Neighborhood, Node, Protocol, SocketPeer};
@@ -246,11 +246,7 @@ impl Broadcast {
                 self.recent.acknowledge(Id { origin: cx.view.id(), sequence });
                 cx.events.push(Event::Acknowledged { sequence, by: member });
             }
-            reach::Notice::Ended { ticket: sequence, outcome } => {
-                let Some(pending) = self.confirming.pending.remove(&sequence) else { return };
-                let Ended { outcome, elapsed, excluded } = pending.end_with(cx.view, outcome);
-                cx.events.push(Event::Outcome { sequence, outcome, elapsed, excluded });
-            }
+            reach::Notice::Ended { ticket, outcome } => self.end(cx, ticket, outcome),
             reach::Notice::Refused { why, .. } => {
                 self.reply = Some(Err(match why {
                     Refusal::NoRoom => SendError::Blocked,
@@ -291,6 +287,23 @@ impl Broadcast {
 
     pub(super) fn prover<'a>(&'a self, view: &'a View, processed: bool) -> &'a Prover<SocketPeer> {
         if processed { &self.processing.protocol } else { &view.node.protocol.delivery.reach }
+    }
+
+    fn end(&mut self, cx: &mut Cx<'_>, sequence: u64, outcome: Outcome<SocketPeer>) {
+        let Some(pending) = self.confirming.pending.remove(&sequence) else { return };
+        let Ended { outcome, elapsed, excluded } = pending.end_with(cx.view, outcome);
+        cx.events.push(Event::Outcome { sequence, outcome, elapsed, excluded });
+    }
+
+    /// Ends the confirmations that departures have decided. [`reach`] goes on counting for them.
+    fn end_missed(&mut self, cx: &mut Cx<'_>) {
+        let pending = [false, true].map(|processed| self.prover(cx.view, processed).pending());
+        let missed = pending.into_iter().flatten().filter(|(ticket, reach)| {
+            self.confirming.pending.get(ticket).is_some_and(|it| it.is_missed_with(cx.view, reach))
+        });
+        for (ticket, reach) in Vec::from_iter(missed) {
+            self.end(cx, ticket, Outcome::Missed(reach));
+        }
     }
 
     fn admit(&mut self, cx: &Cx<'_>, payload: &Bytes) -> Result<(), SendError> {
@@ -366,8 +379,8 @@ impl Broadcast {
 
 impl Service for Broadcast {
     fn deadline(&self, view: &View) -> Option<Duration> {
-        let timers = self.host.deadline().into_iter().chain(self.history.deadline());
-        if self.inbound.is_empty() { timers.min() } else { Some(view.now) }
+        let timers = [self.host.deadline(), self.history.deadline(), self.confirming.deadline()];
+        if self.inbound.is_empty() { timers.into_iter().flatten().min() } else { Some(view.now) }
     }
 
     fn on_timeout(&mut self, cx: &mut Cx<'_>) {
@@ -375,11 +388,18 @@ impl Service for Broadcast {
             self.process(cx, timer);
         }
         self.history.on_timeout(cx);
+        if self.confirming.count_departures(cx.now) {
+            self.end_missed(cx);
+        }
         // Timers of the machine wake the node at least this often.
         if self.next_relay <= cx.now {
             self.next_relay = cx.now + cx.view.config.gossip_interval * 3 / 4;
             self.relay_requests(cx);
         }
+    }
+
+    fn on_member(&mut self, cx: &mut Cx<'_>, id: SocketPeer) {
+        self.confirming.on_member(cx.view, id);
     }
 
     fn review(&mut self, cx: &mut Cx<'_>, members: &[Member]) {

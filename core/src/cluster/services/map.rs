@@ -381,6 +381,7 @@ impl Service for Replication {
     }
 
     fn on_member(&mut self, cx: &mut Cx<'_>, id: SocketPeer) {
+        self.confirmations.on_member(cx.view, id);
         for (key, is_live) in self.owners.update(cx.view, id) {
             self.changes += 1;
             self.watches.on_change(key, !is_live, is_live);

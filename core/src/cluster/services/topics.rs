@@ -278,10 +278,10 @@ impl Messaging {
         }
     }
 
-    /// Ends the confirmations whose timeouts have passed at this time.
+    /// Ends the confirmations that are missed, or whose timeouts have passed at this time.
     fn expire(&mut self, cx: &mut Cx<'_>, time: Duration) {
         self.confirming
-            .take_due(time, |_| false)
+            .take_due(time, |it| it.is_missed(cx.view))
             .into_iter()
             .flatten()
             .for_each(|it| report(cx, it));
@@ -333,6 +333,7 @@ impl Service for Messaging {
 
     fn on_member(&mut self, cx: &mut Cx<'_>, id: SocketPeer) {
         if self.is_started {
+            self.confirming.on_member(cx.view, id);
             let is_up = cx.view.is_live(id) && !cx.view.lacks(id, Capability::Topics);
             self.hosted.on_neighbor(cx, if is_up { Change::Up(id) } else { Change::Down(id) });
             self.drain(cx);

@@ -159,6 +159,12 @@ impl<P: Peer> Poll<P> {
         self.end_if_met(index, &mut report);
     }
 
+    /// See [`Prover::pending`](crate::protocols::reach::Prover::pending).
+    pub(crate) fn pending(&self) -> impl Iterator<Item = (u64, Reach<P>)> {
+        let pending = self.messages.iter().enumerate().filter(|(_, it)| it.stage == Stage::Pending);
+        pending.map(|(index, it)| (it.ticket, self.reach(index)))
+    }
+
     /// The current delivery bound of a message.
     fn reach(&self, index: usize) -> Reach<P> {
         let message = &self.messages[index];

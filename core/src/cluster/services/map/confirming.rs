@@ -138,10 +138,16 @@ impl Confirmations {
         }
     }
 
+    pub(super) fn on_member(&mut self, view: &View, id: SocketPeer) {
+        self.tracker.on_member(view, id);
+    }
+
     pub(super) fn on_timeout(&mut self, cx: &mut Cx<'_>) {
         // A flush waits for no member that has gone.
-        let is_over =
-            |it: &Pending<Awaited>| it.data.id.is_none() && !awaits_live_member(cx.view, it);
+        let is_over = |it: &Pending<Awaited>| match it.data.id {
+            Some(_) => it.is_missed(cx.view),
+            None => !awaits_live_member(cx.view, it),
+        };
         let Some(ended) = self.tracker.take_due(cx.now, is_over) else { return };
         ended.into_iter().for_each(|(_, pending)| report(cx, pending));
         self.ask(cx);
