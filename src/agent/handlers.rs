@@ -62,26 +62,42 @@ pub enum MemberChange {
 /// The handlers of a node. Dropping this kills their programs.
 #[derive(Debug)]
 pub struct Handlers {
-    tasks: JoinSet<()>,
+    queries: Tasks,
+    others: Tasks,
+}
+
+#[derive(Debug, Default)]
+struct Tasks {
+    set: JoinSet<()>,
     /// The tasks stop when this is dropped.
     running: watch::Sender<()>,
+}
+
+impl Tasks {
+    async fn stop(self) {
+        drop(self.running);
+        self.set.join_all().await;
+    }
 }
 
 impl Handlers {
     /// Serves the handlers in tasks of the current runtime, so that starting a program does not delay the node.
     pub fn start(cluster: &Cluster, handlers: &[Handler]) -> Result<Self, ServiceError> {
-        let (mut tasks, running) = (JoinSet::new(), watch::Sender::new(()));
+        let (mut queries, mut others) = (Tasks::default(), Tasks::default());
         for handler in handlers {
             let source = Source::open(cluster, &handler.trigger)?;
-            tasks.spawn(serve(Arc::new(handler.clone()), source, running.subscribe()));
+            let tasks =
+                if let Trigger::Query(_) = handler.trigger { &mut queries } else { &mut others };
+            tasks.set.spawn(serve(Arc::new(handler.clone()), source, tasks.running.subscribe()));
         }
-        Ok(Self { tasks, running })
+        Ok(Self { queries, others })
     }
 
-    /// Kills the programs that are running, and logs what remains unhandled.
-    pub async fn stop(self) {
-        drop(self.running);
-        self.tasks.join_all().await;
+    /// Kills the programs that are running, and logs what remains unhandled. The handlers of queries go on until
+    /// `deadline` completes.
+    pub async fn stop_after(self, deadline: impl Future<Output = ()>) {
+        tokio::join!(self.others.stop(), deadline);
+        self.queries.stop().await;
     }
 }
 

@@ -28,6 +28,7 @@ use rumormill::agent::handlers::Handlers;
 use rumormill::cluster::Cluster;
 use rumormill::node::warn_of_missing_key;
 use tokio::runtime::{Builder, Runtime};
+use tokio::time::timeout;
 
 use super::output::{Output, file, log_info, stderr};
 use super::signals::{Signals, force_exit_after_signal, set_map_at_risk};
@@ -42,6 +43,9 @@ use share::Share;
 
 /// How long a node that shuts down waits until others have its messages.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How much of that time the handlers of queries get. The rest is for the errors that their askers get instead.
+const HANDLER_TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// The node and its input get a thread of their own, so that output and clients do not delay its probes. It is always
 /// the same one, since allocators keep memory for each thread.
@@ -158,9 +162,10 @@ async fn serve(
         failure = pipeline::ended(settings, has_lost_output) => Err(failure),
     };
 
-    handlers.stop().await;
     log.flush();
-    let (flushed, ()) = tokio::join!(cluster.leave_within(FLUSH_TIMEOUT), async {
+    let handlers =
+        handlers.stop_after(async { _ = timeout(HANDLER_TIMEOUT, cluster.closed()).await });
+    let ((), flushed, ()) = tokio::join!(biased; handlers, cluster.leave_within(FLUSH_TIMEOUT), async {
         tokio::select! {
             () = printer.run() => {}
             () = cluster.closed() => {}

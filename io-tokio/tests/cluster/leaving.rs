@@ -1,7 +1,8 @@
 //! The end of a node.
 
+use rumormill_tokio::cluster::queries::Answer;
 use rumormill_tokio::cluster::{
-    All, Event, MemberState, MemoryNetwork, NotReady, Outcome, SendError,
+    All, Event, MemberState, MemoryNetwork, NotReady, Outcome, Recipients, SendError,
 };
 use tokio::time::{Instant, sleep};
 
@@ -197,4 +198,28 @@ async fn an_acknowledgement_that_a_departure_overtakes_still_counts() -> Result 
     assert_eq!(sent.reach().have, 1);
     assert!(matches!(sent.outcome().await, Outcome::Met(_)));
     Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn accepted_queries_are_answered_before_leaving_and_new_ones_are_refused() -> Result {
+    let network = MemoryNetwork::new(1);
+    let [a, b] = cluster(&network).await?;
+    network.set_latency(secs(1) / 100, secs(1) / 50);
+    b.respond("echo", |query| async move {
+        sleep(secs(3)).await;
+        Ok(query.payload)
+    })?;
+    let ask = |length| a.query("echo", vec![7; length]).to(Recipients::member("n1"));
+    let mut accepted = Vec::new();
+    for length in [1, 20_000].repeat(10) {
+        accepted.push((length, ask(length).await?));
+    }
+    until(|| b.metrics().queries_received == 20).await;
+    let leaving = tokio::spawn(async move { b.leave().await });
+    let refused = ask(1).await?.all().await;
+    assert!(matches!(&refused[0].answer, Answer::Error(why) if why.contains("is leaving")));
+    for (length, replies) in accepted {
+        assert_eq!(replies.all().await[0].answer, Answer::Value(vec![7; length].into()));
+    }
+    Ok(tokio::time::timeout(secs(1), leaving).await???)
 }

@@ -36,6 +36,7 @@ use super::error::{ServiceError, addressees, check_usable};
 use super::hosted::Hosted;
 use crate::cluster::config::{TICK, ticks};
 use crate::cluster::context::Cx;
+use crate::cluster::lifecycle::Standing;
 use crate::cluster::view::View;
 use crate::cluster::{Capability, Config, Member, Recipients};
 pub use crate::protocols::queries::{Answer, QueryId};
@@ -44,6 +45,8 @@ use crate::rumor::PayloadTooLong;
 use crate::subject::Subject;
 use crate::transport::frame::Frame;
 use crate::{Change, Event, SocketPeer};
+
+const LEAVING: &str = "the member is leaving, so its handler has not run";
 
 /// A query that a handler of this node has to answer.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -82,6 +85,8 @@ pub(crate) struct Querying {
     pub(crate) readable: BTreeSet<QueryId>,
     /// Those of others that the application has not polled.
     pub(crate) received: VecDeque<Query>,
+    /// Until when the latest answer may have to be sent again. A node that leaves waits for that.
+    answers_until: Duration,
 }
 
 impl Querying {
@@ -92,6 +97,7 @@ impl Querying {
             deadlines,
             readable,
             received,
+            answers_until: Duration::ZERO,
         }
     }
 
@@ -155,6 +161,7 @@ impl Querying {
         RequestId(to, id): RequestId,
         result: Result<Bytes, String>,
     ) {
+        self.answers_until = cx.now + cx.view.config.gossip_interval;
         self.request(
             cx,
             Request::Answer { to, id, answer: result.map_or_else(Answer::Error, Answer::Value) },
@@ -190,6 +197,10 @@ impl Querying {
         while let Some(notice) = self.hosted.host.poll_notice() {
             match notice {
                 Notice::Readable(id) => _ = self.readable.insert(id),
+                Notice::Asked { from: to, id, .. } if cx.standing.is_leaving() => {
+                    let answer = Answer::Error(LEAVING.into());
+                    self.hosted.step(cx, Event::Request(Request::Answer { to, id, answer }));
+                }
                 Notice::Asked { from, id, name, payload, timeout } => {
                     let (id, from, timeout) =
                         (RequestId(from, id), cx.view.describe(from), TICK * timeout.0);
@@ -228,6 +239,12 @@ impl Service for Querying {
         for id in Vec::from_iter(machine.askers().filter(|id| cx.view.get(*id).is_none())) {
             self.request(cx, Request::Forget(id));
         }
+    }
+
+    /// An asker takes the departure for silence, so that must not overtake an answer.
+    fn is_flushed(&self, Standing { view, .. }: Standing<'_>) -> bool {
+        self.answers_until <= view.now
+            && !self.hosted.machine.waiting_askers().any(|id| view.is_live(id))
     }
 
     fn close(&mut self, cx: &mut Cx<'_>, _: bool) {

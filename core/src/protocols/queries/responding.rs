@@ -48,6 +48,19 @@ impl<P: Peer> Queries<P> {
         matches!(self.state(from, id), Some(State::Running(_)))
     }
 
+    /// The nodes for which a handler runs, or an answer waits to be fetched.
+    pub(crate) fn waiting_askers(&self) -> impl Iterator<Item = P> {
+        self.askers().filter(|from| self.askers[from].queries.values().any(|it| self.is_needed(it)))
+    }
+
+    fn is_needed(&self, handling: &Handling) -> bool {
+        match &handling.state {
+            State::Running(_) => true,
+            State::Answered(answer) => answer.length() > self.settings.short,
+            State::Over => false,
+        }
+    }
+
     fn state(&self, from: P, id: QueryId) -> Option<&State> {
         Some(&self.askers.get(&from)?.queries.get(&id)?.state)
     }
@@ -128,13 +141,8 @@ impl<P: Peer> Queries<P> {
     /// unless its handler runs or its answer waits to be fetched.
     fn make_room(&mut self, from: P) {
         let queries = &self.askers[&from].queries;
-        let is_needed = |handling: &Handling| match &handling.state {
-            State::Running(_) => true,
-            State::Answered(answer) => answer.length() > self.settings.short,
-            State::Over => false,
-        };
         if queries.len() >= self.settings.queries as usize
-            && let Some((&id, _)) = queries.iter().find(|(_, it)| !is_needed(it))
+            && let Some((&id, _)) = queries.iter().find(|(_, it)| !self.is_needed(it))
         {
             self.remove(from, id);
         }

@@ -161,6 +161,9 @@ impl World<'_> {
         let (is_true, counter) = match answer {
             Answer::Value(value) => (has_run && result.as_ref() == Ok(value), Counter::Replies),
             Answer::Error(text) if result.as_ref() == Err(text) => (has_run, Counter::ErrorReplies),
+            Answer::Error(text) if text.contains("is leaving") => {
+                (!has_run && self.processes[from].state != State::Running, Counter::BusyReplies)
+            }
             Answer::Error(text) => {
                 (is_tiny && has_run == text.contains("has run"), Counter::BusyReplies)
             }

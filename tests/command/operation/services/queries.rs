@@ -65,3 +65,11 @@ fn a_reply_has_its_exact_bytes_up_to_a_mebibyte() {
     let none = a.ask("query echo --member a --raw");
     assert_eq!((none.code, &none.out[..], &none.err[..]), (Some(1), "", "a: (no handler)\n"));
 }
+
+#[test]
+fn a_handler_that_runs_at_the_shutdown_still_answers() {
+    let nodes = Nodes::of("leaving-queries");
+    let [a, b] = nodes.agents(["", &version("kill -TERM $PPID; sleep 0.2; echo 1.4.2")]);
+    assert_eq!(a.output("query version --member b", 0), "1.4.2   b\n1 of 1 member answered\n");
+    assert_eq!(b.process.finish().code, Some(0));
+}
