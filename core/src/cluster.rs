@@ -45,7 +45,7 @@ pub use services::error::ServiceError;
 pub use services::keys::{KeyList, KeyUsage, NextKey, RotateOptions, Rotation, RotationError};
 pub use services::search::{Hit, SearchId};
 pub use services::size::{Aggregate, Size};
-pub use services::{gauges, map, queries, topics};
+pub use services::{Unflushed, gauges, map, queries, topics};
 
 use crate::protocols::reach;
 use crate::stacks::delivery;

@@ -288,6 +288,9 @@ impl Cluster {
     /// Flushes what this node has sent for up to ten seconds, announces its departure, and stops it for all
     /// clones. Once polled, the departure goes on even if the future is dropped.
     ///
+    /// It waits for the handlers of accepted queries, too. So a handler that stops its own node should spawn this call.
+    ///
+    /// Unconfirmed writes and publications are no error; see [`unflushed`](Self::unflushed).
     /// If the last changes of the map could not be stored, its [status](map::Map::status) has a `store_error` afterwards.
     ///
     /// # Errors
@@ -304,6 +307,12 @@ impl Cluster {
         self.shared.update(|state, now| state.endpoint.leave(now, timeout));
         self.closed().await;
         self.shared.lock().endpoint.flushed()
+    }
+
+    /// After [`leave`](Self::leave): the writes and publications that were unconfirmed, if any.
+    #[must_use]
+    pub fn unflushed(&self) -> Option<Unflushed> {
+        self.shared.lock().endpoint.unflushed()
     }
 
     /// Stops the node as a crash would: it flushes and announces nothing.

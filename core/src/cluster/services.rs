@@ -13,6 +13,7 @@ pub(super) mod search;
 pub(super) mod size;
 pub mod topics;
 
+use alloc::vec::Vec;
 use core::time::Duration;
 
 use self::broadcast::Broadcast;
@@ -55,6 +56,18 @@ pub(crate) trait Service {
     fn close(&mut self, _cx: &mut Cx<'_>, _after_flush: bool) {}
 }
 
+/// The writes and publications that were unconfirmed when a node left; see
+/// [`Endpoint::unflushed`](super::Endpoint::unflushed). They may be lost.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+#[non_exhaustive]
+pub struct Unflushed {
+    /// If writes to the map were unconfirmed: the members that were asked in vain. The list is empty if
+    /// the node reached none to ask.
+    pub writes: Option<Vec<Member>>,
+    /// The live subscribers that had not confirmed all publications.
+    pub publications: Vec<Member>,
+}
+
 pub(super) struct Services {
     pub(super) broadcast: Broadcast,
     pub(super) map: Replication,
@@ -82,6 +95,11 @@ impl Services {
     pub(super) fn all_mut(&mut self) -> [&mut dyn Service; 5] {
         let Self { broadcast, map, topics, queries, gauges, keys: _, search: _, size: _ } = self;
         [broadcast, map, topics, queries, gauges]
+    }
+
+    pub(super) fn unflushed(&self) -> Option<Unflushed> {
+        let (writes, publications) = (self.map.unflushed(), self.topics.unflushed.clone());
+        Some(Unflushed { writes, publications }).filter(|it| *it != Unflushed::default())
     }
 
     /// Passes a frame to its service. Returns a relayed message for the node's own machine, and its sender.

@@ -327,6 +327,9 @@ async fn a_node_that_leaves_flushes_its_writes_or_warns() -> Result {
     network.partition([b.address()], [c.address()]);
     b.map().put("lost", "x").await?;
     b.leave().await?;
+    assert_eq!(a.unflushed(), None);
+    let silent = b.unflushed().and_then(|it| it.writes).ok_or("no report")?;
+    assert!(silent.iter().any(|member| member.id() == c.id()));
     find(&mut b.events(), |event| {
         matches!(event, Event::Warning(Warning::UnconfirmedWrites { have: 0, .. })).then_some(())
     })

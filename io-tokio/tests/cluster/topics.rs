@@ -320,6 +320,8 @@ async fn a_node_that_leaves_flushes_its_publications_or_warns() -> Result {
     network.block(b.address(), c.address());
     b.publish("a", "3").await?;
     b.leave_within(secs(1)).await?;
+    assert_eq!(a.unflushed(), None);
+    assert_eq!(b.unflushed().ok_or("no report")?.publications[0].id(), c.id());
     find(&mut events, |it| {
         matches!(it, Event::Warning(Warning::UnconfirmedPublications(_))).then_some(())
     })

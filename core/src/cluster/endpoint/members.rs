@@ -10,7 +10,9 @@ use super::Endpoint;
 use crate::SocketPeer;
 use crate::cluster::config::{millionths, ticks};
 use crate::cluster::services::keys::{KeyJobs, with_keys};
-use crate::cluster::{Aggregate, Event, NextKey, RotateOptions, RotationError, Size, Unconfirmed};
+use crate::cluster::{
+    Aggregate, Event, NextKey, RotateOptions, RotationError, Size, Unconfirmed, Unflushed,
+};
 use crate::cluster::{
     Config, ConfigError, Encryption, ForgetError, Links, Member, MemberState, NotReady, Request,
 };
@@ -214,6 +216,13 @@ impl Endpoint {
     /// node never joined: the nodes that it has found may not be its cluster.
     pub fn flushed(&self) -> Result<(), Unconfirmed> {
         self.services.broadcast.flushed(self.standing())
+    }
+
+    /// After [`leave`](Self::leave): the writes and publications that were unconfirmed, if any. They are
+    /// no error of [`flushed`](Self::flushed).
+    #[must_use]
+    pub fn unflushed(&self) -> Option<Unflushed> {
+        self.services.unflushed()
     }
 
     /// Whether the node has [left](Self::leave) or was [aborted](Self::abort).

@@ -32,6 +32,7 @@ mod storage;
 mod watch;
 mod writing;
 
+use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
 
@@ -117,6 +118,10 @@ impl Replication {
 
     pub(crate) fn has_written(&self) -> bool {
         self.writes() > 0
+    }
+
+    pub(super) fn unflushed(&self) -> Option<Vec<Member>> {
+        self.confirmations.unflushed.clone()
     }
 
     pub(crate) fn write(&mut self, cx: &mut Cx<'_>, write: &Write) -> Result<(), WriteError> {

@@ -70,14 +70,25 @@ pub(crate) struct Messaging {
     /// The topics of publications that were blocked since the latest sample.
     blocked: BTreeSet<Subject>,
     bottlenecks: Bottlenecks,
+    /// The subscribers that were lagging when the node left.
+    pub(super) unflushed: Vec<Member>,
 }
 
 impl Messaging {
     pub(super) fn new(config: &Config) -> Self {
-        let (is_started, readable, published, confirming, blocked, bottlenecks) =
+        let (is_started, readable, published, confirming, blocked, bottlenecks, unflushed) =
             Default::default();
         let hosted = Hosted::new(Topics::new(config.topics()), Frame::Topics, 0);
-        Self { hosted, is_started, readable, published, confirming, blocked, bottlenecks }
+        Self {
+            hosted,
+            is_started,
+            readable,
+            published,
+            confirming,
+            blocked,
+            bottlenecks,
+            unflushed,
+        }
     }
 
     pub(crate) fn report(&self, metrics: &mut Metrics) {
@@ -364,7 +375,8 @@ impl Service for Messaging {
     }
 
     fn close(&mut self, cx: &mut Cx<'_>, after_flush: bool) {
-        for id in self.machine().lagging().filter(|_| after_flush) {
+        for id in self.hosted.machine.lagging().filter(|_| after_flush) {
+            self.unflushed.push(cx.view.describe(id));
             cx.events.warn(Warning::UnconfirmedPublications(cx.view.describe(id)));
         }
         self.expire(cx, Duration::MAX);

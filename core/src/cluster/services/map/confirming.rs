@@ -18,7 +18,7 @@ use crate::cluster::confirm::{Audience, Ended, Pending, Tracker, check_list};
 use crate::cluster::context::Cx;
 use crate::cluster::lifecycle::Standing;
 use crate::cluster::view::View;
-use crate::cluster::{Capability, Event, Requirement, SendError, Warning};
+use crate::cluster::{Capability, Event, Member, Requirement, SendError, Warning};
 use crate::reach::Millionths;
 use crate::transport::frame::{Receipt, WritesAck, WritesAsk};
 
@@ -26,6 +26,8 @@ pub(super) struct Confirmations {
     writer: u128,
     /// In the order of their writes.
     tracker: Tracker<Awaited>,
+    /// If the flush has failed, the members that have not acknowledged.
+    pub(super) unflushed: Option<Vec<Member>>,
 }
 
 struct Awaited {
@@ -39,7 +41,7 @@ struct Awaited {
 
 impl Confirmations {
     pub(super) fn new(writer: u128) -> Self {
-        Self { writer, tracker: Tracker::default() }
+        Self { writer, tracker: Tracker::default(), unflushed: None }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -119,8 +121,9 @@ impl Confirmations {
         if is_unasked && (cx.standing.is_unjoined() || cx.standing.is_isolated(&cx.view.members()))
         {
             cx.events.warn(Warning::UnconfirmedWrites { have: 0 });
+            self.unflushed.get_or_insert_default();
         }
-        all.into_values().for_each(|pending| report(cx, pending));
+        all.into_values().for_each(|pending| self.report(cx, pending));
     }
 
     pub(super) fn on_acknowledgement(&mut self, now: Duration, from: SocketPeer, ack: WritesAck) {
@@ -149,10 +152,21 @@ impl Confirmations {
             None => !awaits_live_member(cx.view, it),
         };
         let Some(ended) = self.tracker.take_due(cx.now, is_over) else { return };
-        ended.into_iter().for_each(|(_, pending)| report(cx, pending));
+        ended.into_iter().for_each(|(_, pending)| self.report(cx, pending));
         self.ask(cx);
         let next = self.tracker.pending.values().map(|it| it.data.next_ask).min();
         next.inspect(|at| self.tracker.wake_at(*at));
+    }
+
+    fn report(&mut self, cx: &mut Cx<'_>, pending: Pending<Awaited>) {
+        if let Some(write) = pending.data.id {
+            let Ended { outcome, elapsed, excluded } = pending.end(cx.view);
+            cx.events.push(Event::WriteOutcome { write, outcome, elapsed, excluded });
+        } else if pending.have() == 0 || !pending.is_met() && awaits_live_member(cx.view, &pending)
+        {
+            self.unflushed = Some(pending.awaited().map(|id| cx.view.describe(id)).collect());
+            cx.events.warn(Warning::UnconfirmedWrites { have: pending.have() });
+        }
     }
 
     /// A member remembers one request of each node, so a request covers all pending writes.
@@ -189,13 +203,4 @@ impl Confirmations {
 
 fn awaits_live_member(view: &View, pending: &Pending<Awaited>) -> bool {
     pending.awaited().any(|id| view.is_live(id))
-}
-
-fn report(cx: &mut Cx<'_>, pending: Pending<Awaited>) {
-    if let Some(write) = pending.data.id {
-        let Ended { outcome, elapsed, excluded } = pending.end(cx.view);
-        cx.events.push(Event::WriteOutcome { write, outcome, elapsed, excluded });
-    } else if pending.have() == 0 || !pending.is_met() && awaits_live_member(cx.view, &pending) {
-        cx.events.warn(Warning::UnconfirmedWrites { have: pending.have() });
-    }
 }
