@@ -56,6 +56,14 @@ BUGS = {
         search="--faults=1",
     ),
     "survivors-blame-themselves": Bug("protocols/roll_call.rs", "list.lacks_relays()", "false"),
+    "a-member-recovers-without-joining": Bug(
+        "cluster/view.rs", "if is_new { Event::Joined } else { event }", "event"
+    ),
+    "a-late-name-goes-unreported": Bug(
+        "cluster/view.rs",
+        "member.is_live() && is_described",
+        "matches!(notice, Notice::Joined(_)) && is_described",
+    ),
     "a-stranded-node-confirms": Bug(
         "protocols/lifecycle/seeds.rs", "self.others.is_empty() && !self.is_incomplete", "true"
     ),

@@ -50,7 +50,10 @@ pub enum Event {
         /// Whether they arrived, and were dropped because they were not read.
         lagged: bool,
     },
-    /// A member was added to the list. A node that joins gets this for each existing member.
+    /// A member was added to the list. A node that joins gets this for each live member.
+    ///
+    /// It is the first membership event about a member, and waits for its name and tags. Until they
+    /// arrive, the member is already listed, and counts for confirmations.
     Joined(Member),
     /// The name or the tags of a member have changed.
     Updated(Member),

@@ -3,7 +3,7 @@
 mod roster;
 mod separations;
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -33,6 +33,8 @@ pub(crate) struct View {
     /// The state of the node's own machine.
     pub(super) node: Machine,
     roster: Roster,
+    /// The members on the list for which the application has had an [`Event::Joined`].
+    reported: BTreeSet<SocketPeer>,
     pub(super) separations: Separations,
 }
 
@@ -42,7 +44,17 @@ impl View {
         let roster = Roster::new(config.membership().longest_profile());
         let separations = Separations::new(node.me(), config.retention());
         let long_pause = config.probe_interval() * LONG_PAUSE;
-        Self { config, now, system_time, pause: None, long_pause, node, roster, separations }
+        Self {
+            config,
+            now,
+            system_time,
+            pause: None,
+            long_pause,
+            node,
+            roster,
+            reported: BTreeSet::new(),
+            separations,
+        }
     }
 
     pub(super) fn id(&self) -> SocketPeer {
@@ -158,8 +170,22 @@ impl View {
             Notice::Failed { peer, cause } => (Event::Failed, peer, (Failed, Some(cause))),
             _ => return None,
         };
-        events.push(event(self.change(id, change)));
+        let member = self.change(id, change);
+        if let Notice::Joined(_) = notice {
+            self.reported.remove(&id);
+        }
+        // Gossip about a member can overtake its name and tags.
+        let is_described =
+            self.list().and_then(|list| list.member(&id)).is_some_and(|it| it.version > 0);
+        let is_new = member.is_live() && is_described && self.reported.insert(id);
+        self.report(events, if is_new { Event::Joined } else { event }, member);
         Some(id)
+    }
+
+    fn report(&self, events: &mut Events, event: fn(Member) -> Event, member: Member) {
+        if self.reported.contains(&member.id) {
+            events.push(event(member));
+        }
     }
 
     /// As [`on_list_notice`](Self::on_list_notice), for a partial view.
@@ -201,7 +227,10 @@ impl View {
             let new = live.filter(|member| member.id != self.id() && !self.is_live(member.id));
             new.for_each(|member| events.push(Event::Joined(member.clone())));
         } else {
-            self.roster.forgotten(&members).for_each(|it| events.push(Event::Left(it.clone())));
+            self.roster
+                .forgotten(&members)
+                .for_each(|it| self.report(events, Event::Left, it.clone()));
+            self.reported.retain(|id| members.binary_search_by_key(id, Member::id).is_ok());
             let time = self.system_time.as_millis() as u64;
             for id in self.separations.see(live.map(Member::id), time) {
                 events.warn(Warning::Separation(self.describe(id)));
@@ -226,6 +255,7 @@ mod tests {
         let Fixture { mut view, mut events, .. } = Fixture::started(1, &[2, 3]);
         view.advance(Duration::from_secs(7));
         view.advance(Duration::from_secs(5));
+        view.reported.insert(peer(2));
         let failure = membership::Notice::Failed { peer: peer(2), cause: Cause::Restart };
         assert_eq!(view.on_list_notice(&mut events, &failure), Some(peer(2)));
         let Some(Event::Failed(member)) = events.queue.pop() else { panic!("no event") };

@@ -125,3 +125,49 @@ async fn a_node_that_receives_but_cannot_send_is_not_ready() -> Result {
     until(|| mute.readiness().is_ok()).await;
     Ok(())
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_member_that_was_listed_as_failed_joins_first() -> Result {
+    let network = MemoryNetwork::new(1);
+    let [a, b] = cluster(&network).await?;
+    network.partition([a.address(), "127.0.0.2:1".parse()?], [b.address()]);
+    until(|| a.readiness().is_err()).await;
+    let late = node(&network).bind("127.0.0.2:1").seed(a.address()).join().await?;
+    assert!(late.member(b.id()).is_some_and(|it| !it.is_live()));
+    let mut events = late.events();
+    network.heal();
+    let first =
+        find(&mut events, |event| format!("{event:?}").contains("n1").then_some(event)).await;
+    assert!(matches!(first, Event::Joined(_)), "{first:?}");
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_member_is_reported_once_its_name_has_arrived() -> Result {
+    let mut nameless = 0;
+    for seed in 0..40 {
+        let network = MemoryNetwork::new(seed);
+        network.set_latency(secs(1) / 200, secs(1) / 200);
+        let nodes = cluster::<6>(&network).await?;
+        sleep(secs(10)).await;
+        nodes[5].abort().await;
+        sleep(secs(3)).await;
+        network.set_loss(0.2);
+        let late = node(&network).name("late").seed(nodes[0].address()).start().await?;
+        until(|| {
+            nameless += late.members().iter().filter(|it| it.name().is_empty()).count();
+            late.readiness().is_ok()
+        })
+        .await;
+        let (mut events, mut awaited) =
+            (late.events(), BTreeSet::from(["n0", "n1", "n2", "n3", "n4"]));
+        find(&mut events, |event| {
+            let Event::Joined(member) = event else { return None };
+            assert!(awaited.remove(member.name()) || member.name() == "n5", "{member}");
+            awaited.is_empty().then_some(())
+        })
+        .await;
+    }
+    assert!(nameless > 0, "no gossip has overtaken a name");
+    Ok(())
+}

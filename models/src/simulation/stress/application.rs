@@ -115,6 +115,7 @@ impl World<'_> {
 
     pub(super) fn handle_events(&mut self, pid: Pid) -> Verdict {
         while let Some(event) = self.processes[pid].endpoint.poll_event() {
+            self.replay(pid, &event)?;
             match &event {
                 Event::Message { from, sequence, payload, .. } => {
                     self.judge_delivery(pid, self.pid(from.id())?, *sequence, payload)?;

@@ -1,4 +1,6 @@
-//! Judges the member lists against the processes that really run.
+//! Judges the member lists against the processes that really run, and the events against the lists.
+
+use rumormill_core::cluster::{Event, Member};
 
 use super::coverage::Counter;
 use super::process::Pid;
@@ -10,6 +12,53 @@ const DETECTION: u32 = 30;
 pub(super) const LONE_DETECTION: u32 = 60;
 
 impl World<'_> {
+    /// Follows the members by their identities, as an application would. All have names.
+    pub(super) fn replay(&mut self, pid: Pid, event: &Event) -> Verdict {
+        let (member, is_live) = match event {
+            _ if self.scenario.config.overlay.is_some() => return Ok(()),
+            Event::Joined(it)
+            | Event::Updated(it)
+            | Event::Suspected(it)
+            | Event::Recovered(it) => (it, true),
+            Event::Failed(it) | Event::Left(it) => (it, false),
+            _ => return Ok(()),
+        };
+        let process = &mut self.processes[pid];
+        let is_known = process.replayed.insert(member.id(), is_live).is_some();
+        let name = &process.name;
+        match event {
+            Event::Joined(_) => {
+                ensure!(
+                    !member.name().is_empty(),
+                    Events,
+                    "{name} reports {member} without its name"
+                );
+            }
+            _ => {
+                ensure!(is_known, Events, "the first event of {name} about {member} is not Joined");
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn judge_events(&self, pid: Pid) -> Verdict {
+        if self.scenario.config.overlay.is_some() {
+            return Ok(());
+        }
+        let process = &self.processes[pid];
+        let mut listed = process.endpoint.members();
+        listed.retain(|it| it.is_live() && !it.name().is_empty() && it.id() != process.id());
+        let listed = Vec::from_iter(listed.iter().map(Member::id));
+        let replayed = Vec::from_iter(process.replayed.iter().filter(|it| *it.1).map(|it| *it.0));
+        ensure!(
+            listed == replayed,
+            Events,
+            "{} lists {listed:?}, but its events give {replayed:?}",
+            process.name
+        );
+        Ok(())
+    }
+
     /// On a calm network, a node lists no crashed member as live for long. This looks once after each churn.
     pub(super) fn judge_detection(&mut self, pid: Pid) -> Verdict {
         let (audiences, since) = (&self.audiences, self.last_churn);

@@ -1,7 +1,7 @@
 //! One run of a node or a client, from start to stop: its endpoint, its clock, and the state of its
 //! application.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -29,6 +29,8 @@ pub(super) struct Process {
     pub(super) was_ready: bool,
     /// When it was first ready.
     pub(super) joined: Option<Duration>,
+    /// The members that its events have named, and whether they are live according to those.
+    pub(super) replayed: BTreeMap<SocketPeer, bool>,
 
     /// What the application still wants to send, and since when the first message has waited.
     pub(super) outbox: VecDeque<Burst>,
@@ -81,6 +83,7 @@ impl Process {
             nat: None,
             was_ready: false,
             joined: None,
+            replayed: BTreeMap::new(),
             outbox: VecDeque::new(),
             waiting_since: None,
             when_ready: Vec::new(),

@@ -47,6 +47,8 @@ pub enum Invariant {
     Size,
     /// On a calm network, any number of crashes is detected within a bounded time.
     Detection,
+    /// The membership events of a node begin with `Joined`, and add up to its live members.
+    Events,
 }
 
 /// An invariant that does not hold.
@@ -99,6 +101,7 @@ impl fmt::Display for Invariant {
             Self::Searches => "a search asks each node at most once, and yields its true results",
             Self::Size => "an overlay estimates its size",
             Self::Detection => "crashes are detected in time",
+            Self::Events => "the events of a node add up to its live members",
             Self::NoPanic => "the node does not panic",
         })
     }

@@ -378,6 +378,7 @@ impl<'a> World<'a> {
         }
         members.iter().try_for_each(|pid| self.judge_map_limits(*pid))?;
         members.iter().try_for_each(|pid| self.judge_detection(*pid))?;
+        members.iter().try_for_each(|pid| self.judge_events(*pid))?;
         // Only the seeds are sure to bring all members together.
         let has_seeds = (0..self.scenario.seeds).all(|seed| self.running(seed).is_some());
         if !has_seeds || members.iter().any(|pid| !self.processes[*pid].was_ready) {
