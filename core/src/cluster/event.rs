@@ -55,7 +55,8 @@ pub enum Event {
     /// It is the first membership event about a member, and waits for its name and tags. Until they
     /// arrive, the member is already listed, and counts for confirmations.
     Joined(Member),
-    /// The name or the tags of a member have changed.
+    /// The name or the tags of a member have changed. It also follows `Failed` or `Left` of another
+    /// process with the same name, so that the last event of a name says whether it lives.
     Updated(Member),
     /// A member has missed a probe.
     Suspected(Member),

@@ -2,11 +2,13 @@
 //! the node reaches its cluster.
 
 mod forgetting;
+mod names;
 mod outdated;
 mod readiness;
 mod standing;
 mod wire;
 
+use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
@@ -42,6 +44,8 @@ pub(super) struct Lifecycle {
     pub(super) connectivity: Connectivity,
     retention: Retention,
     pub(super) outdated: Outdated,
+    /// The earlier processes with the name of this node. One is a conflict once it has answered.
+    namesakes: BTreeSet<SocketPeer>,
     /// The identity of this node before its address was gone.
     former_id: Option<SocketPeer>,
 }
@@ -55,6 +59,7 @@ impl Lifecycle {
             connectivity: Connectivity::new(view.now),
             retention: Retention::default(),
             outdated: Outdated::default(),
+            namesakes: BTreeSet::new(),
             former_id,
         }
     }
@@ -223,7 +228,7 @@ impl Lifecycle {
                     Warning::Refuted(view.describe(id)),
                 );
             }
-            Notice::SameName(id) if self.former_id == Some(id) => {}
+            Notice::SameName(id) if id.epoch() < view.id().epoch() => _ = self.namesakes.insert(id),
             Notice::SameName(id) => events.warn(Warning::NameConflict(view.describe(id))),
             Notice::SameAddress(id) => events.warn(Warning::AddressConflict(id.address())),
             Notice::OnlyThroughOthers(id) => events.warn(Warning::NoDirectPath(view.describe(id))),
@@ -258,6 +263,22 @@ impl Lifecycle {
         let needed = members.iter().filter(|_| !self.machine.remembered.is_empty());
         let members = needed.map(|it| (it.id, String::from(it.name()))).collect();
         self.request(view, transport, Request::Review { departed, members });
+    }
+
+    pub(super) fn review_names(
+        &mut self,
+        view: &View,
+        transport: &mut Transport,
+        events: &mut Events,
+        members: &[Member],
+    ) {
+        for id in self.namesakes.extract_if(.., |id| self.machine.namesakes.twin(id).is_some()) {
+            events.warn(Warning::NameConflict(view.describe(id)));
+        }
+        self.namesakes.retain(|id| view.get(*id).is_some());
+        if view.list().is_some() {
+            self.request(view, transport, Request::Namesakes(names::namesakes(members)));
+        }
     }
 
     /// The node has joined. Returns the member that it was, if the others still count that.

@@ -1,10 +1,10 @@
 //! Which members must confirm a message.
 
-use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::lifecycle::Standing;
 use super::{Member, MemberState};
 use crate::SocketPeer;
 use crate::reach::DeliveryRequirement;
@@ -73,14 +73,20 @@ impl Recipients {
         !self.tags.is_empty() || self.member.is_some()
     }
 
-    pub(super) fn among<'a>(&self, members: &'a [Member]) -> impl Iterator<Item = &'a Member> {
-        let live = members.iter().filter(|member| member.is_live());
-        let failed = missing(members).filter(|_| !self.only_live);
-        live.chain(failed).filter(|member| self.matches(member))
+    pub(super) fn is_one_member(&self) -> bool {
+        self.member.is_some()
     }
 
-    pub(super) fn select(&self, members: &[Member]) -> Vec<SocketPeer> {
-        self.among(members).map(Member::id).collect()
+    pub(super) fn among<'a>(
+        &self,
+        standing: Standing<'_>,
+        members: &'a [Member],
+    ) -> impl Iterator<Item = &'a Member> {
+        standing.counted(members).filter(|it| (it.is_live() || !self.only_live) && self.matches(it))
+    }
+
+    pub(super) fn select(&self, standing: Standing<'_>, members: &[Member]) -> Vec<SocketPeer> {
+        self.among(standing, members).map(Member::id).collect()
     }
 }
 
@@ -104,17 +110,6 @@ impl From<All> for Recipients {
     fn from(All: All) -> Self {
         Self::all()
     }
-}
-
-/// The failed members that no later process with the same name has replaced.
-pub(super) fn missing(members: &[Member]) -> impl Iterator<Item = &Member> {
-    // A successor has started later. Two processes that share a name may both be running.
-    let named = members.iter().filter(|member| !member.name().is_empty());
-    let starts: BTreeSet<_> = named.map(|it| (it.name(), it.id.epoch())).collect();
-    members.iter().filter(|member| member.state == MemberState::Failed).filter(move |member| {
-        let next = starts.range((member.name(), member.id.epoch())..).nth(1);
-        next.is_none_or(|(name, _)| *name != member.name())
-    })
 }
 
 /// A delivery requirement. By default, all members must acknowledge within ten seconds.

@@ -182,9 +182,12 @@ impl View {
         Some(id)
     }
 
+    /// If a member is gone and another has its name, the last event of that name is about the other.
     fn report(&self, events: &mut Events, event: fn(Member) -> Event, member: Member) {
         if self.reported.contains(&member.id) {
+            let heir = self.roster.heir(&member).filter(|it| self.reported.contains(&it.id));
             events.push(event(member));
+            heir.inspect(|it| events.push(Event::Updated((*it).clone())));
         }
     }
 

@@ -5,6 +5,7 @@
 //! when the list is complete and has another member: announce this node to all    ▷ joining
 //! if none has a cluster: wait for former members, for a limited time; then found one together
 //! after a long pause: refresh the list, by the same steps as in joining
+//! if two members have one name: find out whether the older still runs            ▷ namesakes
 //! function Announce(q)
 //!   send(STATUS, stage, digest) to q
 //! function Recall(q)                    ▷ q looks for an earlier process at this address
@@ -32,6 +33,7 @@ pub mod history;
 mod interface;
 mod joining;
 mod leaving;
+mod namesakes;
 mod remembered;
 mod reuse;
 mod seeds;
@@ -44,6 +46,7 @@ pub use crate::protocols::lifecycle::interface::{
 use crate::protocols::lifecycle::joining::Fallback;
 pub use crate::protocols::lifecycle::joining::Joining;
 pub use crate::protocols::lifecycle::leaving::Leaving;
+pub use crate::protocols::lifecycle::namesakes::Namesakes;
 pub use crate::protocols::lifecycle::remembered::{REMEMBERED_SEEDS, Remembered};
 pub use crate::protocols::lifecycle::reuse::Recall;
 use crate::protocols::lifecycle::reuse::{Evidence, Process};
@@ -69,6 +72,8 @@ pub struct Lifecycle<P: Peer> {
     pub seeds: Seeds<P>,
     /// The members from before a restart.
     pub remembered: Remembered<P>,
+    /// The members that share a name.
+    pub namesakes: Namesakes<P>,
     /// The progress of joining.
     pub joining: Joining<P>,
     /// The same after a pause, until the member list is current again.
@@ -81,8 +86,19 @@ impl<P: Peer> Lifecycle<P> {
     /// A node that waits for [`Request::Start`].
     #[must_use]
     pub fn new(settings: Settings) -> Self {
-        let (list, departed, seeds, remembered, joining, refreshing, leaving) = Default::default();
-        Self { settings, list, departed, seeds, remembered, joining, refreshing, leaving }
+        let (list, departed, seeds, remembered, namesakes, joining, refreshing, leaving) =
+            Default::default();
+        Self {
+            settings,
+            list,
+            departed,
+            seeds,
+            remembered,
+            namesakes,
+            joining,
+            refreshing,
+            leaving,
+        }
     }
 
     /// Whether the node has the whole member list. A node with seeds is a cluster on its own only as its
@@ -322,6 +338,7 @@ impl<P: Peer> Protocol<P> for Lifecycle<P> {
         match message {
             Message::Announce => context.send(Message::Status(self.status(view)), &[from]),
             Message::Status(status) => {
+                self.namesakes.on_status(from);
                 let joining = self.refreshing.as_mut().unwrap_or(&mut self.joining);
                 joining.on_status(context, self.settings.role, from, status)
             }
@@ -384,6 +401,7 @@ impl<P: Peer> Protocol<P> for Lifecycle<P> {
                 self.departed = departed;
                 self.review(context, &members);
             }
+            Request::Namesakes(latest) => self.namesakes.ask(context, latest),
             Request::Page { from, is_last, is_complete } => {
                 let joining = self.refreshing.as_mut().unwrap_or(&mut self.joining);
                 joining.on_page(context, &self.settings, from, is_last, is_complete);

@@ -9,6 +9,7 @@ mod keys;
 mod leaving;
 mod map;
 mod members;
+mod names;
 mod network;
 mod predecessors;
 mod queries;

@@ -34,7 +34,7 @@ use list::Id;
 use process::{Process, established, member, survivor};
 use properties::{
     CLOSED, COUNTED, CURRENT, ENDED, FLUSHED, JOINED, MUTUAL, PATIENT, REFRESHED, RELEASED, ROOTED,
-    SEPARATE, TRUSTED, properties,
+    SEPARATE, SUCCEEDED, TRUSTED, TWINS, properties,
 };
 
 /// The copy of the protocol with seeded bugs.
@@ -43,10 +43,18 @@ type Seeded = bugs::lifecycle::Lifecycle<Id>;
 type World<X> = Case<Host<X>, ()>;
 
 pub(super) fn suites() -> Vec<Suite> {
-    [joining(), restarting(), resuming(), leaving(), synchronization::suites(), history::suites()]
-        .into_iter()
-        .flatten()
-        .collect()
+    [
+        joining(),
+        restarting(),
+        resuming(),
+        naming(),
+        leaving(),
+        synchronization::suites(),
+        history::suites(),
+    ]
+    .into_iter()
+    .flatten()
+    .collect()
 }
 
 fn joining() -> Vec<Suite> {
@@ -180,6 +188,19 @@ fn resuming() -> Vec<Suite> {
         ),
         Suite::new("lifecycle-paused-2", paused_about, paused::<Machine>)
             .with_bugs(paused::<Seeded>, &[("waits_for_a_member_without_a_pause", REFRESHED)]),
+    ]
+}
+
+fn naming() -> Vec<Suite> {
+    let twins_about = "names: two members have the same one; one message is lost";
+    let successor_about =
+        "names: a node joins with the name of a member that has crashed unnoticed";
+    vec![
+        Suite::new("lifecycle-twins-2", twins_about, twins::<Machine>)
+            .with_bugs(twins::<Seeded>, &[("takes_every_namesake_for_a_successor", TWINS)]),
+        Suite::new("lifecycle-successor-2", successor_about, successor::<Machine>)
+            .among_strangers()
+            .with_bugs(successor::<Seeded>, &[("takes_every_namesake_for_a_twin", SUCCEEDED)]),
     ]
 }
 
@@ -391,6 +412,15 @@ fn newcomer<X: Protocol<Id>>() -> World<X> {
     let mut world = growing();
     world.setting.requests = steps(1, &[Step::Broadcast, Step::Leave { timeout: NEVER }]);
     world
+}
+
+fn twins<X: Protocol<Id>>() -> World<X> {
+    lossy(&established([member(0, &[]).named("a"), member(1, &[0]).named("a")]), &[TWINS])
+}
+
+fn successor<X: Protocol<Id>>() -> World<X> {
+    let [seed, _crashed] = established([member(0, &[]), member(2, &[0]).named("a")]);
+    world(&[seed, Host::new(member(1, &[0]).named("a").restarted())], &[SUCCEEDED])
 }
 
 fn resumed<X: Protocol<Id>>() -> World<X> {

@@ -23,7 +23,7 @@ impl Audience {
         requirement: &Requirement,
         list: &[Member],
     ) -> Result<Self, SendError> {
-        let members = requirement.recipients.select(list);
+        let members = requirement.recipients.select(standing, list);
         let mut share = required_share(requirement, members.len())?;
         if needs_majority(requirement) {
             let Counts { known, expected, .. } = standing.count(list);

@@ -244,6 +244,7 @@ impl Endpoint {
         self.next_review = self.view.now + self.view.config.probe_interval();
         let members = self.view.review(&mut self.events);
         self.lifecycle.review(&self.view, &mut self.transport, &members);
+        self.lifecycle.review_names(&self.view, &mut self.transport, &mut self.events, &members);
         self.follow_lifecycle();
         self.roll_call.review(&self.view, &mut self.transport);
         self.each_service(|service, cx| service.review(cx, &members));

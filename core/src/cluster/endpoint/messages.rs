@@ -165,7 +165,7 @@ impl Endpoint {
     /// The live and the failed members that have topics, and have not acknowledged a subscription.
     #[must_use]
     pub fn unaware_of(&self, id: SubscriptionId) -> Vec<Member> {
-        self.services.topics.unaware_of(&self.view, id)
+        self.services.topics.unaware_of(self.standing(), id)
     }
 
     /// A subscription whose queue was empty, and no longer is.

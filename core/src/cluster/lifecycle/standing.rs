@@ -9,7 +9,6 @@ use core::cmp::Reverse;
 use core::time::Duration;
 
 use super::{Connectivity, Machine};
-use crate::cluster::requirement::missing;
 use crate::cluster::view::View;
 use crate::cluster::{Member, MemberState, Uncertainty};
 use crate::protocols::lifecycle::REMEMBERED_SEEDS;
@@ -49,7 +48,7 @@ impl Standing<'_> {
         let Connectivity { is_isolated, is_unreachable, .. } = *self.connectivity;
         let is_address_taken = self.machine.seeds.is_founder() && is_unreachable;
         self.view.is_alone()
-            && (is_isolated || is_address_taken || missing(members).next().is_some())
+            && (is_isolated || is_address_taken || self.counted(members).any(|it| !it.is_live()))
     }
 
     /// Whether a node with seeds is alone, and misses no member.
@@ -76,8 +75,9 @@ impl Standing<'_> {
     }
 
     pub(crate) fn count(self, members: &[Member]) -> Counts {
-        let live = members.iter().filter(|member| member.is_live()).count() as u32;
-        let known = live + missing(members).count() as u32;
+        let (live, known) = self
+            .counted(members)
+            .fold((0, 0), |(live, known), it| (live + u32::from(it.is_live()), known + 1));
         let absent = self.absent(members).len() as u32;
         // A client takes that of its seed.
         let expected =
@@ -98,9 +98,9 @@ impl Standing<'_> {
     /// The other members that are live, have failed or are still absent, and the latest that have left.
     pub(crate) fn members_to_remember(self) -> Vec<(SocketPeer, String)> {
         let (mut members, me) = (self.view.members(), self.view.id());
-        let others = members.iter().filter(|it| it.is_live() && it.id != me);
-        let mut all =
-            Vec::from_iter(others.chain(missing(&members)).map(|it| (it.id, it.name().into())));
+        let mut others = Vec::from_iter(self.counted(&members).filter(|it| it.id != me));
+        others.sort_by_key(|it| !it.is_live());
+        let mut all = Vec::from_iter(others.into_iter().map(|it| (it.id, it.name().into())));
         all.extend(self.unlisted(&members));
         members.retain(|it| it.state == MemberState::Left && it.id != me);
         members.sort_by_key(|it| Reverse(it.changed));

@@ -75,6 +75,12 @@ pub enum ServiceError {
     /// The node is leaving, or has stopped.
     #[error("the node has left the cluster; start a new one")]
     Closed,
+    /// Two processes have the name of the member, and the node is finding out whether the older still runs.
+    /// That takes at most eight probe intervals.
+    #[error(
+        "two processes have this name, and the older may have crashed, so nothing was sent; try again, or give an address"
+    )]
+    AmbiguousName,
 }
 
 impl ServiceError {
@@ -83,7 +89,13 @@ impl ServiceError {
     pub fn is_transient(&self) -> bool {
         match self {
             Self::Members(why) => why.is_transient(),
-            _ => matches!(self, Self::Blocked | Self::UnknownSubscriptions(_) | Self::JustStarted),
+            _ => matches!(
+                self,
+                Self::Blocked
+                    | Self::UnknownSubscriptions(_)
+                    | Self::JustStarted
+                    | Self::AmbiguousName
+            ),
         }
     }
 }
@@ -121,6 +133,9 @@ pub(super) fn addressees(
     check_usable(standing)?;
     check_joined(standing)?;
     check_listed(standing)?;
-    let members: Vec<_> = to.among(&standing.view.members()).cloned().collect();
+    let members: Vec<_> = to.among(standing, &standing.view.members()).cloned().collect();
+    if to.is_one_member() && standing.is_ambiguous(&members) {
+        return Err(ServiceError::AmbiguousName);
+    }
     if members.is_empty() { Err(SendError::NoRecipients.into()) } else { Ok(members) }
 }

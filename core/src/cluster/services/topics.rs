@@ -125,10 +125,14 @@ impl Messaging {
         self.readable.remove(&id);
     }
 
-    pub(crate) fn unaware_of(&self, view: &View, id: SubscriptionId) -> Vec<Member> {
+    pub(crate) fn unaware_of(&self, standing: Standing<'_>, id: SubscriptionId) -> Vec<Member> {
         let is_unaware =
             |it: &&Member| !self.machine().is_known_to(id, it.id) && !it.lacks(Capability::Topics);
-        Recipients::all().among(&view.members()).filter(is_unaware).cloned().collect()
+        Recipients::all()
+            .among(standing, &standing.view.members())
+            .filter(is_unaware)
+            .cloned()
+            .collect()
     }
 
     pub(crate) fn read(&mut self, cx: &mut Cx<'_>, id: SubscriptionId) -> Option<Delivery> {
@@ -249,7 +253,7 @@ impl Messaging {
         check_list(standing, requirement, &list)?;
         let may_subscribe = |id| !machine.knows_table_of(id) && !view.lacks(id, Capability::Topics);
         let counts = |id| subscribers.contains(&id) || may_subscribe(id);
-        let mut members = requirement.recipients.select(&list);
+        let mut members = requirement.recipients.select(standing, &list);
         members.retain(|id| counts(*id));
         let unknown =
             Vec::from_iter(members.iter().copied().filter(|id| !subscribers.contains(id)));

@@ -32,6 +32,15 @@ impl Roster {
         self.members.values().map(Member::id)
     }
 
+    /// The latest live member with the name of one that has failed or left.
+    pub(super) fn heir(&self, of: &Member) -> Option<&Member> {
+        let name = Some(of.name()).filter(|name| !name.is_empty() && !of.is_live())?;
+        self.members
+            .values()
+            .filter(|it| it.is_live() && it.name() == name)
+            .max_by_key(|it| it.id.epoch())
+    }
+
     /// What is known of a node at `time`, even if it is no member.
     pub(super) fn describe(&self, node: &Machine, id: SocketPeer, time: Duration) -> Member {
         if let Provider::List(list) = &node.protocol.neighbors

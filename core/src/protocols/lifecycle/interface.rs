@@ -1,6 +1,6 @@
 //! The settings, messages, requests, notices and timers of the life cycle.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -207,6 +207,8 @@ pub enum Request<P: Peer> {
         /// All members with their names. Needed only while some are remembered.
         members: Vec<(P, String)>,
     },
+    /// Once in a probe interval: the members that have the name of a later process, each with the latest.
+    Namesakes(BTreeMap<P, P>),
     /// A page of another list has arrived. The list gets it if it is [accepted](Notice::Accepted).
     Page {
         /// Its sender.

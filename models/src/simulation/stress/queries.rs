@@ -211,10 +211,16 @@ impl World<'_> {
     }
 
     pub(super) fn judge_stats(&mut self, pid: Pid, id: CollectionId, stats: &Stats) -> Verdict {
-        let (began, members) =
+        let (began, mut members) =
             self.queries.collecting.remove(&(pid, id)).expect("it has one result");
         let silent: Pids =
             stats.silent.iter().map(|it| self.pid(it.id())).collect::<Result<_, _>>()?;
+        // A process that had a successor is silent, or left out.
+        members.retain(|it| {
+            let mut lives = self.nodes[self.processes[*it].node].lives.iter();
+            silent.contains(it)
+                || !lives.any(|later| later > it && self.processes[*later].clock.started <= began)
+        });
         let (name, clock) = (&self.processes[pid].name, &self.processes[pid].clock);
         let age = clock.read(self.now) - clock.read(began);
         ensure!(

@@ -220,6 +220,7 @@ impl<X: Protocol<Id>> Host<X> {
     fn pass_period(&mut self, context: &mut Cx<'_, X>) {
         context.set_timer(Ticks(1), Timer::Period);
         self.request(context, self.list.review());
+        self.request(context, self.list.namesakes());
         let recall = |(id, name), is_remembered| {
             Message::Recall(id, Recall { name: Some(name), is_remembered })
         };

@@ -105,6 +105,16 @@ impl MemberList {
         Request::Review { departed, members }
     }
 
+    pub(super) fn namesakes(&self) -> Request<Id> {
+        let named =
+            || self.members.iter().map(|(id, (_, name))| (*id, name)).filter(|it| !it.1.is_empty());
+        let with_latest = |(id, name): (Id, &String)| {
+            let later = named().filter(|it| it.1 == name && it.0.epoch > id.epoch);
+            Some((id, later.max_by_key(|it| it.0.epoch)?.0))
+        };
+        Request::Namesakes(named().filter_map(with_latest).collect())
+    }
+
     /// Adds a member that is new, or replaces an earlier epoch.
     pub(super) fn add(&mut self, member: Id, name: String) -> Vec<Request<Id>> {
         let mut changes = Vec::new();

@@ -15,6 +15,9 @@ pub(super) const ENDED: &str = "each running node has joined, although a member 
 pub(super) const PATIENT: &str = "no cluster is founded while one of its nodes is sought";
 pub(super) const CURRENT: &str = "after a pause, a node trusts only a list with all members";
 pub(super) const REFRESHED: &str = "after a pause, a node trusts its list again";
+pub(super) const TWINS: &str = "a running member with the name of a later one is known as its twin";
+pub(super) const SUCCEEDED: &str =
+    "a process that has stopped before its namesake began is no twin";
 pub(super) const TRUSTED: &str = "a client accepts only the list of a seed that has joined";
 pub(super) const SEPARATE: &str = "no node lists a process of another cluster";
 pub(super) const COUNTED: &str =
@@ -49,6 +52,11 @@ pub(super) fn properties<X: Protocol<Id>>(claims: &[&str]) -> Vec<Property<Host<
             trusting.all(|(one, _)| all(at).all(|other| one.list.has(other.process.id)))
         }),
         Property::new(REFRESHED, AgainIfFair, |at| at.of_each(is_refreshing).all(|it| !*it)),
+        Property::new(TWINS, AgainIfFair, |at| at.of_each(twins).any(|it| !it.is_empty())),
+        Property::new(SUCCEEDED, Always, |at| {
+            at.of_each(twins)
+                .all(|it| it.iter().all(|id| all(at).any(|host| host.process.id == *id)))
+        }),
         Property::new(TRUSTED, Always, |at| all(at).all(|it| !it.has_copied_unjoined)),
         Property::new(SEPARATE, Always, |at| {
             all(at).all(|one| {
@@ -84,6 +92,12 @@ fn running<'a, X: Protocol<Id>>(at: &'a At<'_, X>) -> impl Iterator<Item = &'a H
 
 fn joined<'a, X: Protocol<Id>>(at: &'a At<'_, X>) -> impl Iterator<Item = &'a Host<X>> {
     running(at).filter(|it| it.has_joined && it.process.role == Role::Member)
+}
+
+/// The members that a node takes for twins of later ones.
+fn twins<X: Protocol<Id>>(local: &Local<Host<X>, ()>) -> Vec<Id> {
+    let (host, machine) = (&local.node.protocol, local.node.protocol.machine());
+    host.list.others().filter(|id| machine.namesakes.twin(id).is_some()).collect()
 }
 
 fn is_refreshing<X: Protocol<Id>>(local: &Local<Host<X>, ()>) -> bool {

@@ -6,6 +6,7 @@ const LIFECYCLE: &str = "protocols/lifecycle.rs";
 const HISTORY: &str = "protocols/lifecycle/history.rs";
 const JOINING: &str = "protocols/lifecycle/joining.rs";
 const LEAVING: &str = "protocols/lifecycle/leaving.rs";
+const NAMESAKES: &str = "protocols/lifecycle/namesakes.rs";
 const REMEMBERED: &str = "protocols/lifecycle/remembered.rs";
 const REUSE: &str = "protocols/lifecycle/reuse.rs";
 const SYNCHRONIZATION: &str = "protocols/lifecycle/synchronization.rs";
@@ -333,5 +334,19 @@ pub(super) const BUGS: &[Bug] = &[
         file: JOINING,
         right: "self.replies().count() == self.asked.len()",
         wrong: "false",
+    },
+    Bug {
+        name: "takes_every_namesake_for_a_successor",
+        thought: "names are unique",
+        file: LIFECYCLE,
+        right: "self.namesakes.on_status(from);",
+        wrong: "",
+    },
+    Bug {
+        name: "takes_every_namesake_for_a_twin",
+        thought: "a member that is listed as live still runs",
+        file: NAMESAKES,
+        right: "context.send(Message::Announce, &asked);",
+        wrong: "self.twins.extend(latest);",
     },
 ];

@@ -1,0 +1,55 @@
+//! Which of several processes with one name count. The life cycle finds out whether they are
+//! [twins](crate::protocols::lifecycle::Namesakes).
+
+use alloc::collections::BTreeMap;
+
+use super::Standing;
+use crate::SocketPeer;
+use crate::cluster::{Member, MemberState};
+use crate::protocols::lifecycle::Namesakes;
+
+/// The members that have the name of a later process, each with the latest.
+pub(super) fn namesakes(members: &[Member]) -> BTreeMap<SocketPeer, SocketPeer> {
+    let (named, mut latest) = (members.iter().filter(|it| !it.name().is_empty()), BTreeMap::new());
+    for member in named.clone() {
+        let known = latest.entry(member.name()).or_insert(member.id);
+        *known = core::cmp::max_by_key(*known, member.id, |it| it.epoch());
+    }
+    named
+        .map(|it| (it.id, latest[it.name()]))
+        .filter(|(it, latest)| it.epoch() < latest.epoch())
+        .collect()
+}
+
+impl Standing<'_> {
+    /// The live and the failed members, without those that have a successor.
+    pub(crate) fn counted(self, members: &[Member]) -> impl Iterator<Item = &Member> {
+        let is_in_doubt = move |it: &Member| match it.state {
+            // It has also missed an indirect probe, so more than one path is at fault.
+            MemberState::Suspected => self.machine.namesakes.attempts(&it.id) > 1,
+            state => state == MemberState::Failed,
+        };
+        let successors = if members.iter().any(is_in_doubt) {
+            self.successors(members)
+        } else {
+            BTreeMap::new()
+        };
+        let is_replaced = move |it: &Member| is_in_doubt(it) && successors.contains_key(&it.id);
+        members.iter().filter(move |it| it.state != MemberState::Left && !is_replaced(it))
+    }
+
+    /// Whether one of these members may yet turn out to be the predecessor of another.
+    pub(crate) fn is_ambiguous(self, members: &[Member]) -> bool {
+        let is_asked =
+            |id| self.machine.namesakes.attempts(&id) < Namesakes::<SocketPeer>::ATTEMPTS;
+        self.successors(members).into_keys().any(|id| id != self.view.id() && is_asked(id))
+    }
+
+    fn successors(self, members: &[Member]) -> BTreeMap<SocketPeer, SocketPeer> {
+        let mut latest = namesakes(members);
+        latest.retain(|id, it| {
+            self.machine.namesakes.twin(id).is_none_or(|twin| twin.epoch() < it.epoch())
+        });
+        latest
+    }
+}
