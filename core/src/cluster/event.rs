@@ -224,7 +224,8 @@ pub enum Warning {
     /// The application has been behind for longer than the stall timeout.
     #[error("events are read too slowly, so the node accepts no messages and may miss some")]
     SlowConsumer,
-    /// The replica has no capacity for entries that other nodes have.
+    /// The replica has no capacity for entries that other nodes have, or for an expired ephemeral entry of
+    /// this node. It keeps trying.
     #[error(
         "the map is full, so this node lacks some of its keys; delete keys, or raise map_capacity"
     )]

@@ -31,6 +31,7 @@ pub(super) enum Subject {
     Receiver(SocketPeer),
     Clock,
     FutureWrite,
+    Ephemeral,
 }
 
 impl Events {

@@ -354,3 +354,26 @@ async fn a_typed_view_reads_json_and_names_the_key_of_other_values() -> Result {
     assert!(matches!(unkeyed, Err(WriteError::Encode(_))));
     Ok(())
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_expired_entry_that_no_longer_fits_is_reported_and_put_again_when_it_does() -> Result {
+    let network = MemoryNetwork::new(11);
+    let small = |capacity| {
+        node(&network)
+            .config(config(|it| (it.limits.retention, it.map_capacity) = (secs(20), capacity)))
+    };
+    let a = small(1000).join().await?;
+    let (b, c) =
+        (small(1000).seed(a.address()).join().await?, small(1000).seed(a.address()).join().await?);
+    let _ = c.map().put("c", vec![0; 400]).ephemeral().confirmed_by(All).await?;
+    network.partition([c.address()], [a.address(), b.address()]);
+    sleep(secs(60)).await;
+    a.map().put("a", vec![0; 400]).await?;
+    let mut events = c.events();
+    network.heal();
+    find(&mut events, |it| (it == Event::Warning(Warning::MapFull)).then_some(())).await;
+    until(|| c.map().get("a").is_some()).await;
+    a.map().delete("a").await?;
+    until(|| a.map().get("c").is_some()).await;
+    Ok(())
+}

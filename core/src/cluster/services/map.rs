@@ -53,6 +53,7 @@ use self::watch::Watches;
 use super::Service;
 use super::hosted::Hosted;
 use crate::cluster::context::Cx;
+use crate::cluster::events::Subject;
 use crate::cluster::lifecycle::Standing;
 use crate::cluster::view::View;
 use crate::cluster::{Config, Member, Metrics, Requirement, Warning};
@@ -328,8 +329,16 @@ impl Replication {
         if self.machine().is_full() && !was_full {
             cx.events.warn(Warning::MapFull);
         }
+        self.restore_ephemeral(cx);
+    }
+
+    fn restore_ephemeral(&mut self, cx: &mut Cx<'_>) {
         while let Some(write) = self.owners.pop_lost() {
-            self.request(cx, Request::Write(write.stamped(cx.view)));
+            let write = write.stamped(cx.view);
+            match self.machine().check(&write) {
+                Ok(()) => self.request(cx, Request::Write(write)),
+                Err(_) => cx.events.warn_about(cx.now, Subject::Ephemeral, Warning::MapFull),
+            }
         }
     }
 
@@ -405,6 +414,8 @@ impl Service for Replication {
             expired.into_iter().for_each(|key| self.request(cx, Request::Expire(key)));
         }
         self.storage.iter_mut().for_each(Storage::note_members);
+        self.owners.retry_postponed();
+        self.restore_ephemeral(cx);
         self.clocks.review(cx);
         self.synchronize(cx);
     }

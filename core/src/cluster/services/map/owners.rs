@@ -22,6 +22,8 @@ pub(super) struct Owners {
     all: BTreeMap<SocketPeer, Owner>,
     /// This node's entries that have vanished in this step, without a write that replaces them.
     lost: BTreeMap<String, Bytes>,
+    /// Those of them that did not fit into the replica again.
+    postponed: BTreeMap<String, Bytes>,
 }
 
 #[derive(Default)]
@@ -65,15 +67,22 @@ impl Owners {
         }
         let Some(new) = new else { return };
         self.lost.remove(key(new));
+        self.postponed.remove(key(new));
         if let Some(id) = new.owner() {
             let added = || Owner { is_live: is_live(view, id), ..Owner::default() };
             self.all.entry(id).or_insert_with(added).keys.insert(key(new).into());
         }
     }
 
-    /// A write that restores an entry of this node.
+    /// A write that restores an entry of this node. The entry is postponed unless the write takes effect.
     pub(super) fn pop_lost(&mut self) -> Option<Write> {
-        self.lost.pop_first().map(|(key, value)| Write::put(key, value).ephemeral())
+        let (key, value) = self.lost.pop_first()?;
+        self.postponed.insert(key.clone(), value.clone());
+        Some(Write::put(key, value).ephemeral())
+    }
+
+    pub(super) fn retry_postponed(&mut self) {
+        self.lost.append(&mut self.postponed);
     }
 
     /// Follows a member whose state may have changed. Returns the keys that are now shown, or hidden.
