@@ -11,11 +11,17 @@ use rumormill_core::cluster::map::{WatchId, WriteId};
 use rumormill_core::cluster::queries::QueryId;
 use rumormill_core::cluster::topics::{PublicationId, SubscriptionId};
 use rumormill_core::cluster::{Endpoint, Event, Hit, Outcome, SearchId};
+use rumormill_core::reach::{Millionths, Reach};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::sent::Reporter;
 
 pub(super) type BoxFuture<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+
+/// The outcome of what was sent by a node whose task has ended without a report.
+pub(super) fn unreported() -> Outcome<SocketPeer> {
+    Outcome::Open(Reach { have: 0, of: 1, doubt: Millionths::ZERO, silent: Vec::new() })
+}
 
 /// Dropping this ends all of them.
 #[derive(Default)]

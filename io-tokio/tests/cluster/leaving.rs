@@ -223,3 +223,19 @@ async fn accepted_queries_are_answered_before_leaving_and_new_ones_are_refused()
     }
     Ok(tokio::time::timeout(secs(1), leaving).await???)
 }
+
+#[test]
+fn a_publication_is_open_if_the_runtime_of_its_node_ends() -> Result {
+    let (publishing, _kept) = paused_runtime()?.block_on(async {
+        let network = MemoryNetwork::new(1);
+        let [a, b] = cluster(&network).await?;
+        let subscription = b.subscribe("t").await?;
+        assert_eq!(a.publish("t", "x").confirmed_by(All).await?.reach().have, 1);
+        network.block(b.address(), a.address());
+        let mut publishing = a.publish("t", "x").confirmed_by(All).into_future();
+        assert!(tokio::time::timeout(secs(1), &mut publishing).await.is_err());
+        Result::Ok((publishing, (b, subscription)))
+    })?;
+    assert!(matches!(paused_runtime()?.block_on(publishing)?, Outcome::Open(_)));
+    Ok(())
+}

@@ -81,3 +81,7 @@ pub(crate) async fn arrivals(events: &mut Events, count: usize) -> Vec<bool> {
     .await;
     arrived
 }
+
+pub(crate) fn paused_runtime() -> std::io::Result<tokio::runtime::Runtime> {
+    tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build()
+}

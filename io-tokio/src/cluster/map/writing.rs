@@ -3,12 +3,12 @@
 use rumormill_core::SocketPeer;
 use rumormill_core::cluster::map::{Write, WriteError};
 use rumormill_core::cluster::{Recipients, Requirement};
-use rumormill_core::reach::{Millionths, Outcome, Reach};
+use rumormill_core::reach::Outcome;
 use tokio::task::coop;
 
 use crate::cluster::Cluster;
 use crate::cluster::requirement::requirement_setters;
-use crate::cluster::waiters::BoxFuture;
+use crate::cluster::waiters::{BoxFuture, unreported};
 
 /// A put or a delete. Await it to apply it to the local replica, from which it spreads; this waits only while the
 /// cluster or the disk is slower than the writer.
@@ -92,10 +92,7 @@ impl ConfirmedWrite {
                 Ok(state.waiters.writes.add(id))
             },
         );
-        let outcome = writing.await?;
-        // The node's task has ended without a report.
-        let unknown = Reach { have: 0, of: 1, doubt: Millionths::ZERO, silent: Vec::new() };
-        Ok(outcome.await.unwrap_or(Outcome::Open(unknown)))
+        Ok(writing.await?.await.unwrap_or(unreported()))
     }
 }
 

@@ -7,7 +7,7 @@ use tokio::task::coop;
 
 use crate::cluster::Cluster;
 use crate::cluster::requirement::requirement_setters;
-use crate::cluster::waiters::BoxFuture;
+use crate::cluster::waiters::{BoxFuture, unreported};
 
 /// A message for a topic; see [`Cluster::publish`]. Await it for the number of members that subscribe.
 ///
@@ -74,7 +74,7 @@ impl ConfirmedPublish {
                 Ok(state.waiters.publications.add(id))
             },
         );
-        publishing.await?.await.or(Err(ServiceError::Closed))
+        Ok(publishing.await?.await.unwrap_or(unreported()))
     }
 }
 
