@@ -194,7 +194,8 @@ impl EndpointBuilder {
         };
         let skipped = handover.as_ref().map(|it| it.skipped.clone());
         let (former_id, duplicates) = handover.map(|it| (it.id, it.duplicates)).unzip();
-        let map = Replication::new(&config, writer(id, entropy), snapshot);
+        let map =
+            Replication::new(&config, writer(id, entropy), snapshot, rng_seed.rotate_left(56));
         let view = View::new(config, node, now);
         let lifecycle = Lifecycle::new(&view, trust, former_id, rng_seed.rotate_left(8));
         let roll_call = RollCall::new(&view, rng_seed.rotate_left(48));

@@ -352,7 +352,7 @@ impl ClusterBuilder {
 
         let mut data = None;
         if let Some(directory) = self.data_dir.clone() {
-            let (store, snapshot) = Store::open(directory).await?;
+            let (store, snapshot) = Store::open(directory, &self.network).await?;
             (endpoint, data) = (endpoint.storage(snapshot), Some(store));
         }
 

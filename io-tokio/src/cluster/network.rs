@@ -81,6 +81,17 @@ impl Network {
         Ok(found.await.map_err(io::Error::other)??.collect())
     }
 
+    /// Runs work that blocks. An in-memory network runs it in place, so that its duration does not change a run.
+    pub(super) async fn unblock<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> io::Result<T> {
+        match self {
+            Self::System => Ok(tokio::task::spawn_blocking(work).await?),
+            Self::Memory(_) => Ok(work()),
+        }
+    }
+
     /// The epoch and the entropy of a node that starts. Epochs grow even if a node restarts within a millisecond.
     pub(super) fn new_epoch(&self) -> (Epoch, [u8; 32]) {
         static NEXT: AtomicU64 = AtomicU64::new(0);

@@ -377,3 +377,19 @@ async fn an_expired_entry_that_no_longer_fits_is_reported_and_put_again_when_it_
     until(|| a.map().get("c").is_some()).await;
     Ok(())
 }
+
+#[tokio::test(start_paused = true)]
+async fn rng_seed_fixes_the_choices_of_the_map_whatever_the_entropy() -> Result {
+    let run = async |entropy| {
+        let (network, mut nodes) = (MemoryNetwork::new(entropy), Vec::<Cluster>::new());
+        for seed in 0..5 {
+            let builder = node(&network).rng_seed(seed).seeds(nodes.first().map(Cluster::address));
+            nodes.push(builder.join().await?);
+        }
+        nodes[0].map().put("k", "v").await?;
+        sleep(secs(60)).await;
+        Result::Ok(Vec::from_iter(nodes.iter().map(|it| it.metrics().counters.incoming.accepted)))
+    };
+    assert_eq!(run(1).await?, run(2).await?);
+    Ok(())
+}

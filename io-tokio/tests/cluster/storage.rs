@@ -12,7 +12,7 @@ use tempfile::tempdir;
 use tokio::time::{Instant, sleep};
 
 use crate::map::{contents, until_all_have};
-use crate::support::{Result, config, node, secs, until};
+use crate::support::{Result, config, node, paused_runtime, secs, until};
 
 /// The node `n<number>`, with a fixed address and a directory below `root`.
 fn durable(network: &MemoryNetwork, root: &Path, number: u16) -> ClusterBuilder {
@@ -256,5 +256,22 @@ async fn deleted_keys_do_not_fill_the_file() -> Result {
     let length = fs::metadata(root.path().join("n0/map.redb"))?.len();
     println!("the file has {length} bytes");
     assert!(length < 40 << 20);
+    Ok(())
+}
+
+#[test]
+fn one_seed_gives_one_run_with_data_directories() -> Result {
+    let run = || {
+        paused_runtime()?.block_on(async {
+            let (network, root, begun) = (MemoryNetwork::new(20), tempdir()?, Instant::now());
+            network.set_loss(0.1);
+            let nodes = three(&network, root.path()).await?;
+            for (key, node) in (0..60).zip(nodes.iter().cycle()) {
+                let _ = node.map().put(key.to_string(), "v").stored().confirmed_by(All).await?;
+            }
+            Result::Ok((begun.elapsed(), network.sent(), nodes.map(|it| it.metrics().counters)))
+        })
+    };
+    assert_eq!(run()?, run()?);
     Ok(())
 }

@@ -86,13 +86,18 @@ pub(crate) struct Replication {
 }
 
 impl Replication {
-    pub(crate) fn new(config: &Config, writer: u128, snapshot: Option<Snapshot>) -> Self {
+    pub(crate) fn new(
+        config: &Config,
+        writer: u128,
+        snapshot: Option<Snapshot>,
+        seed: u64,
+    ) -> Self {
         let storage = snapshot.as_ref().map(Storage::new);
         let replica = snapshot.map(|snapshot| snapshot.replica).unwrap_or_default();
         Self {
             owners: Owners::of(&replica),
-            hosted: Hosted::new(Map::new(config.map(), writer, replica), Frame::Map, writer as u64),
-            starting: Starting::new(config, (writer >> 64) as u64),
+            hosted: Hosted::new(Map::new(config.map(), writer, replica), Frame::Map, seed),
+            starting: Starting::new(config, seed.rotate_left(4)),
             watches: Watches::default(),
             confirmations: Confirmations::new(writer),
             askers: Askers::default(),

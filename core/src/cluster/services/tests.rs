@@ -84,6 +84,7 @@ fn maps(is_durable: bool) -> Pair<Replication> {
             &view.config,
             view.id().address().port().into(),
             is_durable.then(Snapshot::default),
+            0,
         )
     };
     let mut pair = Pair::new(new);
@@ -211,7 +212,7 @@ fn a_receipt_is_relayed_only_from_or_to_a_member() {
     use crate::transport::frame::Receipt;
     let (mut one, mut two) = (Fixture::started(1, &[3]), Fixture::started(2, &[]));
     let (mut broadcast, mut map) =
-        (broadcast(&one.view), Replication::new(&one.view.config, 1, None));
+        (broadcast(&one.view), Replication::new(&one.view.config, 1, None, 0));
     let receipt = Receipt::Answer { processed: false, key: 0, first: 0, next: 1 };
     for from in [3, 4] {
         relay::receive(

@@ -19,11 +19,11 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use rumormill_core::cluster::map::{Commit, LoadError, Snapshot};
-use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 pub use self::backup::read_data_dir;
 use self::disk::{Disk, Failure, Outcome};
+use crate::cluster::network::Network;
 use crate::cluster::shared::Shared;
 use crate::system::lock;
 
@@ -103,11 +103,11 @@ impl Store {
     /// Creates the directory if there is none.
     pub(in crate::cluster) async fn open(
         directory: PathBuf,
+        network: &Network,
     ) -> Result<(Self, Snapshot), StoreError> {
         let path = directory.clone();
-        let opened = spawn_blocking(move || Disk::open(&directory)).await;
-        let (disk, snapshot) =
-            opened.map_err(|error| StoreError::Io { path, source: error.into() })??;
+        let opened = network.unblock(move || Disk::open(&directory)).await;
+        let (disk, snapshot) = opened.map_err(|source| StoreError::Io { path, source })??;
         Ok((Self { disk: Arc::new(Mutex::new(disk)) }, snapshot))
     }
 
@@ -141,7 +141,7 @@ impl Store {
                 shared.update(|state, now| state.endpoint.commit_finished(now, result));
             }
         }
-        drop(spawn_blocking(move || drop(self)).await);
+        drop(shared.network.unblock(move || drop(self)).await);
     }
 
     /// Without a commit, it only makes sure that the earlier ones are still stored. `map` is the size of the map.
@@ -152,20 +152,21 @@ impl Store {
         map: u64,
         is_last: bool,
     ) -> Result<(), Failure> {
-        match self.on_disk(move |disk| disk.commit(commit.as_ref(), map, is_last)).await? {
+        match self.on_disk(shared, move |disk| disk.commit(commit.as_ref(), map, is_last)).await? {
             Outcome::Stored => Ok(()),
             Outcome::Lost => {
                 let image = shared.lock().endpoint.map_image().expect("it has a storage");
-                self.on_disk(move |disk| disk.rewrite(&image)).await
+                self.on_disk(shared, move |disk| disk.rewrite(&image)).await
             }
         }
     }
 
     async fn on_disk<T: Send + 'static>(
         &self,
+        shared: &Shared,
         work: impl FnOnce(&mut Disk) -> Result<T, Failure> + Send + 'static,
     ) -> Result<T, Failure> {
         let disk = Arc::clone(&self.disk);
-        spawn_blocking(move || work(&mut lock(&disk))).await.map_err(io::Error::from)?
+        shared.network.unblock(move || work(&mut lock(&disk))).await?
     }
 }
