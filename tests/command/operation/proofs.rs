@@ -7,12 +7,20 @@ use std::os::unix::net::UnixStream;
 use serde_json::json;
 
 use super::Nodes;
+use crate::run::address;
 
 #[test]
 fn the_members_that_have_a_message_are_counted_and_the_silent_ones_are_named() {
     let nodes = Nodes::of("proven-messages");
-    let (mut a, at_a) = nodes.node(&["--tag", "role=web"]);
-    let (mut b, at_b) = nodes.node(&["--join", &at_a, "--name", "db-1"]);
+    // A crash is detected after 2.5 to 3 s, so that commands start before that on a busy host.
+    let node = |flags: &[&str]| {
+        let mut node =
+            nodes.start(&[&["run", "--period-ms=50", "--upkeep-ms=500"], flags].concat());
+        let at = address(&mut node);
+        (node, at)
+    };
+    let (mut a, at_a) = node(&["--tag", "role=web"]);
+    let (mut b, at_b) = node(&["--join", &at_a, "--name", "db-1"]);
     a.says_aside("joined: ");
     b.says_aside("joined: ");
     let mut events = nodes.start(&["events", "--json", "--node", &at_a]);
