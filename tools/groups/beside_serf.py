@@ -2,11 +2,13 @@
 """Measures queries to 30 agents of rumormill and of serf, without and with loss.
 
     cargo build --release
-    sudo tools/groups/beside_serf.py
+    sudo tools/groups/beside_serf.py [--mass-crash]
 
 Needs the Debian packages serf, nftables and iproute2. The agents run in a network namespace that
 this script makes, encrypt, and answer with the same program. A query lasts from the start of the
 command until it has printed all replies. Exits with 1 if rumormill lacks a reply.
+
+With --mass-crash, it kills 20 of 23 agents instead, and waits until the others have failed them.
 """
 
 import argparse
@@ -27,6 +29,7 @@ COMMAND = str(Path(__file__).parents[2] / "target/release/rumormill")
 AGENTS = 30
 HANDLER = "echo 1.4.2"
 PORT = 7101
+SURVIVORS, CRASHED = 3, 20
 
 LOSS = """
 flush ruleset
@@ -47,6 +50,8 @@ class Contestant(NamedTuple):
     query: list[str]
     # Each reply contains this text once.
     reply: bytes
+    # Lists the members of an agent, each with its state.
+    members: Callable[[int], list[str]]
 
 
 def rumormill(folder: Path) -> Contestant:
@@ -61,6 +66,7 @@ def rumormill(folder: Path) -> Contestant:
         lambda it: [*run, "--bind", f"127.0.0.1:{PORT + it}", *["--join", seed] * (it > 0)],
         [COMMAND, "query", "version", "--node", seed, "--json"],
         b"1.4.2",
+        lambda it: [COMMAND, "members", "--node", f"127.0.0.1:{PORT + it}"],
     )
 
 
@@ -79,6 +85,7 @@ def serf() -> Contestant:
         ],
         ["serf", "query", f"-rpc-addr=127.0.0.1:{PORT + 1000}", "-no-ack", "version"],
         b"Response from",
+        lambda it: ["serf", "members", f"-rpc-addr=127.0.0.1:{PORT + 1000 + it}"],
     )
 
 
@@ -103,17 +110,44 @@ def set_loss(percent: int) -> None:
     subprocess.run(["nft", "-f", "-"], input=LOSS.format(percent=percent).encode(), check=True)
 
 
+def start(contestant: Contestant, number: int, stack: ExitStack) -> subprocess.Popen[bytes]:
+    """Starts an agent, which ends with the stack."""
+    quiet = subprocess.DEVNULL
+    agent = subprocess.Popen(contestant.agent(number), stdin=quiet, stdout=quiet, stderr=quiet)
+    stack.enter_context(agent)
+    stack.callback(agent.kill)
+    return agent
+
+
+def await_lists(contestant: Contestant, count: int, state: str) -> float:
+    """Returns the seconds until each survivor lists this many members in a state."""
+    begin = time.monotonic()
+    for command in map(contestant.members, range(SURVIVORS)):
+        while subprocess.run(command, capture_output=True, text=True).stdout.count(state) != count:
+            if time.monotonic() > begin + 600:
+                sys.exit(f"the agents of {contestant.name} do not list {count} members as {state}")
+            time.sleep(0.5)
+    return time.monotonic() - begin
+
+
+def mass_crash(contestant: Contestant) -> float:
+    """Returns the seconds until the survivors have detected it."""
+    with ExitStack() as stack:
+        agents = [start(contestant, number, stack) for number in range(SURVIVORS + CRASHED)]
+        await_lists(contestant, len(agents), "alive")
+        time.sleep(10)
+        for agent in agents[SURVIVORS:]:
+            agent.kill()
+        return await_lists(contestant, CRASHED, "failed")
+
+
 def measure(contestant: Contestant, queries: int) -> bool:
     """Prints a row for each loss. Returns whether all queries had all replies."""
-    is_complete, quiet = True, subprocess.DEVNULL
+    is_complete = True
     with ExitStack() as stack:
         set_loss(0)
         for number in range(AGENTS):
-            agent = subprocess.Popen(
-                contestant.agent(number), stdin=quiet, stdout=quiet, stderr=quiet
-            )
-            stack.enter_context(agent)
-            stack.callback(agent.kill)
+            start(contestant, number, stack)
         end = time.monotonic() + 60
         while ask(contestant)[0] < AGENTS:
             if time.monotonic() > end:
@@ -140,6 +174,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--queries", type=int, default=1000)
     parser.add_argument("--serf-queries", type=int, default=30, help="one may take six seconds")
+    parser.add_argument("--mass-crash", action="store_true", help="three runs of each")
     parser.add_argument("--outside", help=argparse.SUPPRESS)
     chosen, namespace = parser.parse_args(), str(Path("/proc/self/ns/net").readlink())
     if chosen.outside in (None, namespace):
@@ -148,6 +183,10 @@ def main() -> int:
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     with tempfile.TemporaryDirectory() as name:
         os.environ["RUMORMILL_SOCKETS"] = f"{name}/sockets"
+        if chosen.mass_crash:
+            for it in (rumormill(Path(name)), serf()):
+                print(it.name, *(f"{mass_crash(it):.0f} s" for _ in range(3)), flush=True)
+            return 0
         print("| | loss | queries with all replies | replies | median time | p99 |")
         print("|---|---|---|---|---|---|")
         is_complete = measure(rumormill(Path(name)), chosen.queries)
