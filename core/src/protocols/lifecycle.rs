@@ -196,8 +196,11 @@ impl<P: Peer> Lifecycle<P> {
         Status { stage, digest: if objects { 0 } else { self.list.digest }, expected_size, started }
     }
 
+    /// A seed that stops during the wait has shown that it had no cluster.
     fn has_reached_seed(&self, view: &Neighborhood<P>) -> bool {
-        self.seeds.has_reached_one(view) || self.remembered.has_met_one()
+        self.seeds.has_reached_one(view)
+            || self.remembered.has_met_one()
+            || self.joining.has_waited(1)
     }
 
     /// Seeds that reach each other may all have restarted. So a node waits for the time in which former

@@ -122,3 +122,18 @@ async fn a_node_that_expects_only_itself_waits_for_the_names_of_its_seeds() -> R
     assert!(late.map().get("config").is_some());
     Ok(())
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_seed_that_crashes_during_the_wait_does_not_prevent_the_founding() -> Result {
+    let network = MemoryNetwork::new(1);
+    let with_seed = |me, seed| node(&network).bind(address(me)).seed(address(seed));
+    let b = with_seed(1, 0).start().await?;
+    let crash = async {
+        sleep(secs(3)).await;
+        b.abort().await;
+    };
+    let (a, c, ()) =
+        tokio::join!(with_seed(0, 1).join(), with_two_seeds(&network, 2).join(), crash);
+    assert!(a?.member(c?.id()).is_some());
+    Ok(())
+}

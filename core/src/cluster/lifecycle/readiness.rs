@@ -63,7 +63,9 @@ pub enum NotReady {
     Closed,
     /// The node is about to found a cluster. It first waits for members of an earlier one; together
     /// with other nodes, for at most 30 probe intervals.
-    #[error("the node has just started, and members of an earlier run may still find it")]
+    #[error(
+        "the node has just started, and members of an earlier run may still find it; the wait usually takes six probe intervals"
+    )]
     Founding,
 }
 

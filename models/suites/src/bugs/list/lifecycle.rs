@@ -66,7 +66,7 @@ pub(super) const BUGS: &[Bug] = &[
         name: "founds_without_a_seed",
         thought: "a node whose seeds stay silent may found the cluster",
         file: LIFECYCLE,
-        right: "self.seeds.has_reached_one(view) || self.remembered.has_met_one()",
+        right: "self.seeds.has_reached_one(view)",
         wrong: "true",
     },
     Bug {
