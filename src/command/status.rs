@@ -40,6 +40,7 @@ struct Shown {
     ready: bool,
     obstacle: Option<Obstacle>,
     reason: Option<String>,
+    cut_off: Option<String>,
     members: Vec<Member>,
     #[serde(default)]
     absent: Vec<Member>,
@@ -89,6 +90,8 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
             output.say("reason: no seed answers, nor a member that it knew before its restart");
         } else if let Some(obstacle) = shown.obstacle {
             output.say(format_args!("reason: {obstacle}; the log of the node may have details"));
+        } else if let Some(cause) = &shown.cut_off {
+            output.say(format_args!("warning: the node may be cut off: {cause}"));
         }
         if shown.accepts_plaintext {
             let next = if shown.encrypted == Some(true) { "require" } else { "prefer" };

@@ -10,6 +10,8 @@ pub(in crate::agent) enum CutOff {
     NotReady(NotReady),
     #[error(transparent)]
     Uncertain(Uncertainty),
+    #[error("it has only just reached the other members again, and is catching up")]
+    Outdated,
 }
 
 impl Service {
@@ -19,7 +21,7 @@ impl Service {
             return Ok(());
         }
         match self.cluster.readiness() {
-            // A node returns to its seeds when all others have left.
+            // A node of an overlay returns to its seeds when all others have left.
             Ok(()) | Err(NotReady::Joining | NotReady::SeedNotJoined | NotReady::Founding) => {}
             Err(cause) => return Err(CutOff::NotReady(cause)),
         }
@@ -30,6 +32,7 @@ impl Service {
                 Ok(())
             }
             Err(SendError::Uncertain(cause)) => Err(CutOff::Uncertain(cause)),
+            _ if self.cluster.map().status().outdated => Err(CutOff::Outdated),
             _ => Ok(()),
         }
     }
@@ -57,7 +60,7 @@ mod tests {
     async fn until(condition: impl Fn() -> bool) -> Result<()> {
         let polling = async {
             while !condition() {
-                sleep(Duration::from_secs(1)).await;
+                sleep(Duration::from_millis(10)).await;
             }
         };
         Ok(timeout(Duration::from_secs(300), polling).await?)
@@ -95,8 +98,11 @@ mod tests {
             network.partition(few.iter().map(Cluster::address), most.iter().map(Cluster::address));
             until(|| live(&few[0]) == few.len() && live(&most[0]) == most.len()).await?;
             assert_eq!((cause(&few[0]), cause(&most[0])), (Some(expected), None));
+            most[0].map().put("k", "v").await?;
+            sleep(Duration::from_secs(30)).await;
             network.heal();
             until(|| cause(&few[0]).is_none()).await?;
+            assert!(few[0].map().get("k").is_some());
         }
         Ok(())
     }

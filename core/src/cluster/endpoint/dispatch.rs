@@ -48,6 +48,7 @@ impl Endpoint {
         self.view.advance(now);
         if let Some(pause) = self.view.pause.take() {
             self.lifecycle.resume(&self.view, &mut self.transport, pause);
+            self.review();
         }
     }
 

@@ -27,6 +27,7 @@ mod confirming;
 mod format;
 mod owners;
 mod reading;
+mod returning;
 mod starting;
 mod storage;
 mod watch;
@@ -47,6 +48,7 @@ use self::clocks::{Clocks, NO_WRITER};
 use self::confirming::Confirmations;
 use self::owners::Owners;
 use self::reading::Reader;
+use self::returning::Returning;
 use self::starting::Starting;
 use self::storage::Storage;
 use self::watch::Watches;
@@ -70,6 +72,7 @@ type Machine = Map<SocketPeer>;
 pub(crate) struct Replication {
     hosted: Hosted<Machine>,
     starting: Starting,
+    returning: Returning,
     owners: Owners,
     pub(crate) watches: Watches,
     confirmations: Confirmations,
@@ -98,6 +101,7 @@ impl Replication {
             owners: Owners::of(&replica),
             hosted: Hosted::new(Map::new(config.map(), writer, replica), Frame::Map, seed),
             starting: Starting::new(config, seed.rotate_left(4)),
+            returning: Returning::default(),
             watches: Watches::default(),
             confirmations: Confirmations::new(writer),
             askers: Askers::default(),
@@ -178,6 +182,7 @@ impl Replication {
             capacity: view.config.map_capacity,
             synchronized: machine.is_synchronized(),
             catching_up: !machine.is_synchronized() && self.starting.is_behind(),
+            outdated: self.returning.is_outdated(view),
             full: machine.is_full(),
             durable: storage.is_some(),
             unstored: storage.map_or(0, |storage| storage.unstored(replica)) as u64,
@@ -365,6 +370,7 @@ impl Replication {
         } else {
             self.repairs += u64::from(result == Comparison::Repaired);
             self.compared = Some(view.now);
+            self.returning.on_agreed(peer);
             self.starting.request(view, synchronization::Request::Agreed(peer));
         }
     }
@@ -422,6 +428,11 @@ impl Service for Replication {
         self.owners.retry_postponed();
         self.restore_ephemeral(cx);
         self.clocks.review(cx);
+        if self.machine().is_synchronized()
+            && let Some(source) = self.returning.review(cx.standing, members)
+        {
+            self.request(cx, Request::Compare(source));
+        }
         self.synchronize(cx);
     }
 

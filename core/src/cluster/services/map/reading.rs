@@ -75,6 +75,8 @@ pub struct MapStatus {
     /// that a rolling restart must wait. Unlike `synchronized`, this ends if no neighbour has more,
     /// even without a majority.
     pub catching_up: bool,
+    /// Whether the node was cut off or paused, and has yet to catch up with a member of the other side.
+    pub outdated: bool,
     /// Whether the replica lacks entries for want of capacity.
     pub full: bool,
     /// Whether the node has a store.
