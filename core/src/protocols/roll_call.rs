@@ -32,7 +32,7 @@ use crate::protocols::membership::{
 };
 use crate::{Context, Peer, Protocol, Ticks, as_set};
 
-/// The roll calls of one node; see the [module documentation](self).
+/// The roll calls of one node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct RollCall<P: Peer> {
