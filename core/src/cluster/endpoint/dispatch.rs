@@ -277,7 +277,12 @@ impl Endpoint {
         }
         let is_flushed = machine.leaving.is_flushing()
             && self.services.all().iter().all(|it| it.is_flushed(self.standing()));
-        let work = Work { is_confirming: self.services.broadcast.is_confirming(), is_flushed };
+        let work = Work {
+            is_confirming: self.services.broadcast.is_confirming(),
+            is_answering: machine.leaving.is_flushing()
+                && self.services.queries.is_answering(&self.view),
+            is_flushed,
+        };
         self.lifecycle.check_members(&self.view, &mut self.transport, &mut self.events);
         self.request_lifecycle(lifecycle::Request::Continue(work));
         if self.standing().machine.leaving.is_announcing()

@@ -138,6 +138,11 @@ impl Querying {
         self.hosted.machine.is_open(id)
     }
 
+    /// Whether a live member waits for an answer of this node.
+    pub(crate) fn is_answering(&self, view: &View) -> bool {
+        self.hosted.machine.waiting_askers().any(|id| view.is_live(id))
+    }
+
     pub(crate) fn close_query(&mut self, cx: &mut Cx<'_>, id: QueryId) {
         self.request(cx, Request::Close(id));
         self.deadlines.remove(&id);
@@ -243,8 +248,7 @@ impl Service for Querying {
 
     /// An asker takes the departure for silence, so that must not overtake an answer.
     fn is_flushed(&self, Standing { view, .. }: Standing<'_>) -> bool {
-        self.answers_until <= view.now
-            && !self.hosted.machine.waiting_askers().any(|id| view.is_live(id))
+        self.answers_until <= view.now && !self.is_answering(view)
     }
 
     fn close(&mut self, cx: &mut Cx<'_>, _: bool) {

@@ -164,6 +164,8 @@ pub struct Flush {
 pub struct Work {
     /// Whether a confirmed message has no outcome yet.
     pub is_confirming: bool,
+    /// Whether a query waits for its handler. Even a node that is alone may have asked itself.
+    pub is_answering: bool,
     /// Whether they have nothing left to wait for.
     pub is_flushed: bool,
 }

@@ -174,8 +174,8 @@ impl<P: Peer> Leaving<P> {
                 context.send(Message::Flush { next }, &[member]);
             }
         }
-        let is_idle =
-            work.is_flushed && self.lagging.is_empty() || is_alone(context.neighborhood());
+        let is_idle = work.is_flushed && self.lagging.is_empty()
+            || is_alone(context.neighborhood()) && !work.is_answering;
         if flushing.has_timed_out || flushing.has_asked && is_idle {
             self.phase = Phase::Announcing;
             context.cancel_timer(Timer::FlushRetry);

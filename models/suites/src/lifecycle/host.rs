@@ -176,7 +176,7 @@ impl<X: Protocol<Id>> Host<X> {
     fn proceed(&mut self, context: &mut Cx<'_, X>) {
         self.observe(context);
         if self.machine().is_in_transition() {
-            let work = Work { is_confirming: false, is_flushed: true };
+            let work = Work { is_flushed: true, ..Work::default() };
             self.handle(context, Event::Request(Request::Continue(work)));
         }
     }
