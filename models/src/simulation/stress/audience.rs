@@ -3,7 +3,7 @@
 //! The manual promises that a member is counted from the moment it is ready, if it could reach the
 //! others while it joined; otherwise once the network has been calm for a while. It is counted until
 //! it leaves, is replaced or is forgotten. A restarted node without seeds has to count the others if
-//! they can reach it, and so do seeds that restart together while a quarter of the nodes survive. A
+//! they can reach it, and so do seeds that restart together while enough members survive. A
 //! node of an overlay has to count no member.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -50,9 +50,9 @@ impl Audiences {
         self.established.contains(&member)
     }
 
-    /// Whether enough of this many nodes run to find restarted seeds in time.
+    /// Whether enough of this many nodes run to find restarted seeds in time. A lone survivor takes itself for slow.
     pub(super) fn has_survivors(&self, nodes: usize) -> bool {
-        4 * self.established.len() >= nodes
+        self.established.len() >= nodes.div_ceil(4).max(2)
     }
 
     /// Whether no recent fault can explain a wrong member list.

@@ -95,14 +95,18 @@ fn pairs(
 }
 
 /// The times and the senders of the datagrams, up to one probe interval after the last step of a user.
+/// Seeds that found a cluster repeat one exchange while they wait, so the middle of that wait is left out.
 fn datagrams(scenario: &Scenario) -> Vec<(Duration, usize)> {
     let of_users = scenario.steps.iter().filter(|it| !matches!(it.action, Action::Network(..)));
-    let end = of_users.map(|it| it.at).max().unwrap_or_default() + scenario.config.probe_interval();
+    let end = of_users.clone().map(|it| it.at).max().unwrap_or_default()
+        + scenario.config.probe_interval();
+    let margin = scenario.config.probe_interval() * 3 / 2;
+    let wait = margin..of_users.map(|it| it.at).min().unwrap_or_default().saturating_sub(margin);
     let mut world = World::new(scenario);
     world.network.record();
     let _reported_by_its_own_run = world.play();
     let mut sent = world.network.take_record();
-    sent.retain(|(at, _)| *at <= end);
+    sent.retain(|(at, _)| *at <= end && !wait.contains(at));
     sent
 }
 

@@ -68,7 +68,9 @@ impl World<'_> {
         {
             return Ok(());
         }
-        let is_alone = !self.members().any(|it| it != pid && audiences.is_established(it));
+        let has_survived = |it: Pid| self.processes[it].joined.is_some_and(|at| at <= since);
+        let is_alone =
+            !self.members().any(|it| it != pid && audiences.is_established(it) && has_survived(it));
         let limit = self.scenario.config.probe_interval()
             * if is_alone { LONE_DETECTION } else { DETECTION };
         if !(limit..limit + AUDIT_INTERVAL).contains(&(self.now - since)) {
