@@ -208,7 +208,7 @@ impl<P: Peer> Lifecycle<P> {
     fn may_cofound(&self, view: &Neighborhood<P>) -> bool {
         let live = members(view).count() as u32 + 1;
         let is_whole = self.settings.expected_size.is_some_and(|expected| live >= expected);
-        is_whole && self.seeds.has_reached_all(view) || !self.seeds.has_just_started()
+        !self.seeds.has_just_started() || is_whole && self.seeds.has_reached_all(view)
     }
 
     fn fallback(&self, view: &Neighborhood<P>) -> Fallback {
