@@ -5,7 +5,7 @@
 //!
 //! | to | start with | feature |
 //! |---|---|---|
-//! | join a cluster from a tokio application | [`Cluster`] | `node` |
+//! | join a cluster from tokio, another executor or blocking code | [`Cluster`] | `node` |
 //! | join a cluster with your own I/O, or in `no_std` | [`Endpoint`](cluster::Endpoint) | none |
 //! | write a protocol | [`Protocol`] | none; `models` to check it |
 //!
@@ -134,11 +134,11 @@
 //! # Features
 //!
 //! A library depends on this crate with `default-features = false`, and selects what it needs. Without any feature, the
-//! crate re-exports [`rumormill_core`].
+//! crate re-exports [`rumormill_core`], and is `no_std` with `alloc`.
 //!
 //! | feature | adds |
 //! |---|---|
-//! | `encryption` | keys for `Endpoint` |
+//! | `encryption` | keys for `Endpoint`, also in `no_std` |
 //! | `node` | `Cluster`, and the module `node`: the low-level tokio driver, with encryption |
 //! | `agent` | `node`, and the module `agent`: the control socket and the HTTP server |
 //! | `models` | the module `models`: the model checker, exact probabilities and the simulator |
@@ -147,6 +147,7 @@
 //! | `command` (default) | all subcommands |
 //!
 #![cfg_attr(not(feature = "node"), doc = "[`Cluster`]: #features")]
+#![cfg_attr(not(feature = "agent"), no_std)]
 #![forbid(unsafe_code)]
 
 #[cfg(feature = "agent")]

@@ -8,8 +8,8 @@ use core::hint::black_box;
 use core::panic::PanicInfo;
 use core::time::Duration;
 
-use rumormill_core::cluster::{Endpoint, Requirement};
-use rumormill_core::{Epoch, SocketPeer};
+use rumormill::cluster::{Endpoint, Requirement};
+use rumormill::{Epoch, SocketPeer};
 
 #[global_allocator]
 static HEAP: heap::Heap = heap::Heap::new();
@@ -30,7 +30,8 @@ pub extern "C" fn _start() -> ! {
 fn run() -> Option<()> {
     let id = SocketPeer::new(([192, 0, 2, 1], 7000).into(), Epoch(1));
     let seed = ([192, 0, 2, 2], 7000).into();
-    let mut node = Endpoint::builder().seeds([seed]).start(id, &[0; 32], Duration::ZERO).ok()?;
+    let builder = Endpoint::builder().seeds([seed]).keys(black_box("").parse().ok()?);
+    let mut node = builder.start(id, &[0; 32], Duration::ZERO).ok()?;
     loop {
         let now = node.poll_timeout()?;
         node.handle_timeout(now);

@@ -1,50 +1,49 @@
 //! AES-256-GCM. Without the feature `encryption` no key can be created, so no encrypted session exists.
 
-#[cfg(feature = "encryption")]
-use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
+#[cfg(not(feature = "encryption"))]
+mod absent;
+#[cfg(all(feature = "encryption", any(unix, windows)))]
+mod native;
+#[cfg(all(feature = "encryption", any(test, not(any(unix, windows)))))]
+mod portable;
+
+#[cfg(not(feature = "encryption"))]
+pub(super) use absent::Aead;
+#[cfg(all(feature = "encryption", any(unix, windows)))]
+pub(super) use native::Aead;
+#[cfg(all(feature = "encryption", not(any(unix, windows))))]
+pub(super) use portable::Aead;
 
 use super::format::TAG;
 
-#[cfg(feature = "encryption")]
-#[derive(Debug)]
-pub(super) struct Aead(LessSafeKey);
+#[cfg(all(test, feature = "encryption", any(unix, windows)))]
+mod tests {
+    use alloc::vec::Vec;
 
-#[cfg(feature = "encryption")]
-impl Aead {
-    pub(super) fn new(secret: &[u8; 32]) -> Option<Self> {
-        UnboundKey::new(&AES_256_GCM, secret).ok().map(LessSafeKey::new).map(Self)
-    }
+    use proptest::prelude::*;
+    use proptest::sample::Index;
 
-    /// Encrypts in place, and returns the tag.
-    pub(super) fn seal(&self, nonce: [u8; 12], header: &[u8], body: &mut [u8]) -> [u8; TAG] {
-        let nonce = Nonce::assume_unique_for_key(nonce);
-        let tag = self.0.seal_in_place_separate_tag(nonce, Aad::from(header), body);
-        let tag = tag.expect("no frame is too long for the cipher");
-        tag.as_ref().try_into().expect("a tag has this length")
-    }
+    use super::{native, portable};
 
-    /// Decrypts in place, and returns the length of the plaintext if it is authentic.
-    pub(super) fn open(&self, nonce: [u8; 12], header: &[u8], body: &mut [u8]) -> Option<usize> {
-        let nonce = Nonce::assume_unique_for_key(nonce);
-        Some(self.0.open_in_place(nonce, Aad::from(header), body).ok()?.len())
-    }
-}
+    proptest! {
+        #[test]
+        fn both_ciphers_write_and_accept_the_same_bytes(
+            secret: [u8; 32], nonce: [u8; 12], header: Vec<u8>, text: Vec<u8>, damage: Index,
+        ) {
+            let native = native::Aead::new(&secret).expect("any key is valid");
+            let portable = portable::Aead::new(&secret).expect("any key is valid");
+            let (mut sealed, mut copy) = (text.clone(), text.clone());
+            let tag = native.seal(nonce, &header, &mut sealed);
+            prop_assert_eq!(portable.seal(nonce, &header, &mut copy), tag);
+            prop_assert_eq!(&copy, &sealed);
 
-#[cfg(not(feature = "encryption"))]
-#[derive(Debug)]
-pub(super) enum Aead {}
-
-#[cfg(not(feature = "encryption"))]
-impl Aead {
-    pub(super) fn new(_: &[u8; 32]) -> Option<Self> {
-        None
-    }
-
-    pub(super) fn seal(&self, _: [u8; 12], _: &[u8], _: &mut [u8]) -> [u8; TAG] {
-        match *self {}
-    }
-
-    pub(super) fn open(&self, _: [u8; 12], _: &[u8], _: &mut [u8]) -> Option<usize> {
-        match *self {}
+            sealed.extend(tag);
+            let (mut flipped, at) = (sealed.clone(), damage.index(sealed.len()));
+            flipped[at] ^= 1;
+            prop_assert_eq!(portable.open(nonce, &header, &mut flipped), None);
+            prop_assert_eq!(portable.open(nonce, &header, &mut sealed.clone()[..at]), None);
+            prop_assert_eq!(portable.open(nonce, &header, &mut sealed), Some(text.len()));
+            prop_assert!(sealed.starts_with(&text));
+        }
     }
 }
