@@ -1,4 +1,4 @@
-//! A cluster node for tokio applications.
+//! A cluster node for applications on tokio, or on [any other executor](ClusterBuilder::dedicated_thread).
 //!
 //! [`Cluster`] runs an [`Endpoint`] on a UDP socket or on an [in-memory network](MemoryNetwork). It adds only I/O: one
 //! task, DNS, the key file and the data directory.

@@ -65,6 +65,7 @@ pub mod cluster;
 mod handle;
 mod keys;
 mod log;
+mod runtime;
 mod sent;
 mod system;
 mod text;

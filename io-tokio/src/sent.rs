@@ -9,6 +9,8 @@ use rumormill_core::reach::{Millionths, Outcome, Reach};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
+use crate::runtime::Runtime;
+
 /// The progress of a confirmed send. If this is dropped, the message still spreads, but nothing is reported about it.
 #[derive(Debug)]
 pub struct Sent {
@@ -17,6 +19,8 @@ pub struct Sent {
     since: Instant,
     /// For how long acknowledgements are counted.
     counted_for: Duration,
+    /// Provides the timers, if the caller may have none.
+    runtime: Option<Runtime>,
     _guard: Option<Box<dyn Guard>>,
 }
 
@@ -45,7 +49,11 @@ impl Sent {
     ) -> Self {
         // The protocol counts late acknowledgements for one more timeout.
         let counted_for = timeout.saturating_mul(2);
-        Self { progress, since: Instant::now(), counted_for, _guard: guard }
+        Self { progress, since: Instant::now(), counted_for, runtime: None, _guard: guard }
+    }
+
+    pub(crate) fn timed_by(self, runtime: &Runtime) -> Self {
+        Self { runtime: Some(runtime.clone()), ..self }
     }
 
     /// The sequence number of the message.
@@ -68,7 +76,11 @@ impl Sent {
             progress.wait_for(|progress| progress.reach().is_at_least(share)).await.is_ok()
         };
         let left = self.counted_for.saturating_sub(self.since.elapsed());
-        timeout(left, reached).await.unwrap_or(false)
+        let reached = match &self.runtime {
+            Some(runtime) => runtime.timeout(left, reached),
+            None => timeout(left, reached),
+        };
+        reached.await.unwrap_or(false)
     }
 
     /// Waits for the outcome, which comes within the timeout. If the node stops first, it is [`Outcome::Open`].

@@ -24,6 +24,7 @@ use super::task::Task;
 use super::{AddressError, AdvertiseError, Cluster, InvalidSeed, MemoryNetwork, Seed, moving};
 use crate::bind::bind_error;
 use crate::catalogue::{Catalogue, Memory};
+use crate::runtime::Runtime;
 use crate::{KeyFileError, KeyRing, SpawnError};
 
 /// The probe intervals within which a node founds a cluster: its longest wait, and then its announcements.
@@ -53,6 +54,7 @@ pub struct ClusterBuilder {
     join_timeout: Duration,
     /// A client has no address of its own, so [`join`](Self::join) tries one of either family.
     may_switch_family: bool,
+    wants_thread: bool,
     catalogue: Arc<dyn Catalogue>,
     network: Network,
     endpoint: EndpointBuilder,
@@ -107,6 +109,9 @@ pub enum JoinError {
         /// Why the node is not ready.
         reason: NotReady,
     },
+    /// The [dedicated thread](ClusterBuilder::dedicated_thread) or its runtime cannot be created.
+    #[error("cannot start the thread of the node; check the limits on threads and open files")]
+    Thread(#[source] io::Error),
 }
 
 impl Default for ClusterBuilder {
@@ -124,6 +129,7 @@ impl Default for ClusterBuilder {
             data_dir: None,
             join_timeout: Duration::from_secs(10),
             may_switch_family: false,
+            wants_thread: false,
             catalogue: Arc::new(Memory::default()),
             network: Network::System,
             endpoint: EndpointBuilder::default(),
@@ -232,6 +238,19 @@ impl ClusterBuilder {
         Self { catalogue: Arc::new(catalogue), ..self }
     }
 
+    /// Runs the node on a thread of its own, so that it answers probes while the application blocks its runtime. A node that
+    /// is started outside a tokio runtime always has one. Any executor can poll the futures of a [`Cluster`].
+    ///
+    /// [Handlers](Cluster::respond) and [`store_keys`](Self::store_keys) run in the tokio runtime that has started the node,
+    /// and without one on a pool of threads. A [catalogue](Self::catalogue) runs on the node's thread, and must not block.
+    ///
+    /// The thread ends when the node has stopped and its handles are dropped. The process does not wait for it, so
+    /// [leave](Cluster::leave) before `main` returns. On an [in-memory network](Self::network) this call has no effect, so
+    /// that a test keeps its paused time.
+    pub fn dedicated_thread(self) -> Self {
+        Self { wants_thread: true, ..self }
+    }
+
     /// Runs on an in-memory network instead of a socket.
     pub fn network(self, network: &MemoryNetwork) -> Self {
         Self { network: Network::Memory(network.clone()), ..self }
@@ -268,8 +287,9 @@ impl ClusterBuilder {
     /// # Errors
     /// If a setting is invalid, or the host has no such address or several.
     pub async fn advertised_ip(&self) -> Result<IpAddr, JoinError> {
-        let mut resolver = self.resolver()?;
-        Ok(self.locate(&mut resolver, self.bind.is_none()).await?.1)
+        let (builder, mut resolver) = (self.clone(), self.resolver()?);
+        let locating = async move { builder.locate(&mut resolver, builder.bind.is_none()).await };
+        Ok(self.runtime().await?.run(Box::pin(locating)).await?.1)
     }
 
     /// Starts the node, and waits until it has the member list and is on the lists of the others. A
@@ -278,33 +298,48 @@ impl ClusterBuilder {
     ///
     /// # Errors
     /// If the node cannot [start](Self::start), no seed answers in time, or a setting differs from that of the seeds.
-    pub async fn join(mut self) -> Result<Cluster, JoinError> {
-        self.may_switch_family = self.config.client && self.bind.is_none();
-        match self.join_once().await {
-            Err(JoinError::NotJoined {
-                reason: NotReady::Mismatch(_, Mismatch::MaxDatagram { theirs: Some(limit), .. }),
-                ..
-            }) if self.config.client => {
-                self.config.max_datagram = limit;
-                self.join_once().await
-            }
-            result => result,
-        }
+    pub async fn join(self) -> Result<Cluster, JoinError> {
+        let runtime = self.runtime().await?;
+        runtime.clone().run(Box::pin(self.join_on(runtime))).await
     }
 
-    /// Starts the node on the current runtime. It joins in the background, and never gives up: use this if the seeds may
+    /// Starts the node. It joins in the background, and never gives up: use this if the seeds may
     /// start later. Without [`bind`](Self::bind), it first needs the address of a seed, within the
     /// [timeout](Self::join_timeout).
     ///
     /// # Errors
     /// If a setting is invalid, the key file or the data directory cannot be used, or the socket cannot be bound.
     pub async fn start(self) -> Result<Cluster, JoinError> {
-        self.launch(self.bind.is_none() || self.config.client).await
+        let (runtime, resolves_first) =
+            (self.runtime().await?, self.bind.is_none() || self.config.client);
+        runtime
+            .clone()
+            .run(Box::pin(async move { self.launch(&runtime, resolves_first).await }))
+            .await
     }
 
-    async fn join_once(&self) -> Result<Cluster, JoinError> {
+    async fn runtime(&self) -> Result<Runtime, JoinError> {
+        let wants_thread = self.wants_thread && matches!(self.network, Network::System);
+        Runtime::new(wants_thread).await.map_err(JoinError::Thread)
+    }
+
+    async fn join_on(mut self, runtime: Runtime) -> Result<Cluster, JoinError> {
+        self.may_switch_family = self.config.client && self.bind.is_none();
+        match self.join_once(&runtime).await {
+            Err(JoinError::NotJoined {
+                reason: NotReady::Mismatch(_, Mismatch::MaxDatagram { theirs: Some(limit), .. }),
+                ..
+            }) if self.config.client => {
+                self.config.max_datagram = limit;
+                self.join_once(&runtime).await
+            }
+            result => result,
+        }
+    }
+
+    async fn join_once(&self, runtime: &Runtime) -> Result<Cluster, JoinError> {
         let begun = Instant::now();
-        let cluster = self.launch(true).await?;
+        let cluster = self.launch(runtime, true).await?;
         // Reading a large map takes a while.
         let spent = if self.data_dir.is_some() { Duration::ZERO } else { begun.elapsed() };
         let answered = timeout(self.join_timeout.saturating_sub(spent), async {
@@ -338,12 +373,13 @@ impl ClusterBuilder {
             return None;
         }
         let seeds = seeds.iter().map(SocketAddr::to_string).collect();
-        let second = Self { seeds, ..self.clone() }.launch(true).await.ok()?;
+        let second =
+            Self { seeds, ..self.clone() }.launch(&first.shared.runtime, true).await.ok()?;
         let _the_caller_asks_again = second.ready().await;
         Some(second)
     }
 
-    async fn launch(&self, resolves_first: bool) -> Result<Cluster, JoinError> {
+    async fn launch(&self, runtime: &Runtime, resolves_first: bool) -> Result<Cluster, JoinError> {
         self.validate()?;
         let mut endpoint = self.endpoint.clone().config(self.effective_config());
         if let Some(keys) = self.read_keys().await? {
@@ -374,7 +410,8 @@ impl ClusterBuilder {
         socket.prepare(id.address(), endpoint.key_ring().is_some());
         let given = parse(&self.bind)?.unwrap_or(ANYWHERE);
         let choice = advertise.fixed(given).is_none().then_some((advertise, given));
-        let shared = Shared::new(endpoint, socket.address(), choice, self.network.clone());
+        let shared =
+            Shared::new(endpoint, socket.address(), choice, self.network.clone(), runtime.clone());
         moving::watch(&shared);
         resolver.follow(&shared);
         shared.update(|state, now| state.endpoint.handle_timeout(now));

@@ -29,7 +29,7 @@ use std::time::Duration;
 
 use futures_core::Stream;
 pub use rumormill_core::cluster::gauges::*;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::shared::TIMEOUT;
 use super::waiters::BoxFuture;
@@ -175,7 +175,7 @@ impl Stream for StatsWatch {
             let request = request.clone();
             Box::pin(async move {
                 tokio::select! {
-                    () = sleep(pause) => {}
+                    () = request.cluster.shared.runtime.sleep(pause) => {}
                     () = request.cluster.closed() => {}
                 }
                 request.await

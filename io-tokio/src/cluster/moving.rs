@@ -45,7 +45,7 @@ impl Cluster {
             {
                 return ip;
             }
-            sleep(INTERVAL).await;
+            self.shared.runtime.sleep(INTERVAL).await;
         }
     }
 

@@ -28,7 +28,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 pub use rumormill_core::cluster::queries::*;
-use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::handlers::Handler;
@@ -73,6 +72,7 @@ impl Cluster {
     ///
     /// Each query runs in a task of its own, which is cancelled at the asker's timeout, or when the node stops. If it
     /// panics, the asker gets an error. A handler that needs the node should hold a [`weak_clone`](Self::weak_clone).
+    /// It may block only if the node has a [dedicated thread](super::ClusterBuilder::dedicated_thread).
     ///
     /// # Errors
     /// If the name is invalid, or the node has too many handlers, has no member list or has left.
@@ -108,13 +108,12 @@ impl Cluster {
 
 /// Runs a handler, and answers with its result.
 pub(super) async fn handle(shared: Arc<Shared>, handler: Handler, query: Query) {
-    // The set aborts the task when it is dropped, and reports a panic.
-    let (id, limit, mut task) = (query.id, query.timeout, JoinSet::new());
-    task.spawn(async move { handler(query).await });
+    let (id, limit) = (query.id, query.timeout);
+    let handling = shared.runtime.run_callback(async move { handler(query).await });
     tokio::select! {
         biased;
-        Ok(Some(result)) = timeout(limit, task.join_next()) => {
-            let result = result.unwrap_or_else(|_| Err("the handler has panicked".into()));
+        Ok(result) = timeout(limit, handling) => {
+            let result = result.unwrap_or_else(|| Err("the handler has panicked".into()));
             shared.update(|state, now| state.endpoint.answer(now, id, result));
         }
         _ = timeout(limit, shared.closed()) => {}

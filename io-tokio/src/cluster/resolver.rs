@@ -97,7 +97,7 @@ impl Resolver {
                     pause = LONGEST_PAUSE.min(2 * pause);
                 }
             };
-            state.seeds.resolver.spawn_on(following, &shared.runtime);
+            state.seeds.resolver.spawn_on(following, &shared.runtime.handle);
         });
     }
 

@@ -7,7 +7,6 @@ use bytes::Bytes;
 use rumormill_core::SocketPeer;
 use rumormill_core::cluster::{Recipients, Requirement, SendError};
 use rumormill_core::reach::Outcome;
-use tokio::time::timeout;
 
 use super::Cluster;
 use super::requirement::requirement_setters;
@@ -137,7 +136,7 @@ impl ConfirmedSend {
             let progress = state.endpoint.send(now, payload.clone(), &requirement)?;
             let (reporter, receiver) = Reporter::new(progress.number, progress.reach);
             state.waiters.add_message(progress.number, reporter);
-            Ok(Sent::new(receiver, requirement.timeout, None))
+            Ok(Sent::new(receiver, requirement.timeout, None).timed_by(&cluster.shared.runtime))
         };
         let mut obstacle = SendError::Blocked;
         // While the node joins, this releases the lock between attempts, so that broadcasts can proceed.
@@ -152,7 +151,7 @@ impl ConfirmedSend {
                 progress.await;
             }
         };
-        timeout(limit, sending).await.unwrap_or(Err(obstacle))
+        cluster.shared.runtime.timeout(limit, sending).await.unwrap_or(Err(obstacle))
     }
 }
 

@@ -12,10 +12,9 @@ use std::time::Duration;
 use rumormill_core::SocketPeer;
 use rumormill_core::cluster::{Endpoint, Event, Requirement};
 use rumormill_core::protocols::key_rotation::OperationId;
-use tokio::runtime;
 use tokio::sync::{self, Notify, watch};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, timeout};
+use tokio::time::Instant;
 
 use super::advertise::Advertise;
 use super::handlers::Handlers;
@@ -23,6 +22,7 @@ use super::network::Network;
 use super::subscribers::Subscribers;
 use super::waiters::Waiters;
 use crate::catalogue::QueryCounters;
+use crate::runtime::Runtime;
 use crate::system::lock;
 
 /// The default timeout of a query and of statistics: that of a confirmation.
@@ -34,7 +34,7 @@ pub(super) struct Shared {
     /// What the advertised address was chosen by, and for which bind address. `None` if it is fixed.
     pub(super) choice: Option<(Advertise, SocketAddr)>,
     pub(super) network: Network,
-    pub(super) runtime: runtime::Handle,
+    pub(super) runtime: Runtime,
     /// The origin of the endpoint's time.
     pub(super) start: Instant,
     state: Mutex<State>,
@@ -83,13 +83,14 @@ impl Shared {
         local_address: SocketAddr,
         choice: Option<(Advertise, SocketAddr)>,
         network: Network,
+        runtime: Runtime,
     ) -> Arc<Self> {
         Arc::new(Self {
             id: endpoint.id(),
             local_address,
             choice,
             network,
-            runtime: runtime::Handle::current(),
+            runtime,
             start: Instant::now(),
             state: Mutex::new(State {
                 endpoint,
@@ -170,7 +171,7 @@ impl Shared {
         let retrying = self.retry(is_transient, |state, now| {
             attempt(state, now, time_left()).inspect_err(|error| obstacle = Some(error.clone()))
         });
-        let result = timeout(limit, retrying).await;
+        let result = self.runtime.timeout(limit, retrying).await;
         result
             .unwrap_or_else(|_| Err(obstacle.expect("the first attempt comes before the timeout")))
     }

@@ -3,6 +3,7 @@
 mod confirmations;
 mod consumers;
 mod encryption;
+mod executors;
 mod founding;
 mod joining;
 mod keys;

@@ -1,0 +1,97 @@
+//! The tokio runtime of a node: that of the application, or one on a dedicated thread.
+
+use std::time::Duration;
+use std::{io, panic, thread};
+
+use tokio::runtime::{Builder, EnterGuard, Handle};
+use tokio::sync::{oneshot, watch};
+use tokio::task::JoinSet;
+use tokio::time::{Sleep, Timeout};
+
+#[derive(Clone, Debug)]
+pub(crate) struct Runtime {
+    /// Runs the tasks of the node.
+    pub(crate) handle: Handle,
+    /// The runtime within which the node was started.
+    application: Option<Handle>,
+    /// A dedicated thread ends with the last clone of this. So it outlives every timer of a caller.
+    thread: Option<watch::Receiver<()>>,
+}
+
+impl Runtime {
+    /// The current runtime, unless there is none or the node wants a thread.
+    pub(crate) async fn new(wants_thread: bool) -> io::Result<Self> {
+        let application = Handle::try_current().ok();
+        if let Some(handle) = application.clone().filter(|_| !wants_thread) {
+            return Ok(Self { handle, application, thread: None });
+        }
+        let ((reply, started), (users, user)) = (oneshot::channel(), watch::channel(()));
+        let run = move || match Builder::new_current_thread().enable_all().build() {
+            Ok(runtime) => {
+                let _the_caller_may_be_gone = reply.send(Ok(runtime.handle().clone()));
+                runtime.block_on(users.closed());
+            }
+            Err(error) => drop(reply.send(Err(error))),
+        };
+        thread::Builder::new().name("rumormill".into()).spawn(run)?;
+        let handle = started.await.map_err(io::Error::other)??;
+        Ok(Self { handle, application, thread: Some(user) })
+    }
+
+    /// Runs work of the node within its runtime. Dropping the future cancels it.
+    pub(crate) async fn run<T: Send + 'static>(
+        self,
+        work: impl Future<Output = T> + Send + 'static,
+    ) -> T {
+        if self.thread.is_none() {
+            return work.await;
+        }
+        let mut task = JoinSet::new();
+        task.spawn_on(work, &self.handle);
+        let result = task.join_next().await.expect("there is a task");
+        result.unwrap_or_else(|error| panic::resume_unwind(error.into_panic()))
+    }
+
+    /// Runs code of the application, never on a dedicated thread. Returns `None` if it has panicked, or its runtime has
+    /// shut down. Dropping the future cancels it.
+    pub(crate) async fn run_callback<T: Send + 'static>(
+        &self,
+        callback: impl Future<Output = T> + Send + 'static,
+    ) -> Option<T> {
+        if let Some(application) = &self.application {
+            let mut task = JoinSet::new();
+            task.spawn_on(callback, application);
+            return task.join_next().await?.ok();
+        }
+        let (runtime, (_cancel_on_drop, cancelled)) = (self.clone(), oneshot::channel::<()>());
+        let running = async move {
+            tokio::select! {
+                biased;
+                _ = cancelled => None,
+                result = callback => Some(result),
+            }
+        };
+        self.handle.spawn_blocking(move || runtime.block_on(running)).await.ok()?
+    }
+
+    /// A timeout that any executor can poll.
+    pub(crate) fn timeout<F: Future>(&self, limit: Duration, future: F) -> Timeout<F> {
+        let _timers = self.enter();
+        tokio::time::timeout(limit, future)
+    }
+
+    /// A pause that any executor can poll.
+    pub(crate) fn sleep(&self, time: Duration) -> Sleep {
+        let _timers = self.enter();
+        tokio::time::sleep(time)
+    }
+
+    fn block_on<T>(self, future: impl Future<Output = T>) -> T {
+        self.handle.block_on(future)
+    }
+
+    /// A runtime of the application may shut down at any time, so a caller within another one keeps its own timers.
+    fn enter(&self) -> Option<EnterGuard<'_>> {
+        (self.thread.is_some() || Handle::try_current().is_err()).then(|| self.handle.enter())
+    }
+}
