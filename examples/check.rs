@@ -1,5 +1,5 @@
 //! Model-checks a small protocol: every state of three nodes, whichever messages are lost. Prints
-//! the verdict of each property, and a counterexample for each that fails.
+//! the verdict of each property, with its counterexample or witness.
 //!
 //! Run it with `cargo run --example check`.
 
@@ -67,13 +67,13 @@ fn check(repeats: bool) -> Result<Vec<bool>, Box<dyn Error>> {
     let mut setting = Setting::new(nodes, (), Scheduler::Asynchronous { in_flight: 6 });
     setting.faults.loss = Fault::AtMost(2);
     setting.first_requests = vec![(ModelPeer(0), Rumor)];
-    let world = World::new(setting)?;
+    let world = World::builder(setting).fair().build()?;
 
-    // An invariant, a reachability property, and a goal that must stay reachable.
+    // An invariant, a reachability property, and a liveness property.
     let claims = [
         Claim::new("node 0 is informed", PropertyKind::Always, |at| informed(at).any(|me| me == 0)),
         Claim::new("all are informed", PropertyKind::Sometimes, |at| informed(at).count() == 3),
-        Claim::new("all can still be informed", PropertyKind::PossibleFromEverywhere, |at| {
+        Claim::new("all are informed in the end", PropertyKind::AgainIfFair, |at| {
             informed(at).count() == 3
         }),
     ];
@@ -81,11 +81,7 @@ fn check(repeats: bool) -> Result<Vec<bool>, Box<dyn Error>> {
     let explored = explore(&world, &claims, Limits::default())?;
     println!("{} states", explored.graph.states());
     for verdict in &explored.verdicts {
-        let mark = if verdict.holds { "✓" } else { "✗" };
-        println!("{mark} {}: {}", verdict.notion, verdict.property);
-        if let Some(execution) = explored.execution(&world, verdict)?.filter(|_| !verdict.holds) {
-            println!("{}", execution.lines().join("\n"));
-        }
+        println!("{}", explored.report(&world, verdict)?);
     }
     Ok(explored.verdicts.iter().map(|verdict| verdict.holds).collect())
 }

@@ -16,12 +16,14 @@
 #![forbid(unsafe_code)]
 
 mod adjacency;
+mod cluster_property;
 mod exploration;
 mod markup;
 mod simulation;
 
 use exploration::{graph, intern, peer, progress, property, renaming};
 
+pub use cluster_property::{ClusterProperty, ClusterState};
 pub use exploration::{diagram, draws, exact, explore, posed, random, space, stateright, world};
 pub use peer::ModelPeer;
 pub use renaming::sorted;

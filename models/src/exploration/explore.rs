@@ -13,7 +13,11 @@ mod fairness;
 mod limits;
 mod liveness;
 mod quotient;
+mod report;
 mod runs;
+
+use std::panic::AssertUnwindSafe;
+use std::sync::Arc;
 
 use rumormill_core::Protocol;
 use rumormill_core::trace::Title;
@@ -21,6 +25,7 @@ use rumormill_core::trace::Title;
 pub use crate::graph::Graph;
 pub use crate::property::{Property, PropertyKind};
 pub use limits::{ExploreError, Limit, Limits, Progress, WATCH_EVERY};
+pub use report::Report;
 
 // The released name.
 #[doc(hidden)]
@@ -31,9 +36,10 @@ use crate::graph::{Builder, Entry, StateStore};
 use crate::progress::ProgressPrinter;
 use crate::property::PropertyInfo;
 use crate::world::{
-    Application, Engine, Execution, ExecutionError, RenderedExecution, Story, Successors, World,
-    WorldError,
+    Application, Engine, Execution, ExecutionError, IdleTimers, RenderedExecution, Story,
+    Successors, World, WorldError,
 };
+use fairness::Fairness;
 use quotient::ClassMarks;
 
 /// The maximum number of properties in one exploration.
@@ -73,8 +79,8 @@ pub struct Exploration {
     /// [`Limits::first_refutation`], or if a limit is hit after an
     /// [invariant](PropertyKind::Always) was violated.
     pub verdicts: Vec<Verdict>,
-    /// Whether the graph is reduced by symmetry, so that nodes have no fixed names.
-    by_class: bool,
+    /// The world that was explored. It is only read, so a panic leaves it intact.
+    engine: AssertUnwindSafe<Arc<Engine>>,
 }
 
 impl Exploration {
@@ -84,14 +90,15 @@ impl Exploration {
     /// of a probability contains the bound.
     #[must_use]
     pub fn judge(&self, property: usize, notion: PropertyKind) -> Option<Verdict> {
-        if self.by_class && notion.names_machines() {
+        if self.engine.is_symmetric() && notion.names_machines() {
             return None;
         }
         let name = self.verdicts.get(property)?.property;
-        liveness::judge_one(&self.graph, property, name, notion)
+        liveness::judge_one(Fairness::of(&self.graph, &self.engine), property, name, notion)
     }
 
-    /// The counterexample or witness of a verdict; `None` if no single run can show it.
+    /// The counterexample or witness of a verdict; `None` if no single run can show it. To print it,
+    /// use [`report`](Self::report).
     ///
     /// # Errors
     /// When the world is not the one that was explored.
@@ -102,7 +109,7 @@ impl Exploration {
         verdict: &Verdict,
     ) -> Result<Option<Execution<X>>, ExecutionError> {
         let Some(run) = &verdict.evidence else { return Ok(None) };
-        Execution::through(world, &self.classes(run), run.back_to).map(Some)
+        Execution::through(world, &self.classes(run), run.back_to, IdleTimers::All).map(Some)
     }
 
     /// Like [`execution`](Self::execution), in the wording of releases a06805c and f6fc386.
@@ -112,7 +119,10 @@ impl Exploration {
         world: &World<X, A>,
         verdict: &Verdict,
     ) -> Result<Option<Story<X>>, ExecutionError> {
-        Ok(self.execution(world, verdict)?.map(Story::new))
+        let Some(run) = &verdict.evidence else { return Ok(None) };
+        let execution =
+            Execution::through(world, &self.classes(run), run.back_to, IdleTimers::First)?;
+        Ok(Some(Story::new(execution)))
     }
 
     /// Like [`execution`](Self::execution), for a type-erased world.
@@ -189,12 +199,20 @@ pub fn explore_watched<X: Protocol<ModelPeer>, A: Application<X>>(
 
 /// A type-erased world and the properties to check.
 pub(crate) struct Query<'a> {
-    pub(crate) engine: &'a Engine,
+    pub(crate) engine: &'a Arc<Engine>,
     pub(crate) claims: &'a [PropertyInfo],
     /// Evaluates the predicates in an encoded state: one bit for each.
     pub(crate) marks: &'a dyn Fn(&[u8]) -> u64,
     /// Whether to report a violated invariant instead of an error when a limit is hit.
     pub(crate) may_end_early: bool,
+}
+
+impl Query<'_> {
+    fn judge(&self, graph: &Graph, place: usize) -> Result<Verdict, ExploreError> {
+        let PropertyInfo { name, notion } = self.claims[place];
+        let fairness = Fairness::of(graph, self.engine);
+        liveness::judge_one(fairness, place, name, notion).ok_or(ExploreError::Undecided(name))
+    }
 }
 
 pub(crate) fn search(
@@ -368,10 +386,9 @@ impl<'a> Search<'a> {
     }
 
     fn refutation(self, place: usize) -> Result<Exploration, ExploreError> {
-        let by_class = self.query.engine.is_symmetric();
         let graph = self.graph.finish(self.states);
-        let verdicts = vec![judge(&graph, place, self.query.claims[place])?];
-        Ok(Exploration { graph, verdicts, by_class })
+        let verdicts = vec![self.query.judge(&graph, place)?];
+        Ok(Exploration { graph, verdicts, engine: AssertUnwindSafe(self.query.engine.clone()) })
     }
 
     fn finish(self) -> Result<Exploration, ExploreError> {
@@ -379,14 +396,8 @@ impl<'a> Search<'a> {
         if graph.transitions() == 0 {
             return Err(ExploreError::Nothing);
         }
-        let claims = self.query.claims.iter().enumerate();
-        let verdicts = claims.map(|(place, &claim)| judge(&graph, place, claim));
+        let verdicts = (0..self.query.claims.len()).map(|place| self.query.judge(&graph, place));
         let verdicts = verdicts.collect::<Result<_, _>>()?;
-        Ok(Exploration { graph, verdicts, by_class: self.query.engine.is_symmetric() })
+        Ok(Exploration { graph, verdicts, engine: AssertUnwindSafe(self.query.engine.clone()) })
     }
-}
-
-fn judge(graph: &Graph, place: usize, claim: PropertyInfo) -> Result<Verdict, ExploreError> {
-    let PropertyInfo { name, notion } = claim;
-    liveness::judge_one(graph, place, name, notion).ok_or(ExploreError::Undecided(name))
 }

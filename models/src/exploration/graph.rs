@@ -36,6 +36,8 @@ pub struct Graph {
     labels: Vec<u32>,
     /// The number of the [`FairnessConstraint`] that each choice takes, or [`NO_CLAIM`].
     claims: Vec<u32>,
+    /// The number of each fairness constraint, by its key.
+    claim_numbers: HashMap<u64, u32>,
     targets: Vec<u32>,
     label_values: Vec<Label>,
 }
@@ -142,6 +144,11 @@ impl Graph {
         Some(self.claims[choice]).filter(|&claim| claim != NO_CLAIM)
     }
 
+    /// The number of a constraint, if any choice takes it.
+    pub(crate) fn number_of(&self, constraint: FairnessConstraint) -> Option<u32> {
+        self.claim_numbers.get(&constraint.key()).copied()
+    }
+
     fn label(&self, choice: usize) -> &Label {
         &self.label_values[self.labels[choice] as usize]
     }
@@ -205,8 +212,6 @@ pub(crate) struct Builder {
     graph: Graph,
     /// The probabilities of the current choice.
     weights: Vec<Weight>,
-    /// The number of each fairness constraint, by its key.
-    claim_numbers: HashMap<u64, u32>,
     /// The numbers of all labels, by the hash of their contents.
     label_numbers: HashTable<u32>,
     hasher: DefaultHashBuilder,
@@ -250,8 +255,8 @@ impl Builder {
     /// The current choice is complete.
     pub(crate) fn end_choice(&mut self, price: &Cost, claim: Option<FairnessConstraint>) {
         let claim = claim.map(|claim| {
-            let next = self.claim_numbers.len() as u32;
-            *self.claim_numbers.entry(claim.key()).or_insert(next)
+            let next = self.graph.claim_numbers.len() as u32;
+            *self.graph.claim_numbers.entry(claim.key()).or_insert(next)
         });
         self.graph.claims.push(claim.unwrap_or(NO_CLAIM));
         let label = self.label(price);

@@ -25,7 +25,8 @@ pub enum PropertyKind {
     AlmostSurely,
     /// `p` is reached with probability 1 under every strongly fair scheduler. Such a scheduler
     /// takes a node's timer, a message from one sender to a node, or a tick infinitely often if it
-    /// is enabled infinitely often.
+    /// is enabled infinitely often. Use it in a [fair](crate::world::WorldBuilder::fair) world, where
+    /// the scheduler cannot keep them from being enabled.
     AlmostSurelyIfFair,
     /// `p` is reached like that from every reachable state: whenever it ceases to hold, it recurs.
     /// In a world that stops as soon as `p` holds, this says no more than

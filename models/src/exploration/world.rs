@@ -18,6 +18,7 @@
 mod actions;
 mod application;
 mod builder;
+mod caveats;
 mod cost;
 mod difference;
 mod engine;
@@ -26,10 +27,12 @@ mod execution;
 mod execution_step;
 mod expand;
 mod explain;
+mod listing;
 mod local;
 mod lockstep;
 mod machines;
 mod partition;
+mod pending;
 mod reconstruct;
 mod render;
 mod rules;
@@ -60,8 +63,10 @@ pub(crate) use engine::Tests;
 pub use error::WorldError;
 pub use execution::{Execution, tell};
 pub use execution_step::{Envelope, ExecutionStep};
+pub(crate) use listing::{Evidence, Listing};
 pub use local::Local;
 pub(crate) use partition::Partition;
+pub(crate) use reconstruct::IdleTimers;
 pub use reconstruct::{ExecutionError, RenderedExecution};
 pub(crate) use render::{Acted, Cause, RenderedEffect, RenderedStep};
 pub use run::Handled;
@@ -112,7 +117,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> World<X, A> {
         Self::builder(setting).build()
     }
 
-    /// Returns a builder, for worlds with partitions or durable state.
+    /// Returns a builder, for worlds with fairness, partitions or durable state.
     pub fn builder(setting: Setting<X, A>) -> WorldBuilder<X, A> {
         WorldBuilder::new(setting)
     }
@@ -254,7 +259,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> World<X, A> {
         from: &[u8],
         to: &[u8],
     ) -> Result<Option<Vec<ExecutionStep<X>>>, WorldError> {
-        self.scenes(self.engine.explain(from, to)?)
+        self.scenes(self.engine.explain(from, to, IdleTimers::First)?)
     }
 
     fn scenes(
@@ -371,6 +376,13 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Snapshot<'_, X, A> {
         let message = |number| self.typed.messages.value(number);
         let flights = self.state.flights.iter().chain(&self.state.torn);
         flights.map(move |flight| (flight.to, flight.sender(), message(flight.message)))
+    }
+
+    /// The requests of the setting that have been made.
+    pub(crate) fn requests(&self) -> impl Iterator<Item = &X::Request> {
+        let later = self.typed.requests.iter().enumerate();
+        let made = later.filter(|(place, _)| self.state.issued >> place & 1 == 1);
+        self.typed.first_requests.iter().chain(made.map(|(_, request)| request))
     }
 
     /// Whether all of [`Setting::requests`] have been made, given their number.

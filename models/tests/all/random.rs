@@ -141,7 +141,7 @@ fn a_run_that_is_stuck_is_printed_to_its_end() {
     let end = "  3. node 0 gets request (); sends Call(1) to [n1]
   4. a message from node 0 to node 1 is lost in the partition between [n1] and the rest: Call(1)
   … and nothing more happens";
-    assert!(run.to_string().ends_with(end), "{run}");
+    assert!(run.to_string().contains(end), "{run}");
 }
 
 #[test]
@@ -157,7 +157,10 @@ fn a_run_that_never_settles_fails_at_the_bound() {
         check.run(world, vec![Claim::new("done", PropertyKind::AgainIfFair, done)]),
     );
     assert_eq!(size(&run), (2, 1, 1));
-    assert!(run.to_string().ends_with("it does not hold in 100 steps without faults"), "{run}");
+    assert!(
+        run.to_string().contains("it does not hold in 100 steps without faults\n  node 0"),
+        "{run}"
+    );
 }
 
 #[test]

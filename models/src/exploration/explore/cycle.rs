@@ -13,6 +13,7 @@
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet, VecDeque};
 
+use super::fairness::Fairness;
 use super::{Graph, Run};
 
 /// The maximum number of starts. Those nearest to the state where the run enters are tried.
@@ -23,9 +24,9 @@ const MOST_STARTS: usize = 64;
 const EFFORT: usize = 1 << 22;
 
 /// Continues a run that has arrived in an end component by a short fair cycle in it.
-pub(super) fn go_round_fairly(graph: &Graph, mut run: Run, component: &[u32]) -> Run {
+pub(super) fn go_round_fairly(fairness: Fairness<'_>, mut run: Run, component: &[u32]) -> Run {
     let Some(&arrived) = run.states.last() else { return run };
-    let component = Component::new(graph, component);
+    let component = Component::new(fairness, component);
     let ways = component.nearest(arrived).into_iter();
     let rounds = ways.map(|way| {
         let mut cycle = component.cycle_from(way[way.len() - 1]);
@@ -48,15 +49,19 @@ pub(super) fn go_round_fairly(graph: &Graph, mut run: Run, component: &[u32]) ->
 /// An end component.
 struct Component<'a> {
     graph: &'a Graph,
+    fairness: Fairness<'a>,
     members: HashSet<u32>,
+    /// The fairness constraints that can be taken within it.
+    served: HashSet<u32>,
     /// The fairness constraints that a counterexample can show as taken.
     visible: HashSet<u32>,
 }
 
 impl<'a> Component<'a> {
-    fn new(graph: &'a Graph, component: &[u32]) -> Self {
+    fn new(fairness: Fairness<'a>, component: &[u32]) -> Self {
         let members = component.iter().copied().collect();
-        let mut this = Self { graph, members, visible: HashSet::new() };
+        let (graph, served) = (fairness.graph, fairness.served(component));
+        let mut this = Self { graph, fairness, members, served, visible: HashSet::new() };
         for &state in component {
             let shown: Vec<_> =
                 this.next(state).filter_map(|next| this.shown(state, next)).collect();
@@ -94,11 +99,11 @@ impl<'a> Component<'a> {
         claims.filter(|claim| !self.visible.contains(claim)).chain(shown)
     }
 
-    /// The constraints that are enabled in a state of the walk, and taken by none of its steps.
+    /// The constraints that are enabled or awaited in a state of the walk, and taken by none of its steps.
     fn unserved(&self, walk: &[u32]) -> HashSet<u32> {
-        let choices = walk.iter().flat_map(|&state| self.graph.choices_of(state));
+        let due = |&state: &u32| self.fairness.enabled(state).chain(self.fairness.awaited(state));
         let mut claims: HashSet<u32> =
-            choices.filter_map(|choice| self.graph.claim_of(choice)).collect();
+            walk.iter().flat_map(due).filter(|claim| self.served.contains(claim)).collect();
         for step in walk.windows(2) {
             self.served_by(step[0], step[1]).for_each(|claim| _ = claims.remove(&claim));
         }

@@ -6,41 +6,115 @@
 //! taken by a choice that stays in it (a Streett condition). Otherwise the states that enable the
 //! other constraints are removed and the rest is decomposed again, since a smaller component within
 //! an unfair one can be fair.
+//!
+//! That still lets a scheduler starve what it never enables. A [fair](crate::world::WorldBuilder::fair)
+//! world adds three rules:
+//!
+//! 1. A message that a full network may drop counts as enabled.
+//! 2. No timer stays armed for ever without firing, if the scheduler can let it fire. This is weak
+//!    fairness, since a timeout that each reply cancels must not be forced to expire.
+//! 3. No request to a running node stays open for ever.
+//!
+//! A scheduler can obey them from every state, so no property holds for lack of a fair run.
 
-use std::collections::HashSet;
+use std::collections::{HashSet, VecDeque};
 
 use super::Graph;
+use crate::Weight;
 use crate::graph::components::EndComponents;
+use crate::world::{Engine, FairnessConstraint};
 
-/// An end component within the given states in which a strongly fair scheduler can stay forever.
-pub(crate) fn fair_component(graph: &Graph, within: Vec<u32>) -> Option<Vec<u32>> {
-    let mut components = EndComponents::new(graph, |_| true);
-    let mut pending = components.within(within);
-    while let Some(component) = pending.pop() {
-        let unserved = unserved(graph, &component);
-        if unserved.is_empty() {
-            return Some(component);
-        }
-        let makes_none = |&state: &u32| {
-            let mut claims = graph.choices_of(state).filter_map(|choice| graph.claim_of(choice));
-            !claims.any(|claim| unserved.contains(&claim))
-        };
-        let rest = component.into_iter().filter(makes_none).collect();
-        pending.extend(components.within(rest));
-    }
-    None
+/// A graph, and which of its runs are fair. Constraints have their numbers in the graph.
+#[derive(Clone, Copy)]
+pub(super) struct Fairness<'a> {
+    pub(super) graph: &'a Graph,
+    /// The world of the graph, if the three rules apply.
+    fair_world: Option<&'a Engine>,
 }
 
-/// The constraints that are enabled in the component, and taken by no choice that stays in it.
-fn unserved(graph: &Graph, component: &[u32]) -> HashSet<u32> {
-    let members: HashSet<u32> = component.iter().copied().collect();
-    let (mut made, mut served) = (HashSet::new(), HashSet::new());
-    for choice in component.iter().flat_map(|&state| graph.choices_of(state)) {
-        let Some(claim) = graph.claim_of(choice) else { continue };
-        made.insert(claim);
-        if graph.targets_of(choice).iter().all(|target| members.contains(target)) {
-            served.insert(claim);
-        }
+impl<'a> Fairness<'a> {
+    /// The fairness that the world was built with.
+    pub(super) fn of(graph: &'a Graph, world: &'a Engine) -> Self {
+        Self { graph, fair_world: world.is_fair().then_some(world) }
     }
-    &made - &served
+
+    pub(super) fn without_starvation(graph: &'a Graph, world: &'a Engine) -> Self {
+        Self { graph, fair_world: Some(world) }
+    }
+
+    /// An end component within the given states in which a fair scheduler can stay forever.
+    pub(super) fn component(self, mut within: Vec<u32>) -> Option<Vec<u32>> {
+        if let Some(world) = self.fair_world {
+            within.retain(|&state| !world.has_open_request(self.graph.state(state)));
+        }
+        let mut components = EndComponents::new(self.graph, |_| true);
+        let mut pending = components.within(within);
+        while let Some(component) = pending.pop() {
+            let served = self.served(&component);
+            let is_served = |&state: &u32| self.enabled(state).all(|it| served.contains(&it));
+            let rest: Vec<_> = component.iter().copied().filter(is_served).collect();
+            if rest.len() < component.len() {
+                pending.extend(components.within(rest));
+            } else if !self.starves_timer(&component, &served) {
+                return Some(component);
+            }
+        }
+        None
+    }
+
+    /// The constraints that are taken by a choice that stays in the component.
+    pub(super) fn served(self, component: &[u32]) -> HashSet<u32> {
+        let (graph, members) = (self.graph, component.iter().collect::<HashSet<_>>());
+        let stays =
+            |&choice: &usize| graph.targets_of(choice).iter().all(|it| members.contains(it));
+        let choices = component.iter().flat_map(|&state| graph.choices_of(state));
+        choices.filter(stays).filter_map(|choice| graph.claim_of(choice)).collect()
+    }
+
+    /// The constraints that count as enabled in the state.
+    pub(super) fn enabled(self, state: u32) -> impl Iterator<Item = u32> {
+        let taken = self.graph.choices_of(state).filter_map(move |it| self.graph.claim_of(it));
+        taken.chain(self.pending(state, Engine::crowded))
+    }
+
+    /// The constraints that the armed timers of a fair world wait for.
+    pub(super) fn awaited(self, state: u32) -> Vec<u32> {
+        self.pending(state, Engine::awaited)
+    }
+
+    fn pending(self, state: u32, list: fn(&Engine, &[u8]) -> Vec<FairnessConstraint>) -> Vec<u32> {
+        let pending = self.fair_world.into_iter().flat_map(|it| list(it, self.graph.state(state)));
+        pending.filter_map(|constraint| self.graph.number_of(constraint)).collect()
+    }
+
+    fn starves_timer(self, component: &[u32], served: &HashSet<u32>) -> bool {
+        self.awaited(component[0]).into_iter().any(|timer| {
+            !served.contains(&timer)
+                && component.iter().all(|&state| self.awaited(state).contains(&timer))
+                && self.can_take(timer, component)
+        })
+    }
+
+    /// Whether the scheduler can get from these states to an awaited constraint, without the help
+    /// of a fault.
+    fn can_take(self, constraint: u32, from: &[u32]) -> bool {
+        let Self { graph, fair_world: Some(world) } = self else { return false };
+        let mut queue: VecDeque<u32> = from.iter().copied().collect();
+        let mut met: HashSet<u32> = from.iter().copied().collect();
+        let is_scheduled = |&choice: &usize| {
+            graph.claim_of(choice).is_some() || graph.price_of(choice).rounds == Weight::ONE
+        };
+        while let Some(state) = queue.pop_front() {
+            if self.enabled(state).any(|enabled| enabled == constraint) {
+                return true;
+            }
+            let choices = graph.choices_of(state).filter(is_scheduled);
+            queue.extend(choices.flat_map(|choice| graph.targets_of(choice)).filter(|&&next| {
+                !world.spends_fault(graph.state(state), graph.state(next))
+                    && met.insert(next)
+                    && self.awaited(next).contains(&constraint)
+            }));
+        }
+        false
+    }
 }

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use rumormill_core::Bias;
 
 use super::cycle::go_round_fairly;
-use super::fairness::fair_component;
+use super::fairness::Fairness;
 use super::runs::{go_on_within, go_round, run_through, run_to};
 use super::{Graph, PropertyKind, Run, Verdict};
 use crate::Weight;
@@ -15,19 +15,20 @@ use crate::graph::qualitative::{can_avoid, can_reach, members, reachable_without
 
 /// Checks the property with this index; `None` if the interval of a probability contains the bound.
 pub(super) fn judge_one(
-    graph: &Graph,
+    fairness: Fairness<'_>,
     place: usize,
     property: &'static str,
     notion: PropertyKind,
 ) -> Option<Verdict> {
+    let graph = fairness.graph;
     let (holds, evidence) = match notion {
         PropertyKind::Always => refuted(always(graph, place)),
         PropertyKind::Sometimes => shown(sometimes(graph, place)),
         PropertyKind::PossibleFromEverywhere => refuted(stuck(graph, place)),
         PropertyKind::Surely => refuted(avoided(graph, place)),
         PropertyKind::AlmostSurely => refuted(avoided_by_chance(graph, place)),
-        PropertyKind::AlmostSurelyIfFair => refuted(avoided_fairly(graph, place, Since::Start)),
-        PropertyKind::AgainIfFair => refuted(avoided_fairly(graph, place, Since::Ever)),
+        PropertyKind::AlmostSurelyIfFair => refuted(avoided_fairly(fairness, place, Since::Start)),
+        PropertyKind::AgainIfFair => refuted(avoided_fairly(fairness, place, Since::Ever)),
         PropertyKind::AtLeast(bias) => (is_as_likely(graph, place, bias)?, None),
     };
     Some(Verdict { property, notion, holds, evidence })
@@ -110,7 +111,8 @@ enum Since {
 
 /// A run to a state from which a strongly fair scheduler and an adversary can avoid the property
 /// forever, whatever the draws, and one of the fair runs that follow.
-fn avoided_fairly(graph: &Graph, property: usize, since: Since) -> Option<Run> {
+fn avoided_fairly(fairness: Fairness<'_>, property: usize, since: Since) -> Option<Run> {
+    let graph = fairness.graph;
     let goal = graph.where_holds(property);
     let reachable = match since {
         Since::Start => members(&reachable_without(graph, &goal)),
@@ -122,8 +124,8 @@ fn avoided_fairly(graph: &Graph, property: usize, since: Since) -> Option<Run> {
     if let Some(end) = reachable.iter().copied().find(ends) {
         return to(&|state| state == end);
     }
-    let component = fair_component(graph, reachable)?;
+    let component = fairness.component(reachable)?;
     let members: HashSet<u32> = component.iter().copied().collect();
     let run = to(&|state| members.contains(&state))?;
-    Some(go_round_fairly(graph, run, &component))
+    Some(go_round_fairly(fairness, run, &component))
 }

@@ -7,7 +7,7 @@ use super::run::Ending;
 use super::step::Step;
 use crate::explore::MAX_PROPERTIES;
 use crate::property::PropertyKind;
-use crate::world::WorldError;
+use crate::world::{Listing, WorldError};
 
 /// The statistics of a check that passed.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -83,7 +83,9 @@ impl fmt::Display for Size {
     }
 }
 
-/// A run in which a property fails, after shrinking. Print it with `{}`.
+/// A run in which a property fails, after shrinking. It ends with the states of the nodes.
+///
+/// Print it with `{}`, or with `{:#}` to see what each step changed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Counterexample {
     /// The name of the property.
@@ -100,20 +102,26 @@ pub struct Counterexample {
     pub lines: Vec<String>,
     /// The trace of the run, which [replays](rumormill_core::trace::replay).
     pub trace: Vec<u8>,
-    pub(super) ending: Ending,
+    pub(super) listing: Listing,
 }
 
 impl fmt::Display for Counterexample {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { property, notion, seed, found, size, lines, ending, .. } = self;
+        let Self { property, notion, seed, found, size, listing, .. } = self;
         writeln!(f, "✗ {notion}: {property}")?;
         write!(f, "  seed {seed} fails with {found}; shrunk to {size}")?;
-        lines.iter().try_for_each(|line| write!(f, "\n{line}"))?;
-        match ending {
-            Ending::Unsafe => Ok(()),
-            Ending::Stuck => write!(f, "\n  … and nothing more happens"),
-            Ending::TooLate(steps) => {
-                write!(f, "\n  … and it does not hold in {} without faults", count(*steps, "step"))
+        listing.fmt(f)
+    }
+}
+
+impl Ending {
+    /// The line that follows the steps.
+    pub(super) fn line(self) -> Option<String> {
+        match self {
+            Self::Unsafe => None,
+            Self::Stuck => Some("  … and nothing more happens".into()),
+            Self::TooLate(steps) => {
+                Some(format!("  … and it does not hold in {} without faults", count(steps, "step")))
             }
         }
     }
@@ -125,7 +133,7 @@ impl fmt::Display for Counterexample {
 #[non_exhaustive]
 pub enum Failure {
     /// A property fails in a run.
-    #[error("{0}")]
+    #[error(fmt = fmt::Display::fmt)]
     Violated(Box<Counterexample>),
     /// The `Sometimes` property of this name held in no run.
     #[error("`{0}` held in no state of any run; if it is only rare, use more seeds or steps")]

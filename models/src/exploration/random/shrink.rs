@@ -34,15 +34,21 @@ impl Subject<'_> {
             Run::begin(self, best.nodes, best.seed, Some(claim))?.following(best.cause())?;
         let Violation { ending, .. } = again.violation.ok_or(Failure::NotReproducible { seed })?;
         let mut walk = self.start(again.nodes, again.seed)?;
-        for step in again.shown() {
+        let shown = again.shown().len();
+        for (place, step) in again.steps.iter().enumerate() {
             let action = step.counterpart(&walk).ok_or(Failure::NotReproducible { seed })?;
-            walk.record(action, step.seed)?;
+            if place < shown {
+                walk.record(action, step.seed)?;
+            } else {
+                walk.take(action, step.seed)?;
+            }
         }
         let PropertyInfo { name: property, notion } = self.claims[claim];
         let title = Title { machine: format!("seed {seed}"), about: property.into() };
-        let told = walk.told(&title)?;
-        let (size, lines, trace) = (again.size(), told.lines(), told.trace);
-        Ok(Counterexample { property, notion, seed, found, size, lines, trace, ending })
+        let (mut listing, trace) = walk.told(&title)?;
+        let (size, lines) = (again.size(), listing.lines.clone());
+        listing.lines.extend(ending.line());
+        Ok(Counterexample { property, notion, seed, found, size, lines, trace, listing })
     }
 }
 

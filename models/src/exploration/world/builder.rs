@@ -1,4 +1,4 @@
-//! Worlds with partitions or durable state.
+//! Worlds with fairness, partitions or durable state.
 
 use std::marker::PhantomData;
 use std::sync::{Arc, Mutex};
@@ -13,18 +13,35 @@ use super::{Application, Engine, Setting, World, WorldError, later_life};
 use crate::ModelPeer;
 use crate::intern::Interner;
 
-/// A builder for worlds with faults that [`Setting`] has no fields for. Created by
+/// A builder for worlds with options that [`Setting`] has no fields for. Created by
 /// [`World::builder`].
 #[must_use]
 pub struct WorldBuilder<X: Protocol<ModelPeer>, A: Application<X>> {
     setting: Setting<X, A>,
+    is_fair: bool,
     partitions: u8,
     recover: Option<Recover<X>>,
 }
 
 impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
     pub(super) fn new(setting: Setting<X, A>) -> Self {
-        Self { setting, partitions: 0, recover: None }
+        Self { setting, is_fair: false, partitions: 0, recover: None }
+    }
+
+    /// Rules out starvation, for properties of the kinds
+    /// [`AlmostSurelyIfFair`](crate::explore::PropertyKind::AlmostSurelyIfFair) and
+    /// [`AgainIfFair`](crate::explore::PropertyKind::AgainIfFair):
+    ///
+    /// - A message that is sent again and again arrives, even if the network is always full.
+    /// - A timer that stays armed fires, unless it waits for messages that cannot cease.
+    /// - Each of [`Setting::requests`] is made, if its node keeps running.
+    ///
+    /// Without this, the scheduler can refute the liveness of a correct protocol. The states, and the
+    /// verdicts on other kinds of properties, stay the same.
+    #[doc(alias("fairness", "liveness", "starvation"))]
+    pub fn fair(mut self) -> Self {
+        self.is_fair = true;
+        self
     }
 
     /// The network splits in two at most this number of times, up to [`MAX_BUDGET`](super::MAX_BUDGET). All
@@ -64,10 +81,10 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
     /// # Errors
     /// When the setting is inconsistent or exceeds a limit.
     pub fn build(self) -> Result<World<X, A>, WorldError> {
-        let Self { setting, partitions, recover } = self;
+        let Self { setting, is_fair, partitions, recover } = self;
         let mut messages = Interner::default();
         let is_durable = recover.is_some();
-        let mut rules = Rules { partitions, is_durable, ..setting.rules(&mut messages) };
+        let mut rules = Rules { is_fair, partitions, is_durable, ..setting.rules(&mut messages) };
         rules.check(setting.symmetric)?;
         if setting.symmetric {
             let machines = setting.nodes.len();

@@ -1,4 +1,4 @@
-//! Describes the difference between two values or two steps, for error messages.
+//! Describes the difference between two values or two steps, for error messages and counterexamples.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -28,6 +28,39 @@ impl Difference {
         let (place, line) = place_of(&one, first);
         let values = [one, other].map(|lines| value_at(&lines, line));
         Some(Self { place, values })
+    }
+}
+
+/// A line for each innermost named field that differs, such as `name.field: 1 → 2`.
+pub(super) fn changed_fields(name: &str, before: &dyn Debug, after: &dyn Debug) -> Vec<String> {
+    let texts = [before, after].map(|value| format!("{value:#?}"));
+    let [before, after] = texts.each_ref().map(|text| text.split('\n').collect::<Vec<_>>());
+    changes(name, &before, &after)
+}
+
+fn changes(path: &str, before: &[&str], after: &[&str]) -> Vec<String> {
+    if before == after {
+        return Vec::new();
+    }
+    let (old, new) = (fields(before), fields(after));
+    let has_same_fields = old.iter().map(|it| it.0).eq(new.iter().map(|it| it.0));
+    if old.is_empty() || before[0] != after[0] || !has_same_fields {
+        return vec![format!("{path}: {} → {}", value_at(before, 0), value_at(after, 0))];
+    }
+    let pairs = old.into_iter().zip(new);
+    pairs.flat_map(|((name, old), (_, new))| changes(&format!("{path}.{name}"), old, new)).collect()
+}
+
+/// The name and the lines of each field, if the lines are those of a value with named fields.
+fn fields<'a>(lines: &'a [&'a str]) -> Vec<(&'a str, &'a [&'a str])> {
+    match lines {
+        [first, inner @ .., _] if type_on(first).is_some() => {
+            let begins =
+                |line: &str| indentation(line) == indentation(inner[0]) && field_on(line).is_some();
+            let fields = inner.chunk_by(|_, next| !begins(next));
+            fields.filter_map(|lines| Some((field_on(lines[0])?, lines))).collect()
+        }
+        _ => Vec::new(),
     }
 }
 

@@ -8,7 +8,7 @@ use rumormill_core::trace::{ReplayError, Replayed, Title};
 
 use super::explain::InternedStep;
 use super::machines::{Machines, Value};
-use super::reconstruct::InternedExecution;
+use super::reconstruct::{IdleTimers, InternedExecution};
 use super::render::RenderedStep;
 use super::rules::Rules;
 use super::state::State;
@@ -165,10 +165,18 @@ impl Engine {
         &self,
         from: &[u8],
         to: &[u8],
+        idle: IdleTimers,
     ) -> Result<Option<Vec<InternedStep>>, WorldError> {
         let mut successors = Successors::default();
         self.expand(from, &mut successors)?;
-        self.rules.explain(&mut self.steps(), &self.decoded(from), &successors, to)
+        let (steps, state) = (&mut self.steps(), &self.decoded(from));
+        if idle == IdleTimers::All && from == to {
+            let timers = self.rules.explain_idle_timers(steps, state, &successors)?;
+            if !timers.is_empty() {
+                return Ok(Some(timers));
+            }
+        }
+        self.rules.explain(steps, state, &successors, to)
     }
 
     /// Whether the `stop` predicate holds in the encoded state.

@@ -5,7 +5,8 @@ use std::borrow::Cow;
 use rumormill_core::trace::{Record, Title};
 use rumormill_core::{Node, Protocol};
 
-use super::reconstruct::{ExecutionError, InternedExecution};
+use super::caveats::{USE_FAIRNESS, dropped_messages, starved_timers};
+use super::reconstruct::{ExecutionError, IdleTimers, InternedExecution};
 use super::render::{RenderedStep, lines};
 use super::typed::TypedMachines;
 use super::{Application, ExecutionStep, Handled, World, WorldError};
@@ -35,7 +36,7 @@ impl<X: Protocol<ModelPeer>> Execution<X> {
         states: &[&[u8]],
         back_to: Option<usize>,
     ) -> Result<Self, ExecutionError> {
-        let execution = world.engine.execution(states, back_to)?;
+        let execution = world.engine.execution(states, back_to, IdleTimers::First)?;
         Ok(world.with_typed(|typed| typed.story(&execution))?)
     }
 
@@ -44,8 +45,9 @@ impl<X: Protocol<ModelPeer>> Execution<X> {
         world: &World<X, A>,
         classes: &[&[u8]],
         back_to: Option<usize>,
+        idle: IdleTimers,
     ) -> Result<Self, ExecutionError> {
-        let execution = world.engine.execution_through(classes, back_to)?;
+        let execution = world.engine.execution_through(classes, back_to, idle)?;
         Ok(world.with_typed(|typed| typed.story(&execution))?)
     }
 
@@ -55,10 +57,18 @@ impl<X: Protocol<ModelPeer>> Execution<X> {
         places_of(&self.beginning)
     }
 
-    /// A numbered line for each step.
+    /// A numbered line for each step. Notes follow a lasso that starves a timer, or in which the
+    /// full network drops a message.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
-        lines_of(&self.scenes, self.back_to)
+        let steps = rendered(&self.scenes);
+        let Some(back_to) = self.back_to else { return lines(&steps, None) };
+        let mut notes = starved_timers(&steps, back_to);
+        notes.extend(dropped_messages(&steps));
+        if !notes.is_empty() {
+            notes.push(USE_FAIRNESS.into());
+        }
+        [lines(&steps, self.back_to), notes].concat()
     }
 
     /// The replayable trace of all nodes, from before their start to the end of the execution.
@@ -72,11 +82,8 @@ pub(super) fn places_of<X: Protocol<ModelPeer>>(nodes: &[Node<ModelPeer, X>]) ->
     nodes.iter().filter(|node| node.me().life() == 0).count()
 }
 
-pub(super) fn lines_of<X: Protocol<ModelPeer>>(
-    scenes: &[ExecutionStep<X>],
-    back_to: Option<usize>,
-) -> Vec<String> {
-    lines(&scenes.iter().map(RenderedStep::of).collect::<Vec<_>>(), back_to)
+pub(super) fn rendered<X: Protocol<ModelPeer>>(scenes: &[ExecutionStep<X>]) -> Vec<RenderedStep> {
+    scenes.iter().map(RenderedStep::of).collect()
 }
 
 pub(super) fn trace_of<X: Protocol<ModelPeer>>(

@@ -109,6 +109,25 @@ impl Rules {
         }))
     }
 
+    /// The steps of all timers that can leave the state as it is.
+    pub(super) fn explain_idle_timers(
+        &self,
+        steps: &mut Steps,
+        state: &State,
+        successors: &Successors,
+    ) -> Result<Vec<InternedStep>, WorldError> {
+        let (same, mut happened) = (state.encoded(), Vec::new());
+        for choice in successors.choices() {
+            if let Kind::Timer { node, place, .. } = choice.action.kind
+                && successors.outcomes(choice).any(|(_, after)| after == same)
+            {
+                let step = (node, Stimulus::Timer(place), None);
+                happened.push(self.explain_step(steps, state, choice.action, step, &same)?);
+            }
+        }
+        Ok(happened)
+    }
+
     /// Resolves an action in this state; `partition` is that of the successor.
     pub(super) fn resolve(
         &self,

@@ -3,6 +3,7 @@
 
 use std::any::Any;
 use std::cmp::Ordering;
+use std::fmt::Debug;
 
 use rumormill_core::Randomness;
 use rumormill_core::trace::{ReplayError, Replayed, Title};
@@ -67,6 +68,9 @@ pub(super) trait Machines: Any + Send {
     /// The value as [`Debug`](std::fmt::Debug) shows it.
     fn show(&self, value: Value) -> String;
 
+    /// What a counterexample shows of a local state.
+    fn parts(&self, local: u32) -> LocalParts<'_>;
+
     /// The first part in which two values of the same kind differ; `None` where they print alike.
     fn difference(&self, one: Value, other: Value) -> Option<Difference>;
 
@@ -93,6 +97,13 @@ pub(super) enum Value {
     /// A state of a node with its timers and its application.
     Local(u32),
     Message(u32),
+}
+
+/// The parts of a local state that a counterexample shows.
+pub(super) struct LocalParts<'a> {
+    pub(super) protocol: &'a dyn Debug,
+    pub(super) view: &'a [ModelPeer],
+    pub(super) application: &'a dyn Debug,
 }
 
 /// The parts of a local state that the transition rules use.

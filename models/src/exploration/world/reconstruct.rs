@@ -5,7 +5,7 @@ use rumormill_core::trace::Title;
 use super::engine::Engine;
 use super::explain::InternedStep;
 use super::render::{RenderedStep, lines};
-use super::{Successors, WorldError};
+use super::{State, Successors, WorldError};
 
 /// Why an execution cannot be reconstructed from a list of states.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
@@ -31,6 +31,16 @@ pub(super) struct InternedExecution {
     pub(super) happened: Vec<InternedStep>,
     /// For a lasso, the index of the step that follows the last one.
     pub(super) back_to: Option<usize>,
+    /// The state in which the run ends.
+    pub(super) end: State,
+}
+
+/// Which timers a transition shows, if each of several leaves the state as it is.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum IdleTimers {
+    First,
+    /// One after the other, so that none seems to be starved.
+    All,
 }
 
 /// A counterexample or witness as text, with its trace.
@@ -61,15 +71,7 @@ impl Engine {
         back_to: Option<usize>,
         title: &Title,
     ) -> Result<RenderedExecution, ExecutionError> {
-        Ok(self.told(&self.execution_through(classes, back_to)?, title)?)
-    }
-
-    /// Renders an execution, with its trace.
-    pub(super) fn told(
-        &self,
-        execution: &InternedExecution,
-        title: &Title,
-    ) -> Result<RenderedExecution, WorldError> {
+        let execution = &self.execution_through(classes, back_to, IdleTimers::First)?;
         let (scenes, trace) = (self.words(&execution.happened)?, self.trace(execution, title)?);
         Ok(RenderedExecution { scenes, back_to: execution.back_to, trace })
     }
@@ -79,12 +81,12 @@ impl Engine {
         &self,
         classes: &[&[u8]],
     ) -> Result<Vec<RenderedStep>, ExecutionError> {
-        Ok(self.words(&self.execution_through(classes, None)?.happened)?)
+        Ok(self.words(&self.execution_through(classes, None, IdleTimers::First)?.happened)?)
     }
 
     /// Describes the transition between two states in one line.
     pub(crate) fn tell_step(&self, before: &[u8], after: &[u8]) -> Option<String> {
-        let scenes = self.words(&self.explain(before, after).ok()??).ok()?;
+        let scenes = self.words(&self.explain(before, after, IdleTimers::First).ok()??).ok()?;
         Some(scenes.iter().map(RenderedStep::tell).collect::<Vec<_>>().join("; "))
     }
 
@@ -93,10 +95,11 @@ impl Engine {
         &self,
         classes: &[&[u8]],
         back_to: Option<usize>,
+        idle: IdleTimers,
     ) -> Result<InternedExecution, ExecutionError> {
         let (states, back_to) = self.follow(classes, back_to)?;
         let states: Vec<_> = states.iter().map(|state| &state[..]).collect();
-        self.execution(&states, back_to)
+        self.execution(&states, back_to, idle)
     }
 
     /// The execution through these states, beginning with an initial one. For a lasso, the state at
@@ -105,6 +108,7 @@ impl Engine {
         &self,
         states: &[&[u8]],
         back_to: Option<usize>,
+        idle: IdleTimers,
     ) -> Result<InternedExecution, ExecutionError> {
         let returns_to = back_to.and_then(|place| states.get(place));
         let states = [states, returns_to.map_or(&[], std::slice::from_ref)].concat();
@@ -112,12 +116,14 @@ impl Engine {
         let mut happened = self.explain_first(first)?.ok_or(ExecutionError::NoStep(0))?;
         let mut goes_on_at = (back_to == Some(0)).then_some(happened.len());
         for (place, pair) in states.windows(2).enumerate() {
-            happened.extend(self.explain(pair[0], pair[1])?.ok_or(ExecutionError::NoStep(place))?);
+            let steps = self.explain(pair[0], pair[1], idle)?;
+            happened.extend(steps.ok_or(ExecutionError::NoStep(place))?);
             if back_to == Some(place + 1) {
                 goes_on_at = Some(happened.len());
             }
         }
-        Ok(InternedExecution { lives: self.lives(&happened), happened, back_to: goes_on_at })
+        let end = self.decoded(states[states.len() - 1]);
+        Ok(InternedExecution { lives: self.lives(&happened), happened, back_to: goes_on_at, end })
     }
 
     /// The state of each node in these steps, before its start and after its last complete step.

@@ -20,6 +20,8 @@ pub(super) struct Rules {
     /// The maximum number of partitions.
     pub(super) partitions: u8,
     pub(super) scheduler: Scheduler,
+    /// Whether fairness rules out starvation.
+    pub(super) is_fair: bool,
     pub(super) faults: Faults,
     /// The receivers of the first requests.
     pub(super) first_requests: Vec<ModelPeer>,

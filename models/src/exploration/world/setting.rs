@@ -239,6 +239,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Setting<X, A> {
             later_lives: self.later_lives.iter().map(Node::me).collect(),
             restarts: self.restarts,
             is_durable: false,
+            is_fair: false,
             partitions: 0,
             scheduler: self.scheduler,
             faults: self.faults,

@@ -3,7 +3,8 @@
 use rumormill_core::trace::Title;
 use rumormill_core::{Node, Protocol};
 
-use super::execution::{lines_of, places_of, trace_of};
+use super::execution::{places_of, rendered, trace_of};
+use super::render::lines;
 use super::{Application, Execution, ExecutionError, ExecutionStep, World};
 use crate::ModelPeer;
 
@@ -45,7 +46,7 @@ impl<X: Protocol<ModelPeer>> Story<X> {
         let reword = |line: String| {
             line.replace(" gets request ", " is asked for ").replace("; notifies ", "; tells ")
         };
-        lines_of(&self.scenes, self.back_to).into_iter().map(reword).collect()
+        lines(&rendered(&self.scenes), self.back_to).into_iter().map(reword).collect()
     }
 
     /// As [`Execution::trace`].

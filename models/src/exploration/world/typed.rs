@@ -13,7 +13,7 @@ use super::application::Application;
 use super::difference::Difference;
 use super::explain::{Acted, InternedStep};
 use super::local::{Armed, Local};
-use super::machines::{LocalSummary, Machines, Value};
+use super::machines::{LocalParts, LocalSummary, Machines, Value};
 use super::reconstruct::InternedExecution;
 use super::render::{Cause, RenderedStep};
 use super::run::{Handled, Run};
@@ -37,8 +37,8 @@ pub(super) struct TypedMachines<X: Protocol<ModelPeer>, A: Application<X>> {
     recover: Option<Recover<X>>,
     application: A,
     scheduler: Scheduler,
-    first_requests: Vec<X::Request>,
-    requests: Vec<X::Request>,
+    pub(super) first_requests: Vec<X::Request>,
+    pub(super) requests: Vec<X::Request>,
     pub(super) locals: Interner<Local<X, A::State>>,
     /// The type-erased summary of each of `locals`.
     summaries: Vec<LocalSummary>,
@@ -279,6 +279,11 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Machines for TypedMachines<X, A>
             Value::Local(local) => format!("{:#?}", self.locals.value(local)),
             Value::Message(message) => format!("{:?}", self.messages.value(message)),
         }
+    }
+
+    fn parts(&self, local: u32) -> LocalParts<'_> {
+        let Local { node, application, .. } = self.locals.value(local);
+        LocalParts { protocol: &node.protocol, view: node.neighborhood.peers(), application }
     }
 
     fn difference(&self, one: Value, other: Value) -> Option<Difference> {

@@ -10,7 +10,7 @@ use super::explain::{Acted, InternedStep, ResolvedAction};
 use super::machines::Value;
 use super::reconstruct::InternedExecution;
 use super::steps::Steps;
-use super::{Action, Engine, Kind, MessageHandle, RenderedExecution, State, Tests, WorldError};
+use super::{Action, Engine, Kind, Listing, MessageHandle, State, Tests, WorldError};
 use crate::exact::seeded;
 pub(crate) use possible::Source;
 
@@ -78,13 +78,13 @@ impl Walk {
         Ok(vec![InternedStep::Acted(Acted { seed: Some(seed), copied, torn, forged, ..acted })])
     }
 
-    /// Renders the run, with its trace. All of its actions must have been recorded.
-    pub(crate) fn told(self, title: &Title) -> Result<RenderedExecution, WorldError> {
-        let Self { engine, happened, .. } = self;
-        engine.told(
-            &InternedExecution { lives: engine.lives(&happened), happened, back_to: None },
-            title,
-        )
+    /// The recorded steps with the present state, and their trace. They must be the first steps of
+    /// the run.
+    pub(crate) fn told(self, title: &Title) -> Result<(Listing, Vec<u8>), WorldError> {
+        let Self { engine, happened, state: end } = self;
+        let execution =
+            InternedExecution { lives: engine.lives(&happened), happened, back_to: None, end };
+        Ok((engine.listing(&execution)?, engine.trace(&execution, title)?))
     }
 
     /// Evaluates the predicates in the current state: one bit for each.

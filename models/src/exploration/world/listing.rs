@@ -1,0 +1,135 @@
+//! An execution as text, with the states of its nodes.
+
+use std::fmt;
+
+use super::caveats::{USE_FAIRNESS, dropped_messages, starved_timers};
+use super::difference::changed_fields;
+use super::explain::InternedStep;
+use super::reconstruct::{IdleTimers, InternedExecution};
+use super::render::lines;
+use super::{Engine, ExecutionError, Fault, State, WorldError};
+use crate::cluster_property::state_lines;
+
+/// Each line is displayed after a line break. `{:#}` adds what each step changed.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub(crate) struct Listing {
+    /// The line of each step, and then those on how the run goes on.
+    pub(crate) lines: Vec<String>,
+    /// The fields that each step changed.
+    changes: Vec<Vec<String>>,
+    states: Vec<String>,
+    notes: Vec<String>,
+}
+
+/// What an execution shows.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Evidence {
+    Witness,
+    /// The violation of a property that assumes no fairness.
+    Counterexample,
+    /// The violation of a property that fails in the fair world.
+    FairCounterexample,
+    /// The violation of a property that holds in the fair world.
+    Starvation,
+}
+
+const HOLDS_IF_FAIR: &str = "  help: the property fails only if a message, a timer or a request is \
+    starved; it holds in `World::builder(setting).fair()`";
+const RAISE_BOUND: &str = "  help: this may be no bug of the protocol; raise `in_flight`";
+const NEVER_QUIET: &str = "  help: timers wait for messages that never cease; if that is intended, \
+    use `Scheduler::Asynchronous`";
+
+impl Engine {
+    /// Lists a run through these classes, with its caveats.
+    pub(crate) fn listing_through(
+        &self,
+        classes: &[&[u8]],
+        back_to: Option<usize>,
+        evidence: Evidence,
+    ) -> Result<Listing, ExecutionError> {
+        let execution = self.execution_through(classes, back_to, IdleTimers::All)?;
+        let notes = self.caveats(&execution, evidence)?;
+        Ok(Listing { notes, ..self.listing(&execution)? })
+    }
+
+    /// Lists an execution.
+    pub(super) fn listing(&self, execution: &InternedExecution) -> Result<Listing, WorldError> {
+        Ok(Listing {
+            lines: lines(&self.words(&execution.happened)?, execution.back_to),
+            changes: execution.happened.iter().map(|step| self.changes(step)).collect(),
+            states: self.states(&execution.end),
+            notes: Vec::new(),
+        })
+    }
+
+    fn caveats(
+        &self,
+        execution: &InternedExecution,
+        evidence: Evidence,
+    ) -> Result<Vec<String>, WorldError> {
+        let steps = self.words(&execution.happened)?;
+        let starved = execution.back_to.map_or(Vec::new(), |place| starved_timers(&steps, place));
+        // Where any message may be lost, a drop is one more loss.
+        let may_lose = self.rules.faults.loss == Fault::Unlimited;
+        let dropped =
+            dropped_messages(&steps).filter(|_| !may_lose || evidence == Evidence::Starvation);
+        let help = match evidence {
+            Evidence::Starvation => HOLDS_IF_FAIR,
+            Evidence::Counterexample if !starved.is_empty() => USE_FAIRNESS,
+            Evidence::FairCounterexample if !starved.is_empty() => NEVER_QUIET,
+            Evidence::Counterexample | Evidence::FairCounterexample if dropped.is_some() => {
+                RAISE_BOUND
+            }
+            _ => return Ok(Vec::new()),
+        };
+        Ok(starved.into_iter().chain(dropped).chain([help.into()]).collect())
+    }
+
+    fn changes(&self, step: &InternedStep) -> Vec<String> {
+        let acted = match step {
+            InternedStep::Acted(acted) if !acted.torn || self.rules.is_durable => acted,
+            _ => return Vec::new(),
+        };
+        let steps = self.steps();
+        let [before, after] = [acted.local, acted.outcome.local].map(|it| steps.machines.parts(it));
+        [
+            changed_fields("state", before.protocol, after.protocol),
+            changed_fields("view", &before.view, &after.view),
+            changed_fields("application", before.application, after.application),
+        ]
+        .concat()
+    }
+
+    /// The state of each node, without a complete view or an empty application.
+    fn states(&self, state: &State) -> Vec<String> {
+        let steps = self.steps();
+        let peers: Vec<_> = state.locals.iter().map(|&local| steps.summary(local).me).collect();
+        state_lines(state.locals.iter().map(|&local| {
+            let (summary, parts) = (steps.summary(local), steps.machines.parts(local));
+            let mut text = format!("{:?}", parts.protocol);
+            let knows_all = peers.iter().all(|it| *it == summary.me || parts.view.contains(it));
+            if !knows_all || parts.view.len() >= peers.len() {
+                text += &format!("; view {:?}", parts.view);
+            }
+            if size_of_val(parts.application) > 0 {
+                text += &format!("; application {:?}", parts.application);
+            }
+            if !summary.alive {
+                text += if summary.started { "; crashed" } else { "; not started" };
+            }
+            (summary.me.to_string(), text)
+        }))
+    }
+}
+
+impl fmt::Display for Listing {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (place, line) in self.lines.iter().enumerate() {
+            write!(f, "\n{line}")?;
+            for change in self.changes.get(place).filter(|_| f.alternate()).into_iter().flatten() {
+                write!(f, "\n       {change}")?;
+            }
+        }
+        self.states.iter().chain(&self.notes).try_for_each(|line| write!(f, "\n{line}"))
+    }
+}
