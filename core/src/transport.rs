@@ -3,7 +3,7 @@
 //! | frame | travels |
 //! |---|---|
 //! | of the broadcast trees | on the [path] to the peer |
-//! | of the map, topics, queries and gauges | on that path as a bulk frame, of any length |
+//! | of the services | on that path as a bulk frame, of any length, in the [`Class`] that the service names |
 //! | probes, confirmations, polls, digests, the life cycle | in a datagram of its own, which never waits |
 //!
 //! Release f6fc386 and the low-level API have no paths. So a peer gets the messages of the trees in
@@ -25,13 +25,12 @@ use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
 
 use self::frame::{ANNOUNCEMENT, Extension, Frame, Receipt};
-use self::path::{Bulk, FRAGMENT, Fragment, Packet};
+use self::path::{Bulk, Class, FRAGMENT, Fragment, Packet};
 use self::table::Paths;
 use crate::SocketPeer;
 use crate::driver::Datagrams;
 use crate::protocols::membership::Kind;
 use crate::protocols::streams::{self, ANY};
-use crate::protocols::{map, queries, topics};
 use crate::stacks::{delivery, provider, standard};
 use crate::wire::{MAX_LABEL, MAX_OVERHEAD, Malformed, Reader, Wire};
 
@@ -82,48 +81,28 @@ impl Transport {
         }
     }
 
-    /// Sends a frame. A bulk frame is lost if the peer has no paths, stops answering, or is far behind.
-    pub(crate) fn send(&mut self, now: Duration, to: &[SocketPeer], mut frame: Frame) {
-        let bulk = match &mut frame {
-            Frame::Machine(standard::Message::Delivery(delivery::Message::Streams(message)))
-                if message.is_of_tree() =>
-            {
-                to.iter().for_each(|peer| self.enqueue(now, *peer, message.clone()));
-                return;
-            }
-            // A digest needs no retransmission, so it costs one datagram.
-            Frame::Map(map::Message::Digest(_)) if to.iter().all(|it| self.paths.is_open(*it)) => {
-                None
-            }
-            Frame::Map(map::Message::Writes { .. }) => Some(Bulk::new(&frame).paced()),
-            Frame::Map(map::Message::Query(_) | map::Message::Answer(_)) => {
-                Some(Bulk::new(&frame)).inspect(|bulk| self.repair_bytes += bulk.len() as u64)
-            }
-            Frame::Map(_) | Frame::Extension(Extension::Receipt(_)) => Some(Bulk::new(&frame)),
-            // All destinations share one copy of a payload, until it is cut into chunks.
-            Frame::Topics(topics::Message::Publication(publication)) => {
-                let payload = mem::take(&mut publication.payload);
-                Some(self.paths.encode(&frame, payload).windowed())
-            }
-            Frame::Queries(
-                queries::Message::Query { payload, .. }
-                | queries::Message::Answer { answer: queries::Answer::Value(payload), .. },
-            ) => {
-                let payload = mem::take(payload);
-                Some(self.paths.encode(&frame, payload))
-            }
-            Frame::Machine(_) | Frame::Extension(_) | Frame::Path(_) => None,
-            _ => Some(self.paths.encode(&frame, Bytes::new())),
-        };
-        let Some(bulk) = bulk else {
-            if let (Some(Kind::Ping { number, prober: None }), &[to]) = (probe(&frame), to)
-                && number != ANNOUNCEMENT
-            {
-                self.probe = Some((to, number, now));
-            }
-            self.datagrams.send(now, to, &frame);
-            return;
-        };
+    /// Sends a frame in a datagram of its own, unless it belongs to a broadcast tree.
+    pub(crate) fn send(&mut self, now: Duration, to: &[SocketPeer], frame: Frame) {
+        if let Frame::Machine(standard::Message::Delivery(delivery::Message::Streams(message))) =
+            &frame
+            && message.is_of_tree()
+        {
+            return to.iter().for_each(|peer| self.enqueue(now, *peer, message.clone()));
+        }
+        if let (Some(Kind::Ping { number, prober: None }), &[to]) = (probe(&frame), to)
+            && number != ANNOUNCEMENT
+        {
+            self.probe = Some((to, number, now));
+        }
+        self.datagrams.send(now, to, &frame);
+    }
+
+    /// Sends a frame on the paths. It is lost if the peer has none, stops answering, or is far behind.
+    pub(crate) fn send_bulk(&mut self, now: Duration, to: &[SocketPeer], class: Class, bulk: Bulk) {
+        if class == Class::Repair {
+            self.repair_bytes += bulk.len() as u64;
+        }
+        let bulk = bulk.in_class(class);
         for &peer in to {
             self.say_hello(now, peer);
             self.paths.push_bulk(now, peer, &bulk);

@@ -3,13 +3,16 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use bytes::Bytes;
+
 use super::events::{Events, Subject};
 use super::lifecycle::Standing;
 use super::view::View;
 use super::{Capability, Metrics, Warning};
 use crate::SocketPeer;
 use crate::transport::Transport;
-use crate::transport::frame::Frame;
+use crate::transport::frame::{Extension, Frame, Receipt};
+use crate::transport::path::{Bulk, Class};
 
 pub(crate) struct Cx<'a> {
     pub(super) now: Duration,
@@ -24,6 +27,24 @@ pub(crate) struct Cx<'a> {
 impl Cx<'_> {
     pub(super) fn send(&mut self, to: &[SocketPeer], frame: Frame) {
         self.transport.send(self.now, to, frame);
+    }
+
+    /// Sends a short frame on the paths. `payload` was taken from its end.
+    pub(super) fn send_bulk(
+        &mut self,
+        to: &[SocketPeer],
+        class: Class,
+        frame: &Frame,
+        payload: Bytes,
+    ) {
+        let bulk = self.transport.paths.encode(frame, payload);
+        self.transport.send_bulk(self.now, to, class, bulk);
+    }
+
+    /// A receipt follows the writes on their path, and is retransmitted as they are.
+    pub(super) fn send_receipt(&mut self, to: &[SocketPeer], receipt: Receipt) {
+        let bulk = Bulk::new(&Frame::Extension(Extension::Receipt(receipt)));
+        self.transport.send_bulk(self.now, to, Class::Plain, bulk);
     }
 
     /// Returns those of these members that lack a capability, and names one in a warning.

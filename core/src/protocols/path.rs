@@ -42,9 +42,9 @@ use crate::wire::DEFAULT_MAX_DATAGRAM;
 mod fragment;
 mod packet;
 
-pub(crate) use fragment::FRAGMENT;
 use fragment::Reassembly;
 pub use fragment::{Bulk, Fragment, Incoming, Outgoing};
+pub(crate) use fragment::{Class, FRAGMENT};
 use packet::Chunk;
 pub(crate) use packet::OVERHEAD;
 pub use packet::{Ack, Data, Packet};

@@ -81,13 +81,6 @@ pub(crate) struct WritesAck {
     pub(crate) stored: Option<u64>,
 }
 
-/// A receipt for its addressee follows the writes on their path, and is retransmitted as they are.
-impl From<Receipt> for Frame {
-    fn from(receipt: Receipt) -> Self {
-        Self::Extension(Extension::Receipt(receipt))
-    }
-}
-
 impl Wire for Frame {
     fn encode(&self, frame: &mut Writer<'_>) {
         match self {

@@ -18,7 +18,7 @@ pub(crate) use rtt::Rtt;
 pub(crate) use sender::{Scratch, Sender};
 
 use crate::SocketPeer;
-pub(crate) use crate::protocols::path::{Bulk, FRAGMENT, Fragment, Incoming, Packet};
+pub(crate) use crate::protocols::path::{Bulk, Class, FRAGMENT, Fragment, Incoming, Packet};
 use crate::protocols::streams;
 
 pub(crate) type Message = streams::Message<SocketPeer>;

@@ -128,8 +128,9 @@ impl Paths {
         self.deadlines.first().map(|(at, _)| *at)
     }
 
-    /// A frame whose last payload was taken out, followed by that payload.
-    pub(super) fn encode(&mut self, frame: &Frame, tail: Bytes) -> Bulk {
+    /// A frame whose last payload was taken out, followed by that payload. All destinations share
+    /// the payload, until it is cut into chunks.
+    pub(crate) fn encode(&mut self, frame: &Frame, tail: Bytes) -> Bulk {
         self.scratch.encode(frame, tail)
     }
 

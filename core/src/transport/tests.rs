@@ -3,7 +3,7 @@ use alloc::vec::Vec;
 
 use super::testing::{exchange, peer, transport};
 use super::*;
-use crate::protocols::queries::{Answer, QueryId};
+use crate::protocols::queries::{self, Answer, QueryId};
 
 const MS: Duration = Duration::from_millis(1);
 
@@ -12,6 +12,10 @@ fn answer(bytes: usize) -> Frame {
         id: QueryId::default(),
         answer: Answer::Value(vec![7; bytes].into()),
     })
+}
+
+fn send(one: &mut Transport, bytes: usize) {
+    one.send_bulk(Duration::ZERO, &[peer(2)], Class::Plain, Bulk::new(&answer(bytes)));
 }
 
 /// The frames that reach the second transport within a second.
@@ -27,7 +31,7 @@ fn deliver(one: &mut Transport, two: &mut Transport) -> Vec<Frame> {
 #[test]
 fn a_bulk_frame_opens_the_path_and_arrives_whole() {
     let (mut one, mut two) = (transport(1), transport(2));
-    one.send(Duration::ZERO, &[peer(2)], answer(100_000));
+    send(&mut one, 100_000);
     assert!(!one.paths.is_open(peer(2)));
     assert_eq!(deliver(&mut one, &mut two), [answer(100_000)]);
     assert!(one.paths.is_open(peer(2)) && two.paths.is_open(peer(1)));
@@ -37,14 +41,14 @@ fn a_bulk_frame_opens_the_path_and_arrives_whole() {
 #[test]
 fn frames_beyond_the_queue_of_a_path_are_counted() {
     let (mut one, mut two) = (transport(1), transport(2));
-    (0..7).for_each(|_| one.send(Duration::ZERO, &[peer(2)], answer(1 << 20)));
+    (0..7).for_each(|_| send(&mut one, 1 << 20));
     assert_eq!((deliver(&mut one, &mut two).len(), one.paths.dropped), (4, 3));
 }
 
 #[test]
 fn frames_for_a_peer_without_paths_are_counted() {
     let mut one = transport(1);
-    (0..3).for_each(|_| one.send(Duration::ZERO, &[peer(2)], answer(10)));
+    (0..3).for_each(|_| send(&mut one, 10));
     one.flush(Duration::ZERO, |_, _| {});
     one.review(2000 * MS, |_| true);
     assert_eq!(one.paths.dropped, 3);
@@ -54,7 +58,7 @@ fn frames_for_a_peer_without_paths_are_counted() {
 fn frames_for_a_peer_that_stops_answering_are_counted() {
     let mut one = transport(1);
     one.paths.open(Duration::ZERO, peer(2));
-    one.send(Duration::ZERO, &[peer(2)], answer(1 << 20));
+    send(&mut one, 1 << 20);
     for now in (0..20_000).map(|tick| tick * MS) {
         one.paths.handle_timeout(now);
         one.flush(now, |_, _| {});

@@ -25,6 +25,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use bytes::Bytes;
+
 use super::Service;
 use super::error::{ServiceError, addressees};
 use super::hosted::Hosted;
@@ -37,6 +39,7 @@ use crate::protocols::gauges::{self, Gauges, Group, Message, Notice, Report, Req
 pub use crate::protocols::gauges::{CollectionId, MAX_GAUGES};
 use crate::subject::Subject;
 use crate::transport::frame::Frame;
+use crate::transport::path::Class;
 
 /// The statistics of a gauge. They are exact for the members that they cover.
 #[derive(Clone, PartialEq, Debug)]
@@ -97,7 +100,7 @@ struct Collecting {
 impl Monitoring {
     pub(super) fn new(config: &Config) -> Self {
         Self {
-            hosted: Hosted::new(Gauges::new(config.gauges()), Frame::Gauges, 0),
+            hosted: Hosted::new(Gauges::new(config.gauges()), send, 0),
             collecting: BTreeMap::new(),
         }
     }
@@ -253,4 +256,8 @@ impl Collecting {
             age,
         }
     }
+}
+
+fn send(cx: &mut Cx<'_>, to: &[SocketPeer], message: Message<SocketPeer>) {
+    cx.send_bulk(to, Class::Plain, &Frame::Gauges(message), Bytes::new());
 }

@@ -6,20 +6,22 @@ use alloc::vec::Vec;
 use crate::cluster::config::TICK;
 use crate::cluster::context::Cx;
 use crate::driver::{Host, Input, MAX_TIMERS};
-use crate::transport::frame::Frame;
 use crate::{Change, Event, Protocol, SocketPeer};
+
+/// Sends a message of a service in its frame and its traffic class.
+type Sender<M> = fn(&mut Cx<'_>, &[SocketPeer], M);
 
 /// A message to the node itself arrives within the same call. After each call, poll the notices.
 pub(super) struct Hosted<X: Protocol<SocketPeer>> {
     pub(super) machine: X,
     pub(super) host: Host<X>,
-    frame: fn(X::Message) -> Frame,
+    send: Sender<X::Message>,
     loopback: VecDeque<X::Message>,
 }
 
 impl<X: Protocol<SocketPeer>> Hosted<X> {
-    pub(super) fn new(machine: X, frame: fn(X::Message) -> Frame, seed: u64) -> Self {
-        Self { machine, host: Host::new(TICK, seed), frame, loopback: VecDeque::new() }
+    pub(super) fn new(machine: X, send: Sender<X::Message>, seed: u64) -> Self {
+        Self { machine, host: Host::new(TICK, seed), send, loopback: VecDeque::new() }
     }
 
     pub(super) fn step(&mut self, cx: &mut Cx<'_>, event: Event<SocketPeer, X>) {
@@ -38,19 +40,16 @@ impl<X: Protocol<SocketPeer>> Hosted<X> {
     }
 
     fn run(&mut self, cx: &mut Cx<'_>, mut input: Input<X>) {
-        let (Self { machine, host, frame, loopback }, me) = (self, cx.view.id());
+        let (Self { machine, host, send, loopback }, me) = (self, cx.view.id());
         loop {
             for (to, message) in host.step_beside(cx.now, machine, cx.view.neighborhood(), input) {
                 if *to == [me] {
                     loopback.push_back(message);
                 } else if to.contains(&me) {
                     loopback.push_back(message.clone());
-                    cx.send(
-                        &Vec::from_iter(to.iter().copied().filter(|it| *it != me)),
-                        frame(message),
-                    );
+                    send(cx, &Vec::from_iter(to.iter().copied().filter(|it| *it != me)), message);
                 } else {
-                    cx.send(&to, frame(message));
+                    send(cx, &to, message);
                 }
             }
             let Some(message) = loopback.pop_front() else { return };

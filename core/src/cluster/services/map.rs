@@ -62,8 +62,8 @@ use crate::cluster::{Config, Member, Metrics, Requirement, Warning};
 use crate::protocols::lifecycle::synchronization;
 use crate::protocols::map::{self, Comparison, Entry, Map, Message, Notice, Request};
 pub use crate::protocols::map::{InvalidEntry, MAX_KEY, MAX_VALUE, Refusal};
-use crate::transport::frame::Frame;
-use crate::transport::frame::{Receipt, WritesAck, WritesAsk};
+use crate::transport::frame::{Frame, Receipt, WritesAck, WritesAsk};
+use crate::transport::path::{Bulk, Class};
 use crate::{Event, SocketPeer};
 
 type Machine = Map<SocketPeer>;
@@ -99,7 +99,7 @@ impl Replication {
         let replica = snapshot.map(|snapshot| snapshot.replica).unwrap_or_default();
         Self {
             owners: Owners::of(&replica),
-            hosted: Hosted::new(Map::new(config.map(), writer, replica), Frame::Map, seed),
+            hosted: Hosted::new(Map::new(config.map(), writer, replica), send, seed),
             starting: Starting::new(config, seed.rotate_left(4)),
             returning: Returning::default(),
             watches: Watches::default(),
@@ -449,4 +449,17 @@ impl Service for Replication {
     fn close(&mut self, cx: &mut Cx<'_>, after_flush: bool) {
         self.confirmations.close(cx, after_flush && self.has_written());
     }
+}
+
+fn send(cx: &mut Cx<'_>, to: &[SocketPeer], message: Message<SocketPeer>) {
+    let class = match message {
+        // A digest needs no retransmission, so it costs one datagram.
+        Message::Digest(_) if to.iter().all(|it| cx.transport.paths.is_open(*it)) => {
+            return cx.send(to, Frame::Map(message));
+        }
+        Message::Digest(_) => Class::Plain,
+        Message::Writes { .. } => Class::Paced,
+        Message::Query(_) | Message::Answer(_) => Class::Repair,
+    };
+    cx.transport.send_bulk(cx.now, to, class, Bulk::new(&Frame::Map(message)));
 }

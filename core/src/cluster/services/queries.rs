@@ -27,6 +27,7 @@
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::mem;
 use core::time::Duration;
 
 use bytes::Bytes;
@@ -44,6 +45,7 @@ use crate::protocols::queries::{MAX_PAYLOAD, Message, Notice, Queries, Request};
 use crate::rumor::PayloadTooLong;
 use crate::subject::Subject;
 use crate::transport::frame::Frame;
+use crate::transport::path::Class;
 use crate::{Change, Event, SocketPeer};
 
 const LEAVING: &str = "the member is leaving, so its handler has not run";
@@ -93,7 +95,7 @@ impl Querying {
     pub(super) fn new(config: &Config) -> Self {
         let (deadlines, readable, received) = Default::default();
         Self {
-            hosted: Hosted::new(Queries::new(config.queries()), Frame::Queries, 0),
+            hosted: Hosted::new(Queries::new(config.queries()), send, 0),
             deadlines,
             readable,
             received,
@@ -254,4 +256,14 @@ impl Service for Querying {
     fn close(&mut self, cx: &mut Cx<'_>, _: bool) {
         self.expire(cx, Duration::MAX);
     }
+}
+
+fn send(cx: &mut Cx<'_>, to: &[SocketPeer], mut message: Message) {
+    let payload = match &mut message {
+        Message::Query { payload, .. } | Message::Answer { answer: Answer::Value(payload), .. } => {
+            mem::take(payload)
+        }
+        _ => Bytes::new(),
+    };
+    cx.send_bulk(to, Class::Plain, &Frame::Queries(message), payload);
 }

@@ -47,6 +47,7 @@ pub use crate::protocols::topics::{MAX_PATTERNS, MAX_SUBSCRIPTIONS, Subscription
 use crate::rumor::PayloadTooLong;
 use crate::subject::{Pattern, Subject};
 use crate::transport::frame::Frame;
+use crate::transport::path::Class;
 use crate::{Change, SocketPeer};
 
 /// The most blocked topics whose subscribers are examined in a sample.
@@ -78,7 +79,7 @@ impl Messaging {
     pub(super) fn new(config: &Config) -> Self {
         let (is_started, readable, published, confirming, blocked, bottlenecks, unflushed) =
             Default::default();
-        let hosted = Hosted::new(Topics::new(config.topics()), Frame::Topics, 0);
+        let hosted = Hosted::new(Topics::new(config.topics()), send, 0);
         Self {
             hosted,
             is_started,
@@ -395,4 +396,12 @@ fn report(cx: &mut Cx<'_>, (ticket, pending): (u64, Pending)) {
         elapsed,
         excluded,
     });
+}
+
+fn send(cx: &mut Cx<'_>, to: &[SocketPeer], mut message: Message) {
+    let (class, payload) = match &mut message {
+        Message::Publication(it) => (Class::Windowed, mem::take(&mut it.payload)),
+        _ => (Class::Plain, Bytes::new()),
+    };
+    cx.send_bulk(to, class, &Frame::Topics(message), payload);
 }

@@ -28,17 +28,19 @@ const OVERHEAD: usize = 1 + 1 + 10 + 3;
 pub struct Bulk {
     head: Bytes,
     tail: Bytes,
-    source: Source,
+    class: Class,
 }
 
-/// What limits the frames of a kind.
+/// The traffic class of a frame: what limits such frames.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-enum Source {
-    /// Only the length of the queue.
-    Any,
-    /// It is slowed down while the path is backlogged, as a writer of the map is.
+pub(crate) enum Class {
+    /// Only the length of the queue limits them.
+    Plain,
+    /// The same, and they count as the traffic of anti-entropy.
+    Repair,
+    /// Their source is slowed down while the path is backlogged.
     Paced,
-    /// It has a window of its own.
+    /// Their source has a window of its own.
     Windowed,
 }
 
@@ -51,19 +53,15 @@ impl Bulk {
 
     /// A frame that is encoded in these two parts.
     pub fn of(head: Bytes, tail: Bytes) -> Self {
-        Self { head, tail, source: Source::Any }
+        Self { head, tail, class: Class::Plain }
     }
 
-    pub(crate) fn paced(self) -> Self {
-        Self { source: Source::Paced, ..self }
-    }
-
-    pub(crate) fn windowed(self) -> Self {
-        Self { source: Source::Windowed, ..self }
+    pub(crate) fn in_class(self, class: Class) -> Self {
+        Self { class, ..self }
     }
 
     pub(crate) fn is_windowed(&self) -> bool {
-        self.source == Source::Windowed
+        self.class == Class::Windowed
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -71,7 +69,7 @@ impl Bulk {
     }
 
     fn paced_len(&self) -> usize {
-        if self.source == Source::Paced { self.len() } else { 0 }
+        if self.class == Class::Paced { self.len() } else { 0 }
     }
 
     /// The bytes from `start` to before `end`.

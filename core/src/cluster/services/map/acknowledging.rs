@@ -62,7 +62,7 @@ impl Askers {
             let ack = acknowledgement(replica, storage, ask.writer);
             let progress = (ack.have.min(ask.have), ack.stored.unwrap_or(u64::MAX).min(ask.stored));
             if mem::replace(answered, progress) != progress {
-                cx.send(&[*peer], Receipt::WritesAck(ack).into());
+                cx.send_receipt(&[*peer], Receipt::WritesAck(ack));
             }
             progress != (ask.have, ask.stored) && cx.now < *until
         });

@@ -130,5 +130,5 @@ fn time(view: &View) -> u64 {
 
 fn send(cx: &mut Cx<'_>, to: SocketPeer, sent: u64, reply: Option<u64>) {
     let message = WritesAck { writer: NO_WRITER, have: sent, stored: reply };
-    cx.send(&[to], Receipt::WritesAck(message).into());
+    cx.send_receipt(&[to], Receipt::WritesAck(message));
 }

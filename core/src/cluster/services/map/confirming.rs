@@ -194,8 +194,8 @@ impl Confirmations {
             |is_retry| Vec::from_iter(due.iter().filter(|it| *it.1 == is_retry).map(|it| *it.0));
         let (overdue, retry) =
             (members(true), Receipt::WritesAsk(WritesAsk { is_retry: true, ..ask }));
-        cx.send(&members(false), Receipt::WritesAsk(ask).into());
-        cx.send(&overdue, retry.into());
+        cx.send_receipt(&members(false), Receipt::WritesAsk(ask));
+        cx.send_receipt(&overdue, retry);
         let silent = overdue.into_iter().map(|member| (member, retry)).collect();
         cx.transport.relay(cx.now, cx.view.neighborhood().peers(), silent);
     }
