@@ -3,7 +3,7 @@
 //! [`Endpoint`] is the node that `rumormill run` and the tokio `Cluster` run: membership, reliable
 //! broadcast, confirmations, search, a replicated [`map`], [`topics`], [`queries`] and [`gauges`], over
 //! the same sessions as a [`Driver`](crate::endpoint::Driver). A [`Config`] configures it, and
-//! it reports flat [`Event`]s.
+//! it reports flat [`Event`]s. It can [host](hosting) protocols of the application, too.
 //!
 //! `Driver` is generic over the protocol, and `Endpoint` is not. So the node can gain layers without
 //! a change to the types that applications name.
@@ -45,7 +45,7 @@ pub use services::error::ServiceError;
 pub use services::keys::{KeyList, KeyUsage, NextKey, RotateOptions, Rotation, RotationError};
 pub use services::search::{Hit, SearchId};
 pub use services::size::{Aggregate, Size};
-pub use services::{Unflushed, gauges, map, queries, topics};
+pub use services::{Unflushed, gauges, hosting, map, queries, topics};
 
 use crate::protocols::reach;
 use crate::stacks::delivery;

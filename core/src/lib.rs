@@ -117,6 +117,9 @@ pub mod unstable {
     pub mod lifecycle {
         pub use crate::protocols::lifecycle::*;
     }
+    pub mod negotiation {
+        pub use crate::protocols::negotiation::*;
+    }
     pub mod path {
         pub use crate::protocols::path::*;
     }

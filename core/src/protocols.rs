@@ -26,6 +26,7 @@ pub mod key_rotation;
 pub(crate) mod lifecycle;
 pub mod map;
 pub mod membership;
+pub(crate) mod negotiation;
 pub mod neighbor_management;
 pub(crate) mod path;
 pub mod periodic_gossip;

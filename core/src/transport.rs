@@ -4,6 +4,7 @@
 //! |---|---|
 //! | of the broadcast trees | on the [path] to the peer |
 //! | of the services | on that path as a bulk frame, of any length, in the [`Class`] that the service names |
+//! | of a hosted protocol | on that path, in a [`Lane`] of its own |
 //! | probes, confirmations, polls, digests, the life cycle | in a datagram of its own, which never waits |
 //!
 //! Release f6fc386 and the low-level API have no paths. So a peer gets the messages of the trees in
@@ -25,7 +26,7 @@ use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
 
 use self::frame::{ANNOUNCEMENT, Extension, Frame, Receipt};
-use self::path::{Bulk, Class, FRAGMENT, Fragment, Packet};
+use self::path::{Bulk, Class, FRAGMENT, Fragment, Lane, Packet};
 use self::table::Paths;
 use crate::SocketPeer;
 use crate::driver::Datagrams;
@@ -107,6 +108,18 @@ impl Transport {
             self.say_hello(now, peer);
             self.paths.push_bulk(now, peer, &bulk);
         }
+    }
+
+    /// Sends a frame in a lane, or returns `false` if that is full. The peer must know lanes.
+    pub(crate) fn send_in_lane(
+        &mut self,
+        now: Duration,
+        to: SocketPeer,
+        lane: Lane,
+        bulk: &Bulk,
+    ) -> bool {
+        self.say_hello(now, to);
+        self.paths.push_in_lane(now, to, lane, bulk)
     }
 
     /// Sends receipts to silent members through random neighbours. A silent member may be drawn itself:
@@ -196,7 +209,7 @@ impl Transport {
     fn unpack(&mut self, from: SocketPeer) -> Option<Frame> {
         loop {
             while self.chunks.pop_front_if(|chunk| chunk.is_empty()).is_some() {}
-            match read(self.chunks.front_mut()?, |fragment| self.paths.join(from, fragment)) {
+            match read(self.chunks.front_mut()?, |lane, it| self.paths.join(from, lane, it)) {
                 Ok(None) => {}
                 Ok(Some(Frame::Path(_))) | Err(_) => self.garbled += 1,
                 Ok(frame) => return frame,
@@ -236,13 +249,16 @@ impl Transport {
 /// the rest of the chunk is dropped.
 fn read(
     chunk: &mut Bytes,
-    join: impl FnOnce(Fragment) -> Option<Bytes>,
+    join: impl FnOnce(Option<Lane>, Fragment) -> Option<Bytes>,
 ) -> Result<Option<Frame>, Malformed> {
     let mut whole = mem::take(chunk);
     let reader = &mut Reader::new(&whole);
-    let frame = match reader.take_if(FRAGMENT) {
-        true => join(Fragment::decode(reader)?).map(|it| Frame::decode(&mut Reader::new(&it))),
-        false => Some(Ok(wrap(path::Message::decode(reader)?))),
+    let frame = match whole.first() {
+        Some(&tag) if tag == FRAGMENT || Lane::of(tag).is_some() => {
+            let joined = join(Lane::of(reader.byte()?), Fragment::decode(reader)?);
+            joined.map(|it| Frame::decode(&mut Reader::new(&it)))
+        }
+        _ => Some(Ok(wrap(path::Message::decode(reader)?))),
     };
     let read = whole.len() - reader.remaining();
     whole.advance(read);

@@ -26,6 +26,7 @@ mod builder;
 mod events;
 pub mod gauges;
 mod handlers;
+pub mod hosting;
 mod keys;
 pub mod map;
 mod memory;

@@ -8,6 +8,7 @@ use core::time::Duration;
 use sha2::{Digest, Sha256};
 
 use super::config::TICK;
+use super::hosting::{Guard, ProtocolError, Registry};
 use super::lifecycle::Lifecycle;
 use super::map::{Replication, Snapshot};
 use super::roll_call::RollCall;
@@ -21,8 +22,8 @@ use crate::keys::KeyRing;
 use crate::protocols::lifecycle::{self, Trust};
 use crate::trace::Title;
 use crate::transport::Transport;
-use crate::wire::Label;
-use crate::{Bias, Peer, SocketPeer};
+use crate::wire::{Label, Wire};
+use crate::{Bias, Peer, Protocol, SocketPeer};
 
 /// What an [`Endpoint`] needs besides its [`Config`]; see [`Endpoint::builder`].
 #[derive(Clone, Debug, Default)]
@@ -35,6 +36,7 @@ pub struct EndpointBuilder {
     driver: DriverConfig,
     snapshot: Option<Snapshot>,
     handover: Option<Handover>,
+    protocols: Registry,
 }
 
 /// What a node takes over from one whose address is gone.
@@ -70,6 +72,9 @@ pub enum StartError {
         "the stored map belongs to the cluster {0:?}; use that label, or another data directory"
     )]
     OtherCluster(String),
+    /// A protocol cannot be hosted.
+    #[error(transparent)]
+    Protocol(#[from] ProtocolError),
 }
 
 impl EndpointBuilder {
@@ -113,6 +118,23 @@ impl EndpointBuilder {
         Self { handover: Some(former.handover()), ..self }
     }
 
+    /// [Hosts](super::hosting) a protocol, which starts in this state. Its neighbours are the live members that
+    /// host one with the same name and version. Change the version whenever its messages change.
+    pub fn protocol<X>(mut self, name: &str, version: u32, protocol: X) -> Self
+    where
+        X: Protocol<SocketPeer, Message: Wire>,
+    {
+        self.protocols.add(name, version, protocol);
+        self
+    }
+
+    /// Shared with the tokio adapter; not part of the public API.
+    #[doc(hidden)]
+    pub fn guard_protocols(mut self, guard: Guard) -> Self {
+        self.protocols.guard = guard;
+        self
+    }
+
     /// Records up to 64 MiB of the machine's steps under this description; see
     /// [`Endpoint::take_trace`].
     pub fn record(mut self, about: &str) -> Self {
@@ -146,7 +168,7 @@ impl EndpointBuilder {
         entropy: &[u8; 32],
         now: Duration,
     ) -> Result<Endpoint, StartError> {
-        let Self { config, seeds, rng_seed, trust, driver, snapshot, handover } = self;
+        let Self { config, seeds, rng_seed, trust, driver, snapshot, handover, protocols } = self;
         let contacts = || seeds.iter().copied().map(SocketPeer::contact);
         if id.names_no_process() {
             return Err(StartError::Identity(id));
@@ -206,7 +228,7 @@ impl EndpointBuilder {
             history,
             rng_seed.rotate_left(16),
         );
-        let services = Services::new(&view, broadcast, map);
+        let services = Services::new(&view, broadcast, map, protocols.start(&view, rng_seed)?);
         Ok(Endpoint::new(view, host, lifecycle, roll_call, transport, services, start))
     }
 }

@@ -33,12 +33,14 @@ pub enum Capability {
     Queries,
     /// The statistics of [gauges](super::gauges).
     Statistics,
+    /// It says which protocols it [hosts](super::hosting).
+    Hosting,
 }
 
 impl Capability {
     /// In the order of their bits. New ones go to the end.
-    const ALL: [Self; 5] =
-        [Self::Processing, Self::Map, Self::Topics, Self::Queries, Self::Statistics];
+    const ALL: [Self; 6] =
+        [Self::Processing, Self::Map, Self::Topics, Self::Queries, Self::Statistics, Self::Hosting];
 
     fn bit(self) -> u64 {
         1 << self as u32
@@ -53,6 +55,7 @@ impl fmt::Display for Capability {
             Self::Topics => "topics",
             Self::Queries => "queries",
             Self::Statistics => "statistics",
+            Self::Hosting => "hosting",
         })
     }
 }

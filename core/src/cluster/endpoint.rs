@@ -1,6 +1,7 @@
 //! The parts of a node, and the calls that drive it.
 
 mod dispatch;
+mod hosting;
 mod map;
 mod members;
 mod messages;

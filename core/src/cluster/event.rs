@@ -9,6 +9,7 @@ use core::time::Duration;
 use bytes::Bytes;
 
 use super::gauges::{CollectionId, Stats};
+use super::hosting::Problem;
 use super::map::WriteId;
 use super::topics::PublicationId;
 use super::{Capability, Hit, KeyList, Member, Rotation, RotationError, SearchId, Size};
@@ -310,6 +311,15 @@ pub enum Warning {
         key: String,
         /// How far its timestamp is in the future.
         ahead: Duration,
+    },
+    /// A [hosted protocol](super::hosting) has a problem. At most once a minute for each kind.
+    #[error("the protocol `{name}` {problem}")]
+    #[non_exhaustive]
+    Protocol {
+        /// Its name.
+        name: String,
+        /// The problem.
+        problem: Problem,
     },
 }
 

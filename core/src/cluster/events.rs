@@ -1,12 +1,15 @@
 //! The events that the application has not polled, and the rate limit of warnings.
 
 use alloc::collections::VecDeque;
+use core::mem::Discriminant;
 use core::net::SocketAddr;
 use core::time::Duration;
 
+use super::hosting::Problem;
 use super::{Capability, Event, EventQueue, Warning};
 use crate::SocketPeer;
 use crate::driver::Mismatch;
+use crate::transport::path::Lane;
 
 /// The time before a warning is repeated, and how many different ones it may contain.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
@@ -32,6 +35,7 @@ pub(super) enum Subject {
     Clock,
     FutureWrite,
     Ephemeral,
+    Protocol(Lane, Discriminant<Problem>),
 }
 
 impl Events {

@@ -5,6 +5,7 @@ pub(super) mod broadcast;
 pub(super) mod error;
 pub mod gauges;
 mod hosted;
+pub mod hosting;
 pub(super) mod keys;
 pub mod map;
 pub mod queries;
@@ -18,6 +19,7 @@ use core::time::Duration;
 
 use self::broadcast::Broadcast;
 use self::gauges::Monitoring;
+use self::hosting::Hosting;
 use self::keys::KeyJobs;
 use self::map::Replication;
 use self::queries::Querying;
@@ -74,27 +76,35 @@ pub(super) struct Services {
     pub(super) topics: Messaging,
     pub(super) queries: Querying,
     pub(super) gauges: Monitoring,
+    pub(super) hosting: Hosting,
     pub(super) keys: KeyJobs,
     pub(super) search: Searches,
     pub(super) size: Estimator,
 }
 
 impl Services {
-    pub(super) fn new(view: &View, broadcast: Broadcast, map: Replication) -> Self {
+    pub(super) fn new(
+        view: &View,
+        broadcast: Broadcast,
+        map: Replication,
+        hosting: Hosting,
+    ) -> Self {
         let (config, (keys, search, size)) = (&view.config, Default::default());
         let (topics, queries, gauges) =
             (Messaging::new(config), Querying::new(config), Monitoring::new(config));
-        Self { broadcast, map, topics, queries, gauges, keys, search, size }
+        Self { broadcast, map, topics, queries, gauges, hosting, keys, search, size }
     }
 
-    pub(super) fn all(&self) -> [&dyn Service; 5] {
-        let Self { broadcast, map, topics, queries, gauges, keys: _, search: _, size: _ } = self;
-        [broadcast, map, topics, queries, gauges]
+    pub(super) fn all(&self) -> [&dyn Service; 6] {
+        let Self { broadcast, map, topics, queries, gauges, hosting, keys: _, search: _, size: _ } =
+            self;
+        [broadcast, map, topics, queries, gauges, hosting]
     }
 
-    pub(super) fn all_mut(&mut self) -> [&mut dyn Service; 5] {
-        let Self { broadcast, map, topics, queries, gauges, keys: _, search: _, size: _ } = self;
-        [broadcast, map, topics, queries, gauges]
+    pub(super) fn all_mut(&mut self) -> [&mut dyn Service; 6] {
+        let Self { broadcast, map, topics, queries, gauges, hosting, keys: _, search: _, size: _ } =
+            self;
+        [broadcast, map, topics, queries, gauges, hosting]
     }
 
     pub(super) fn unflushed(&self) -> Option<Unflushed> {
@@ -114,6 +124,8 @@ impl Services {
             Frame::Topics(message) => self.topics.on_message(cx, from, message),
             Frame::Queries(message) => self.queries.on_message(cx, from, message),
             Frame::Gauges(message) => self.gauges.on_message(cx, from, message),
+            Frame::Negotiation(message) => self.hosting.on_negotiation(cx, from, message),
+            Frame::Hosted(id, message) => self.hosting.on_message(cx, from, &id, message),
             Frame::Extension(Extension::Processing(message)) => {
                 self.broadcast.on_processing(cx, from, message)
             }

@@ -3,11 +3,13 @@
 //! The first byte selects the layer. Release f6fc386 drops an [`Extension`] with a warning, so one is
 //! sent only in reply to a later release, on request of the application, or to reach a silent member.
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::path::Packet;
 use crate::SocketPeer;
 use crate::protocols::lifecycle::Stage;
+use crate::protocols::negotiation::{self, ProtocolId};
 use crate::protocols::{gauges, map, queries, reach, topics};
 use crate::stacks::standard::Message;
 use crate::wire::{Malformed, Reader, Wire, Writer};
@@ -22,6 +24,11 @@ const MAP: u8 = 5;
 const TOPICS: u8 = 6;
 const QUERIES: u8 = 7;
 const GAUGES: u8 = 8;
+const NEGOTIATION: u8 = 9;
+const HOSTED: u8 = 10;
+
+/// The longest message of a hosted protocol: a payload of 1 MiB, and its other fields.
+pub(crate) const MAX_HOSTED: usize = (1 << 20) + (64 << 10);
 
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) enum Frame {
@@ -32,6 +39,9 @@ pub(crate) enum Frame {
     Topics(topics::Message),
     Queries(queries::Message),
     Gauges(gauges::Message<SocketPeer>),
+    Negotiation(negotiation::Message),
+    /// An encoded message of a hosted protocol.
+    Hosted(ProtocolId, Bytes),
 }
 
 /// New variants go to the end.
@@ -94,6 +104,11 @@ impl Wire for Frame {
             Self::Topics(message) => tagged(TOPICS, message, frame),
             Self::Queries(message) => tagged(QUERIES, message, frame),
             Self::Gauges(message) => tagged(GAUGES, message, frame),
+            Self::Negotiation(message) => tagged(NEGOTIATION, message, frame),
+            Self::Hosted(protocol, message) => {
+                tagged(HOSTED, protocol, frame);
+                frame.tail(message);
+            }
         }
     }
 
@@ -105,6 +120,10 @@ impl Wire for Frame {
             () if frame.take_if(TOPICS) => topics::Message::decode(frame).map(Self::Topics),
             () if frame.take_if(QUERIES) => queries::Message::decode(frame).map(Self::Queries),
             () if frame.take_if(GAUGES) => gauges::Message::decode(frame).map(Self::Gauges),
+            () if frame.take_if(NEGOTIATION) => Wire::decode(frame).map(Self::Negotiation),
+            () if frame.take_if(HOSTED) => {
+                Ok(Self::Hosted(Wire::decode(frame)?, frame.tail(MAX_HOSTED)?))
+            }
             () => Message::decode(frame).map(Self::Machine),
         }
     }
@@ -126,6 +145,19 @@ mod tests {
     use crate::wire::{Header, Label, decode_frame, encode_frame, encode_header};
 
     proptest! {
+        #[test]
+        fn any_frame_of_hosting_is_refused_or_reads_back(
+            tag in NEGOTIATION..=HOSTED,
+            fields in "(\x00|\x01[\x00-\x02])?[\x00-\x02]?([\x01\x02][ab.*]{1,2}[\x00-\x7f]){0,2}",
+        ) {
+            let (bytes, mut again) = (Bytes::from([&[tag], fields.as_bytes()].concat()), Vec::new());
+            let reader = &mut Reader::new(&bytes);
+            if let Ok(frame) = Frame::decode(reader) {
+                crate::wire::encode_message(&frame, &mut again);
+                prop_assert_eq!(again, &bytes[..bytes.len() - reader.remaining()]);
+            }
+        }
+
         #[test]
         fn any_extension_is_refused_or_reads_back(kind in 0..8_u8, fields in prop::collection::vec(0..4_u8, 0..12)) {
             let label = Label::new("test").expect("it is short");

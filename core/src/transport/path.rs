@@ -6,6 +6,7 @@
 //! If a path gives up, the machines see a loss, which they repair as on any network.
 
 mod congestion;
+mod lanes;
 mod queue;
 mod receiver;
 mod rtt;
@@ -13,6 +14,7 @@ mod sender;
 
 use core::time::Duration;
 
+pub(crate) use lanes::Lane;
 pub(crate) use receiver::Receiver;
 pub(crate) use rtt::Rtt;
 pub(crate) use sender::{Scratch, Sender};

@@ -1,7 +1,7 @@
 //! The [paths](super::path) to all peers: their deadlines, and the bounds on what they take together.
 
 use alloc::boxed::Box;
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::mem;
 use core::time::Duration;
@@ -10,7 +10,9 @@ use bytes::Bytes;
 use hashbrown::hash_map::{Entry, HashMap};
 
 use super::frame::Frame;
-use super::path::{Bulk, Fragment, Incoming, Message, Packet, Receiver, Rtt, Scratch, Sender};
+use super::path::{
+    Bulk, Fragment, Incoming, Lane, Message, Packet, Receiver, Rtt, Scratch, Sender,
+};
 use crate::SocketPeer;
 
 /// The most paths. Our choice: twice the longest member list, for all members and for clients.
@@ -25,6 +27,9 @@ const SHORT_QUEUE: usize = 16;
 /// The most bytes of bulk frames that wait in a path. The paths share most of them.
 const BULK_QUEUE: usize = 4 << 20;
 
+/// The same for each lane. Our choice: two of the longest messages.
+const LANE_QUEUE: usize = 2 << 20;
+
 /// With this many of them, a path is backlogged. Our choice: a millisecond of a fast link.
 const BACKLOG: usize = 128 << 10;
 
@@ -35,6 +40,7 @@ const BACKLOGGED: usize = 64;
 const REORDERED: usize = 4 << 20;
 
 /// The most bytes of incomplete frames, in all paths. Our choice: the longest values of 32 writers.
+/// The lanes have as many again.
 const REASSEMBLY: usize = 32 << 20;
 
 const HELLO_INTERVAL: Duration = Duration::from_secs(1);
@@ -61,6 +67,7 @@ pub(crate) struct Paths {
     queued: usize,
     reordered: usize,
     reassembling: usize,
+    reassembling_in_lanes: usize,
     /// The paths on which many bulk frames may wait.
     backlogged: BTreeSet<SocketPeer>,
     scratch: Scratch,
@@ -74,6 +81,7 @@ struct Path {
     sender: Sender,
     receiver: Receiver,
     incoming: Incoming,
+    incoming_in_lanes: BTreeMap<Lane, Incoming>,
     /// When the peer may be asked again whether it supports paths.
     next_hello: Duration,
     is_ready: bool,
@@ -104,6 +112,16 @@ impl Paths {
     /// Whether paced frames are backlogged on a path whose peer answers.
     pub(crate) fn is_congested(&self) -> bool {
         self.backlogged().any(|it| it.bulk.paced_bytes() >= BACKLOG && !it.is_stalled())
+    }
+
+    /// Whether a lane is backlogged on the path to a peer that answers.
+    pub(crate) fn is_lane_congested(&self, peer: SocketPeer, lane: Lane) -> bool {
+        self.sender(peer).is_some_and(|it| it.lanes.bytes(lane) >= BACKLOG && !it.is_stalled())
+    }
+
+    /// Whether the peer has acknowledged all that was queued for it, or has stopped answering.
+    pub(crate) fn is_flushed(&self, peer: SocketPeer) -> bool {
+        self.sender(peer).is_none_or(|it| it.deadline().is_none() || it.is_stalled())
     }
 
     pub(crate) fn has_capacity_for_reply(&self) -> bool {
@@ -163,6 +181,21 @@ impl Paths {
         }
     }
 
+    /// Returns `false` if the lane is full.
+    pub(super) fn push_in_lane(
+        &mut self,
+        now: Duration,
+        to: SocketPeer,
+        lane: Lane,
+        bulk: &Bulk,
+    ) -> bool {
+        let push = |Path { sender, .. }: &mut Path| {
+            (sender.lanes.bytes(lane) < LANE_QUEUE)
+                .then(|| sender.lanes.push(lane, bulk.clone(), sender.next_number()))
+        };
+        self.with(now, to, push).flatten().is_some()
+    }
+
     /// Whether to ask the peer now whether it supports paths.
     pub(super) fn take_hello(&mut self, now: Duration, to: SocketPeer) -> bool {
         let take = |path: &mut Path| {
@@ -212,11 +245,22 @@ impl Paths {
     }
 
     /// Returns the frame that a fragment completes.
-    pub(super) fn join(&mut self, from: SocketPeer, fragment: Fragment) -> Option<Bytes> {
-        let incoming = &mut self.table.get_mut(&from)?.incoming;
+    pub(super) fn join(
+        &mut self,
+        from: SocketPeer,
+        lane: Option<Lane>,
+        fragment: Fragment,
+    ) -> Option<Bytes> {
+        let path = self.table.get_mut(&from)?;
+        let (incoming, total) = match lane {
+            None => (&mut path.incoming, &mut self.reassembling),
+            Some(it) => {
+                (path.incoming_in_lanes.entry(it).or_default(), &mut self.reassembling_in_lanes)
+            }
+        };
         let before = incoming.buffered();
-        let frame = incoming.join(fragment, self.reassembling < REASSEMBLY);
-        self.reassembling = self.reassembling + incoming.buffered() - before;
+        let frame = incoming.join(fragment, *total < REASSEMBLY);
+        *total = *total + incoming.buffered() - before;
         self.dropped += incoming.take_dropped();
         frame
     }
@@ -249,6 +293,10 @@ impl Paths {
                 let incomplete = mem::take(&mut path.incoming).buffered();
                 self.reassembling -= incomplete;
                 self.dropped += u64::from(incomplete > 0);
+                for incoming in mem::take(&mut path.incoming_in_lanes).values() {
+                    self.reassembling_in_lanes -= incoming.buffered();
+                    self.dropped += u64::from(incoming.buffered() > 0);
+                }
             }
             let is_kept = !is_idle || now < path.used_at + IDLE || is_neighbor(peer);
             if !is_kept {
@@ -309,6 +357,7 @@ impl Paths {
                     sender: Sender::new(self.first_number, guess, self.max_datagram),
                     receiver: Receiver::default(),
                     incoming: Incoming::default(),
+                    incoming_in_lanes: BTreeMap::new(),
                     next_hello: now,
                     is_ready: false,
                     deadline: None,

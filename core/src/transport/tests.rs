@@ -46,6 +46,18 @@ fn frames_beyond_the_queue_of_a_path_are_counted() {
 }
 
 #[test]
+fn a_full_lane_delays_neither_the_services_nor_another_lane() {
+    let (mut one, mut two, lanes) = (transport(1), transport(2), Vec::from_iter(Lane::all()));
+    let mut is_queued = |lane: usize, bytes| {
+        one.send_in_lane(Duration::ZERO, peer(2), lanes[lane], &Bulk::new(&answer(bytes)))
+    };
+    assert_eq!([1 << 20; 3].map(|bytes| is_queued(0, bytes)), [true, true, false]);
+    assert!(is_queued(lanes.len() - 1, 50_000));
+    send(&mut one, 10_000);
+    assert!(deliver(&mut one, &mut two) == [10_000, 50_000, 1 << 20, 1 << 20].map(answer));
+}
+
+#[test]
 fn frames_for_a_peer_without_paths_are_counted() {
     let mut one = transport(1);
     (0..3).for_each(|_| send(&mut one, 10));

@@ -9,12 +9,14 @@ use std::{fmt, io};
 use rumormill_core::cluster::{Config, EndpointBuilder, NotReady, StartError};
 use rumormill_core::endpoint::Mismatch;
 use rumormill_core::unstable::lifecycle;
-use rumormill_core::{Bias, SocketPeer};
+use rumormill_core::wire::Wire;
+use rumormill_core::{Bias, Protocol, SocketPeer};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::addresses::{check_advertised, check_advertised_ip};
 use super::advertise::{Advertise, routes};
+use super::hosting::catch_panic;
 use super::keys::{KeyStore, StoreKeys};
 use super::map::{Store, StoreError};
 use super::network::Network;
@@ -132,7 +134,7 @@ impl Default for ClusterBuilder {
             wants_thread: false,
             catalogue: Arc::new(Memory::default()),
             network: Network::System,
-            endpoint: EndpointBuilder::default(),
+            endpoint: EndpointBuilder::default().guard_protocols(catch_panic),
         }
     }
 }
@@ -251,6 +253,17 @@ impl ClusterBuilder {
         Self { wants_thread: true, ..self }
     }
 
+    /// [Hosts](super::hosting) a protocol, which starts in this state; see [`Cluster::protocol`]. Its neighbours are the
+    /// live members that host one with the same name and version. Change the version whenever its messages change.
+    ///
+    /// [`join`](Self::join) then also waits until the protocol has started with its first neighbours.
+    pub fn protocol<X>(self, name: &str, version: u32, protocol: X) -> Self
+    where
+        X: Protocol<SocketPeer, Message: Wire>,
+    {
+        Self { endpoint: self.endpoint.protocol(name, version, protocol), ..self }
+    }
+
     /// Runs on an in-memory network instead of a socket.
     pub fn network(self, network: &MemoryNetwork) -> Self {
         Self { network: Network::Memory(network.clone()), ..self }
@@ -354,7 +367,10 @@ impl ClusterBuilder {
             let longest = cluster.config().probe_interval() * FOUNDING_INTERVALS;
             let _judged_below = timeout(longest, cluster.ready()).await;
         }
-        let Err(reason) = cluster.readiness() else { return Ok(cluster) };
+        let Err(reason) = cluster.readiness() else {
+            cluster.protocols_started().await;
+            return Ok(cluster);
+        };
         let _nothing_was_sent = cluster.leave_within(Duration::ZERO).await;
         Err(JoinError::NotJoined { seeds: self.seeds.clone(), reason })
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::mem;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Poll, Waker};
 
 use rumormill_core::SocketPeer;
@@ -36,6 +37,9 @@ pub(super) struct Waiters {
     pub(super) queries: Streams<QueryId>,
     pub(super) publications: Calls<PublicationId, Outcome<SocketPeer>>,
     pub(super) collections: Calls<CollectionId, Stats>,
+    /// By the name of the protocol, and the number of the stream.
+    pub(super) notices: Streams<(Arc<str>, u64)>,
+    numbered: u64,
 }
 
 /// Calls that wait for one result each.
@@ -51,6 +55,11 @@ impl Waiters {
             self.messages.retain(|_, reporter| !reporter.is_closed());
         }
         self.messages.insert(sequence, reporter);
+    }
+
+    pub(super) fn number_stream(&mut self) -> u64 {
+        self.numbered += 1;
+        self.numbered
     }
 
     /// Passes an event to the call that waits for it. Returns it if it concerns others.
@@ -85,6 +94,10 @@ impl Waiters {
         }
         while let Some(id) = endpoint.poll_replied() {
             self.queries.remove(id).into_iter().for_each(Waker::wake);
+        }
+        while let Some(name) = endpoint.poll_notified() {
+            let notified = self.notices.0.extract_if(.., |key, _| name == &*key.0);
+            notified.for_each(|(_, waker)| waker.wake());
         }
         let changed = self.watches.0.extract_if(.., |id, _| endpoint.has_changes(*id));
         changed.for_each(|(_, waker)| waker.wake());

@@ -5,6 +5,8 @@ mod consumers;
 mod encryption;
 mod executors;
 mod founding;
+mod hosting;
+mod isolation;
 mod joining;
 mod keys;
 mod leaving;

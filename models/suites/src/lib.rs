@@ -27,6 +27,7 @@ mod map;
 mod member;
 mod membership;
 mod mongering;
+mod negotiation;
 mod neighbors;
 mod path;
 mod periodic_gossip;
@@ -122,6 +123,7 @@ pub fn catalogue() -> Vec<Suite> {
         topics::suites(),
         queries::suites(),
         gauges::suites(),
+        negotiation::suites(),
         rendezvous::suites(),
         roll_call::suites(),
         handshake::suites(),

@@ -14,7 +14,8 @@ use serde::{Deserialize, Serialize};
 use super::Chunk;
 use crate::wire::{Malformed, Reader, Wire, encode_message};
 
-/// Begins a fragment within a chunk. No message of the broadcast begins with it.
+/// Begins a fragment within a chunk. No message of the broadcast begins with it, or with the next tags,
+/// which are those of the lanes.
 pub(crate) const FRAGMENT: u8 = 0x40;
 
 /// The longest frame. Our choice: the longest value of the map, behind a batch of others.
@@ -133,6 +134,10 @@ impl Outgoing {
 
     /// Fills a chunk up to `limit`.
     pub fn fill(&mut self, chunk: &mut Vec<u8>, limit: usize) {
+        self.fill_tagged(FRAGMENT, chunk, limit);
+    }
+
+    pub(crate) fn fill_tagged(&mut self, tag: u8, chunk: &mut Vec<u8>, limit: usize) {
         while let Some(frame) = self.frames.front()
             && chunk.len() + 2 * OVERHEAD <= limit
         {
@@ -140,7 +145,7 @@ impl Outgoing {
             let (is_first, is_last, length) =
                 (self.offset == 0, end == frame.len(), end - self.offset);
             let flags = u8::from(is_first) | u8::from(is_last) << 1;
-            encode_message(&Header(FRAGMENT, flags, self.position, length as u64), chunk);
+            encode_message(&Header(tag, flags, self.position, length as u64), chunk);
             frame.slices(self.offset, end).into_iter().for_each(|it| chunk.extend_from_slice(it));
             (self.position, self.offset) = (self.position.wrapping_add(length as u64), end);
             if is_last {

@@ -7,6 +7,7 @@ use core::time::Duration;
 use bytes::{Bytes, BytesMut};
 
 use super::congestion::Congestion;
+use super::lanes::Lanes;
 use super::queue::Queue;
 use super::{ACK_DELAY, Message, Rtt};
 use crate::SocketPeer;
@@ -30,6 +31,7 @@ pub(crate) struct Sender {
     congestion: Congestion,
     queue: Queue,
     pub(crate) bulk: Outgoing,
+    pub(crate) lanes: Lanes,
     /// Whether the peer is known to support paths. Until then, bulk frames wait.
     pub(crate) is_open: bool,
     buffer: SendBuffer<Duration>,
@@ -73,6 +75,7 @@ impl Sender {
             congestion: Congestion::new(max_datagram),
             queue: Queue::default(),
             bulk: Outgoing::new(first),
+            lanes: Lanes::default(),
             is_open: false,
             buffer: SendBuffer::new(first),
             sent_at: Duration::ZERO,
@@ -107,7 +110,8 @@ impl Sender {
 
     /// Drops all that is not acknowledged, and frees the memory.
     pub(crate) fn clear(&mut self) {
-        self.buffer.dropped += (mem::take(&mut self.queue).len() + self.bulk.clear()) as u64;
+        self.buffer.dropped +=
+            (mem::take(&mut self.queue).len() + self.bulk.clear() + self.lanes.clear()) as u64;
         self.buffer.abandon();
     }
 
@@ -132,7 +136,8 @@ impl Sender {
 
     /// When the next chunk may be sent, if there is one and the window allows it.
     fn release(&self) -> Option<Duration> {
-        let has_new = self.queue.len() > 0 || self.is_open && self.bulk.bytes() > 0;
+        let has_frames = self.bulk.bytes() > 0 || !self.lanes.is_empty();
+        let has_new = self.queue.len() > 0 || self.is_open && has_frames;
         let release = || self.congestion.release(self.buffer.in_flight, self.rtt.smoothed());
         self.buffer.has_chunk(has_new).then(release)?
     }
@@ -166,12 +171,17 @@ impl Sender {
             None => self.buffer.send(now, limit, |number| {
                 let encoded = &mut scratch.encoded;
                 encoded.clear();
-                // Messages and bulk frames take turns in coming first.
+                // The lanes, bulk frames and messages take turns in coming first.
+                if number.is_multiple_of(3) {
+                    self.lanes.rotate();
+                    self.lanes.fill(encoded, limit);
+                }
                 if number.is_multiple_of(2) {
                     self.bulk.fill(encoded, limit);
                 }
                 while self.queue.pop_if(|message| append(message, encoded, limit)) {}
                 self.bulk.fill(encoded, limit);
+                self.lanes.fill(encoded, limit);
                 scratch.freeze()
             }),
         };

@@ -13,6 +13,7 @@ mod lifecycle;
 mod map;
 mod member;
 mod membership;
+mod negotiation;
 mod neighbors;
 mod path;
 mod periodic_gossip;
@@ -70,6 +71,7 @@ const BY_PROTOCOL: &[&[Bug]] = &[
     handshake::BUGS,
     lifecycle::BUGS,
     roll_call::BUGS,
+    negotiation::BUGS,
 ];
 
 const COUNT: usize = {

@@ -148,13 +148,14 @@ fn every_protocol_has_a_seeded_bug() {
 
 /// The machines that the node runs beside its stack: where each defines its requests, and where its
 /// suites make them.
-const HOSTED: [(&str, &[&str]); 9] = [
+const HOSTED: [(&str, &[&str]); 10] = [
     ("gauges/settings.rs", &["gauges.rs"]),
     ("key_rotation/messages.rs", &["key_rotation.rs"]),
     ("lifecycle/history.rs", &["lifecycle/history.rs"]),
     ("lifecycle/interface.rs", &["lifecycle/host.rs", "lifecycle/list.rs"]),
     ("lifecycle/synchronization.rs", &["lifecycle/synchronization.rs"]),
     ("map/settings.rs", &["map.rs", "map/host.rs"]),
+    ("negotiation.rs", &["negotiation.rs"]),
     ("queries/settings.rs", &["queries.rs"]),
     ("roll_call.rs", &["roll_call.rs"]),
     ("topics/settings.rs", &["topics/user.rs"]),

@@ -1,0 +1,244 @@
+//! Protocols of the application, hosted in an [`Endpoint`](crate::cluster::Endpoint).
+//!
+//! The node provides a [`Protocol`] with neighbours, timers, random draws and encrypted, congestion-controlled
+//! paths. A tick is a millisecond.
+//!
+//! - **Neighbours** are the live members that host the same name and version. The protocol cannot change them.
+//! - **It starts** when the node has joined, and each live member has named its protocols or has been silent
+//!   for the [stall timeout](crate::cluster::Config::stall_timeout). Later neighbours arrive in `on_neighbor`.
+//! - **Messages** are retransmitted, but are lost if a peer stops answering, or beyond the quota. The
+//!   protocol is not told.
+//! - **It ends** when the node leaves, as soon as it [is flushed](Protocol::is_flushed). The node then waits
+//!   for the messages that are on their way. The state is not stored.
+//!
+//! Each protocol has this quota. [`Traffic`] counts what is dropped.
+//!
+//! | what | limit | beyond it |
+//! |---|---|---|
+//! | an encoded message | 1 MiB, and 64 KiB for further fields | it is dropped |
+//! | steps; each 2 kB of messages count as another | 100,000 a second | timers, messages and requests wait |
+//! | messages to be sent | 2 MiB for each member, 32 MiB in all | requests wait long before; then the newest are dropped |
+//! | messages to be handled | 16 MiB | the newest are dropped |
+//! | unread notices | 16 MiB | the oldest are dropped |
+//!
+//! Nothing limits the size of the state, or the time of a step: a handler that blocks stops the whole node.
+
+mod error;
+mod instance;
+mod mailbox;
+mod queue;
+mod quota;
+mod registry;
+mod runner;
+mod status;
+
+use alloc::vec::Vec;
+use core::any::Any;
+use core::time::Duration;
+
+use bytes::Bytes;
+
+pub use self::error::{Problem, ProtocolError};
+pub(crate) use self::registry::{Guard, Registry};
+use self::runner::Runner;
+pub use self::status::{Exclusion, ProtocolStatus, Traffic};
+use super::Service;
+use super::hosted::Hosted;
+use crate::cluster::config::ticks;
+use crate::cluster::context::Cx;
+use crate::cluster::lifecycle::Standing;
+use crate::cluster::view::View;
+use crate::cluster::{Capability, Member};
+use crate::protocols::negotiation::{Message, Negotiation, ProtocolId, Request};
+use crate::subject::Subject;
+use crate::transport::frame::Frame;
+use crate::transport::path::Class;
+use crate::{Event, Protocol, SocketPeer};
+
+pub(crate) struct Hosting {
+    negotiation: Hosted<Negotiation<SocketPeer>>,
+    runners: Vec<Runner>,
+    /// When the protocols start even though a member is silent.
+    start_by: Option<Duration>,
+}
+
+impl Hosting {
+    fn new(view: &View, runners: Vec<Runner>) -> Self {
+        let table = runners.iter().map(|it| it.id().clone()).collect();
+        let machine = Negotiation::new(table, ticks(view.config.gossip_interval));
+        Self { negotiation: Hosted::new(machine, send, 0), runners, start_by: None }
+    }
+
+    pub(crate) fn is_starting(&self) -> bool {
+        self.runners.iter().any(Runner::is_starting)
+    }
+
+    pub(crate) fn state<X: Protocol<SocketPeer>>(&self, name: &str) -> Result<&X, ProtocolError> {
+        self.runners[self.find(name)?].state()
+    }
+
+    pub(crate) fn request(
+        &mut self,
+        cx: &mut Cx<'_>,
+        name: &str,
+        request: &dyn Any,
+    ) -> Result<(), ProtocolError> {
+        if cx.standing.is_leaving() {
+            return Err(ProtocolError::Closed);
+        }
+        let index = self.find(name)?;
+        self.advance(cx);
+        let result = self.runners[index].request(cx, request);
+        self.advance(cx);
+        result
+    }
+
+    pub(crate) fn poll_notice<X: Protocol<SocketPeer>>(
+        &mut self,
+        name: &str,
+    ) -> Result<Option<X::Notice>, ProtocolError> {
+        let index = self.find(name)?;
+        self.runners[index].poll_notice::<X>()
+    }
+
+    pub(crate) fn poll_notified(&mut self) -> Option<Subject> {
+        self.runners.iter_mut().find_map(Runner::poll_notified)
+    }
+
+    pub(crate) fn status(&self, view: &View) -> Vec<ProtocolStatus> {
+        let status = |runner: &Runner| {
+            let mut status = runner.status();
+            for id in view.ids().filter(|id| view.is_live(*id) && *id != view.id()) {
+                match exclusion(&self.negotiation.machine, view, id, runner.id()) {
+                    None => status.neighbors.push(view.describe(id)),
+                    Some(reason) => status.others.push((view.describe(id), reason)),
+                }
+            }
+            status
+        };
+        self.runners.iter().map(status).collect()
+    }
+
+    pub(super) fn on_negotiation(&mut self, cx: &mut Cx<'_>, from: SocketPeer, message: Message) {
+        if cx.view.serves(from) {
+            self.negotiation.step(cx, Event::Message { from, message });
+            self.advance(cx);
+        }
+    }
+
+    pub(super) fn on_message(
+        &mut self,
+        cx: &mut Cx<'_>,
+        from: SocketPeer,
+        id: &ProtocolId,
+        message: Bytes,
+    ) {
+        match self.runners.iter_mut().find(|it| it.id() == id) {
+            Some(runner) if cx.view.serves(from) => runner.receive(cx, from, &message),
+            Some(_) => cx.metrics.refuse("the sender of a hosted protocol's message is no member"),
+            None => cx.metrics.refuse("this node does not host the protocol of a message"),
+        }
+        self.advance(cx);
+    }
+
+    fn find(&self, name: &str) -> Result<usize, ProtocolError> {
+        let index = self.runners.iter().position(|it| it.id().name == name);
+        index.ok_or_else(|| ProtocolError::Unknown(name.into()))
+    }
+
+    fn track(&mut self, cx: &mut Cx<'_>, id: SocketPeer) {
+        let is_up = id != cx.view.id() && is_reachable(cx.view, id);
+        if is_up != self.negotiation.machine.links.contains_key(&id) {
+            let request = if is_up { Request::Up(id) } else { Request::Down(id) };
+            self.negotiation.step(cx, Event::Request(request));
+        }
+    }
+
+    /// Follows the negotiation, and lets each protocol take the steps that are due.
+    fn advance(&mut self, cx: &mut Cx<'_>) {
+        while let Some(id) = self.negotiation.host.poll_notice() {
+            for runner in &mut self.runners {
+                let exclusion = exclusion(&self.negotiation.machine, cx.view, id, runner.id());
+                runner.on_member(cx, id, exclusion);
+            }
+        }
+        if self.is_starting() && (self.start_by.is_some() || cx.standing.has_joined()) {
+            let deadline = *self.start_by.get_or_insert(cx.now + cx.view.config.stall_timeout);
+            if self.negotiation.machine.is_settled() || deadline <= cx.now {
+                self.runners.iter_mut().for_each(|runner| runner.start(cx));
+            }
+        }
+        for runner in &mut self.runners {
+            runner.run(cx);
+            if runner.panic().is_some() && self.negotiation.machine.table.contains(runner.id()) {
+                self.negotiation.step(cx, Event::Request(Request::Withdraw(runner.id().clone())));
+            }
+        }
+    }
+}
+
+impl Service for Hosting {
+    fn deadline(&self, view: &View) -> Option<Duration> {
+        let runners = self.runners.iter().filter_map(|it| it.deadline(view.now));
+        let start = self.start_by.filter(|_| self.is_starting());
+        runners.chain(start).chain(self.negotiation.host.deadline()).min()
+    }
+
+    fn on_timeout(&mut self, cx: &mut Cx<'_>) {
+        self.negotiation.fire_timers(cx);
+        self.advance(cx);
+    }
+
+    fn on_member(&mut self, cx: &mut Cx<'_>, id: SocketPeer) {
+        if !self.runners.is_empty() {
+            self.track(cx, id);
+            self.advance(cx);
+        }
+    }
+
+    fn review(&mut self, cx: &mut Cx<'_>, _: &[Member]) {
+        if !self.runners.is_empty() {
+            let linked = Vec::from_iter(self.negotiation.machine.links.keys().copied());
+            linked.into_iter().chain(cx.view.ids()).for_each(|id| self.track(cx, id));
+            self.advance(cx);
+        }
+    }
+
+    fn flush(&mut self, cx: &mut Cx<'_>) {
+        self.advance(cx);
+    }
+
+    fn is_flushed(&self, _: Standing<'_>) -> bool {
+        self.runners.iter().all(Runner::has_ended)
+    }
+
+    fn close(&mut self, cx: &mut Cx<'_>, after_flush: bool) {
+        self.runners.iter_mut().for_each(|runner| runner.close(cx, after_flush));
+    }
+}
+
+/// Whether a member may be sent the frames of hosting.
+fn is_reachable(view: &View, id: SocketPeer) -> bool {
+    view.is_live(id) && !view.lacks(id, Capability::Hosting)
+}
+
+/// Why a member is no neighbour of a protocol.
+fn exclusion(
+    negotiation: &Negotiation<SocketPeer>,
+    view: &View,
+    member: SocketPeer,
+    protocol: &ProtocolId,
+) -> Option<Exclusion> {
+    let table = negotiation.links.get(&member).and_then(|link| link.table.as_ref());
+    match table.map(|table| table.iter().find(|it| it.name == protocol.name)) {
+        Some(Some(theirs)) if theirs == protocol => None,
+        Some(Some(theirs)) => Some(Exclusion::Version(theirs.version)),
+        Some(None) => Some(Exclusion::NotHosted),
+        None if view.lacks(member, Capability::Hosting) => Some(Exclusion::Unsupported),
+        None => Some(Exclusion::Silent),
+    }
+}
+
+fn send(cx: &mut Cx<'_>, to: &[SocketPeer], message: Message) {
+    cx.send_bulk(to, Class::Plain, &Frame::Negotiation(message), Bytes::new());
+}

@@ -1,0 +1,92 @@
+//! The errors and the warnings of hosted protocols.
+
+use alloc::string::String;
+
+use crate::MAX_REQUESTS;
+use crate::cluster::Member;
+use crate::protocols::negotiation::MAX_PROTOCOLS;
+use crate::subject::InvalidSubject;
+use crate::wire::Malformed;
+
+/// Why a protocol cannot be hosted, or a call about one has failed.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum ProtocolError {
+    /// This name is invalid. The rules are those of a topic.
+    #[error("a protocol cannot be called {0:?}: {1}")]
+    InvalidName(String, InvalidSubject),
+    /// Two protocols have this name.
+    #[error("two protocols are called `{0}`; give each a name of its own")]
+    Duplicate(String),
+    /// There are more than 16.
+    #[error("a node hosts at most {MAX_PROTOCOLS} protocols; combine some with `stack!`")]
+    TooMany,
+    /// The node is a client, or part of an overlay.
+    #[error(
+        "hosting needs the member list, which a client and an overlay do not have; use the low-level driver"
+    )]
+    NoMemberList,
+    /// The node hosts no protocol of this name.
+    #[error("this node hosts no protocol `{0}`; add it with the builder's `protocol`")]
+    Unknown(String),
+    /// The protocol of that name has this type.
+    #[error("the protocol of this name is a `{0}`; ask for that type")]
+    OtherType(&'static str),
+    /// The node has not joined, or the members have yet to name their protocols.
+    #[error("the protocol waits for its first neighbours; try again later")]
+    Starting,
+    /// Backpressure: the protocol [has no room](crate::Protocol::has_room), or earlier requests have used up its quota.
+    #[error("the protocol has no capacity for the request; try again later")]
+    Blocked,
+    /// This number of notices was dropped.
+    #[error("{0} notices were dropped; read them sooner")]
+    Lagged(u64),
+    /// The protocol has panicked with this message, and is stopped. An `Endpoint` alone catches no panic.
+    #[error("the protocol has panicked, and stays stopped until the node restarts: {0}")]
+    Panicked(String),
+    /// The node is leaving, or has stopped.
+    #[error("the node has left the cluster; start a new one")]
+    Closed,
+}
+
+impl ProtocolError {
+    /// Whether the same request may succeed after the node has handled a datagram or a timeout.
+    #[must_use]
+    pub fn is_transient(&self) -> bool {
+        matches!(self, Self::Starting | Self::Blocked)
+    }
+}
+
+/// What a [warning](crate::cluster::Warning::Protocol) says about a hosted protocol.
+#[derive(Clone, PartialEq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Problem {
+    /// It has panicked with this message, and is stopped.
+    #[error("has panicked, and stays stopped until the node restarts: {0}")]
+    Panicked(String),
+    /// A step has tried to change the neighbours, or has exceeded [`MAX_REQUESTS`].
+    #[error(
+        "has tried to change its neighbours, which needs the low-level driver, or to pass more than \
+         {MAX_REQUESTS} requests between its layers in one step"
+    )]
+    Refused,
+    /// A message of this length was dropped.
+    #[error(
+        "has sent a message of {0} bytes, which was dropped; split it into parts of up to 1 MiB"
+    )]
+    TooLong(usize),
+    /// A message was dropped because a queue was full.
+    #[error(
+        "sends more than the network or the nodes can take, so messages were dropped; send less, or less often"
+    )]
+    OverQuota,
+    /// A message of this member was dropped.
+    #[error("cannot decode a message of {0}: {1}; change the version whenever the messages change")]
+    Undecodable(Member, Malformed),
+    /// This member hosts this other version.
+    #[error("has version {1} at {0}, which is therefore no neighbour; upgrade the older one")]
+    OtherVersion(Member, u32),
+    /// The node has left before it was [flushed](crate::Protocol::is_flushed), or its messages had arrived.
+    #[error("was not flushed when the node left, so its latest requests may be lost")]
+    Unflushed,
+}

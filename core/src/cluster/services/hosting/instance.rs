@@ -1,0 +1,132 @@
+//! Erases the types of a protocol. Only this file is compiled for each.
+
+use alloc::vec::Vec;
+use core::any::{Any, type_name};
+use core::mem;
+use core::time::Duration;
+
+use bytes::Bytes;
+use postcard::ser_flavors::Size;
+
+use super::ProtocolError;
+use super::queue::Queue;
+use crate::cluster::config::TICK;
+use crate::driver::{Host, Input, Work};
+use crate::wire::{Malformed, Reader, Wire, encode_message};
+use crate::{Change, Event, Neighborhood, Protocol, SocketPeer};
+
+/// The cause of a step.
+#[derive(Clone, Copy)]
+pub(super) enum Cause<'a> {
+    Start,
+    Message(SocketPeer, &'a Bytes),
+    /// The earliest timer, which is due.
+    Timer,
+    Request(&'a dyn Any),
+    Change(Change<SocketPeer>),
+}
+
+/// Takes an encoded message and its destinations.
+type Sink<'a> = &'a mut dyn FnMut(&[SocketPeer], Vec<u8>);
+
+pub(super) trait Instance: Any + Send + Sync {
+    fn step(
+        &mut self,
+        now: Duration,
+        view: &Neighborhood<SocketPeer>,
+        cause: Cause<'_>,
+        send: Sink<'_>,
+    ) -> Result<(), Malformed>;
+    fn deadline(&self) -> Option<Duration>;
+    fn has_room(&self, request: &dyn Any) -> bool;
+    fn is_flushed(&self, view: &Neighborhood<SocketPeer>) -> bool;
+    fn work(&self) -> Work;
+    fn type_name(&self) -> &'static str;
+}
+
+pub(super) struct Typed<X: Protocol<SocketPeer>> {
+    pub(super) machine: X,
+    host: Host<X>,
+    notices: Queue<X::Notice>,
+    /// The dropped notices that the application has learned of.
+    reported: u64,
+}
+
+impl<X: Protocol<SocketPeer>> Typed<X> {
+    pub(super) fn new(machine: X, seed: u64) -> Self {
+        Self { machine, host: Host::new(TICK, seed), notices: Queue::new(), reported: 0 }
+    }
+
+    pub(super) fn poll_notice(&mut self) -> Result<Option<X::Notice>, ProtocolError> {
+        let missed = self.host.work.missed;
+        match missed - mem::replace(&mut self.reported, missed) {
+            0 => Ok(self.notices.pop()),
+            dropped => Err(ProtocolError::Lagged(dropped)),
+        }
+    }
+
+    fn keep_notices(&mut self) {
+        while let Some(notice) = self.host.poll_notice() {
+            while self.notices.is_full() && self.notices.pop().is_some() {
+                self.host.work.missed += 1;
+            }
+            let length = postcard::serialize_with_flavor(&notice, Size::default());
+            self.notices.push(notice, length.unwrap_or_default());
+        }
+    }
+
+    fn request(request: &dyn Any) -> &X::Request {
+        request.downcast_ref().expect("the endpoint has checked the type")
+    }
+}
+
+impl<X: Protocol<SocketPeer, Message: Wire>> Instance for Typed<X> {
+    fn step(
+        &mut self,
+        now: Duration,
+        view: &Neighborhood<SocketPeer>,
+        cause: Cause<'_>,
+        send: Sink<'_>,
+    ) -> Result<(), Malformed> {
+        let input = match cause {
+            Cause::Start => Input::Event(Event::Start),
+            Cause::Message(from, it) => Input::Event(Event::Message { from, message: decode(it)? }),
+            Cause::Timer => Input::Event(self.host.pop_due(now).expect("it is due")),
+            Cause::Request(it) => Input::Event(Event::Request(Self::request(it).clone())),
+            Cause::Change(change) => Input::Change(change),
+        };
+        for (to, message) in self.host.step_beside(now, &mut self.machine, view, input) {
+            let mut encoded = Vec::new();
+            encode_message(&message, &mut encoded);
+            send(&to, encoded);
+        }
+        self.keep_notices();
+        Ok(())
+    }
+
+    fn deadline(&self) -> Option<Duration> {
+        self.host.deadline()
+    }
+
+    fn has_room(&self, request: &dyn Any) -> bool {
+        self.machine.has_room(Self::request(request))
+    }
+
+    fn is_flushed(&self, view: &Neighborhood<SocketPeer>) -> bool {
+        self.machine.is_flushed(view)
+    }
+
+    fn work(&self) -> Work {
+        self.host.work
+    }
+
+    fn type_name(&self) -> &'static str {
+        type_name::<X>()
+    }
+}
+
+fn decode<M: Wire>(bytes: &Bytes) -> Result<M, Malformed> {
+    let reader = &mut Reader::new(bytes);
+    let message = M::decode(reader)?;
+    if reader.remaining() > 0 { Err(Malformed::Trailing) } else { Ok(message) }
+}

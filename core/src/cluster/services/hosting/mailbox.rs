@@ -1,0 +1,112 @@
+//! The messages to and from one protocol, within its quota.
+
+use alloc::vec::Vec;
+use core::mem;
+
+use bytes::Bytes;
+
+use super::queue::Queue;
+use super::quota::Quota;
+use super::{Problem, Traffic, is_reachable};
+use crate::SocketPeer;
+use crate::cluster::Warning;
+use crate::cluster::context::Cx;
+use crate::cluster::events::Subject;
+use crate::protocols::negotiation::ProtocolId;
+use crate::transport::frame::{Frame, MAX_HOSTED};
+use crate::transport::path::{Bulk, Lane};
+use crate::wire::{Malformed, encode_message};
+
+pub(super) struct Mailbox {
+    pub(super) id: ProtocolId,
+    pub(super) lane: Lane,
+    /// What precedes each message in its frame.
+    header: Bytes,
+    pub(super) inbox: Queue<(SocketPeer, Bytes)>,
+    pub(super) quota: Quota,
+    pub(super) traffic: Traffic,
+}
+
+impl Mailbox {
+    pub(super) fn new(id: ProtocolId, lane: Lane) -> Self {
+        let (mut header, quota, traffic) = Default::default();
+        encode_message(&Frame::Hosted(id.clone(), Bytes::new()), &mut header);
+        Self { id, lane, header: header.into(), inbox: Queue::new(), quota, traffic }
+    }
+
+    pub(super) fn receive(&mut self, cx: &mut Cx<'_>, from: SocketPeer, message: &[u8]) {
+        if !self.enqueue(from, message) {
+            self.note_excess(cx, 1);
+        }
+    }
+
+    /// Accounts for a message from the inbox.
+    pub(super) fn on_handled(
+        &mut self,
+        cx: &mut Cx<'_>,
+        from: SocketPeer,
+        length: usize,
+        decoded: Result<(), Malformed>,
+    ) {
+        self.quota.charge_bytes(cx.now, length);
+        if let Err(why) = decoded {
+            self.traffic.undecodable += 1;
+            return self.warn(cx, Problem::Undecodable(cx.view.describe(from), why));
+        }
+        self.traffic.received += 1;
+        self.traffic.received_bytes += length as u64;
+    }
+
+    pub(super) fn send(&mut self, cx: &mut Cx<'_>, to: &[SocketPeer], message: Vec<u8>) {
+        let length = message.len();
+        let Some(message) = self.quota.admit(cx.now, message, to.len()) else {
+            return self.note_excess(cx, to.len());
+        };
+        if length > MAX_HOSTED {
+            self.traffic.too_long += to.len() as u64;
+            return self.warn(cx, Problem::TooLong(length));
+        }
+        let frame = Bulk::of(self.header.clone(), message.clone());
+        for &peer in to {
+            let is_queued = if peer == cx.view.id() {
+                self.enqueue(peer, &message)
+            } else if is_reachable(cx.view, peer) {
+                cx.transport.send_in_lane(cx.now, peer, self.lane, &frame)
+            } else {
+                self.traffic.unreachable += 1;
+                continue;
+            };
+            if is_queued {
+                self.traffic.sent += 1;
+                self.traffic.sent_bytes += length as u64;
+            } else {
+                self.note_excess(cx, 1);
+            }
+        }
+    }
+
+    /// Only the problems that can recur are rate-limited.
+    pub(super) fn warn(&self, cx: &mut Cx<'_>, problem: Problem) {
+        let subject = Subject::Protocol(self.lane, mem::discriminant(&problem));
+        let is_final = matches!(problem, Problem::Panicked(_) | Problem::Unflushed);
+        let warning = Warning::Protocol { name: self.id.name.as_str().into(), problem };
+        match is_final {
+            true => cx.events.warn(warning),
+            false => cx.events.warn_about(cx.now, subject, warning),
+        }
+    }
+
+    /// The message is copied, so that it keeps no larger buffer in memory.
+    fn enqueue(&mut self, from: SocketPeer, message: &[u8]) -> bool {
+        let fits = !self.inbox.is_full();
+        if fits {
+            self.inbox.push((from, Bytes::copy_from_slice(message)), message.len());
+        }
+        fits
+    }
+
+    fn note_excess(&mut self, cx: &mut Cx<'_>, messages: usize) {
+        self.traffic.over_quota += messages as u64;
+        self.warn(cx, Problem::OverQuota);
+    }
+}

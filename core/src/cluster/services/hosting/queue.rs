@@ -1,0 +1,39 @@
+//! A queue that knows how much memory its items take.
+
+use alloc::collections::VecDeque;
+
+/// The bytes at which it is full. Our choice: as for the events that nobody reads.
+const CAPACITY: usize = 16 << 20;
+
+/// What an item costs besides its encoded length.
+pub(super) const OVERHEAD: usize = 128;
+
+pub(super) struct Queue<T> {
+    items: VecDeque<(T, usize)>,
+    bytes: usize,
+}
+
+impl<T> Queue<T> {
+    pub(super) fn new() -> Self {
+        Self { items: VecDeque::new(), bytes: 0 }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.items.is_empty()
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.bytes >= CAPACITY
+    }
+
+    pub(super) fn push(&mut self, item: T, length: usize) {
+        self.bytes += length + OVERHEAD;
+        self.items.push_back((item, length));
+    }
+
+    pub(super) fn pop(&mut self) -> Option<T> {
+        let (item, length) = self.items.pop_front()?;
+        self.bytes -= length + OVERHEAD;
+        Some(item)
+    }
+}

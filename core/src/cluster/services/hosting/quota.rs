@@ -1,0 +1,102 @@
+//! A protocol's share of the node's time, and of the memory of its paths.
+
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::sync::atomic::AtomicUsize;
+use core::sync::atomic::Ordering::Relaxed;
+use core::time::Duration;
+
+use bytes::Bytes;
+
+use super::queue::OVERHEAD;
+
+/// The core reads no clock, so work has a nominal cost. Our choices: several times that of a simple handler.
+pub(super) const STEP: Duration = Duration::from_micros(10);
+const NANOS_PER_BYTE: u64 = 5;
+
+/// The work that may be done at once. Our choice: a few times the resolution of a runtime's timers.
+pub(super) const BURST: Duration = Duration::from_millis(4);
+
+/// The most bytes of messages that wait in all paths.
+const QUEUED: usize = 32 << 20;
+
+#[derive(Default)]
+pub(super) struct Quota {
+    /// A leaky bucket: when the work so far would be done.
+    busy_until: Duration,
+    queued: Arc<AtomicUsize>,
+}
+
+impl Quota {
+    /// The work that is not paid for yet.
+    pub(super) fn debt(&self, now: Duration) -> Duration {
+        self.busy_until.saturating_sub(now)
+    }
+
+    pub(super) fn allows_step(&self, now: Duration) -> bool {
+        self.debt(now) < BURST
+    }
+
+    /// When waiting steps should go on.
+    pub(super) fn resumes_at(&self) -> Duration {
+        self.busy_until.saturating_sub(BURST / 2)
+    }
+
+    pub(super) fn charge(&mut self, now: Duration, work: Duration) {
+        self.busy_until = self.busy_until.max(now) + work;
+    }
+
+    pub(super) fn charge_bytes(&mut self, now: Duration, bytes: usize) {
+        self.charge(now, Duration::from_nanos(bytes as u64 * NANOS_PER_BYTE));
+    }
+
+    /// Counts a message until all its destinations have released it. `None` if too many wait.
+    pub(super) fn admit(
+        &mut self,
+        now: Duration,
+        message: Vec<u8>,
+        destinations: usize,
+    ) -> Option<Bytes> {
+        let size = message.len() + destinations * OVERHEAD;
+        self.charge_bytes(now, size);
+        (self.queued.load(Relaxed) < QUEUED).then(|| {
+            self.queued.fetch_add(size, Relaxed);
+            Bytes::from_owner(Counted { message, size, queued: Arc::clone(&self.queued) })
+        })
+    }
+}
+
+struct Counted {
+    message: Vec<u8>,
+    size: usize,
+    queued: Arc<AtomicUsize>,
+}
+
+impl AsRef<[u8]> for Counted {
+    fn as_ref(&self) -> &[u8] {
+        &self.message
+    }
+}
+
+impl Drop for Counted {
+    fn drop(&mut self) {
+        self.queued.fetch_sub(self.size, Relaxed);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_message_counts_until_its_last_copy_is_dropped() {
+        let mut quota = Quota::default();
+        let mut admit = |length| quota.admit(Duration::ZERO, alloc::vec![0; length], 2);
+        let first = admit(QUEUED).expect("nothing waits");
+        for copy in [first.clone(), first] {
+            assert_eq!(admit(1), None);
+            drop(copy);
+        }
+        assert!(admit(1).is_some());
+    }
+}

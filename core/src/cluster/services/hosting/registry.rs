@@ -1,0 +1,79 @@
+//! The protocols that a builder has been given.
+
+use alloc::boxed::Box;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::fmt;
+use core::panic::{AssertUnwindSafe, RefUnwindSafe};
+
+use siphasher::sip::SipHasher13;
+
+use super::instance::{Instance, Typed};
+use super::mailbox::Mailbox;
+use super::runner::Runner;
+use super::{Hosting, ProtocolError};
+use crate::cluster::view::View;
+use crate::protocols::negotiation::ProtocolId;
+use crate::subject::Subject;
+use crate::transport::path::Lane;
+use crate::wire::Wire;
+use crate::{Protocol, SocketPeer};
+
+/// Runs code of a protocol. Returns the message of a panic, which only `std` can catch.
+pub(crate) type Guard = fn(&mut dyn FnMut()) -> Result<(), String>;
+
+/// Makes an instance in the initial state, from its random seed.
+type Factory = Arc<dyn Fn(u64) -> Box<dyn Instance> + Send + Sync + RefUnwindSafe>;
+
+#[derive(Clone)]
+pub(crate) struct Registry {
+    protocols: Vec<(String, u32, Factory)>,
+    pub(crate) guard: Guard,
+}
+
+impl Registry {
+    pub(crate) fn add<X>(&mut self, name: &str, version: u32, initial: X)
+    where
+        X: Protocol<SocketPeer, Message: Wire>,
+    {
+        // It is only ever cloned.
+        let initial = AssertUnwindSafe(initial);
+        let factory: Factory = Arc::new(move |seed| Box::new(Typed::new(X::clone(&initial), seed)));
+        self.protocols.push((name.into(), version, factory));
+    }
+
+    pub(crate) fn start(self, view: &View, seed: u64) -> Result<Hosting, ProtocolError> {
+        let (mut runners, mut lanes) = (Vec::<Runner>::new(), Lane::all());
+        for (text, version, factory) in self.protocols {
+            if view.list().is_none() {
+                return Err(ProtocolError::NoMemberList);
+            } else if runners.iter().any(|it| it.id().name == &*text) {
+                return Err(ProtocolError::Duplicate(text));
+            }
+            // Its draws do not depend on the other protocols.
+            let instance = factory(SipHasher13::new_with_keys(seed, 0).hash(text.as_bytes()));
+            let name = Subject::new(&text).map_err(|why| ProtocolError::InvalidName(text, why))?;
+            let (id, lane) =
+                (ProtocolId { name, version }, lanes.next().ok_or(ProtocolError::TooMany)?);
+            runners.push(Runner::new(view.id(), Mailbox::new(id, lane), instance, self.guard));
+        }
+        Ok(Hosting::new(view, runners))
+    }
+}
+
+impl Default for Registry {
+    fn default() -> Self {
+        let guard: Guard = |code| {
+            code();
+            Ok(())
+        };
+        Self { protocols: Vec::new(), guard }
+    }
+}
+
+impl fmt::Debug for Registry {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_map().entries(self.protocols.iter().map(|it| (&it.0, it.1))).finish()
+    }
+}

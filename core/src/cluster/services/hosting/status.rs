@@ -1,0 +1,82 @@
+//! What an operator sees of a hosted protocol.
+
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::cluster::Member;
+
+/// The members and the traffic of a hosted protocol.
+#[derive(Clone, PartialEq, Debug, Default)]
+#[non_exhaustive]
+pub struct ProtocolStatus {
+    /// Its name.
+    pub name: String,
+    /// Its version.
+    pub version: u32,
+    /// Whether it has started, and has not stopped.
+    pub running: bool,
+    /// The message of the panic that has stopped it.
+    pub panic: Option<String>,
+    /// The other live members that run it.
+    pub neighbors: Vec<Member>,
+    /// The live members that do not.
+    pub others: Vec<(Member, Exclusion)>,
+    /// Its counters.
+    pub traffic: Traffic,
+}
+
+/// Why a live member is no neighbour of a protocol.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Exclusion {
+    /// It hosts none of this name, or has stopped it.
+    NotHosted,
+    /// It hosts this other version.
+    Version(u32),
+    /// Its release cannot host protocols.
+    Unsupported,
+    /// It has yet to name its protocols.
+    Silent,
+}
+
+impl fmt::Display for Exclusion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NotHosted => f.write_str("does not run it"),
+            Self::Version(version) => write!(f, "runs version {version}"),
+            Self::Unsupported => f.write_str("runs a release without hosting"),
+            Self::Silent => f.write_str("has not answered yet"),
+        }
+    }
+}
+
+/// The counters of a hosted protocol since the start. A message counts once for each destination.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Traffic {
+    /// Messages that were queued. [`dropped_frames`](crate::cluster::Metrics::dropped_frames) counts those that
+    /// a path gives up afterwards.
+    pub sent: u64,
+    /// Their encoded length.
+    pub sent_bytes: u64,
+    /// Messages that the protocol has handled.
+    pub received: u64,
+    /// Their encoded length.
+    pub received_bytes: u64,
+    /// Messages in either direction that were dropped because a queue was full.
+    pub over_quota: u64,
+    /// Messages that were too long to be sent.
+    pub too_long: u64,
+    /// Messages that were not sent, because their destination is no live member that can host protocols.
+    pub unreachable: u64,
+    /// Messages that could not be decoded.
+    pub undecodable: u64,
+    /// Notices that were dropped because they were not read.
+    pub dropped_notices: u64,
+    /// Operations that were [refused](super::Problem::Refused).
+    pub refused: u64,
+}

@@ -1,0 +1,173 @@
+//! Negotiation: which members host which protocols.
+//!
+//! A node's *table* lists its protocols. It only shrinks, so its length serves as its version.
+//!
+//! ```text
+//! when a member q comes up, when the table shrinks, and then in every period until q is aware
+//!   send(OFFER, table) to q
+//! function Offer(q, theirs)
+//!   if q is up, or the table is empty then                ▷ A node that hosts nothing keeps no state
+//!     Learn(q, theirs); send(ANSWER, table, |theirs|) to q
+//! function Answer(q, theirs, length)
+//!   Learn(q, theirs); if length = |table| then q is aware
+//! function Learn(q, theirs)
+//!   keep the shortest table of q, until q goes down
+//! ```
+//!
+//! When a member returns, none of its tables may arrive after a shorter one from before. A path keeps that order.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use crate::subject::Subject;
+use crate::wire::{Malformed, Reader, Wire, Writer};
+use crate::{Context, Peer, Protocol, Ticks};
+
+/// The most protocols that a node hosts.
+pub const MAX_PROTOCOLS: usize = 16;
+
+/// The negotiation of one node. Its notice is the member whose table has changed.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub struct Negotiation<P: Peer> {
+    period: Ticks,
+    /// The protocols that this node runs.
+    pub table: Vec<ProtocolId>,
+    /// The members that are up.
+    pub links: BTreeMap<P, Link>,
+}
+
+/// What a node knows of a member.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+pub struct Link {
+    /// The member's table, once it has arrived.
+    pub table: Option<Vec<ProtocolId>>,
+    is_aware: bool,
+}
+
+/// Two nodes run the same protocol if both fields agree.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub struct ProtocolId {
+    /// Its name.
+    pub name: Subject,
+    /// Its version.
+    pub version: u32,
+}
+
+/// An offer or an answer.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub struct Message {
+    /// The length of the table that it answers.
+    answers: Option<u8>,
+    table: Vec<ProtocolId>,
+}
+
+/// The requests.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub enum Request<P: Peer> {
+    /// This member is live.
+    Up(P),
+    /// It no longer is.
+    Down(P),
+    /// This protocol has stopped.
+    Withdraw(ProtocolId),
+}
+
+impl<P: Peer> Negotiation<P> {
+    /// Creates a node with this table, and without members.
+    #[must_use]
+    pub fn new(table: Vec<ProtocolId>, period: Ticks) -> Self {
+        Self { period, table, links: BTreeMap::new() }
+    }
+
+    /// Whether this node and each member have each other's tables.
+    #[must_use]
+    pub fn is_settled(&self) -> bool {
+        self.links.values().all(|link| link.is_aware)
+    }
+
+    fn offer(&self, context: &mut Context<'_, P, Self>, to: &[P]) {
+        context.send(Message { answers: None, table: self.table.clone() }, to);
+    }
+
+    fn repeat(&self, context: &mut Context<'_, P, Self>) {
+        if !self.is_settled() {
+            let unaware = self.links.iter().filter(|(_, link)| !link.is_aware);
+            self.offer(context, &Vec::from_iter(unaware.map(|(member, _)| *member)));
+            context.set_timer(self.period, ());
+        }
+    }
+}
+
+impl<P: Peer> Protocol<P> for Negotiation<P> {
+    type Message = Message;
+    type Timer = ();
+    type Request = Request<P>;
+    type Notice = P;
+
+    fn on_message(&mut self, context: &mut Context<'_, P, Self>, from: P, message: Message) {
+        let Message { answers, table: theirs } = message;
+        if answers.is_none() && (self.links.contains_key(&from) || self.table.is_empty()) {
+            let answers = Some(theirs.len() as u8);
+            context.send(Message { answers, table: self.table.clone() }, &[from]);
+        }
+        let Some(link) = self.links.get_mut(&from) else { return };
+        link.is_aware |= answers == Some(self.table.len() as u8);
+        if link.table.as_ref().is_none_or(|known| theirs.len() < known.len()) {
+            link.table = Some(theirs);
+            context.notify(from);
+        }
+    }
+
+    fn on_timer(&mut self, context: &mut Context<'_, P, Self>, (): ()) {
+        self.repeat(context);
+    }
+
+    fn on_request(&mut self, context: &mut Context<'_, P, Self>, request: Request<P>) {
+        match request {
+            Request::Up(member) => {
+                if self.is_settled() {
+                    context.set_timer(self.period, ());
+                }
+                self.links.entry(member).or_default();
+                self.offer(context, &[member]);
+            }
+            Request::Down(member) => {
+                self.links.remove(&member);
+                context.notify(member);
+            }
+            Request::Withdraw(protocol) => {
+                self.table.retain(|it| *it != protocol);
+                self.links.values_mut().for_each(|link| link.is_aware = false);
+                self.repeat(context);
+            }
+        }
+    }
+}
+
+impl Wire for ProtocolId {
+    fn encode(&self, frame: &mut Writer<'_>) {
+        self.name.encode(frame);
+        frame.value(&self.version);
+    }
+
+    fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
+        Ok(Self { name: Subject::decode(frame)?, version: frame.value()? })
+    }
+}
+
+impl Wire for Message {
+    fn encode(&self, frame: &mut Writer<'_>) {
+        frame.value(&self.answers);
+        frame.list(&self.table, |frame, it| it.encode(frame));
+    }
+
+    fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let (answers, mut table) = (frame.value()?, frame.list(MAX_PROTOCOLS, ProtocolId::decode)?);
+        table.iter_mut().for_each(|it| it.name = it.name.detached());
+        Ok(Self { answers, table })
+    }
+}

@@ -1,0 +1,154 @@
+//! Protocols of the application, hosted in a [`Cluster`].
+//!
+//! The [core's module](rumormill_core::cluster::hosting) describes their neighbours, their start and their quota.
+//! If a handler panics, the node stops that protocol alone, and [warns](super::Warning::Protocol).
+//!
+//! ```
+//! use rumormill_core::protocols::renyi_erdos::{RenyiErdos, Request, Settings};
+//! use rumormill_core::{SocketPeer, Ticks, rumor, seen};
+//! use rumormill_tokio::cluster::{Cluster, MemoryNetwork};
+//!
+//! # #[tokio::main(flavor = "current_thread", start_paused = true)]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! # let network = MemoryNetwork::new(7);
+//! # let memory = seen::Memory { origins: 100, forget_after: None };
+//! # let settings = Settings { margin: 128, memory, period: Ticks(1000), max_payload: 1000 };
+//! type Rumors = RenyiErdos<SocketPeer>;
+//! let node = Cluster::builder().network(&network).protocol("rumors", 1, Rumors::new(settings));
+//! let first = node.clone().join().await?;
+//! let second = node.seed(first.address()).join().await?;
+//!
+//! let mut notices = first.protocol::<Rumors>("rumors")?.notices();
+//! second.protocol::<Rumors>("rumors")?.request(Request::Broadcast("hello".into())).await?;
+//! assert!(matches!(notices.next().await, Some(Ok(rumor::Notice::Delivered(_)))));
+//! # Ok(())
+//! # }
+//! ```
+
+use std::fmt;
+use std::marker::PhantomData;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::task::{Poll, Waker};
+
+pub use rumormill_core::cluster::hosting::*;
+use rumormill_core::{Protocol, SocketPeer};
+
+use super::shared::Shared;
+use super::stream::impl_stream;
+use super::{Cluster, Endpoint};
+
+const CHECKED: &str = "the name and the type were checked, and do not change";
+
+/// A hosted protocol; see [`Cluster::protocol`]. Like a clone of its `Cluster`, it keeps the node running.
+#[derive(Clone)]
+pub struct ProtocolHandle<X> {
+    cluster: Cluster,
+    name: Arc<str>,
+    protocol: PhantomData<fn() -> X>,
+}
+
+/// The notices of a hosted protocol, as a [`Stream`](futures_core::Stream); see [`ProtocolHandle::notices`].
+///
+/// It ends when the protocol or the node has stopped and all is read, and does not keep the node running.
+#[must_use = "a stream does nothing unless it is read"]
+pub struct Notices<T> {
+    shared: Arc<Shared>,
+    /// The name of the protocol, and the number of the stream.
+    key: (Arc<str>, u64),
+    poll: fn(&mut Endpoint, &str) -> Result<Option<T>, ProtocolError>,
+}
+
+impl Cluster {
+    /// The protocol that the node [hosts](super::ClusterBuilder::protocol) under this name.
+    ///
+    /// # Errors
+    /// If it hosts none of this name and type.
+    pub fn protocol<X: Protocol<SocketPeer>>(
+        &self,
+        name: &str,
+    ) -> Result<ProtocolHandle<X>, ProtocolError> {
+        self.shared.lock().endpoint.protocol::<X>(name)?;
+        Ok(ProtocolHandle { cluster: self.clone(), name: name.into(), protocol: PhantomData })
+    }
+
+    /// The members and the traffic of each hosted protocol.
+    #[must_use]
+    pub fn protocols(&self) -> Vec<ProtocolStatus> {
+        self.shared.lock().endpoint.protocols()
+    }
+
+    pub(super) async fn protocols_started(&self) {
+        let has_started = |node: &Endpoint| node.is_closed() || !node.are_protocols_starting();
+        self.shared.wait(|state, _| has_started(&state.endpoint).then_some(())).await;
+    }
+}
+
+impl<X: Protocol<SocketPeer>> ProtocolHandle<X> {
+    /// Waits until the protocol has started and has capacity, and lets it handle a request. If the future is dropped
+    /// before, the request was not made.
+    ///
+    /// # Errors
+    /// If the protocol has panicked, in this step or before, or the node has left.
+    pub async fn request(&self, request: X::Request) -> Result<(), ProtocolError> {
+        let retrying = self.cluster.shared.retry(ProtocolError::is_transient, |state, now| {
+            state.endpoint.protocol_request::<X>(now, &self.name, &request)
+        });
+        retrying.await
+    }
+
+    /// Reads the state between two steps, or as a panic has left it.
+    ///
+    /// The node is locked meanwhile: `read` should be brief, and deadlocks if it calls the node.
+    pub fn read<T>(&self, read: impl FnOnce(&X) -> T) -> T {
+        read(self.cluster.shared.lock().endpoint.protocol(&self.name).expect(CHECKED))
+    }
+
+    /// The notices that were not read yet, from the start on. Several streams share them: each notice goes to one.
+    ///
+    /// The protocol never waits for a reader. Beyond 16 MiB, [`ProtocolError::Lagged`] replaces the oldest notices.
+    pub fn notices(&self) -> Notices<X::Notice> {
+        let shared = Arc::clone(&self.cluster.shared);
+        let key = (Arc::clone(&self.name), shared.lock().waiters.number_stream());
+        Notices { shared, key, poll: Endpoint::poll_notice::<X> }
+    }
+
+    /// Its members and its traffic.
+    #[must_use]
+    pub fn status(&self) -> ProtocolStatus {
+        self.cluster.protocols().into_iter().find(|it| it.name == *self.name).expect(CHECKED)
+    }
+}
+
+impl<X> fmt::Debug for ProtocolHandle<X> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ProtocolHandle").field("name", &self.name).finish_non_exhaustive()
+    }
+}
+
+impl<T> Notices<T> {
+    fn pop(&self, waker: &Waker) -> Poll<Option<Result<T, ProtocolError>>> {
+        let mut state = self.shared.lock();
+        match (self.poll)(&mut state.endpoint, &self.key.0) {
+            Ok(None) if !state.is_closed() => state.waiters.notices.wait(self.key.clone(), waker),
+            Err(ProtocolError::Panicked(_)) => Poll::Ready(None),
+            result => Poll::Ready(result.transpose()),
+        }
+    }
+}
+
+impl_stream!(Notices<T>, Result<T, ProtocolError>, "notice or gap", try_next);
+
+impl<T> Drop for Notices<T> {
+    fn drop(&mut self) {
+        self.shared.lock().waiters.notices.remove(self.key.clone());
+    }
+}
+
+/// Runs code of a protocol, and returns the message of its panic.
+pub(super) fn catch_panic(code: &mut dyn FnMut()) -> Result<(), String> {
+    catch_unwind(AssertUnwindSafe(code)).map_err(|payload| match payload.downcast::<String>() {
+        Ok(message) => *message,
+        Err(payload) => payload.downcast_ref::<&str>().copied().unwrap_or("no message").into(),
+    })
+}
