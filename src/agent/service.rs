@@ -25,7 +25,7 @@ use tokio::task::yield_now;
 
 use super::prediction::Prediction;
 use super::protocol::Sent;
-use super::protocol::status::{Member, Message, Obstacle, Services, Status, Totals, now};
+use super::protocol::status::{Member, Message, Obstacle, Protocol, Services, Status, Totals, now};
 use super::protocol::text::beginning;
 use crate::cluster::{self, Cluster, Encryption, Metrics, NotReady, RecentMessage};
 use watch::Feeds;
@@ -155,6 +155,11 @@ impl Service {
                 queries_received: metrics.queries_received,
                 handler_failures: HANDLER_FAILURES.load(Relaxed),
             },
+            protocols: cluster
+                .protocols()
+                .into_iter()
+                .map(|it| (it.name.clone(), Protocol::new(it)))
+                .collect(),
             messages: messages.iter().map(|message| self.message(message, &prediction)).collect(),
             totals: Totals {
                 sent: metrics.sent,

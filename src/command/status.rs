@@ -6,7 +6,9 @@ use anyhow::Result;
 use clap::Args;
 use rumormill::agent::protocol::Answer;
 use rumormill::agent::protocol::request::{Nothing, Request};
-use rumormill::agent::protocol::status::{Member, Obstacle, Services, State, Totals, now};
+use rumormill::agent::protocol::status::{
+    Member, Obstacle, Protocol, Services, State, Totals, now,
+};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -51,6 +53,8 @@ struct Shown {
     gauges: BTreeMap<String, f64>,
     #[serde(default)]
     services: Services,
+    #[serde(default)]
+    protocols: BTreeMap<String, Protocol>,
 }
 
 #[derive(Deserialize)]
@@ -113,6 +117,11 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
             output.say(format_args!("map: {}", map(status)));
         }
         services(&shown.services, &shown.gauges).into_iter().for_each(|line| output.say(line));
+        for (name, it) in &shown.protocols {
+            let name = printable(name);
+            output.say(format_args!("protocol {name}, version {}: {}", it.version, protocol(it)));
+            participants(it, &shown.members).for_each(|line| output.say(line));
+        }
     }
     output.document(&status)?;
     Ok(Outcome::of(shown.ready))
@@ -197,6 +206,32 @@ fn services(counts: &Services, gauges: &BTreeMap<String, f64>) -> Vec<String> {
     ];
     let lines = lines.iter().filter(|(_, parts)| !parts.is_empty());
     lines.map(|(service, parts)| format!("{service}: {}", some_of(parts))).collect()
+}
+
+fn protocol(protocol: &Protocol) -> String {
+    let traffic = protocol.traffic;
+    let state = match &protocol.panic {
+        Some(message) => format!("stopped by a panic: {}", printable(message)),
+        None => if protocol.running { "running" } else { "not running" }.into(),
+    };
+    let [sent, received] = [traffic.sent, traffic.received].map(count);
+    let [out, in_] = [traffic.sent_bytes, traffic.received_bytes].map(bytes);
+    let mut text = format!("{state}; {sent} sent ({out}), {received} received ({in_})");
+    let dropped =
+        protocol.dropped().into_iter().chain([("unread notices", traffic.dropped_notices)]);
+    for (reason, number) in dropped.filter(|(_, number)| *number > 0) {
+        text += &format!(", {} dropped ({})", count(number), reason.replace('_', " "));
+    }
+    text
+}
+
+/// A line for the neighbours of a protocol, and one for each reason why other members are none.
+fn participants(protocol: &Protocol, members: &[Member]) -> impl Iterator<Item = String> {
+    let others = protocol.others.iter().map(|(reason, peers)| (&reason[..], peers));
+    [("neighbours", &protocol.neighbors)].into_iter().chain(others).map(|(title, peers)| {
+        let names = Vec::from_iter(members.iter().filter(|it| peers.contains(&it.peer)).map(name));
+        format!("  {title}: {}", if names.is_empty() { "none".into() } else { some_of(&names) })
+    })
 }
 
 /// Losses are named only if there are any.

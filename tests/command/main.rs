@@ -7,6 +7,8 @@ mod as_printed;
 mod check;
 #[cfg(feature = "command")]
 mod cluster;
+#[path = "../../examples/counter/counter.rs"]
+mod counter;
 #[cfg(feature = "command")]
 mod demo;
 #[cfg(feature = "command")]

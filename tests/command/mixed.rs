@@ -12,7 +12,9 @@ use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
 
+use crate::counter::{Add, Counter};
 use crate::process::{LIMIT, Running, finish, folder, piped};
+use rumormill::cluster::hosting::Exclusion;
 
 type Result<T = ()> = std::result::Result<T, Box<dyn Error>>;
 
@@ -250,7 +252,7 @@ fn the_map_topics_queries_and_statistics_work_across_releases() -> Result {
             let members = asker.call(&["members"], "");
             let line = members.lines().find(|it| it.starts_with(&format!("{} ", other.address)));
             assert!(line.is_some_and(|it| it.contains(version.trim())), "{members}");
-            assert!(!members.contains("lacks"), "{members}");
+            assert!(!members.replace("lacks hosting)", "").contains("lacks"), "{members}");
         }
         let [one, other] = agents.each_ref().map(|agent| agent.call(&["--version"], ""));
         assert_eq!(one == other, old == fs::canonicalize(&new)?, "each release has its version");
@@ -361,6 +363,27 @@ fn topics_queries_and_statistics_work_beside_a_released_node_which_is_named_as_l
 #[test]
 fn a_node_skips_the_history_of_a_released_one() -> Result {
     skip_history("mixed-history", released(), THIS_COMMAND.into())
+}
+
+#[test]
+fn a_hosted_protocol_runs_beside_a_released_node_and_sends_it_nothing_new() -> Result {
+    let [home] = homes("mixed-hosting");
+    let old = Agent::start(released(), &home, &[]);
+    let node = Cluster::builder().key_file(home.join("group.key")).seed(&old.address);
+    let node = node.protocol("counter", 1, Counter::new());
+    Runtime::new()?.block_on(async {
+        let a = node.clone().join().await?.protocol::<Counter<_>>("counter")?;
+        let b = node.join().await?.protocol::<Counter<_>>("counter")?;
+        a.request(Add(2)).await?;
+        assert_eq!(timeout(LIMIT, b.notices().next()).await?, Some(Ok(2)));
+        let is_today = released() == fs::canonicalize(THIS_COMMAND)?;
+        let reason = if is_today { Exclusion::NotHosted } else { Exclusion::Unsupported };
+        assert_eq!(Vec::from_iter(a.status().others.iter().map(|it| it.1)), [reason]);
+        Result::Ok(())
+    })?;
+    let status: Value = serde_json::from_str(&old.call(&["status", "--json"], ""))?;
+    assert_eq!(status["refused"], json!({}));
+    old.has_understood_all()
 }
 
 /// The releases before 854c48c lack the flag.

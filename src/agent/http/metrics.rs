@@ -1,10 +1,11 @@
 //! The metrics of a node in the Prometheus text format.
 
+use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use serde_json::{Value, json};
 
-use crate::agent::protocol::status::{Services, State, Status};
+use crate::agent::protocol::status::{Protocol, Services, State, Status};
 use crate::agent::protocol::text::escape;
 use crate::cluster::map::MapStatus;
 use crate::node::Counters;
@@ -110,6 +111,7 @@ pub(super) fn of(status: &Status) -> String {
     text.by_reason("refused_messages", "Messages that the protocols refused.", refused);
     map(&mut text, &status.map);
     services(&mut text, &status.services);
+    protocols(&mut text, &status.protocols);
     text.head("rumormill_gauge", "gauge", "The gauges of this node, by name.");
     for (name, value) in &status.gauges {
         text.sample("rumormill_gauge", &[("name", name)], value);
@@ -128,6 +130,30 @@ fn services(text: &mut Text, counts: &Services) {
         ("handler_failures", "Failed runs of handlers, and gaps.", counts.handler_failures),
     ] {
         text.counter(name, help, value);
+    }
+}
+
+fn protocols(text: &mut Text, protocols: &BTreeMap<String, Protocol>) {
+    let mut family = |what: &str, help, value: fn(&Protocol) -> u64| {
+        let metric = format!("rumormill_protocol_{what}");
+        text.head(&metric, if what.ends_with("_total") { "counter" } else { "gauge" }, help);
+        for (name, protocol) in protocols {
+            text.sample(&metric, &[("protocol", name)], value(protocol));
+        }
+    };
+    family("running", "Whether a hosted protocol runs.", |it| it.running.into());
+    family("neighbors", "Other live members that run it.", |it| it.neighbors.len() as u64);
+    family("sent_messages_total", "Messages that it sent.", |it| it.traffic.sent);
+    family("sent_bytes_total", "Bytes of these messages.", |it| it.traffic.sent_bytes);
+    family("received_messages_total", "Messages that it handled.", |it| it.traffic.received);
+    family("received_bytes_total", "Bytes of these messages.", |it| it.traffic.received_bytes);
+    family("dropped_notices_total", "Notices dropped unread.", |it| it.traffic.dropped_notices);
+    let dropped = "rumormill_protocol_dropped_messages_total";
+    text.head(dropped, "counter", "Messages of a hosted protocol that were dropped.");
+    for (name, protocol) in protocols {
+        for (reason, count) in protocol.dropped() {
+            text.sample(dropped, &[("protocol", name), ("reason", reason)], count);
+        }
     }
 }
 

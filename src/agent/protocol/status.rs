@@ -5,6 +5,7 @@ use std::time::SystemTime;
 
 use serde::{Deserialize, Serialize};
 
+use crate::cluster::hosting::{ProtocolStatus, Traffic};
 use crate::cluster::map::MapStatus;
 use crate::cluster::{self, MemberState, NotReady};
 use crate::node::Counters;
@@ -49,6 +50,8 @@ pub struct Status {
     /// The gauges of this node.
     pub gauges: BTreeMap<String, f64>,
     pub services: Services,
+    /// The hosted protocols, by name.
+    pub protocols: BTreeMap<String, Protocol>,
     /// The latest messages.
     pub messages: Vec<Message>,
     pub totals: Totals,
@@ -229,6 +232,44 @@ pub struct Message {
     pub prediction: Option<f64>,
     /// When `reach` was last seen to grow.
     pub grown: u64,
+}
+
+/// A protocol that the application hosts. Members are named as in [`Member::peer`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Protocol {
+    pub version: u32,
+    pub running: bool,
+    /// The message of the panic that has stopped it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub panic: Option<String>,
+    /// The other live members that run it.
+    pub neighbors: Vec<String>,
+    /// The live members that do not, by the reason.
+    pub others: BTreeMap<String, Vec<String>>,
+    pub traffic: Traffic,
+}
+
+impl Protocol {
+    pub fn new(status: ProtocolStatus) -> Self {
+        let ProtocolStatus { version, running, panic, traffic, .. } = status;
+        let neighbors = status.neighbors.iter().map(|it| it.id().to_string()).collect();
+        let mut others = BTreeMap::<_, Vec<_>>::new();
+        for (member, reason) in status.others {
+            others.entry(reason.to_string()).or_default().push(member.id().to_string());
+        }
+        Self { version, running, panic, neighbors, others, traffic }
+    }
+
+    /// The messages that were dropped, by reason.
+    pub fn dropped(&self) -> [(&'static str, u64); 4] {
+        let Traffic { over_quota, too_long, unreachable, undecodable, .. } = self.traffic;
+        [
+            ("over_quota", over_quota),
+            ("too_long", too_long),
+            ("unreachable", unreachable),
+            ("undecodable", undecodable),
+        ]
+    }
 }
 
 /// Counters of topics, queries and handlers since the start.

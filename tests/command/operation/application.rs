@@ -9,6 +9,7 @@ use tokio::time::timeout;
 
 use super::Nodes;
 use super::http::{TOKEN, ask, get};
+use crate::counter::{Add, Counter};
 use crate::process::LIMIT;
 
 type Result<T = ()> = std::result::Result<T, Box<dyn Error>>;
@@ -55,6 +56,37 @@ fn an_application_is_operated_like_the_command() -> Result {
     drop(cluster);
     seed.says_aside(&format!("left: {at}"));
     assert_eq!(watcher.finish().code, Some(0));
+    Ok(())
+}
+
+#[test]
+fn the_status_and_the_metrics_show_a_hosted_protocol() -> Result {
+    let (nodes, runtime) = (Nodes::of("hosting"), Runtime::new()?);
+    let (_seed, at_seed) = nodes.node(&[]);
+    let (a, b, site) = runtime.block_on(async {
+        let node = Cluster::builder().seed(&at_seed).protocol("counter", 3, Counter::new());
+        let (a, b) = (node.clone().join().await?, node.name("b").join().await?);
+        b.protocol::<Counter<_>>("counter")?.request(Add(2)).await?;
+        assert_eq!(
+            timeout(LIMIT, a.protocol::<Counter<_>>("counter")?.notices().next()).await?,
+            Some(Ok(2))
+        );
+        agent::serve_control_socket_in(&a, &nodes.sockets)?;
+        let site = agent::serve_http(&a, "127.0.0.1:0").await?.address().to_string();
+        Result::Ok((a, b, site))
+    })?;
+    let status = nodes.ask(&["status", "--node", &a.address().to_string()], "").out;
+    let members = format!("  neighbours: {} (b)\n  does not run it: {at_seed}", b.address());
+    assert!(
+        status.contains("protocol counter, version 3: running; ") && status.contains(&members),
+        "{status}"
+    );
+    let metrics = get(&site, "/metrics").2;
+    let value = |name| {
+        let sample = format!("rumormill_protocol_{name}{{protocol=\"counter\"}} ");
+        metrics.lines().find_map(|line| line.strip_prefix(&sample)?.parse::<u64>().ok())
+    };
+    assert!(value("neighbors") == Some(1) && value("received_bytes_total") > Some(0), "{metrics}");
     Ok(())
 }
 
