@@ -50,6 +50,7 @@ mod report;
 mod requirement;
 mod run;
 mod search;
+mod sections;
 #[cfg(unix)]
 mod selection;
 #[cfg(unix)]

@@ -23,12 +23,13 @@ use crate::protocols::key_rotation;
 use crate::wire::Wire;
 use crate::{Event, Node, Protocol, SocketPeer};
 
+pub(crate) use crate::node::Input;
 pub use config::{DriverConfig, DriverError, Loss, MAX_DATAGRAM, MIN_DATAGRAM, Recording};
 pub use counters::{Counters, Incoming, Outgoing, Refusals, SendFailures, Work};
 pub(crate) use datagrams::Datagrams;
 pub use datagrams::Dropped;
 pub use gate::{Gate, Refused};
-pub(crate) use host::{Host, Input, MAX_TIMERS};
+pub(crate) use host::{Host, MAX_TIMERS, Recordable};
 pub use mismatch::Mismatch;
 pub use rotation::Keys;
 #[cfg(any(fuzzing, test))]

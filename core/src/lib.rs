@@ -111,7 +111,7 @@ pub use randomness::{
 pub use set::{SET, as_set};
 pub use stack::{MAX_REQUESTS, Pending, Route, RouteIn, Wiring};
 
-/// Machines that only the suites need. They are not part of the public API, and change in any release.
+/// What only the suites and the command need. These are not part of the public API, and change in any release.
 #[doc(hidden)]
 pub mod unstable {
     pub mod lifecycle {
@@ -125,5 +125,8 @@ pub mod unstable {
     }
     pub mod roll_call {
         pub use crate::protocols::roll_call::*;
+    }
+    pub mod trace {
+        pub use crate::trace::section::{HOSTED, RELEASE, Section};
     }
 }

@@ -261,11 +261,11 @@ impl<P: Peer> Neighborhood<P> {
 /// A neighbourhood as it is stored, before it is checked.
 #[derive(Deserialize)]
 #[serde(bound = "")]
-struct Unchecked<P: Peer> {
-    me: P,
-    capacity: u32,
-    peers: Vec<P>,
-    failed: Vec<P>,
+pub(crate) struct Unchecked<P: Peer> {
+    pub(crate) me: P,
+    pub(crate) capacity: u32,
+    pub(crate) peers: Vec<P>,
+    pub(crate) failed: Vec<P>,
 }
 
 impl<P: Peer> TryFrom<Unchecked<P>> for Neighborhood<P> {

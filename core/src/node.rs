@@ -5,7 +5,9 @@ use core::cell::Cell;
 use serde::{Deserialize, Serialize};
 
 use crate::protocol::{Access, Changes};
-use crate::{Change, Context, Effects, Event, Neighborhood, Peer, Protocol, Randomness};
+use crate::{
+    Change, Context, Effects, Event, Neighborhood, Peer, Protocol, Randomness, SocketPeer,
+};
 
 /// The state machine of one node: its view and its protocol. It is a plain value that changes only
 /// in [`Node::handle`].
@@ -90,6 +92,34 @@ impl<P: Peer, X: Protocol<P>> Event<P, X> {
             Self::Message { from, message } => protocol.on_message(context, from, message),
             Self::Timer(timer) => protocol.on_timer(context, timer),
             Self::Request(request) => protocol.on_request(context, request),
+        }
+    }
+}
+
+/// The input of a machine that does not own its view.
+#[derive(Serialize, Deserialize)]
+#[serde(bound = "")]
+pub(crate) enum Input<X: Protocol<SocketPeer>> {
+    Event(Event<SocketPeer, X>),
+    Change(Change<SocketPeer>),
+}
+
+impl<X: Protocol<SocketPeer>> Input<X> {
+    /// As [`Node::handle`].
+    pub(crate) fn handle(
+        self,
+        machine: &mut X,
+        view: &Neighborhood<SocketPeer>,
+        random: &mut dyn Randomness,
+        effects: &mut Effects<SocketPeer, X>,
+    ) {
+        effects.clear();
+        let (neighborhood, changes, requests) =
+            (Access::Shared(view), &mut Changes::new(), &Cell::new(0));
+        let context = &mut Context { neighborhood, changes, requests, random, out: effects };
+        match self {
+            Self::Event(event) => event.dispatch(machine, context),
+            Self::Change(change) => machine.on_neighbor(context, change),
         }
     }
 }

@@ -13,6 +13,13 @@
 //! draws the recorded outcomes. The draws, effects and end states must be the same, to the last
 //! byte. A machine that reads a clock, the environment or a state outside its value does not
 //! replay.
+//!
+//! In the trace of an [`Endpoint`](crate::cluster::Endpoint), sections follow: one for the life cycle, the map,
+//! topics, queries and gauges, and one for each hosted protocol, which [`replay_protocol`] replays.
+
+mod recorder;
+pub(crate) mod section;
+mod step;
 
 use alloc::borrow::Cow;
 use alloc::format;
@@ -21,6 +28,9 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::recorder::{Budget, SectionRecorder, StepRecorder};
+pub(crate) use self::section::Section;
+pub use self::section::{SectionError, replay_protocol};
 use crate::{Draw, Effect, Effects, Event, Node, Peer, Protocol, Randomness, Recorder, Script};
 
 const MAGIC: &str = "rumormill trace";
@@ -75,7 +85,7 @@ impl Title {
         append(&Preamble { magic: MAGIC.into(), version: VERSION, title }, out);
     }
 
-    /// Reads the title of a trace. Returns it with the rest of the trace.
+    /// Reads the title of a trace. Returns it with the entries, without any sections.
     ///
     /// # Errors
     /// If this is not a trace, or one of another version.
@@ -83,7 +93,7 @@ impl Title {
         let preamble: Result<(Preamble, _), _> = postcard::take_from_bytes(trace);
         match preamble {
             Ok((Preamble { magic, version: VERSION, title }, rest)) if magic == MAGIC => {
-                Ok((title, rest))
+                Ok((title, section::split(rest).0))
             }
             Ok((Preamble { magic, version, .. }, _)) if magic == MAGIC => {
                 Err(ReplayError::Version { version })
@@ -137,6 +147,32 @@ pub struct Replayed {
     pub draws: u64,
     /// Effects in all steps.
     pub effects: u64,
+}
+
+impl Replayed {
+    /// Takes a step with the recorded draws, and counts it if it has the recorded effects.
+    fn compare<P: Peer, X: Protocol<P>>(
+        &mut self,
+        draws: &[Draw],
+        recorded: &Vec<Effect<'_, P, X>>,
+        effects: &mut Effects<P, X>,
+        step: impl FnOnce(&mut dyn Randomness, &mut Effects<P, X>),
+    ) -> Result<(), Difference> {
+        let mut script = Script::new(draws);
+        step(&mut script, effects);
+        if !script.was_followed() {
+            return Err(Difference::Draws { recorded: format!("{draws:?}") });
+        }
+        let replayed: Vec<_> = effects.iter().collect();
+        if bytes_of(recorded) != bytes_of(&replayed) {
+            let (recorded, replayed) = (format!("{recorded:?}"), format!("{replayed:?}"));
+            return Err(Difference::Effects { recorded, replayed });
+        }
+        self.steps += 1;
+        self.draws += draws.len() as u64;
+        self.effects += replayed.len() as u64;
+        Ok(())
+    }
 }
 
 /// Why a trace was not replayed to its end.
@@ -267,20 +303,9 @@ impl<P: Peer, X: Protocol<P>> Replay<P, X> {
         recorded: &Vec<Effect<'_, P, X>>,
     ) -> Option<Result<(), Difference>> {
         let node = self.nodes.get_mut(node as usize)?.as_mut()?;
-        let mut script = Script::new(draws);
-        node.handle(event, &mut script, &mut self.effects);
-        if !script.was_followed() {
-            return Some(Err(Difference::Draws { recorded: format!("{draws:?}") }));
-        }
-        let replayed: Vec<_> = self.effects.iter().collect();
-        if bytes_of(recorded) != bytes_of(&replayed) {
-            let (recorded, replayed) = (format!("{recorded:?}"), format!("{replayed:?}"));
-            return Some(Err(Difference::Effects { recorded, replayed }));
-        }
-        self.done.steps += 1;
-        self.done.draws += draws.len() as u64;
-        self.done.effects += replayed.len() as u64;
-        Some(Ok(()))
+        Some(self.done.compare(draws, recorded, &mut self.effects, |random, effects| {
+            node.handle(event, random, effects)
+        }))
     }
 
     /// `None` when the machine is not running.

@@ -279,8 +279,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Ends the [recording](ClusterBuilder::record), and returns a trace for `rumormill replay`. It contains the messages
-    /// in plain text.
+    /// Ends the [recording](ClusterBuilder::record), and returns a trace for `rumormill replay` and
+    /// [`replay_protocol`](rumormill_core::trace::replay_protocol). It contains messages and the map in plain text, and no key.
     #[must_use]
     pub fn take_trace(&self) -> Option<Vec<u8>> {
         self.shared.lock().endpoint.take_trace()

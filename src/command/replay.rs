@@ -10,11 +10,11 @@ use rumormill::cluster::MACHINE;
 use rumormill::trace::{ReplayError, Replayed, Title};
 use serde::Serialize;
 
-use super::Outcome;
 use super::machines::replay_any;
 use super::output::progress::Progress;
 use super::output::{Output, log_info, printable, shorten};
 use super::signals::exit_on_signal;
+use super::{Outcome, sections};
 
 /// Replay recorded traces, and check that every step has the same effects
 #[derive(Args)]
@@ -44,6 +44,9 @@ struct Report {
     steps: u64,
     draws: u64,
     effects: u64,
+    sections: Vec<sections::Report>,
+    #[serde(skip)]
+    summary: String,
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
@@ -52,22 +55,27 @@ pub(super) fn run(arguments: &Arguments) -> Result<Outcome> {
     let mut reports = Vec::new();
     for file in &arguments.files {
         let report = replay_file(file)?;
-        say(output, &report);
+        output.say(&report.summary);
+        report.sections.iter().for_each(|it| output.say(format_args!("  {it}")));
+        if report.machine == MACHINE {
+            output.say(format_args!("  - never recorded: {}", sections::UNRECORDED));
+        }
         reports.push(report);
     }
     output.document(&reports)?;
     Ok(Outcome::of(reports.iter().all(|report| report.holds)))
 }
 
-fn say(output: Output, report: &Report) {
-    let Report { file, machine, difference, steps, draws, effects, .. } = report;
-    let (file, machine) = (file.display(), printable(machine));
-    match difference {
-        None => output.say(format_args!(
-            "✓ {file}: {machine}, identical: {steps} steps, {draws} random draws, {effects} effects"
-        )),
-        Some(difference) => {
-            output.say(format_args!("✗ {file}: {machine}, {}", shorten(difference)))
+/// The verdict on the trace's first machine.
+fn summary(file: &Path, title: &Title, replayed: &Result<Replayed, ReplayError>) -> String {
+    let (file, machine) = (file.display(), printable(&title.machine));
+    let layers = if title.machine == MACHINE { " (membership, broadcast, search)" } else { "" };
+    match replayed {
+        Ok(Replayed { steps, draws, effects, .. }) => format!(
+            "✓ {file}: {machine}{layers}, identical: {steps} steps, {draws} random draws, {effects} effects"
+        ),
+        Err(difference) => {
+            format!("✗ {file}: {machine}{layers}, {}", shorten(&difference.to_string()))
         }
     }
 }
@@ -94,6 +102,9 @@ fn replay_file(file: &Path) -> Result<Report> {
         anyhow!("{file} is a trace of `{machine}`, which this program does not know; use the one that wrote it")
     })?;
     let difference = replayed.as_ref().err().map(ToString::to_string);
+    let sections = if title.machine == MACHINE { sections::replay(&trace) } else { Vec::new() };
+    let difference = difference.or_else(|| sections.iter().find_map(sections::Report::difference));
+    let summary = summary(file, &title, &replayed);
     if title.machine == MACHINE && matches!(replayed, Err(ReplayError::Differs { .. })) {
         log_info(CHANGES);
     }
@@ -108,5 +119,7 @@ fn replay_file(file: &Path) -> Result<Report> {
         steps,
         draws,
         effects,
+        sections,
+        summary,
     })
 }

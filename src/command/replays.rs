@@ -6,6 +6,7 @@ use serde::Serialize;
 use super::machines::replay_any;
 use super::numbers::count;
 use super::output::{Output, mark, shorten};
+use super::sections;
 
 /// The result of replaying traces.
 #[derive(Serialize)]
@@ -31,7 +32,7 @@ impl Replays {
         for trace in traces {
             match replay(trace) {
                 Ok(replayed) => replays.add(replayed),
-                Err(difference) => replays.differences.push(difference.to_string()),
+                Err(difference) => replays.differences.push(difference),
             }
         }
         replays
@@ -64,7 +65,13 @@ impl Replays {
     }
 }
 
-fn replay(trace: &[u8]) -> Result<Replayed, ReplayError> {
+/// Compares all machines of a node, and counts the steps of the first.
+fn replay(trace: &[u8]) -> Result<Replayed, String> {
+    let replayed = replay_entries(trace).map_err(|error| error.to_string())?;
+    sections::replay(trace).iter().find_map(sections::Report::difference).map_or(Ok(replayed), Err)
+}
+
+fn replay_entries(trace: &[u8]) -> Result<Replayed, ReplayError> {
     let (title, entries) = Title::read(trace)?;
     replay_any(&title, entries).unwrap_or(Err(ReplayError::NotATrace))
 }

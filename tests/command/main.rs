@@ -25,6 +25,7 @@ mod replay;
 mod report;
 mod run;
 mod search;
+mod sections;
 #[cfg(feature = "command")]
 mod simulate;
 mod usage;

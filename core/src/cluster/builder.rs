@@ -37,6 +37,7 @@ pub struct EndpointBuilder {
     snapshot: Option<Snapshot>,
     handover: Option<Handover>,
     protocols: Registry,
+    record_limit: Option<usize>,
 }
 
 /// What a node takes over from one whose address is gone.
@@ -135,12 +136,16 @@ impl EndpointBuilder {
         self
     }
 
-    /// Records up to 64 MiB of the machine's steps under this description; see
-    /// [`Endpoint::take_trace`].
+    /// Records the steps of the node's machines under this description; see [`Endpoint::take_trace`].
     pub fn record(mut self, about: &str) -> Self {
         let title = Title { machine: MACHINE.into(), about: about.into() };
         self.driver.recording = Some(Recording::new(title));
         self
+    }
+
+    /// Ends the [recording](Self::record) at about this number of bytes. Default: 64 MiB.
+    pub fn record_limit(self, bytes: usize) -> Self {
+        Self { record_limit: Some(bytes), ..self }
     }
 
     /// Fixes the random choices of the protocols, for experiments. Each node needs its own seed.
@@ -168,7 +173,17 @@ impl EndpointBuilder {
         entropy: &[u8; 32],
         now: Duration,
     ) -> Result<Endpoint, StartError> {
-        let Self { config, seeds, rng_seed, trust, driver, snapshot, handover, protocols } = self;
+        let Self {
+            config,
+            seeds,
+            rng_seed,
+            trust,
+            driver,
+            snapshot,
+            handover,
+            protocols,
+            record_limit,
+        } = self;
         let contacts = || seeds.iter().copied().map(SocketPeer::contact);
         if id.names_no_process() {
             return Err(StartError::Identity(id));
@@ -198,6 +213,9 @@ impl EndpointBuilder {
             }),
             advertised: (!config.client).then(|| id.address()),
             encryption: config.encryption,
+            recording: driver
+                .recording
+                .map(|it| Recording { limit: record_limit.unwrap_or(it.limit), ..it }),
             ..driver
         };
         let transport = Transport::new(

@@ -19,10 +19,11 @@ use super::services::{Service, Services};
 use super::view::View;
 use super::{Config, EndpointBuilder, Event, Metrics};
 use crate::SocketPeer;
-use crate::driver::{Dropped, Host, MAX_TIMERS, SendFailure, Transmit};
+use crate::driver::{Dropped, Host, MAX_TIMERS, Recordable, SendFailure, Transmit};
 use crate::protocols::key_rotation::Storage;
 use crate::protocols::lifecycle;
 use crate::stacks::standard::Standard;
+use crate::trace::Section;
 use crate::transport::Transport;
 
 /// A cluster node without I/O: datagrams, the time and requests go in; datagrams, a deadline and
@@ -105,6 +106,9 @@ impl Endpoint {
             metrics,
             next_review: now,
         };
+        if let Some(budget) = endpoint.host.budget() {
+            endpoint.recordable().for_each(|(section, machine)| machine.record(section, &budget));
+        }
         endpoint.step_machine(crate::Event::Start);
         endpoint.set_key_storage(Storage::Application);
         let (services, cx) = &mut endpoint.parts();
@@ -265,10 +269,18 @@ impl Endpoint {
         self.transport.paths.rtt(id)
     }
 
-    /// Ends the [recording](EndpointBuilder::record), and returns a trace for `rumormill replay`. It
-    /// contains the messages in plain text.
+    /// Ends the [recording](EndpointBuilder::record), and returns a trace for `rumormill replay` and
+    /// [`replay_protocol`](crate::trace::replay_protocol). It contains messages and the map in plain text, and no key.
     pub fn take_trace(&mut self) -> Option<Vec<u8>> {
-        self.host.take_trace(&self.view.node)
+        let mut trace = self.host.take_trace(&self.view.node)?;
+        let sections = self.recordable().filter_map(|(_, machine)| machine.take_section());
+        Section::write_all(&Vec::from_iter(sections), &mut trace);
+        Some(trace)
+    }
+
+    fn recordable(&mut self) -> impl Iterator<Item = (Section, &mut dyn Recordable)> {
+        let lifecycle: &mut dyn Recordable = &mut self.lifecycle;
+        self.services.recordable().chain([(Section::built_in("life cycle"), lifecycle)])
     }
 
     pub(super) fn handover(&self) -> Handover {

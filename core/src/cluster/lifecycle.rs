@@ -27,11 +27,12 @@ use super::events::{Events, Subject};
 use super::view::View;
 use super::{Member, MemberState, Message, Metrics, Warning};
 use crate::driver::session::OpenError;
-use crate::driver::{Dropped, Host, Input, Mismatch, Refused};
+use crate::driver::{Dropped, Host, Input, Mismatch, Recordable, Refused};
 use crate::protocols::lifecycle::{self, List, Notice, Request, Trust};
 use crate::protocols::membership::record::RECORD;
 use crate::protocols::membership::{self, Kind, MAX_RECORDS};
 use crate::stacks::provider::{self, Provider};
+use crate::trace::{Budget, Section};
 use crate::transport::Transport;
 use crate::transport::frame::{Extension, Frame};
 use crate::{Event, SocketPeer};
@@ -366,6 +367,16 @@ impl Lifecycle {
         for (to, frame) in sent.filter_map(|(to, it)| Some((to, wire::write(standing, it)?))) {
             transport.send(view.now, &to, frame);
         }
+    }
+}
+
+impl Recordable for Lifecycle {
+    fn record(&mut self, section: Section, budget: &Budget) {
+        self.host.record_beside(section, budget, &self.machine);
+    }
+
+    fn take_section(&mut self) -> Option<Section> {
+        self.host.take_section(&self.machine)
     }
 }
 

@@ -31,6 +31,8 @@ use super::lifecycle::Standing;
 use super::view::View;
 use super::{Member, Message};
 use crate::SocketPeer;
+use crate::driver::Recordable;
+use crate::trace::Section;
 use crate::transport::frame::{Extension, Frame};
 
 /// The calls that the node makes by itself, to each service with timers or with state about members.
@@ -105,6 +107,17 @@ impl Services {
         let Self { broadcast, map, topics, queries, gauges, hosting, keys: _, search: _, size: _ } =
             self;
         [broadcast, map, topics, queries, gauges, hosting]
+    }
+
+    /// The machines that a trace holds, each with an empty section.
+    pub(super) fn recordable(&mut self) -> impl Iterator<Item = (Section, &mut dyn Recordable)> {
+        let built_in: [(_, &mut dyn Recordable); _] = [
+            (Section::built_in("map"), &mut self.map.hosted),
+            (Section::built_in("topics"), &mut self.topics.hosted),
+            (Section::built_in("queries"), &mut self.queries.hosted),
+            (Section::built_in("gauges"), &mut self.gauges.hosted),
+        ];
+        self.hosting.recordable().chain(built_in)
     }
 
     pub(super) fn unflushed(&self) -> Option<Unflushed> {

@@ -1,9 +1,9 @@
 //! The interpreter of effects. Every state machine of a node runs in a [`Host`].
 
 use alloc::borrow::Cow;
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-use core::cell::Cell;
 use core::mem;
 use core::time::Duration;
 
@@ -13,10 +13,9 @@ use rand::rngs::Xoshiro256PlusPlus;
 use super::recording::TraceRecorder;
 use super::timers::{Step, Timers};
 use super::{Recording, Work};
-use crate::protocol::{Access, Changes};
-use crate::{
-    Change, Context, Effect, Effects, Event, FromRng, Neighborhood, Node, Protocol, SocketPeer,
-};
+use crate::node::Input;
+use crate::trace::{Budget, Section, SectionRecorder, StepRecorder};
+use crate::{Effect, Effects, Event, FromRng, Neighborhood, Node, Protocol, SocketPeer};
 
 /// The maximum number of timers that fire in one call, so that a timer without a delay cannot starve other events.
 pub(crate) const MAX_TIMERS: usize = 64;
@@ -38,6 +37,8 @@ pub(crate) struct Host<X: Protocol<SocketPeer>> {
     cause: Step<X::Timer>,
     notices: VecDeque<X::Notice>,
     recorder: Option<TraceRecorder>,
+    /// Only a machine that is ever recorded has the code for it compiled.
+    section: Option<Box<dyn StepRecorder<X>>>,
     pub(crate) work: Work,
 }
 
@@ -51,6 +52,7 @@ impl<X: Protocol<SocketPeer>> Host<X> {
             cause: Step::Other,
             notices: VecDeque::new(),
             recorder: None,
+            section: None,
             work: Work::default(),
         }
     }
@@ -62,6 +64,20 @@ impl<X: Protocol<SocketPeer>> Host<X> {
 
     pub(crate) fn take_trace(&mut self, node: &Node<SocketPeer, X>) -> Option<Vec<u8>> {
         self.recorder.take().map(|recorder| recorder.finish(node))
+    }
+
+    /// What is left of the size of the recording.
+    pub(crate) fn budget(&self) -> Option<Budget> {
+        self.recorder.as_ref().map(|recorder| recorder.budget.clone())
+    }
+
+    /// Records the further [steps beside](Self::step_beside) another machine in an empty section.
+    pub(crate) fn record_beside(&mut self, section: Section, budget: &Budget, machine: &X) {
+        self.section = Some(Box::new(SectionRecorder::new(section, budget, machine)));
+    }
+
+    pub(crate) fn take_section(&mut self, machine: &X) -> Option<Section> {
+        self.section.take()?.finish(machine)
     }
 
     /// Passes an event to a machine that owns its view.
@@ -93,17 +109,10 @@ impl<X: Protocol<SocketPeer>> Host<X> {
         if let Input::Event(event) = &input {
             self.note(event);
         }
-        self.effects.clear();
-        let context = &mut Context {
-            neighborhood: Access::Shared(view),
-            changes: &mut Changes::new(),
-            requests: &Cell::new(0),
-            random: &mut self.random,
-            out: &mut self.effects,
-        };
-        match input {
-            Input::Event(event) => event.dispatch(machine, context),
-            Input::Change(change) => machine.on_neighbor(context, change),
+        let Self { random, effects, .. } = self;
+        match &mut self.section {
+            None => input.handle(machine, view, random, effects),
+            Some(section) => section.step(machine, view, input, random, effects),
         }
         self.carry_out(now)
     }
@@ -164,10 +173,10 @@ impl<X: Protocol<SocketPeer>> Host<X> {
     }
 }
 
-/// The input of a machine that does not own its view.
-pub(crate) enum Input<X: Protocol<SocketPeer>> {
-    Event(Event<SocketPeer, X>),
-    Change(Change<SocketPeer>),
+/// A machine with its host, whose steps a section of a trace can hold.
+pub(crate) trait Recordable {
+    fn record(&mut self, section: Section, budget: &Budget);
+    fn take_section(&mut self) -> Option<Section>;
 }
 
 #[cfg(test)]
@@ -176,7 +185,7 @@ mod tests {
 
     use super::*;
     use crate::transport::testing::peer;
-    use crate::{Never, Ticks};
+    use crate::{Context, Never, Ticks};
 
     /// In each period it tries to add a neighbour, and reports whether it could.
     #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]

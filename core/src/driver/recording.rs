@@ -4,13 +4,13 @@ use alloc::borrow::Cow;
 use alloc::vec::Vec;
 
 use super::Recording;
-use crate::trace::Record;
+use crate::trace::{Budget, Record};
 use crate::{Effects, Event, Node, Protocol, Randomness, SocketPeer};
 
 /// A trace of one state machine. It can be [finished](TraceRecorder::finish) after any step, and then replays.
 pub(super) struct TraceRecorder {
     trace: Vec<u8>,
-    limit: usize,
+    pub(super) budget: Budget,
     full: bool,
 }
 
@@ -26,7 +26,8 @@ impl TraceRecorder {
         let mut trace = Vec::new();
         recording.title.write(&mut trace);
         Record::Begin(Cow::Borrowed(node)).write(&mut trace);
-        Self { trace, limit: recording.limit, full: false }
+        let budget = Budget::new(recording.limit.saturating_sub(trace.len()));
+        Self { trace, budget, full: false }
     }
 
     /// Passes an event to the state machine. Returns whether the step was recorded.
@@ -41,8 +42,10 @@ impl TraceRecorder {
             node.handle(event, random, effects);
             return false;
         }
+        let before = self.trace.len();
         node.handle_recorded(NODE, event, random, effects, &mut self.trace);
-        if self.trace.len() >= self.limit {
+        self.budget.spend(self.trace.len() - before);
+        if self.budget.left() == 0 {
             self.end(node);
         }
         true

@@ -269,9 +269,14 @@ impl ClusterBuilder {
         Self { network: Network::Memory(network.clone()), ..self }
     }
 
-    /// Records up to 64 MiB of the state machine's steps under this description; see [`Cluster::take_trace`].
+    /// Records the steps of the node's machines under this description; see [`Cluster::take_trace`].
     pub fn record(self, about: &str) -> Self {
         Self { endpoint: self.endpoint.record(about), ..self }
+    }
+
+    /// Ends the [recording](Self::record) at about this number of bytes. Default: 64 MiB.
+    pub fn record_limit(self, bytes: usize) -> Self {
+        Self { endpoint: self.endpoint.record_limit(bytes), ..self }
     }
 
     /// Fixes the random choices of the protocols, for experiments. Each node needs its own seed.

@@ -1,9 +1,11 @@
 //! A hosted protocol that misbehaves harms nothing else.
 
 use std::iter;
+use std::panic::catch_unwind;
 use std::time::Duration;
 
 use rumormill_core::protocols::renyi_erdos::{RenyiErdos, Settings};
+use rumormill_core::trace::replay_protocol;
 use rumormill_core::{Change, Ticks, seen};
 use rumormill_tokio::cluster::hosting::{Problem, ProtocolError};
 use rumormill_tokio::cluster::{All, Cluster, ClusterBuilder, MemoryNetwork, Outcome};
@@ -123,5 +125,16 @@ async fn a_panic_stops_that_protocol_alone() -> Result {
     until(|| b.read(|it| it.changes == [Change::Down(nodes[0].id())])).await;
     assert_eq!(unharmed(&nodes).await?, [vec![Problem::Panicked(message)], vec![]]);
     assert!(matches!(b.request(Order::Panic).await, Err(ProtocolError::Panicked(_))));
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_replay_repeats_the_panic() -> Result {
+    let node = host(&MemoryNetwork::new(7)).record("a panic").join().await?;
+    assert!(puppet(&node).request(Order::Panic).await.is_err());
+    let trace = node.take_trace().ok_or("it records")?;
+    let panic =
+        catch_unwind(|| replay_protocol::<Puppet>(&trace, "puppet", 1)).expect_err("it panics");
+    assert_eq!(panic.downcast_ref(), puppet(&node).status().panic.as_ref());
     Ok(())
 }

@@ -308,6 +308,10 @@ struct Flags {
     /// Record a trace for `replay`, and write it to this file at shutdown
     #[arg(long, value_name = "FILE")]
     record: Option<PathBuf>,
+    /// End the recording at about this size [default: 64MiB]
+    #[arg(long, value_name = "SIZE", value_parser = readers::size::flag)]
+    #[serde(default, deserialize_with = "readers::size::file")]
+    record_limit: Option<u64>,
     /// Make the names of the files below this directory searchable by other nodes
     #[arg(long, value_name = "DIR")]
     share: Option<PathBuf>,
@@ -392,6 +396,7 @@ pub(super) struct Settings {
     pub(super) seed: Option<u64>,
     pub(super) loss: Bias,
     pub(super) record: Option<PathBuf>,
+    pub(super) record_limit: Option<u64>,
     pub(super) share: Option<PathBuf>,
     pub(super) share_list: Option<PathBuf>,
     pub(super) operation: Operation,
@@ -429,6 +434,9 @@ impl Settings {
         }
         if let Some(seed) = self.seed {
             builder = builder.rng_seed(seed);
+        }
+        if let Some(bytes) = self.record_limit {
+            builder = builder.record_limit(bytes.try_into().unwrap_or(usize::MAX));
         }
         if self.record.is_some() { builder.record("a node of `rumormill run`") } else { builder }
     }
@@ -503,6 +511,7 @@ impl Settings {
             seed: flags.seed.or(file.seed),
             loss: Bias::new(flags.loss.or(file.loss).unwrap_or(0), 100)?,
             record: flags.record.clone().or(file.record),
+            record_limit: flags.record_limit.or(file.record_limit),
             share: flags.share.clone().or(file.share),
             share_list: flags.share_list.clone().or(file.share_list),
             operation: Operation {

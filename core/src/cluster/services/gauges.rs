@@ -85,7 +85,7 @@ impl Summary {
 }
 
 pub(crate) struct Monitoring {
-    hosted: Hosted<Gauges<SocketPeer>>,
+    pub(super) hosted: Hosted<Gauges<SocketPeer>>,
     collecting: BTreeMap<CollectionId, Collecting>,
 }
 

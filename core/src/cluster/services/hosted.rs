@@ -5,7 +5,8 @@ use alloc::vec::Vec;
 
 use crate::cluster::config::TICK;
 use crate::cluster::context::Cx;
-use crate::driver::{Host, Input, MAX_TIMERS};
+use crate::driver::{Host, Input, MAX_TIMERS, Recordable};
+use crate::trace::{Budget, Section};
 use crate::{Change, Event, Protocol, SocketPeer};
 
 /// Sends a message of a service in its frame and its traffic class.
@@ -55,5 +56,15 @@ impl<X: Protocol<SocketPeer>> Hosted<X> {
             let Some(message) = loopback.pop_front() else { return };
             input = Input::Event(Event::Message { from: me, message });
         }
+    }
+}
+
+impl<X: Protocol<SocketPeer>> Recordable for Hosted<X> {
+    fn record(&mut self, section: Section, budget: &Budget) {
+        self.host.record_beside(section, budget, &self.machine);
+    }
+
+    fn take_section(&mut self) -> Option<Section> {
+        self.host.take_section(&self.machine)
     }
 }

@@ -49,8 +49,10 @@ use crate::cluster::context::Cx;
 use crate::cluster::lifecycle::Standing;
 use crate::cluster::view::View;
 use crate::cluster::{Capability, Member};
+use crate::driver::Recordable;
 use crate::protocols::negotiation::{Message, Negotiation, ProtocolId, Request};
 use crate::subject::Subject;
+use crate::trace::Section;
 use crate::transport::frame::Frame;
 use crate::transport::path::Class;
 use crate::{Event, Protocol, SocketPeer};
@@ -117,6 +119,10 @@ impl Hosting {
             status
         };
         self.runners.iter().map(status).collect()
+    }
+
+    pub(super) fn recordable(&mut self) -> impl Iterator<Item = (Section, &mut dyn Recordable)> {
+        self.runners.iter_mut().map(Runner::recordable)
     }
 
     pub(super) fn on_negotiation(&mut self, cx: &mut Cx<'_>, from: SocketPeer, message: Message) {

@@ -70,7 +70,7 @@ type Machine = Map<SocketPeer>;
 
 /// The map's machine, and what the node keeps around it.
 pub(crate) struct Replication {
-    hosted: Hosted<Machine>,
+    pub(super) hosted: Hosted<Machine>,
     starting: Starting,
     returning: Returning,
     owners: Owners,

@@ -81,7 +81,7 @@ pub struct Reply {
 }
 
 pub(crate) struct Querying {
-    hosted: Hosted<Queries<SocketPeer>>,
+    pub(super) hosted: Hosted<Queries<SocketPeer>>,
     /// When the queries of this node expire.
     deadlines: BTreeMap<QueryId, Duration>,
     pub(crate) readable: BTreeSet<QueryId>,

@@ -61,7 +61,7 @@ pub type Delivery = topics::Delivery<Member>;
 pub struct PublicationId(u64);
 
 pub(crate) struct Messaging {
-    hosted: Hosted<Topics<SocketPeer>>,
+    pub(super) hosted: Hosted<Topics<SocketPeer>>,
     /// Whether the machine follows the member list. It does from its first use on.
     is_started: bool,
     pub(crate) readable: BTreeSet<SubscriptionId>,

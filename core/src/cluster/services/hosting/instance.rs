@@ -11,7 +11,8 @@ use postcard::ser_flavors::Size;
 use super::ProtocolError;
 use super::queue::Queue;
 use crate::cluster::config::TICK;
-use crate::driver::{Host, Input, Work};
+use crate::driver::{Host, Input, Recordable, Work};
+use crate::trace::{Budget, Section};
 use crate::wire::{Malformed, Reader, Wire, encode_message};
 use crate::{Change, Event, Neighborhood, Protocol, SocketPeer};
 
@@ -29,7 +30,7 @@ pub(super) enum Cause<'a> {
 /// Takes an encoded message and its destinations.
 type Sink<'a> = &'a mut dyn FnMut(&[SocketPeer], Vec<u8>);
 
-pub(super) trait Instance: Any + Send + Sync {
+pub(super) trait Instance: Recordable + Any + Send + Sync {
     fn step(
         &mut self,
         now: Duration,
@@ -122,6 +123,16 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Instance for Typed<X> {
 
     fn type_name(&self) -> &'static str {
         type_name::<X>()
+    }
+}
+
+impl<X: Protocol<SocketPeer>> Recordable for Typed<X> {
+    fn record(&mut self, section: Section, budget: &Budget) {
+        self.host.record_beside(section, budget, &self.machine);
+    }
+
+    fn take_section(&mut self) -> Option<Section> {
+        self.host.take_section(&self.machine)
     }
 }
 

@@ -15,8 +15,10 @@ use super::quota::{BURST, STEP};
 use super::{Exclusion, Guard, Problem, ProtocolError, ProtocolStatus, Traffic};
 use crate::cluster::MAX_MEMBERS;
 use crate::cluster::context::Cx;
+use crate::driver::Recordable;
 use crate::protocols::negotiation::ProtocolId;
 use crate::subject::Subject;
+use crate::trace::Section;
 use crate::{Change, Neighborhood, Protocol, SocketPeer};
 
 pub(super) struct Runner {
@@ -113,6 +115,10 @@ impl Runner {
 
     pub(super) fn poll_notified(&mut self) -> Option<Subject> {
         mem::take(&mut self.is_notified).then(|| self.id().name.clone())
+    }
+
+    pub(super) fn recordable(&mut self) -> (Section, &mut dyn Recordable) {
+        (Section::hosted(self.id().name.as_str(), self.id().version), &mut **self.instance)
     }
 
     pub(super) fn deadline(&self, now: Duration) -> Option<Duration> {

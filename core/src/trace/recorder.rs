@@ -1,0 +1,122 @@
+//! Records the [steps](super::step) of a machine in a section.
+
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::mem;
+use core::panic::{RefUnwindSafe, UnwindSafe};
+use core::sync::atomic::AtomicUsize;
+use core::sync::atomic::Ordering::Relaxed;
+
+use serde::Serialize;
+
+use super::Section;
+use super::step::{Entry, View, ViewChange, digest};
+use crate::node::Input;
+use crate::{Draw, Effects, Protocol, Randomness, Recorder, SocketPeer};
+
+/// The bytes that the machines of a node may still record. Clones share it, so all end at the same time.
+#[derive(Clone)]
+pub(crate) struct Budget(Arc<AtomicUsize>);
+
+impl Budget {
+    pub(crate) fn new(bytes: usize) -> Self {
+        Self(Arc::new(bytes.into()))
+    }
+
+    pub(crate) fn left(&self) -> usize {
+        self.0.load(Relaxed)
+    }
+
+    pub(crate) fn spend(&self, bytes: usize) {
+        self.0.store(self.left().saturating_sub(bytes), Relaxed);
+    }
+}
+
+pub(crate) trait StepRecorder<X: Protocol<SocketPeer>>:
+    Send + Sync + UnwindSafe + RefUnwindSafe
+{
+    /// Passes an input to the machine.
+    fn step(
+        &mut self,
+        machine: &mut X,
+        view: &View,
+        input: Input<X>,
+        random: &mut dyn Randomness,
+        effects: &mut Effects<SocketPeer, X>,
+    );
+
+    /// `None` if not even the first state was recorded.
+    fn finish(&mut self, machine: &X) -> Option<Section>;
+}
+
+pub(crate) struct SectionRecorder {
+    section: Section,
+    steps: Vec<u8>,
+    budget: Budget,
+    view: Option<View>,
+    /// Those of the step in progress. They remain if it panics.
+    draws: Option<Vec<Draw>>,
+}
+
+impl SectionRecorder {
+    /// A first state of more than half the budget is not recorded, so that the other machines are.
+    pub(crate) fn new(section: Section, budget: &Budget, machine: &impl Serialize) -> Self {
+        let state = postcard::to_allocvec(machine).ok().filter(|it| it.len() <= budget.left() / 2);
+        let (is_cut, steps) = (state.is_none(), state.unwrap_or_default());
+        budget.spend(steps.len());
+        let mut recorder = Self { section, steps, budget: budget.clone(), view: None, draws: None };
+        recorder.section.is_cut = is_cut;
+        recorder
+    }
+
+    /// A value that postcard cannot write leaves the section garbled, and the node unharmed.
+    fn write(&mut self, value: &impl Serialize) {
+        let bytes = postcard::to_allocvec(value).unwrap_or_default();
+        self.budget.spend(bytes.len());
+        self.steps.extend(bytes);
+    }
+
+    fn begin_step(&mut self, view: &View) {
+        let change = (self.view.as_ref() != Some(view))
+            .then(|| ViewChange::between(self.view.replace(view.clone()).as_ref(), view));
+        self.write(&Entry::Step(change));
+    }
+}
+
+impl<X: Protocol<SocketPeer>> StepRecorder<X> for SectionRecorder {
+    fn step(
+        &mut self,
+        machine: &mut X,
+        view: &View,
+        input: Input<X>,
+        random: &mut dyn Randomness,
+        effects: &mut Effects<SocketPeer, X>,
+    ) {
+        if self.budget.left() == 0 && !mem::replace(&mut self.section.is_cut, true) {
+            self.write(&Entry::End(digest(machine)));
+        }
+        if self.section.is_cut {
+            return input.handle(machine, view, random, effects);
+        }
+        self.begin_step(view);
+        self.write(&input);
+        input.handle(
+            machine,
+            view,
+            &mut Recorder::new(random, self.draws.insert(Vec::new())),
+            effects,
+        );
+        let draws = self.draws.take().unwrap_or_default();
+        self.write(&(draws, Some(Vec::from_iter(effects.iter()))));
+    }
+
+    fn finish(&mut self, machine: &X) -> Option<Section> {
+        if let Some(draws) = self.draws.take() {
+            self.write(&(draws, None::<()>));
+        } else if !self.section.is_cut {
+            self.write(&Entry::End(digest(machine)));
+        }
+        self.section.steps = mem::take(&mut self.steps).into();
+        Some(self.section.clone()).filter(|it| !it.steps.is_empty())
+    }
+}

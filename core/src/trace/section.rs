@@ -1,0 +1,134 @@
+//! The sections of a trace, each with a machine that ran beside the node's own.
+//!
+//! ```text
+//! "rumormill sections", a list of { machine, version, format, is_cut, steps as bytes }   in postcard
+//! the length of all that                                                                 8 bytes, little-endian
+//! ```
+//!
+//! This frame never changes. The [steps](super::step) are read only by the same version of their machine.
+
+use alloc::format;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::{ReplayError, Replayed, Title, append, step};
+use crate::{Protocol, SocketPeer};
+
+const MAGIC: &str = "rumormill sections";
+
+/// The version of the built-in machines.
+pub const RELEASE: &str = env!("CARGO_PKG_VERSION");
+
+/// Precedes the name of a hosted protocol.
+pub const HOSTED: &str = "protocol ";
+
+/// The steps of one machine.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Section {
+    /// The name of the machine.
+    pub machine: String,
+    /// Its version.
+    pub version: String,
+    /// The version of the layout of the steps.
+    format: u8,
+    /// Whether the recording has ended before the machine's last step.
+    pub is_cut: bool,
+    pub(super) steps: Bytes,
+}
+
+/// Why a hosted protocol was not replayed to its end.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum SectionError {
+    /// The trace has no section of this name.
+    #[error(
+        "the trace lacks the {0}: it is cut short, the node did not host it, or its state exceeded the limit of the recording"
+    )]
+    Missing(String),
+    /// The machine had this other version.
+    #[error("it was recorded with version {0}; replay it with that version")]
+    Version(String),
+    /// Another release has written the section, in a layout that this one does not know.
+    #[error("another release of rumormill has recorded it; replay it with that release")]
+    Format,
+    /// The recorded protocol has panicked in this step, counted from 0, and the replayed one has not.
+    #[error("step {0} has panicked when it was recorded, and does not now")]
+    Panicked(u64),
+    /// The trace is damaged, or the machine behaves differently.
+    #[error(transparent)]
+    Replay(#[from] ReplayError),
+}
+
+/// Replays a [hosted protocol](crate::cluster::hosting) from the whole trace of its node.
+///
+/// # Errors
+/// If the trace does not hold this version of it, or it behaves differently.
+///
+/// # Panics
+/// If the protocol panics, as it does where it has panicked in the node.
+pub fn replay_protocol<X: Protocol<SocketPeer>>(
+    trace: &[u8],
+    name: &str,
+    version: u32,
+) -> Result<Replayed, SectionError> {
+    Title::read(trace)?;
+    let Section { machine, version, .. } = Section::hosted(name, version);
+    let section = Section::read_all(trace)?.into_iter().find(|it| it.machine == machine);
+    section.ok_or(SectionError::Missing(machine))?.replay::<X>(&version)
+}
+
+impl Section {
+    pub(crate) fn built_in(machine: &str) -> Self {
+        let (machine, version) = (machine.into(), RELEASE.into());
+        Self { machine, version, format: step::FORMAT, is_cut: false, steps: Bytes::new() }
+    }
+
+    pub(crate) fn hosted(name: &str, version: u32) -> Self {
+        Self { version: version.to_string(), ..Self::built_in(&format!("{HOSTED}{name}")) }
+    }
+
+    /// Appends sections to the entries of a trace.
+    pub fn write_all(sections: &[Self], trace: &mut Vec<u8>) {
+        let before = trace.len();
+        append(&(MAGIC, sections), trace);
+        trace.extend(((trace.len() - before) as u64).to_le_bytes());
+    }
+
+    /// The sections of a trace.
+    ///
+    /// # Errors
+    /// If they are damaged.
+    pub fn read_all(trace: &[u8]) -> Result<Vec<Self>, ReplayError> {
+        match split(trace).1.map(postcard::take_from_bytes) {
+            None => Ok(Vec::new()),
+            Some(Ok((sections, []))) => Ok(sections),
+            Some(_) => Err(ReplayError::Garbled { entry: 0 }),
+        }
+    }
+
+    /// Replays the steps on this version of the machine.
+    ///
+    /// # Errors
+    /// If they are those of another, or the machine behaves differently.
+    pub fn replay<X: Protocol<SocketPeer>>(&self, version: &str) -> Result<Replayed, SectionError> {
+        match () {
+            () if self.version != version => Err(SectionError::Version(self.version.clone())),
+            () if self.format != step::FORMAT => Err(SectionError::Format),
+            () => step::replay::<X>(&self.steps),
+        }
+    }
+}
+
+/// What precedes the sections, and their list.
+pub(super) fn split(trace: &[u8]) -> (&[u8], Option<&[u8]>) {
+    let found = trace.split_last_chunk().and_then(|(rest, length)| {
+        let length = usize::try_from(u64::from_le_bytes(*length)).ok()?;
+        let (entries, sections) = rest.split_at(rest.len().checked_sub(length)?);
+        let (magic, list): (&str, _) = postcard::take_from_bytes(sections).ok()?;
+        (magic == MAGIC).then_some((entries, Some(list)))
+    });
+    found.unwrap_or((trace, None))
+}

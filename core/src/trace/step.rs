@@ -1,0 +1,149 @@
+//! The contents of a section, and their replay.
+//!
+//! ```text
+//! the first state
+//! Step(the change of the view), the input, the draws, Some(effects)    for each step
+//! End(the SHA-256 of the last state)                                   unless a step has panicked, and has None
+//! ```
+
+use alloc::format;
+use alloc::vec::Vec;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+
+use super::{Difference, ReplayError, Replayed, SectionError};
+use crate::neighborhood::Unchecked;
+use crate::node::Input;
+use crate::{Draw, Effects, Neighborhood, Protocol, Script, SocketPeer};
+
+/// The version of this layout.
+pub(super) const FORMAT: u8 = 1;
+
+pub(super) type View = Neighborhood<SocketPeer>;
+
+#[derive(Serialize, Deserialize)]
+pub(super) enum Entry {
+    Step(Option<ViewChange>),
+    End([u8; 32]),
+}
+
+/// A view, by its difference from the one before. Whole views would fill the trace of a large cluster.
+#[derive(Serialize, Deserialize)]
+pub(super) struct ViewChange {
+    me: SocketPeer,
+    capacity: u32,
+    removed: Vec<SocketPeer>,
+    appended: Vec<SocketPeer>,
+    failed: Vec<SocketPeer>,
+}
+
+impl ViewChange {
+    pub(super) fn between(old: Option<&View>, new: &View) -> Self {
+        let mut rest = new.peers().iter().copied().peekable();
+        let removed = peers(old).filter(|peer| rest.next_if_eq(peer).is_none()).collect();
+        let (me, capacity, failed) = (new.me(), new.capacity(), new.failed().into());
+        Self { me, capacity, removed, appended: rest.collect(), failed }
+    }
+
+    fn apply(self, old: Option<&View>) -> Option<View> {
+        let Self { me, capacity, removed, appended, failed } = self;
+        let mut removed = removed.into_iter().peekable();
+        let peers =
+            peers(old).filter(|peer| removed.next_if_eq(peer).is_none()).chain(appended).collect();
+        Unchecked { me, capacity, peers, failed }.try_into().ok()
+    }
+}
+
+fn peers(view: Option<&View>) -> impl Iterator<Item = SocketPeer> {
+    view.into_iter().flat_map(View::peers).copied()
+}
+
+pub(super) fn digest(state: &impl Serialize) -> [u8; 32] {
+    Sha256::digest(postcard::to_allocvec(state).unwrap_or_default()).into()
+}
+
+pub(super) fn replay<X: Protocol<SocketPeer>>(mut steps: &[u8]) -> Result<Replayed, SectionError> {
+    let (steps, effects) = (&mut steps, &mut Effects::new());
+    let (mut done, mut view) = (Replayed { nodes: 1, ..Replayed::default() }, None);
+    let mut machine: X = take(steps, 0)?;
+    loop {
+        let entry = done.steps;
+        let differs = |difference| ReplayError::Differs { entry, node: 0, difference };
+        match take(steps, entry)? {
+            Entry::Step(None) => {}
+            Entry::Step(Some(change)) => view = change.apply(view.as_ref()),
+            Entry::End(_) if !steps.is_empty() => return Err(ReplayError::Garbled { entry }.into()),
+            Entry::End(recorded) if recorded == digest(&machine) => return Ok(done),
+            Entry::End(_) => {
+                let (recorded, replayed) = ("the recorded one".into(), format!("{machine:?}"));
+                return Err(differs(Difference::End { recorded, replayed }).into());
+            }
+        }
+        let view = view.as_ref().ok_or(ReplayError::Garbled { entry })?;
+        let (input, draws, recorded): (Input<X>, Vec<Draw>, Option<_>) = take(steps, entry)?;
+        let Some(recorded) = recorded else {
+            input.handle(&mut machine, view, &mut Script::new(&draws), effects);
+            return Err(SectionError::Panicked(entry));
+        };
+        done.compare(&draws, &recorded, effects, |random, effects| {
+            input.handle(&mut machine, view, random, effects)
+        })
+        .map_err(differs)?;
+    }
+}
+
+fn take<T: DeserializeOwned>(bytes: &mut &[u8], entry: u64) -> Result<T, ReplayError> {
+    let (value, rest) =
+        postcard::take_from_bytes(bytes).map_err(|_| ReplayError::Garbled { entry })?;
+    *bytes = rest;
+    Ok(value)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::Ticks;
+    use crate::protocols::negotiation::{Negotiation, Request};
+    use crate::trace::{Budget, Section, SectionRecorder, StepRecorder};
+    use crate::transport::testing::peer;
+
+    /// A trace of nothing but a section with one step.
+    fn trace() -> Vec<u8> {
+        let (machine, mut trace) = (&mut Negotiation::new(Vec::new(), Ticks(1)), Vec::new());
+        let mut recorder =
+            SectionRecorder::new(Section::hosted("a", 1), &Budget::new(1000), machine);
+        let (view, input) = (
+            View::of(peer(1), [peer(2)]),
+            Input::Event(crate::Event::Request(Request::Up(peer(2)))),
+        );
+        recorder.step(machine, &view, input, &mut Script::new(&[]), &mut Effects::new());
+        Section::write_all(recorder.finish(machine).as_slice(), &mut trace);
+        trace
+    }
+
+    fn steps(trace: &[u8]) -> Option<u64> {
+        Some(Section::read_all(trace).ok()?.pop()?.replay::<Negotiation<_>>("1").ok()?.steps)
+    }
+
+    proptest! {
+        #[test]
+        fn any_view_is_restored_in_its_order(old in vec(1..9_u16, 0..8), new in vec(1..9_u16, 0..8)) {
+            let [old, new] = [old, new].map(|ports| View::of(peer(9), ports.into_iter().map(peer)));
+            let restored = ViewChange::between(Some(&old), &new).apply(Some(&old));
+            prop_assert_eq!(restored.as_ref().map(View::peers), Some(new.peers()));
+        }
+
+        #[test]
+        fn a_damaged_section_is_refused_or_replays_whole(at: prop::sample::Index, byte: u8) {
+            let mut trace = trace();
+            prop_assert_eq!((steps(&trace), steps(&trace[..at.index(trace.len())])), (Some(1), None));
+            *at.get_mut(&mut trace) = byte;
+            prop_assert!(matches!(steps(&trace), None | Some(1)));
+        }
+    }
+}

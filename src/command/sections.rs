@@ -1,0 +1,111 @@
+//! Replays the machines that a node runs beside its own.
+
+use std::fmt;
+
+use rumormill::protocols::gauges::Gauges;
+use rumormill::protocols::map::Map;
+use rumormill::protocols::queries::Queries;
+use rumormill::protocols::topics::Topics;
+use rumormill::trace::{ReplayError, Replayed, SectionError};
+use rumormill::unstable::lifecycle::Lifecycle;
+use rumormill::unstable::trace::{HOSTED, RELEASE, Section};
+use serde::Serialize;
+
+use super::numbers::counted;
+use super::output::{printable, shorten};
+
+type Replay = fn(&Section, &str) -> Result<Replayed, SectionError>;
+
+const BUILT_IN: [(&str, Replay); 5] = [
+    ("map", Section::replay::<Map<_>>),
+    ("topics", Section::replay::<Topics<_>>),
+    ("queries", Section::replay::<Queries<_>>),
+    ("gauges", Section::replay::<Gauges<_>>),
+    ("life cycle", Section::replay::<Lifecycle<_>>),
+];
+
+/// The machines of a node that no trace holds.
+pub(super) const UNRECORDED: &str = "paths, handshakes, key rotation, roll calls, negotiation, skipped history, \
+    confirmations of processing, and the map's choice of its first source";
+
+#[derive(Serialize)]
+pub(super) struct Report {
+    machine: String,
+    #[serde(flatten)]
+    verdict: Verdict,
+}
+
+#[derive(Serialize)]
+#[serde(tag = "verdict", rename_all = "lowercase")]
+enum Verdict {
+    Identical { steps: u64, cut: bool },
+    Differs { difference: String },
+    Skipped { reason: String },
+    Missing,
+}
+
+/// Reports on each section in the trace of a node, and on each that it lacks.
+pub(super) fn replay(trace: &[u8]) -> Vec<Report> {
+    let Ok(sections) = Section::read_all(trace) else {
+        let verdict = Verdict::Differs { difference: "their list is damaged".into() };
+        return vec![Report { machine: "the other machines".into(), verdict }];
+    };
+    let missing = BUILT_IN.iter().filter(|(name, _)| sections.iter().all(|it| it.machine != *name));
+    let missing =
+        missing.map(|(name, _)| Report { machine: (*name).into(), verdict: Verdict::Missing });
+    let report = |it: &Section| Report { machine: it.machine.clone(), verdict: judge(it) };
+    sections.iter().map(report).chain(missing).collect()
+}
+
+fn judge(section: &Section) -> Verdict {
+    let Section { machine, version, is_cut, .. } = section;
+    let replayed = match BUILT_IN.iter().find(|(name, _)| name == machine) {
+        Some((_, replay)) => replay(section, RELEASE),
+        None if machine.starts_with(HOSTED) => {
+            let reason = format!(
+                "call `trace::replay_protocol` in a program that has its version {version}"
+            );
+            return Verdict::Skipped { reason };
+        }
+        None => Err(SectionError::Version(version.clone())),
+    };
+    match replayed {
+        Ok(Replayed { steps, .. }) => Verdict::Identical { steps, cut: *is_cut },
+        Err(it @ (SectionError::Version(_) | SectionError::Format)) => {
+            Verdict::Skipped { reason: it.to_string() }
+        }
+        Err(SectionError::Replay(ReplayError::Differs { entry, difference, .. })) => {
+            Verdict::Differs { difference: format!("step {entry}: {difference}") }
+        }
+        Err(it) => Verdict::Differs { difference: it.to_string() },
+    }
+}
+
+impl Report {
+    /// The difference, with the name of the machine.
+    pub(super) fn difference(&self) -> Option<String> {
+        let Verdict::Differs { difference } = &self.verdict else { return None };
+        Some(format!("{}: {difference}", self.machine))
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let machine = printable(&self.machine);
+        match &self.verdict {
+            Verdict::Identical { steps, cut } => {
+                let end = if *cut { ", until the limit of the recording" } else { "" };
+                write!(
+                    f,
+                    "✓ {machine}, identical: {}{end}",
+                    counted(*steps as usize, "step", "steps")
+                )
+            }
+            Verdict::Differs { difference } => write!(f, "✗ {machine}, {}", shorten(difference)),
+            Verdict::Skipped { reason } => {
+                write!(f, "- {machine}, not compared: {}", printable(reason))
+            }
+            Verdict::Missing => write!(f, "- {machine}, not in the trace"),
+        }
+    }
+}
