@@ -14,6 +14,7 @@ pages! {
     Services: "docs/services.md",
     Writing: "docs/writing.md",
     Checking: "docs/checking.md",
+    Stress: "docs/stress.md",
     Simulating: "docs/simulating.md",
     Checker: "docs/appendix/checker.md",
     Drivers: "docs/appendix/drivers.md",

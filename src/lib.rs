@@ -142,6 +142,7 @@
 //! | `node` | `Cluster`, and the module `node`: the low-level tokio driver, with encryption |
 //! | `agent` | `node`, and the module `agent`: the control socket and the HTTP server |
 //! | `models` | the module `models`: the model checker, exact probabilities and the simulator |
+//! | `stress` | `models`, and the module `models::stress`: complete nodes under faults, also with your own protocol |
 //! | `suites` | `models`, and the module `suites`: the properties of the built-in protocols |
 //! | `cli` | the `rumormill` command with the subcommands that run and operate nodes |
 //! | `command` (default) | all subcommands |

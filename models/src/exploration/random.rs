@@ -34,6 +34,8 @@ use std::sync::Arc;
 use rumormill_core::Protocol;
 
 pub use fault::FaultKind;
+#[cfg(feature = "stress")]
+pub(crate) use report::count;
 pub use report::{Counterexample, Failure, Size, Summary};
 
 use crate::ModelPeer;

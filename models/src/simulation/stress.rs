@@ -3,7 +3,7 @@
 //! A seed [generates](Scenario::draw) settings, a workload and faults. The run drives real
 //! [`Endpoint`](rumormill_core::cluster::Endpoint)s, with bytes, handshakes and keys, in simulated
 //! time, and checks what they report against the ground truth. A failure is
-//! [shrunk](Scenario::shrink) to a few steps.
+//! [shrunk](Scenario::shrink) to a few steps. [`hosted`] puts a protocol of your own under the same faults.
 //!
 //! ```
 //! use rumormill_models::stress::Scenario;
@@ -21,6 +21,7 @@ mod disk;
 mod draw;
 mod enumeration;
 mod history;
+pub mod hosted;
 mod ledger;
 mod membership;
 mod network;
@@ -64,15 +65,20 @@ impl Scenario {
     /// Runs the steps, ends all faults, and waits for the cluster to recover.
     #[must_use]
     pub fn run(&self) -> Run {
-        let mut world = world::World::new(self);
-        let result =
-            panic::catch_unwind(AssertUnwindSafe(|| world.run())).unwrap_or_else(|cause| {
-                let text = cause.downcast_ref::<String>().map(String::as_str);
-                let text = text.or(cause.downcast_ref::<&str>().copied()).unwrap_or_default();
-                Err((Invariant::NoPanic, text.into()))
-            });
+        world::World::new(self).run_to_end()
+    }
+}
+
+impl world::World<'_> {
+    /// A panic is a violation, too.
+    fn run_to_end(&mut self) -> Run {
+        let result = panic::catch_unwind(AssertUnwindSafe(|| self.run())).unwrap_or_else(|cause| {
+            let text = cause.downcast_ref::<String>().map(String::as_str);
+            let text = text.or(cause.downcast_ref::<&str>().copied()).unwrap_or_default();
+            Err((Invariant::NoPanic, text.into()))
+        });
         let violation =
-            result.err().map(|(invariant, detail)| Violation { invariant, at: world.now, detail });
-        Run { violation, coverage: world.coverage }
+            result.err().map(|(invariant, detail)| Violation { invariant, at: self.now, detail });
+        Run { violation, coverage: self.coverage.clone() }
     }
 }

@@ -7,6 +7,8 @@ mod exact;
 mod failures;
 mod fairness;
 mod forgeries;
+#[cfg(feature = "stress")]
+mod hosted;
 mod lives;
 mod lockstep;
 mod mongering;

@@ -182,7 +182,7 @@ impl fmt::Debug for Failure {
 }
 
 /// A count with its noun.
-fn count(number: impl Into<u64>, thing: &str) -> String {
+pub(crate) fn count(number: impl Into<u64>, thing: &str) -> String {
     match number.into() {
         1 => format!("1 {thing}"),
         number => format!("{number} {thing}s"),

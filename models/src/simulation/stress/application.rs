@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use rumormill_core::cluster::hosting::Problem;
 use rumormill_core::cluster::{Event, Recipients, Requirement, SendError, Uncertainty, Warning};
 
 use super::coverage::Counter;
@@ -147,6 +148,12 @@ impl World<'_> {
                     _ = self.topics.warned.insert(pid)
                 }
                 Event::Warning(Warning::LargeDatagramsLost { .. }) => self.judge_black_hole(pid)?,
+                Event::Warning(Warning::Protocol { problem, .. }) => {
+                    // A fault can cause these two.
+                    let is_excused = matches!(problem, Problem::OverQuota | Problem::Unflushed);
+                    let name = &self.processes[pid].name;
+                    ensure!(is_excused, Hosted, "the protocol of {name} {problem}");
+                }
                 Event::Stats { id, stats, .. } => self.judge_stats(pid, *id, stats)?,
                 Event::SearchRequest { id, query, .. } => self.judge_request(pid, *id, query)?,
                 Event::SearchHit(id, hit) => self.judge_hit(pid, *id, hit)?,

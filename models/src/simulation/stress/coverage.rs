@@ -114,6 +114,12 @@ impl Coverage {
         NAMES.iter().copied().zip(self.0)
     }
 
+    /// The counters of the faults of the network and of processes, which come first; without that of clients.
+    pub(super) fn faults(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        let faults = self.counts().take(Counter::Drifted as usize + 1);
+        faults.filter(|(name, _)| *name != NAMES[Counter::Nat as usize])
+    }
+
     pub(super) fn add(&mut self, counter: Counter, count: u64) {
         self.0[counter as usize] += count;
     }

@@ -1,6 +1,7 @@
 //! Generates a random scenario. Each has only some kinds of steps (swarm testing: Groce et al.
 //! 2012), since a run with all of them rarely gets far in any one direction.
 
+mod hosted;
 mod map;
 mod overlay;
 mod searches;
@@ -55,7 +56,8 @@ impl Scenario {
     pub fn draw(seed: u64) -> Self {
         let mut draw = Draw { source: seeded(seed), scenario: Self::idle(seed, 2) };
         let is_overlay = seed % 10 == 3;
-        draw.settings(is_overlay);
+        let most_nodes = draw.most_nodes(is_overlay);
+        draw.settings(most_nodes);
         let kinds: Vec<_> = (0..draw.number(1..=6)).map(|_| draw.one_of(KINDS)).collect();
         let span = draw.one_of(&[5_000, 20_000, 60_000]);
         for _ in 0..draw.number(1..=8) {
@@ -90,15 +92,18 @@ impl Scenario {
 }
 
 impl Draw {
-    fn settings(&mut self, is_overlay: bool) {
-        let most = match self.number(1..=200) {
+    fn most_nodes(&mut self, is_overlay: bool) -> usize {
+        match self.number(1..=200) {
             // Most overlays are larger than their views.
             _ if is_overlay => 14,
             1 => 100,
             2..=12 => 30,
             _ => 8,
-        };
-        let nodes = self.number(2..=most);
+        }
+    }
+
+    fn settings(&mut self, most_nodes: usize) {
+        let nodes = self.number(2..=most_nodes);
         let mut config = Config::from(self.one_of(&[
             Preset::Local,
             Preset::Local,

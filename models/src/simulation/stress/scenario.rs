@@ -101,6 +101,11 @@ pub(super) enum Action {
     },
     /// Estimates the size by random walks.
     SampleSize,
+    /// One of the requests to a hosted protocol. It waits until the node accepts it.
+    Request {
+        index: usize,
+        text: String,
+    },
 }
 
 /// A search for results of this length, which the applications have after the delay.
@@ -162,6 +167,11 @@ impl Scenario {
             has_small_node: false,
             steps: Vec::new(),
         }
+    }
+
+    /// The number of requests to a hosted protocol.
+    pub(super) fn requests(&self) -> usize {
+        self.steps.iter().filter(|step| matches!(step.action, Action::Request { .. })).count()
     }
 
     /// Whether the clocks of the nodes can differ.
@@ -312,6 +322,7 @@ impl fmt::Display for Step {
             }
             Action::Search(search) => write!(f, "{node} {search}"),
             Action::SampleSize => write!(f, "{node} samples the size"),
+            Action::Request { text, .. } => write!(f, "{node} gets request {text}"),
             Action::Crash => write!(f, "{node} crashes"),
             Action::Leave => write!(f, "{node} leaves"),
             Action::Start { moves: false } => write!(f, "{node} starts"),

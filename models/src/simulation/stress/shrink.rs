@@ -76,13 +76,17 @@ impl Scenario {
     #[must_use]
     pub fn shrink(&self) -> Self {
         let invariant = |scenario: &Self| scenario.run().violation.map(|it| it.invariant);
-        let (mut best, Some(violated)) = (self.clone(), invariant(self)) else {
-            return self.clone();
-        };
+        let Some(violated) = invariant(self) else { return self.clone() };
+        self.shrink_while(&|simpler| invariant(simpler) == Some(violated))
+    }
+
+    /// Keeps each simplification that still `fails`.
+    pub(super) fn shrink_while(&self, fails: &dyn Fn(&Self) -> bool) -> Self {
+        let mut best = self.clone();
         let attempt = |best: &mut Self, change: &dyn Fn(&mut Self)| {
             let mut simpler = best.clone();
             change(&mut simpler);
-            let is_better = simpler != *best && invariant(&simpler) == Some(violated);
+            let is_better = simpler != *best && fails(&simpler);
             if is_better {
                 *best = simpler;
             }
@@ -151,6 +155,13 @@ impl Scenario {
             ) => {
                 // They affect all nodes.
                 *node = 0;
+                true
+            }
+            Action::Request { .. } => {
+                // Another node takes them over.
+                if !keep(node) {
+                    *node = 0;
+                }
                 true
             }
             _ => keep(node),

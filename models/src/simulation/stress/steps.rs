@@ -64,6 +64,10 @@ impl World<'_> {
             (Action::ReplaceDisk(replacement), _) => {
                 self.nodes[node].disk.replacement = Some(*replacement)
             }
+            (Action::Request { index, .. }, running) => {
+                self.monitor.iter_mut().for_each(|monitor| monitor.enqueue(node, *index));
+                running.into_iter().for_each(|pid| self.wake(pid, now));
+            }
             (_, None) => {}
             (Action::Write(writes), Some(_)) => self.enqueue_writes(node, *writes),
             (Action::Subscribe { pattern, reader }, Some(pid)) => {
@@ -220,6 +224,9 @@ impl World<'_> {
         let mut builder = Endpoint::builder().config(config).seeds(seeds);
         if let Some(snapshot) = self.mount(node)? {
             builder = builder.storage(snapshot);
+        }
+        if let Some(monitor) = &self.monitor {
+            builder = monitor.host(builder);
         }
         let pid = self.spawn(name, node, builder, own);
         if self.scenario.is_mapped(node, count) {

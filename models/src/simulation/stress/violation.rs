@@ -49,6 +49,8 @@ pub enum Invariant {
     Detection,
     /// The membership events of a node begin with `Joined`, and add up to its live members.
     Events,
+    /// A [hosted protocol](super::hosted) has its properties, and keeps the rules of hosting.
+    Hosted,
 }
 
 /// An invariant that does not hold.
@@ -102,6 +104,7 @@ impl fmt::Display for Invariant {
             Self::Size => "an overlay estimates its size",
             Self::Detection => "crashes are detected in time",
             Self::Events => "the events of a node add up to its live members",
+            Self::Hosted => "the hosted protocol works",
             Self::NoPanic => "the node does not panic",
         })
     }

@@ -15,6 +15,7 @@ use super::audience::{Audiences, Pids};
 use super::coverage::{Counter, Coverage};
 use super::disk::Disk;
 use super::history::History;
+use super::hosted::Monitor;
 use super::ledger::Ledger;
 use super::network::Network;
 use super::process::{Pid, Process, State};
@@ -64,6 +65,8 @@ pub(super) struct World<'a> {
     pub(super) topics: Topics,
     pub(super) queries: Queries,
     pub(super) searches: Searches,
+    /// Present if the nodes host a protocol.
+    pub(super) monitor: Option<Monitor<'a>>,
     pub(super) has_small_node: bool,
     pub(super) audiences: Audiences,
     pub(super) settling: Duration,
@@ -124,6 +127,7 @@ impl<'a> World<'a> {
             topics: Topics::default(),
             queries: Queries::default(),
             searches: Searches::default(),
+            monitor: None,
             has_small_node: scenario.has_small_node,
             audiences: Audiences::new(settling, scenario.config.overlay.is_some()),
             settling,
@@ -138,6 +142,7 @@ impl<'a> World<'a> {
     pub(super) fn run(&mut self) -> Verdict {
         self.play()?;
         self.recover()?;
+        self.settle()?;
         self.members().collect::<Vec<_>>().into_iter().for_each(|pid| self.stop(pid));
         Ok(())
     }
@@ -153,6 +158,9 @@ impl<'a> World<'a> {
         for step in &scenario.steps {
             self.run_until(step.at)?;
             self.take_step(step)?;
+            if let Some(monitor) = &mut self.monitor {
+                monitor.judge(&self.processes)?;
+            }
             end = end.max(match step.action {
                 Action::Network(_, length)
                 | Action::Pause(length)
@@ -296,6 +304,9 @@ impl<'a> World<'a> {
         self.use_map(pid)?;
         self.use_topics(pid)?;
         self.use_queries(pid)?;
+        if let Some(monitor) = &mut self.monitor {
+            monitor.on_turn(self.now, &mut self.processes, pid)?;
+        }
         self.handle_events(pid)?;
         self.use_searches(pid)?;
         self.read(pid)?;

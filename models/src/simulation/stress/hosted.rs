@@ -1,0 +1,155 @@
+//! The stress test for a protocol of your own, [hosted](rumormill_core::cluster::hosting) by complete nodes.
+//!
+//! Each seed draws a cluster, its settings, faults of the network and of processes, and a time for each request.
+//! Then the faults end, stopped nodes restart, and the cluster recovers.
+//!
+//! | kind | it fails when the predicate |
+//! |---|---|
+//! | `Always` | is false after a node has handled a datagram, a timeout or a request, or has stopped |
+//! | `Sometimes` | is true at no time in any run |
+//! | `Surely`, `AlmostSurely`, `AlmostSurelyIfFair` | is true at no time at which all nodes of a run are running |
+//! | `PossibleFromEverywhere`, `AgainIfFair` | is true at no time after the recovery and the last request |
+//!
+//! A run also fails if the protocol panics, never has room for a request, tries to change its neighbours, or sends
+//! a message that is too long or does not decode; and if the node violates an [`Invariant`](super::Invariant) of
+//! its own.
+
+mod monitor;
+mod report;
+mod subject;
+
+use std::ops::{Range, RangeInclusive};
+use std::time::Duration;
+
+use rumormill_core::wire::Wire;
+use rumormill_core::{Protocol, SocketPeer};
+
+pub(super) use monitor::Monitor;
+pub use report::{Counterexample, Failure, Summary};
+
+use super::world::World;
+use super::{Run, Scenario};
+use crate::ClusterProperty;
+use crate::property::{PropertyInfo, PropertyKind};
+use subject::{Subject, Typed};
+
+const NODES: RangeInclusive<u8> = 2..=100;
+
+/// A stress test of a hosted protocol: the number of runs, their cluster size and their faults.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[must_use]
+pub struct StressCheck {
+    nodes: u8,
+    seeds: Range<u64>,
+    restarts: bool,
+    settle_within: Duration,
+}
+
+/// A run that is over.
+struct Finished {
+    run: Run,
+    /// The index of the property that has ended it.
+    violated: Option<usize>,
+    /// For each property, whether it has held.
+    held: Vec<bool>,
+    states: Vec<String>,
+}
+
+impl StressCheck {
+    /// A check of clusters with two to this number of nodes, which is at most 100.
+    pub fn new(nodes: u8) -> Self {
+        Self { nodes, seeds: 0..100, restarts: true, settle_within: Duration::from_secs(60) }
+    }
+
+    /// One run for each of these seeds; `0..100` by default. `seed..seed + 1` repeats a failure.
+    pub fn seeds(self, seeds: Range<u64>) -> Self {
+        Self { seeds, ..self }
+    }
+
+    /// Whether nodes crash or leave, and restart with the initial state; `true` by default.
+    pub fn restarts(self, restarts: bool) -> Self {
+        Self { restarts, ..self }
+    }
+
+    /// The simulated time after the recovery of the cluster within which each liveness property must
+    /// hold; a minute by default.
+    pub fn settle_within(self, settle_within: Duration) -> Self {
+        Self { settle_within, ..self }
+    }
+
+    /// Checks the properties on nodes that each start with a copy of the protocol.
+    ///
+    /// Each request is made once, in any order, and waits while its node is down. Those with the same
+    /// number go to the same node; different numbers may share one in a small cluster.
+    ///
+    /// # Errors
+    /// When a run fails, which is then shrunk; or when the check or a property is unsuitable.
+    pub fn run<X: Protocol<SocketPeer, Message: Wire>>(
+        &self,
+        protocol: X,
+        requests: impl IntoIterator<Item = (u8, X::Request)>,
+        properties: impl IntoIterator<Item = ClusterProperty<SocketPeer, X>>,
+    ) -> Result<Summary, Failure> {
+        let (requests, properties) = (Vec::from_iter(requests), Vec::from_iter(properties));
+        self.judge(&Typed { protocol, requests, properties })
+    }
+
+    fn judge(&self, subject: &dyn Subject) -> Result<Summary, Failure> {
+        let (properties, requests) = (subject.properties(), subject.requests());
+        self.validate(&properties)?;
+        let mut unseen = Vec::from_iter(properties.iter().enumerate());
+        unseen.retain(|(_, property)| property.notion == PropertyKind::Sometimes);
+        let mut summary = Summary::default();
+        for seed in self.seeds.clone() {
+            let scenario = Scenario::draw_hosted(seed, self.nodes.into(), self.restarts, &requests);
+            let finished = self.play(subject, &scenario);
+            if finished.run.violation.is_some() {
+                return Err(Failure::Violated(self.shrink(subject, &scenario, &finished)?.into()));
+            }
+            unseen.retain(|(index, _)| !finished.held[*index]);
+            summary.runs += 1;
+            summary.coverage += &finished.run.coverage;
+        }
+        unseen.first().map_or(Ok(summary), |(_, property)| Err(Failure::NeverHeld(property.name)))
+    }
+
+    fn validate(&self, properties: &[PropertyInfo]) -> Result<(), Failure> {
+        if !NODES.contains(&self.nodes) {
+            return Err(Failure::Nodes(self.nodes));
+        } else if self.seeds.is_empty() {
+            return Err(Failure::NoSeeds);
+        } else if properties.is_empty() {
+            return Err(Failure::NoProperties);
+        }
+        let bounded = properties.iter().find(|it| matches!(it.notion, PropertyKind::AtLeast(_)));
+        bounded.map_or(Ok(()), |property| Err(Failure::Probability(property.name)))
+    }
+
+    fn play(&self, subject: &dyn Subject, scenario: &Scenario) -> Finished {
+        let mut world = World::new(scenario);
+        world.monitor = Some(Monitor::new(subject, scenario.nodes, self.settle_within));
+        let run = world.run_to_end();
+        world.monitor.expect("it was set above").finish(run, &world.processes)
+    }
+
+    fn shrink(
+        &self,
+        subject: &dyn Subject,
+        found: &Scenario,
+        failure: &Finished,
+    ) -> Result<Counterexample, Failure> {
+        let cause = |it: &Finished| (it.run.violation.as_ref().map(|it| it.invariant), it.violated);
+        let fails = |scenario: &Scenario| cause(&self.play(subject, scenario)) == cause(failure);
+        // A goal such as "all read 2" would also fail for lack of a request.
+        let (seed, properties) = (found.seed, subject.properties());
+        let needs_requests = failure.violated.is_some_and(|it| !properties[it].notion.is_safety())
+            && fails(&Scenario { steps: Vec::new(), ..found.clone() });
+        let scenario = found.shrink_while(&|it| {
+            (!needs_requests || it.requests() == found.requests()) && fails(it)
+        });
+        let Finished { run, violated, states, .. } = self.play(subject, &scenario);
+        let violation = run.violation.ok_or(Failure::NotReproducible { seed })?;
+        let property = violated.map(|index| properties[index]);
+        Ok(Counterexample { seed, violation, property, found: found.clone(), scenario, states })
+    }
+}
