@@ -131,7 +131,7 @@ proptest! {
         let frames: Vec<Bytes> = (0..).zip(lengths).map(|(byte, length)| vec![byte; length].into()).collect();
         let (mut link, mut is_open) = (Link::new(fates), true);
         for half in frames.chunks(frames.len().div_ceil(2)) {
-            half.iter().for_each(|it| link.sender.bulk.push(Bulk::of(it.slice(..it.len() / 3), it.slice(it.len() / 3..)).paced()));
+            half.iter().for_each(|it| link.sender.bulk.push(Bulk::of(it.slice(..it.len() / 3), it.slice(it.len() / 3..)).in_class(Class::Paced)));
             link.sender.push(segment(1, 0, 300));
             is_open &= link.run();
         }
