@@ -3,7 +3,7 @@ use std::sync::mpsc::{TryRecvError, sync_channel};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 use std::{env, fs, io, net::UdpSocket, thread};
 
-use rumormill::cluster::{Endpoint, Event, Requirement};
+use rumormill::cluster::{Endpoint, Event::*, Output::Event, Requirement};
 use rumormill::{Epoch, SocketPeer, bytes::Bytes};
 
 const MS: Duration = Duration::from_millis(1);
@@ -36,18 +36,19 @@ pub(crate) fn main() -> Result<(), Box<dyn std::error::Error>> {
             Err(TryRecvError::Disconnected) => node.leave(now, Duration::from_secs(10)),
             Err(TryRecvError::Empty) => {}
         }
-        while let Some(event) = node.poll_event() {
-            match event {
-                Event::Message { from, payload, .. } => println!("{from}: {payload:?}"),
-                Event::Outcome { outcome, .. } => println!("{}", outcome.reach()),
-                Event::StoreKeys { .. } => {
+        while let Some(output) = node.poll(now) {
+            match output {
+                Event(Message { from, payload, .. }) => println!("{from}: {payload:?}"),
+                Event(Outcome { outcome, .. }) => println!("{}", outcome.reach()),
+                Event(StoreKeys { .. }) => {
                     let keys = node.key_ring().expect("it has keys");
                     fs::copy("group.key", "group.key.new")?; // This keeps its permissions.
                     fs::write("group.key.new", keys.to_text())?;
                     fs::rename("group.key.new", "group.key")?;
                     node.keys_stored(now, keys.ids());
                 }
-                Event::Warning(warning) => eprintln!("{warning}"),
+                Event(Warning(warning)) => eprintln!("{warning}"),
+                // Subscriptions, watches, queries and replies arrive here, too.
                 other => eprintln!("{other:?}"),
             }
         }

@@ -67,8 +67,8 @@
 //!         node.handle_datagram(start.elapsed(), source, &mut buffer[..length]);
 //!     }
 //!     node.handle_timeout(start.elapsed());
-//!     while let Some(event) = node.poll_event() {
-//!         println!("{event:?}");
+//!     while let Some(output) = node.poll(start.elapsed()) {
+//!         println!("{output:?}");
 //!     }
 //!     while let Some(transmit) = node.poll_transmit(1) {
 //!         let _may_be_lost = socket.send_to(transmit.contents, transmit.destination);

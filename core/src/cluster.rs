@@ -32,7 +32,7 @@ pub use capabilities::Capability;
 #[doc(hidden)]
 pub use config::Limits;
 pub use config::{Config, ConfigError, MAX_MEMBERS, MAX_MESSAGE, OverlayConfig, Preset};
-pub use endpoint::Endpoint;
+pub use endpoint::{Endpoint, Output};
 pub use event::{Event, Warning};
 pub use lifecycle::{ForgetError, NotReady};
 pub use member::{Links, Member, MemberState};

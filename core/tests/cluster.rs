@@ -10,6 +10,8 @@ mod counting;
 mod failures;
 #[path = "cluster/history.rs"]
 mod history;
+#[path = "cluster/output.rs"]
+mod output;
 #[path = "cluster/pauses.rs"]
 mod pauses;
 

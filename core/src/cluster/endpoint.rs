@@ -5,12 +5,15 @@ mod hosting;
 mod map;
 mod members;
 mod messages;
+mod output;
 
 use alloc::vec::Vec;
 use core::fmt;
 use core::net::SocketAddr;
 use core::time::Duration;
 
+pub use self::output::Output;
+use self::output::Turns;
 use super::builder::Handover;
 use super::events::Events;
 use super::lifecycle::Lifecycle;
@@ -32,14 +35,14 @@ use crate::transport::Transport;
 /// `now` is the time on a monotonic clock, from any origin. After each call that takes it, or after
 /// a batch of them:
 ///
-/// 1. handle the events of [`poll_event`](Self::poll_event);
+/// 1. handle the output of [`poll`](Self::poll);
 /// 2. send the datagrams of [`poll_transmit`](Self::poll_transmit);
 /// 3. wait for a datagram or for [`poll_timeout`](Self::poll_timeout), and call
 ///    [`handle_datagram`](Self::handle_datagram) or [`handle_timeout`](Self::handle_timeout).
 ///
 /// ```
 /// use std::time::Duration;
-/// use rumormill_core::cluster::{Endpoint, Event};
+/// use rumormill_core::cluster::{Endpoint, Event, Output};
 /// use rumormill_core::{Epoch, SocketPeer};
 ///
 /// let (a, b) = ("192.0.2.1:7101".parse()?, "192.0.2.2:7101".parse()?);
@@ -53,7 +56,7 @@ use crate::transport::Transport;
 /// let payload = loop {
 ///     let [node, other] = &mut nodes;
 ///     node.handle_timeout(now);
-///     if let Some(Event::Message { payload, .. }) = node.poll_event() {
+///     if let Some(Output::Event(Event::Message { payload, .. })) = node.poll(now) {
 ///         break payload;
 ///     }
 ///     let source = node.id().address();
@@ -76,6 +79,7 @@ pub struct Endpoint {
     services: Services,
     events: Events,
     metrics: Metrics,
+    turns: Turns,
     next_review: Duration,
 }
 
@@ -104,6 +108,7 @@ impl Endpoint {
             services,
             events,
             metrics,
+            turns: Turns::default(),
             next_review: now,
         };
         if let Some(budget) = endpoint.host.budget() {

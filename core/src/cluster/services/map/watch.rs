@@ -90,6 +90,10 @@ impl Watches {
         self.all.get(&id).is_some_and(|it| it.cursor.is_some() || !it.turns.is_empty())
     }
 
+    pub(crate) fn changed(&self) -> impl Iterator<Item = WatchId> {
+        self.all.keys().copied().filter(|id| self.has_changes(*id))
+    }
+
     pub(super) fn poll(&mut self, id: WatchId, reader: Reader<'_>) -> Option<Change> {
         let watch = self.all.get_mut(&id)?;
         if let Some(cursor) = &watch.cursor {

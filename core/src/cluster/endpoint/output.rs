@@ -1,0 +1,110 @@
+//! One call for all that the services have for the application.
+
+use alloc::collections::BTreeSet;
+use core::iter;
+use core::ops::Bound::{Excluded, Unbounded};
+use core::time::Duration;
+
+use super::Endpoint;
+use crate::cluster::Event;
+use crate::cluster::map::{Change, Commit, WatchId};
+use crate::cluster::queries::{Query, QueryId, Reply};
+use crate::cluster::topics::{Delivery, SubscriptionId};
+use crate::subject::Subject;
+
+/// What [`Endpoint::poll`] yields. All but events come only after the application has asked for them.
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum Output {
+    /// A message, a change of the members, an outcome or a warning.
+    Event(Event),
+    /// A query for a [handler](Endpoint::add_handler). Call [`Endpoint::answer`], now or later.
+    Query(Query),
+    /// A reply to a [query](Endpoint::query) of this node.
+    Reply(QueryId, Reply),
+    /// A message or a gap of a [subscription](Endpoint::subscribe).
+    Delivery(SubscriptionId, Delivery),
+    /// A change that a [watch](Endpoint::map_watch) has seen.
+    Change(WatchId, Change),
+    /// Changes for the [storage](crate::cluster::EndpointBuilder::storage). Store them, and call
+    /// [`Endpoint::commit_finished`].
+    Commit(Commit),
+    /// The [hosted protocol](crate::cluster::hosting) of this name has new notices. Only the application
+    /// knows their type: call [`Endpoint::poll_notice`] until it has none.
+    Notices(Subject),
+}
+
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Source {
+    Events,
+    Handlers,
+    Storage,
+    Query(QueryId),
+    Subscription(SubscriptionId),
+    Watch(WatchId),
+    Protocol(Subject),
+}
+
+/// The sources that may have output, served round-robin.
+#[derive(Default)]
+pub(super) struct Turns {
+    waiting: BTreeSet<Source>,
+    served: Option<Source>,
+    has_final_commit: bool,
+}
+
+impl Turns {
+    fn pop(&mut self) -> Option<Source> {
+        let after = self.served.as_ref().map_or(Unbounded, Excluded);
+        let next = self.waiting.range((after, Unbounded)).next().or(self.waiting.first())?;
+        self.waiting.take(self.served.insert(next.clone()))
+    }
+}
+
+impl Endpoint {
+    /// The next output of any service. They take turns, so a busy one starves no other. Call this after each
+    /// input until it returns `None`, and then [`poll_transmit`](Self::poll_transmit).
+    ///
+    /// To read each service at its own pace, use [`poll_event`](Self::poll_event),
+    /// [`poll_readable`](Self::poll_readable) and the like instead. This call takes their output.
+    pub fn poll(&mut self, now: Duration) -> Option<Output> {
+        self.find_sources();
+        loop {
+            let source = self.turns.pop()?;
+            let output = match source {
+                Source::Events => self.poll_event().map(Output::Event),
+                Source::Handlers => self.poll_query().map(Output::Query),
+                Source::Storage => self.next_commit().map(Output::Commit),
+                Source::Query(id) => self.poll_reply(now, id).map(|it| Output::Reply(id, it)),
+                Source::Subscription(id) => {
+                    self.poll_subscription(now, id).map(|it| Output::Delivery(id, it))
+                }
+                Source::Watch(id) => self.poll_watch(id).map(|it| Output::Change(id, it)),
+                Source::Protocol(name) => return Some(Output::Notices(name)),
+            };
+            if output.is_some() {
+                self.turns.waiting.insert(source);
+                return output;
+            }
+        }
+    }
+
+    /// A node that has stopped would repeat a failed commit without a pause, and so never run out of output.
+    fn next_commit(&mut self) -> Option<Commit> {
+        if self.turns.has_final_commit {
+            return None;
+        }
+        self.poll_commit().inspect(|_| self.turns.has_final_commit = self.is_closed())
+    }
+
+    fn find_sources(&mut self) {
+        let Self { services, turns: Turns { waiting, .. }, .. } = self;
+        waiting.extend([Source::Events, Source::Handlers, Source::Storage]);
+        waiting.extend(iter::from_fn(|| services.queries.readable.pop_first()).map(Source::Query));
+        waiting.extend(
+            iter::from_fn(|| services.topics.readable.pop_first()).map(Source::Subscription),
+        );
+        waiting.extend(services.map.watches.changed().map(Source::Watch));
+        waiting.extend(iter::from_fn(|| services.hosting.poll_notified()).map(Source::Protocol));
+    }
+}
