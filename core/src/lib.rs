@@ -70,6 +70,7 @@
 extern crate alloc;
 
 pub mod analysis;
+mod budget;
 pub mod cluster;
 mod driver;
 mod effects;

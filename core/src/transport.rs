@@ -29,6 +29,7 @@ use self::frame::{ANNOUNCEMENT, Extension, Frame, Receipt};
 use self::path::{Bulk, Class, FRAGMENT, Fragment, Lane, Packet};
 use self::table::Paths;
 use crate::SocketPeer;
+use crate::budget::MemoryBudget;
 use crate::driver::Datagrams;
 use crate::protocols::membership::Kind;
 use crate::protocols::streams::{self, ANY};
@@ -66,9 +67,18 @@ pub(crate) struct Transport {
 }
 
 impl Transport {
-    pub(crate) fn new(datagrams: Datagrams, max_datagram: usize, label: &str, seed: u64) -> Self {
-        let paths =
-            Paths::new(max_datagram, max_datagram - (MAX_OVERHEAD - MAX_LABEL + label.len()));
+    pub(crate) fn new(
+        datagrams: Datagrams,
+        max_datagram: usize,
+        label: &str,
+        budget: MemoryBudget,
+        seed: u64,
+    ) -> Self {
+        let paths = Paths::new(
+            max_datagram,
+            max_datagram - (MAX_OVERHEAD - MAX_LABEL + label.len()),
+            budget,
+        );
         Self {
             datagrams,
             paths,
@@ -183,6 +193,24 @@ impl Transport {
         self.unflushed = 0;
         let send = |to, packet| self.datagrams.send(now, &[to], &Frame::Path(packet));
         self.paths.flush(now, send, on_black_hole);
+    }
+
+    /// As [`flush`](Self::flush), but only until there is a datagram, so that the transmit queue stays short.
+    pub(crate) fn flush_lazily(
+        &mut self,
+        now: Duration,
+        mut on_black_hole: impl FnMut(SocketPeer, usize),
+    ) {
+        self.unflushed = 0;
+        while !self.datagrams.has_transmit()
+            && let Some(to) = self.paths.pop_ready()
+        {
+            let send = |packet| self.datagrams.send(now, &[to], &Frame::Path(packet));
+            self.paths
+                .flush_path(now, to, send)
+                .into_iter()
+                .for_each(|bytes| on_black_hole(to, bytes));
+        }
     }
 
     /// Frees idle memory, and forgets the paths to former neighbours.

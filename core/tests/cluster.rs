@@ -10,6 +10,9 @@ mod counting;
 mod failures;
 #[path = "cluster/history.rs"]
 mod history;
+#[cfg(feature = "encryption")]
+#[path = "cluster/memory.rs"]
+mod memory;
 #[path = "cluster/output.rs"]
 mod output;
 #[path = "cluster/pauses.rs"]
@@ -206,6 +209,8 @@ fn a_setting_out_of_range_is_named() {
     refused("stall_timeout", |it| it.stall_timeout = Duration::ZERO);
     refused("max_datagram", |it| it.max_datagram = 232);
     refused("overlay.view", |it| it.overlay.get_or_insert_default().view = 0);
+    refused("memory_limit", |it| it.memory_limit = Some(127_999));
+    refused("memory_limit", |it| (it.memory_limit, it.max_datagram) = (Some(128_000), 9000));
     refused("label", |it| it.label = "x".repeat(33));
 }
 

@@ -196,7 +196,8 @@ impl EndpointBuilder {
         if let Some(label) = stored_label.filter(|label| *label != config.label) {
             return Err(StartError::OtherCluster(label));
         }
-        let node = config.node_with(config.announced_profile()?, id, contacts());
+        let mut node = config.node_with(config.announced_profile()?, id, contacts());
+        node.protocol.delivery.streams.delivers_batches = config.budget().is_limited();
         // The random draws may reveal these 64 bits. The other 192 remain secret.
         let drawn = u64::from_le_bytes(*entropy.first_chunk().expect("it is longer"));
         let rng_seed = rng_seed.unwrap_or(drawn);
@@ -216,12 +217,14 @@ impl EndpointBuilder {
             recording: driver
                 .recording
                 .map(|it| Recording { limit: record_limit.unwrap_or(it.limit), ..it }),
+            budget: config.budget(),
             ..driver
         };
         let transport = Transport::new(
             Datagrams::new(&driver, id, entropy)?,
             config.max_datagram,
             &config.label,
+            config.budget(),
             rng_seed.rotate_left(24),
         );
         let mut host = Host::new(TICK, rng_seed);

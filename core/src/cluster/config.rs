@@ -12,6 +12,7 @@ use core::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::{Encryption, capabilities};
+use crate::budget::{self, MemoryBudget};
 use crate::driver::MAX_DATAGRAM;
 use crate::protocols::membership::{BadProfile, Profile};
 use crate::wire::{DEFAULT_MAX_DATAGRAM, Label, LabelTooLong};
@@ -109,6 +110,14 @@ pub struct Config {
     /// is sent once the node is [ready](super::Endpoint::readiness) is never
     /// skipped. Default: the node gets the earlier messages that are still stored.
     pub skip_history: bool,
+    /// The heap in bytes to which an [`Endpoint`](super::Endpoint) sizes its buffers, its queues and its replica of
+    /// the map. At least 128,000, which suffices for ten members and one busy sender at a time. For all services
+    /// at once, give it 256,000 for every ten members. Default: none.
+    ///
+    /// Up to 256,000, the node takes broadcasts of 4,000 bytes, and other messages and a map of 8,000; beyond, these grow
+    /// in proportion. It misses what does not fit, [reports](super::Warning::DoesNotFit) that, and never acknowledges it.
+    /// `docs/platforms.md` has the other limits, and what is not counted.
+    pub memory_limit: Option<usize>,
     #[doc(hidden)]
     #[serde(skip)]
     pub limits: Limits,
@@ -201,6 +210,7 @@ impl From<Preset> for Config {
             client: false,
             map_capacity: 512 << 20,
             skip_history: false,
+            memory_limit: None,
             limits: Limits::default(),
         }
     }
@@ -248,6 +258,12 @@ impl Config {
                 RETENTIONS.contains(&self.retained_intervals()),
                 "60 to 65535 probe intervals, which is 1m to 18h with the preset local",
             ),
+            (
+                "memory_limit",
+                self.memory_limit
+                    .is_none_or(|it| it >= budget::SMALLEST && it / 100 >= self.max_datagram),
+                "at least 128000 bytes, and 100 times max_datagram",
+            ),
             ("overlay.view", OverlayConfig::VIEWS.contains(&overlay.view), "1 to 250"),
             ("overlay.initial_size", overlay.initial_size > 0, "at least 1"),
         ] {
@@ -263,6 +279,16 @@ impl Config {
     #[must_use]
     pub fn probe_interval(&self) -> Duration {
         self.probe_interval.unwrap_or_else(|| TICK * self.preset.membership().period.0)
+    }
+
+    pub(super) fn budget(&self) -> MemoryBudget {
+        MemoryBudget(self.memory_limit)
+    }
+
+    /// The limits in effect.
+    #[inline]
+    pub(super) fn limits(&self) -> Limits {
+        if self.budget().is_limited() { self.limits.within(self.budget()) } else { self.limits }
     }
 
     /// The retention of members in probe intervals, if it is shorter than the default.

@@ -73,7 +73,7 @@ impl<T> Tracker<T> {
     }
 
     pub(super) fn is_full(&self, view: &View) -> bool {
-        self.pending.len() >= view.config.limits.confirmations as usize
+        self.pending.len() >= view.config.limits().confirmations as usize
     }
 
     pub(super) fn start(&mut self, ticket: u64, pending: Pending<T>) {

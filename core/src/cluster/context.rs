@@ -47,6 +47,16 @@ impl Cx<'_> {
         self.transport.send_bulk(self.now, to, Class::Plain, bulk);
     }
 
+    /// Reports data that the memory limit has kept out.
+    pub(super) fn report_excess(&mut self, from: SocketPeer) {
+        self.metrics.refuse("it does not fit into the memory limit");
+        self.events.warn_about(
+            self.now,
+            Subject::DoesNotFit,
+            Warning::DoesNotFit(self.view.describe(from)),
+        );
+    }
+
     /// Returns those of these members that lack a capability, and names one in a warning.
     pub(super) fn report_lacking(
         &mut self,

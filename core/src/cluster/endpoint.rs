@@ -98,7 +98,8 @@ impl Endpoint {
         services: Services,
         start: lifecycle::Request<SocketPeer>,
     ) -> Self {
-        let (now, (events, metrics)) = (view.now, Default::default());
+        let (now, events, metrics) =
+            (view.now, Events::new(view.config.budget()), Metrics::default());
         let mut endpoint = Self {
             view,
             host,
@@ -201,7 +202,7 @@ impl Endpoint {
     /// The next datagram to send. Pass 1, unless the socket has segmentation offload.
     pub fn poll_transmit(&mut self, max_datagrams: usize) -> Option<Transmit<'_>> {
         if !self.is_closed() {
-            self.flush_paths();
+            self.flush_paths(self.view.config.budget().is_limited());
         }
         self.transport.datagrams.poll_transmit(max_datagrams)
     }

@@ -321,6 +321,17 @@ pub enum Warning {
         /// The problem.
         problem: Problem,
     },
+    /// A message or a part of the map exceeds the [`memory_limit`](super::Config::memory_limit), and was not
+    /// received. At most once a minute; [`refused`](super::Metrics::refused) counts all.
+    #[error(
+        "refused data from {0} that does not fit into this node's memory; raise memory_limit, or send less"
+    )]
+    DoesNotFit(Member),
+    /// The [`memory_limit`](super::Config::memory_limit) is too low for this number of live members. At most once a minute.
+    #[error(
+        "with {0} members this node may exceed its memory_limit; raise it to 25600 bytes for each"
+    )]
+    TooManyMembers(usize),
 }
 
 /// Displays a time in the largest unit of which it has at least two.

@@ -8,6 +8,7 @@ use core::time::Duration;
 use super::hosting::Problem;
 use super::{Capability, Event, EventQueue, Warning};
 use crate::SocketPeer;
+use crate::budget::{self, MemoryBudget};
 use crate::driver::Mismatch;
 use crate::transport::path::Lane;
 
@@ -18,6 +19,7 @@ const WARNINGS: usize = 32;
 #[derive(Default)]
 pub(crate) struct Events {
     pub(super) queue: EventQueue,
+    budget: MemoryBudget,
     /// The latest rate-limited warnings, oldest first.
     warned: VecDeque<(Duration, Subject)>,
 }
@@ -35,12 +37,18 @@ pub(super) enum Subject {
     Clock,
     FutureWrite,
     Ephemeral,
+    DoesNotFit,
+    Members,
     Protocol(Lane, Discriminant<Problem>),
 }
 
 impl Events {
+    pub(super) fn new(budget: MemoryBudget) -> Self {
+        Self { queue: EventQueue::new(budget.is_limited()), budget, warned: VecDeque::new() }
+    }
+
     pub(super) fn push(&mut self, event: Event) {
-        self.queue.push(event, EventQueue::LIMIT);
+        self.queue.push(event, self.budget.cap(budget::EVENTS, EventQueue::LIMIT));
     }
 
     pub(super) fn warn(&mut self, warning: Warning) {

@@ -5,6 +5,7 @@ use core::mem;
 
 use super::{Event, MAX_MEMBERS, Member};
 use crate::SocketPeer;
+use crate::protocols::streams::part::take_first;
 
 /// What an event costs besides its payload, in bytes. A constant, so that backpressure begins at
 /// the same event on every platform.
@@ -19,11 +20,17 @@ pub struct EventQueue {
     /// The first and the last dropped message of each sender.
     missed: BTreeMap<SocketPeer, (Member, u64, u64)>,
     lagged: u64,
+    /// Whether the payload of each message is a batch, which is taken apart only when it is read.
+    holds_batches: bool,
 }
 
 impl EventQueue {
     /// The limit of a queue with backpressure, in bytes. Messages stop long before it.
     pub const LIMIT: usize = 64 << 20;
+
+    pub(super) fn new(holds_batches: bool) -> Self {
+        Self { holds_batches, ..Self::default() }
+    }
 
     /// The size of the waiting events.
     #[must_use]
@@ -59,6 +66,22 @@ impl EventQueue {
     }
 
     fn oldest(&mut self) -> Option<Event> {
+        if self.holds_batches
+            && let Event::Message { from, sequence, payload: batch } = self.events.front_mut()?
+        {
+            let before = batch.len();
+            let payload = take_first(batch).expect("a delivered batch has whole messages");
+            let first = Event::Message { from: from.clone(), sequence: *sequence, payload };
+            (self.bytes, *sequence) = (self.bytes - before + batch.len(), *sequence + 1);
+            if batch.is_empty() {
+                self.pop_front();
+            }
+            return Some(first);
+        }
+        self.pop_front()
+    }
+
+    fn pop_front(&mut self) -> Option<Event> {
         self.events.pop_front().inspect(|event| self.bytes -= size(event))
     }
 

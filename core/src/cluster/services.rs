@@ -33,7 +33,7 @@ use super::{Member, Message};
 use crate::SocketPeer;
 use crate::driver::Recordable;
 use crate::trace::Section;
-use crate::transport::frame::{Extension, Frame};
+use crate::transport::frame::{Extension, Frame, FrameKind};
 
 /// The calls that the node makes by itself, to each service with timers or with state about members.
 pub(crate) trait Service {
@@ -123,6 +123,16 @@ impl Services {
     pub(super) fn unflushed(&self) -> Option<Unflushed> {
         let (writes, publications) = (self.map.unflushed(), self.topics.unflushed.clone());
         Some(Unflushed { writes, publications }).filter(|it| *it != Unflushed::default())
+    }
+
+    /// A frame has not fitted into the memory limit. To the other services it is lost, as on any network.
+    pub(super) fn on_refused(&mut self, cx: &mut Cx<'_>, from: SocketPeer, kind: FrameKind) {
+        cx.report_excess(from);
+        match kind {
+            FrameKind::Entries => self.map.on_refused(cx),
+            FrameKind::Publication | FrameKind::Gaps => self.topics.on_refused(cx, from),
+            FrameKind::Probes | FrameKind::Subscriptions | FrameKind::Other => {}
+        }
     }
 
     /// Passes a frame to its service. Returns a relayed message for the node's own machine, and its sender.

@@ -4,6 +4,7 @@ use core::net::SocketAddr;
 use core::time::Duration;
 
 use super::session::{Encryption, EncryptionUnavailable, OVERHEAD, Parameters};
+use crate::budget::MemoryBudget;
 use crate::keys::KeyRing;
 use crate::trace::Title;
 use crate::wire::{DEFAULT_MAX_DATAGRAM, Label, MAX_OVERHEAD};
@@ -44,6 +45,7 @@ pub struct DriverConfig {
     /// The address that identifies the node, whatever source its datagrams have.
     pub(crate) advertised: Option<SocketAddr>,
     pub(crate) encryption: Encryption,
+    pub(crate) budget: MemoryBudget,
 }
 
 impl Default for DriverConfig {
@@ -60,6 +62,7 @@ impl Default for DriverConfig {
             accept_unvalidated: false,
             advertised: None,
             encryption: Encryption::Require,
+            budget: MemoryBudget::default(),
         }
     }
 }

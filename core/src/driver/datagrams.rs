@@ -106,6 +106,10 @@ impl Datagrams {
         self.outbound.queue.pop(max_datagrams, &mut self.counters.outgoing)
     }
 
+    pub(crate) fn has_transmit(&self) -> bool {
+        !self.outbound.queue.is_empty()
+    }
+
     pub(crate) fn should_transmit(&self) -> bool {
         self.outbound.queue.is_above_high_water()
     }

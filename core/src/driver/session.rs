@@ -38,6 +38,7 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 
 use super::{DriverConfig, Gate, Mismatch};
+use crate::budget;
 use crate::keys::KeyRing;
 use crate::wire::{self, Label};
 use crate::{Peer as _, SocketPeer};
@@ -122,6 +123,8 @@ impl Sessions {
         sessions.handshake.extensions = config.parameters.map(Into::into).unwrap_or_default();
         sessions.handshake.extensions =
             sessions.handshake.extensions.with_address(config.advertised);
+        sessions.handshake.limits.peers = config.budget.cap(budget::PEERS, LIMITS.peers);
+        sessions.backlog.budget = config.budget;
         sessions.translation.address = config.advertised;
         sessions.set_stage(config.encryption);
         if config.accept_unvalidated && config.keys.is_none() {

@@ -94,6 +94,10 @@ impl Queue {
         self.bytes.len() >= HIGH_WATER
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.round.start == self.datagrams.len()
+    }
+
     pub(super) fn is_full(&self) -> bool {
         self.bytes.len() >= CAPACITY
     }

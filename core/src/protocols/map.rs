@@ -61,6 +61,7 @@ mod settings;
 mod tree;
 
 pub use crate::protocols::map::entry::{Dot, Entry, InvalidEntry, MAX_KEY, MAX_VALUE, Write};
+pub(crate) use crate::protocols::map::message::QUERY;
 pub use crate::protocols::map::message::{Answer, Digest, Message, Query};
 use crate::protocols::map::pass::Pass;
 pub use crate::protocols::map::replica::Replica;
@@ -417,6 +418,7 @@ impl<P: Peer> Protocol<P> for Map<P> {
             }
             Request::Compare(_) => {}
             Request::Synchronized => self.is_synchronized = true,
+            Request::Overflow => self.is_full = true,
         }
         self.purge_tombstones(context);
     }

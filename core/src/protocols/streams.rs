@@ -125,6 +125,9 @@ pub struct Streams<P: Peer> {
     /// How many of this node's own messages were accepted, if it reports its progress.
     reported: Option<u64>,
     stability: Option<Stability<P>>,
+    /// Whether a delivery holds all messages of a segment; see `part::take_first`. A notice for each
+    /// short message takes a hundred times the memory.
+    pub(crate) delivers_batches: bool,
     /// The node's uptime in periods, up to `settings.young`.
     age: u8,
     /// Whether [`Timer::Tick`] is armed.
@@ -145,6 +148,7 @@ impl<P: Peer> Streams<P> {
             accepts: true,
             reported: None,
             stability: None,
+            delivers_batches: false,
             age: 0,
             ticking: false,
             digest_start: 0,

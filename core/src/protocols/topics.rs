@@ -57,6 +57,7 @@ mod tally;
 use crate::protocols::topics::inboxes::Inboxes;
 use crate::protocols::topics::index::Index;
 use crate::protocols::topics::link::Link;
+pub(crate) use crate::protocols::topics::message::LOST;
 pub use crate::protocols::topics::message::{Gap, Message, Publication};
 pub use crate::protocols::topics::settings::{
     Delivery, MAX_PATTERNS, MAX_PAYLOAD, MAX_SUBSCRIPTIONS, Notice, Period, Request, Settings,

@@ -44,6 +44,32 @@ pub(crate) enum Frame {
     Hosted(ProtocolId, Bytes),
 }
 
+/// What the first bytes of an incomplete frame tell, as far as a memory limit depends on it.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub(crate) enum FrameKind {
+    /// Of the map: a query, and what carries entries.
+    Probes,
+    Entries,
+    /// Of topics.
+    Publication,
+    Gaps,
+    Subscriptions,
+    Other,
+}
+
+impl FrameKind {
+    pub(super) fn of(beginning: &[u8]) -> Self {
+        match *beginning {
+            [MAP, map::QUERY, ..] => Self::Probes,
+            [MAP, ..] => Self::Entries,
+            [TOPICS, 0..topics::LOST, ..] => Self::Publication,
+            [TOPICS, topics::LOST, ..] => Self::Gaps,
+            [TOPICS, ..] => Self::Subscriptions,
+            _ => Self::Other,
+        }
+    }
+}
+
 /// New variants go to the end.
 #[derive(Clone, Copy, PartialEq, Debug, Serialize, Deserialize)]
 pub(crate) enum Extension {

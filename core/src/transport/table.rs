@@ -9,11 +9,12 @@ use core::time::Duration;
 use bytes::Bytes;
 use hashbrown::hash_map::{Entry, HashMap};
 
-use super::frame::Frame;
+use super::frame::{Frame, FrameKind};
 use super::path::{
     Bulk, Fragment, Incoming, Lane, Message, Packet, Receiver, Rtt, Scratch, Sender,
 };
 use crate::SocketPeer;
+use crate::budget::{self, MemoryBudget};
 
 /// The most paths. Our choice: twice the longest member list, for all members and for clients.
 const CAPACITY: usize = 10_000;
@@ -71,6 +72,11 @@ pub(crate) struct Paths {
     /// The paths on which many bulk frames may wait.
     backlogged: BTreeSet<SocketPeer>,
     scratch: Scratch,
+    budget: MemoryBudget,
+    /// The bytes in flight, as of the latest flush of each path.
+    in_flight: usize,
+    /// The frames of the latest datagram that exceed the budget.
+    pub(crate) refused: Vec<(SocketPeer, FrameKind)>,
     /// The messages of the trees that a full queue has refused.
     pub(crate) discarded: u64,
     /// Everything else that was dropped.
@@ -85,13 +91,14 @@ struct Path {
     /// When the peer may be asked again whether it supports paths.
     next_hello: Duration,
     is_ready: bool,
+    in_flight: usize,
     deadline: Option<Duration>,
     used_at: Duration,
 }
 
 impl Paths {
-    pub(super) fn new(max_datagram: usize, limit: usize) -> Self {
-        Self { limit, max_datagram, ..Self::default() }
+    pub(super) fn new(max_datagram: usize, limit: usize, budget: MemoryBudget) -> Self {
+        Self { limit, max_datagram, scratch: Scratch::new(budget), budget, ..Self::default() }
     }
 
     /// Records that the peer supports paths.
@@ -111,12 +118,13 @@ impl Paths {
 
     /// Whether paced frames are backlogged on a path whose peer answers.
     pub(crate) fn is_congested(&self) -> bool {
-        self.backlogged().any(|it| it.bulk.paced_bytes() >= BACKLOG && !it.is_stalled())
+        self.backlogged().any(|it| it.bulk.paced_bytes() >= self.backlog() && !it.is_stalled())
     }
 
     /// Whether a lane is backlogged on the path to a peer that answers.
     pub(crate) fn is_lane_congested(&self, peer: SocketPeer, lane: Lane) -> bool {
-        self.sender(peer).is_some_and(|it| it.lanes.bytes(lane) >= BACKLOG && !it.is_stalled())
+        self.sender(peer)
+            .is_some_and(|it| it.lanes.bytes(lane) >= self.backlog() && !it.is_stalled())
     }
 
     /// Whether the peer has acknowledged all that was queued for it, or has stopped answering.
@@ -169,8 +177,9 @@ impl Paths {
     }
 
     pub(super) fn push_bulk(&mut self, now: Duration, to: SocketPeer, bulk: &Bulk) {
+        let most = self.budget.cap(budget::QUEUE, BULK_QUEUE);
         let backlog = self.with(now, to, |Path { sender, .. }| {
-            (sender.bulk.bytes() < BULK_QUEUE || bulk.is_windowed()).then(|| {
+            (sender.bulk.bytes() < most || bulk.is_windowed()).then(|| {
                 sender.bulk.push(bulk.clone());
                 sender.bulk.bytes()
             })
@@ -189,8 +198,9 @@ impl Paths {
         lane: Lane,
         bulk: &Bulk,
     ) -> bool {
+        let most = self.budget.cap(budget::QUEUE, LANE_QUEUE);
         let push = |Path { sender, .. }: &mut Path| {
-            (sender.lanes.bytes(lane) < LANE_QUEUE)
+            (sender.lanes.bytes(lane) < most)
                 .then(|| sender.lanes.push(lane, bulk.clone(), sender.next_number()))
         };
         self.with(now, to, push).flatten().is_some()
@@ -232,7 +242,7 @@ impl Paths {
         from: SocketPeer,
         Packet { ack, serial, data }: Packet,
     ) -> impl Iterator<Item = Bytes> + use<> {
-        let may_wait = self.reordered < REORDERED;
+        let may_wait = self.reordered < self.budget.cap(budget::BACKLOG, REORDERED);
         let received = self.with(now, from, |Path { sender, receiver, .. }| {
             sender.is_open = true;
             let sample = ack.and_then(|ack| sender.on_ack(now, &ack));
@@ -251,6 +261,7 @@ impl Paths {
         lane: Option<Lane>,
         fragment: Fragment,
     ) -> Option<Bytes> {
+        let all = self.reassembling + self.reassembling_in_lanes;
         let path = self.table.get_mut(&from)?;
         let (incoming, total) = match lane {
             None => (&mut path.incoming, &mut self.reassembling),
@@ -260,6 +271,14 @@ impl Paths {
         };
         let before = incoming.buffered();
         let frame = incoming.join(fragment, *total < REASSEMBLY);
+        // Even a short frame may span two chunks.
+        if self.budget.is_limited() && incoming.buffered() > self.max_datagram {
+            let kind = FrameKind::of(incoming.beginning());
+            if incoming.buffered() > capacity(self.budget, kind, all - before) {
+                incoming.refuse();
+                self.refused.push((from, kind));
+            }
+        }
         *total = *total + incoming.buffered() - before;
         self.dropped += incoming.take_dropped();
         frame
@@ -308,15 +327,24 @@ impl Paths {
         });
     }
 
+    /// A path that the caller has to flush.
+    pub(super) fn pop_ready(&mut self) -> Option<SocketPeer> {
+        (!self.ready.is_empty()).then(|| self.ready.remove(0))
+    }
+
     /// Returns the length of the datagrams that the path has turned out to drop.
-    fn flush_path(
+    pub(super) fn flush_path(
         &mut self,
         now: Duration,
         peer: SocketPeer,
         mut send: impl FnMut(Packet),
     ) -> Option<usize> {
         let Self { table, deadlines, scratch, queued, limit, .. } = self;
-        let Path { sender, receiver, is_ready, deadline, .. } = &mut **table.get_mut(&peer)?;
+        let Path { sender, receiver, is_ready, deadline, in_flight, .. } =
+            &mut **table.get_mut(&peer)?;
+        let elsewhere = self.in_flight - *in_flight;
+        sender.max_in_flight =
+            self.budget.cap(budget::IN_FLIGHT, usize::MAX).saturating_sub(elsewhere).max(1);
         let (lost, before) = (sender.reduce(now), sender.queued());
         while let Some(mut packet) = sender.poll(now, *limit, scratch) {
             match receiver.take_ack(now) {
@@ -329,6 +357,7 @@ impl Paths {
         if receiver.ack_deadline().is_some_and(|at| at <= now) {
             send(Packet { ack: receiver.take_ack(now), ..Packet::default() });
         }
+        (*in_flight, self.in_flight) = (sender.in_flight(), elsewhere + sender.in_flight());
         (*is_ready, *queued) = (false, *queued + sender.queued() - before);
 
         let next = sender.deadline().into_iter().chain(receiver.ack_deadline()).min();
@@ -360,6 +389,7 @@ impl Paths {
                     incoming_in_lanes: BTreeMap::new(),
                     next_hello: now,
                     is_ready: false,
+                    in_flight: 0,
                     deadline: None,
                     used_at: now,
                 })
@@ -383,15 +413,29 @@ impl Paths {
         self.table.get(&peer).map(|path| &path.sender)
     }
 
+    fn backlog(&self) -> usize {
+        self.budget.cap(budget::BACKLOG, BACKLOG)
+    }
+
     fn backlogged(&self) -> impl Iterator<Item = &Sender> {
         let senders = self.backlogged.iter().filter_map(|peer| self.sender(*peer));
-        senders.filter(|it| it.bulk.bytes() >= BACKLOG)
+        senders.filter(|it| it.bulk.bytes() >= self.backlog())
     }
 
     fn note_backlog(&mut self, peer: SocketPeer, bytes: usize) {
-        match bytes >= BACKLOG {
+        match bytes >= self.backlog() {
             true => self.backlogged.insert(peer),
             false => self.backlogged.remove(&peer),
         };
+    }
+}
+
+/// The bytes that an incomplete frame may take beside those of `others`.
+fn capacity(budget: MemoryBudget, kind: FrameKind, others: usize) -> usize {
+    match kind {
+        // Their sender would wait for ever.
+        FrameKind::Subscriptions => usize::MAX,
+        FrameKind::Probes | FrameKind::Gaps => budget.cap(budget::DENSE_FRAME, usize::MAX),
+        _ => budget.cap(budget::FRAMES, usize::MAX).saturating_sub(others),
     }
 }

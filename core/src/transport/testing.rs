@@ -17,7 +17,7 @@ pub(crate) fn transport(port: u16) -> Transport {
     let config = DriverConfig::default();
     let datagrams =
         Datagrams::new(&config, peer(port), &[port as u8; 32]).expect("the defaults are valid");
-    Transport::new(datagrams, config.max_datagram, "rumormill", 0)
+    Transport::new(datagrams, config.max_datagram, "rumormill", config.budget, 0)
 }
 
 /// Passes datagrams between two transports until both are silent. Returns the frames that each has got.

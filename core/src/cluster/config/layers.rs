@@ -4,6 +4,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::{Config, ConfigError, MAX_MEMBERS, OverlayConfig, Preset, RETENTION, millionths};
+use crate::budget;
 use crate::protocols::averaging::counts_within;
 use crate::protocols::lifecycle::{self, Role, Trust, history, synchronization};
 use crate::protocols::membership::guest::Guest;
@@ -114,9 +115,9 @@ impl Config {
             period,
             patience: self.stall_timeout_in(period),
             max_message: self.max_message() as u32,
-            max_payload: self.limits.message as u32,
+            max_payload: self.limits().message as u32,
             store: 0,
-            credit: self.limits.credit,
+            credit: self.limits().credit,
             subscribers: MAX_FANOUT as u8,
             streams: 1,
             for_neighbors: 0,
@@ -125,10 +126,18 @@ impl Config {
         };
         let factor = if self.overlay.is_some() { 1 } else { STORE_FACTOR };
         settings.store = factor * (self.limits.store / settings.part()) as u32;
+        let segments = self.budget().cap(budget::STORE, usize::MAX) / self.max_datagram.max(1);
+        let is_small = segments < settings.store as usize;
+        if is_small {
+            settings.store = segments as u32;
+        }
         // A client has only the slot of its own stream, unless it is in the views of an overlay.
         if !self.client || self.overlay.is_some() {
-            settings.streams = u32::from(self.limits.origins).min(settings.store / 2) as u16;
-            settings.for_neighbors = settings.streams / 5;
+            // The few slots of a small store must suffice for all members.
+            let (slots, reserve) =
+                if is_small { (settings.store * 3 / 4, 2) } else { (settings.store / 2, 5) };
+            settings.streams = u32::from(self.limits().origins).min(slots) as u16;
+            settings.for_neighbors = settings.streams / reserve;
         }
         settings
     }
@@ -141,8 +150,8 @@ impl Config {
             period: ticks(self.gossip_interval),
             at_once: 256,
             asked: u32::MAX,
-            messages: self.limits.confirmations,
-            origins: self.limits.origins,
+            messages: self.limits().confirmations,
+            origins: self.limits().origins,
             silence: Millionths::ZERO,
             keys: u32::MAX,
         }
@@ -159,9 +168,10 @@ impl Config {
             settings.spread = map::Spread::Rumor { fanout: (libm::ceil(fanout) as u8).max(1) };
         }
         settings.timeout = self.stall_timeout_in(period);
-        settings.batch = self.limits.batch;
-        settings.capacity = self.map_capacity;
-        settings.tombstones = self.limits.tombstones;
+        settings.batch = self.limits().batch;
+        settings.capacity = self.budget().cap(budget::MAP, self.map_capacity);
+        settings.intervals = self.budget().cap(budget::INTERVALS, settings.intervals);
+        settings.tombstones = self.limits().tombstones;
         settings.retention = ticks(self.limits.retention);
         settings
     }
@@ -174,6 +184,9 @@ impl Config {
         for size in [&mut settings.window, &mut settings.backlog, &mut settings.capacity] {
             *size >>= self.limits.shrink_services;
         }
+        settings.window = self.budget().cap(budget::BACKLOG, settings.window);
+        settings.backlog = self.budget().cap(budget::BACKLOG, settings.backlog);
+        settings.capacity = self.budget().cap(budget::INBOX, settings.capacity);
         settings
     }
 
@@ -186,8 +199,9 @@ impl Config {
             *count >>= self.limits.shrink_services;
         }
         for size in [&mut settings.budget, &mut settings.store] {
-            *size >>= self.limits.shrink_services;
+            *size = self.budget().cap(budget::QUEUE, *size >> self.limits.shrink_services);
         }
+        settings.queries = self.budget().cap(budget::REQUESTS, settings.queries);
         settings
     }
 
@@ -237,7 +251,7 @@ impl Config {
     /// The rounds take one probe interval together.
     pub(crate) fn history(&self) -> history::Settings {
         let retry = ticks(self.probe_interval() / 10);
-        history::Settings { retry, rounds: 10, origins: self.limits.origins }
+        history::Settings { retry, rounds: 10, origins: self.limits().origins }
     }
 
     fn stall_timeout_in(&self, period: Ticks) -> u8 {
@@ -247,7 +261,12 @@ impl Config {
     /// The settings of search.
     #[must_use]
     pub fn search(&self) -> search::Settings {
-        search::Settings::over(self.view().min(*OverlayConfig::VIEWS.end()), self.probe_ticks())
+        let mut settings = search::Settings::over(
+            self.view().min(*OverlayConfig::VIEWS.end()),
+            self.probe_ticks(),
+        );
+        settings.carried = self.budget().cap(budget::REQUESTS, settings.carried);
+        settings
     }
 
     /// For how long the messages of an idle origin are offered to nodes that lack them.

@@ -3,6 +3,7 @@
 use core::time::Duration;
 
 use super::MAX_MESSAGE;
+use crate::budget::{self, MemoryBudget};
 
 /// Not part of the public API. The stress test makes them tiny, so that every table fills.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -29,6 +30,21 @@ pub struct Limits {
     pub batch: u32,
     /// How often the limits of topics and queries are halved; at most 7 times.
     pub shrink_services: u8,
+}
+
+impl Limits {
+    pub(super) fn within(self, budget: MemoryBudget) -> Self {
+        Self {
+            message: budget.cap(budget::MESSAGE, self.message),
+            origins: budget.cap(budget::ORIGINS, self.origins),
+            credit: budget.cap(budget::CREDIT, self.credit),
+            confirmations: budget.cap(budget::REQUESTS, self.confirmations),
+            backlog: budget.cap(budget::BACKLOG, self.backlog),
+            tombstones: budget.cap(budget::BACKLOG, self.tombstones),
+            batch: budget.cap(budget::BACKLOG, self.batch),
+            ..self
+        }
+    }
 }
 
 /// Our choices: the store holds eight of the longest messages, an origin is remembered for half an

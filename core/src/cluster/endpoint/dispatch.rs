@@ -4,7 +4,9 @@ use core::slice;
 use core::time::Duration;
 
 use super::Endpoint;
+use crate::budget;
 use crate::cluster::context::Cx;
+use crate::cluster::events::Subject;
 use crate::cluster::lifecycle::{Standing, departure};
 use crate::cluster::services::keys::KeyJobs;
 use crate::cluster::services::{Service, Services, search};
@@ -156,12 +158,15 @@ impl Endpoint {
     }
 
     fn pass_message(&mut self, from: SocketPeer, message: Message) {
-        if let Some(setting) = self.view.node.protocol.exceeded_limit(&message) {
-            self.transport.datagrams.mismatches.report(
-                self.view.now,
-                from.address(),
-                Mismatch::Limit { setting },
-            );
+        match self.view.node.protocol.exceeded_limit(&message) {
+            Some("max_payload") if self.view.config.budget().is_limited() => {
+                self.parts().1.report_excess(from)
+            }
+            Some(setting) => {
+                let mismatches = &mut self.transport.datagrams.mismatches;
+                mismatches.report(self.view.now, from.address(), Mismatch::Limit { setting });
+            }
+            None => {}
         }
         self.step_machine(Event::Message { from, message });
     }
@@ -189,6 +194,10 @@ impl Endpoint {
         while let Some(notice) = self.transport.datagrams.poll_key_notice() {
             let (services, cx) = &mut self.parts();
             services.keys.on_notice(cx, notice);
+        }
+        while let Some((from, kind)) = self.transport.paths.refused.pop() {
+            let (services, cx) = &mut self.parts();
+            services.on_refused(cx, from, kind);
         }
         while let Some((peer, mismatch)) = self.transport.datagrams.mismatches.poll() {
             self.lifecycle.on_mismatch(self.view.now, &mut self.events, peer, mismatch);
@@ -250,6 +259,10 @@ impl Endpoint {
         self.roll_call.review(&self.view, &mut self.transport);
         self.each_service(|service, cx| service.review(cx, &members));
         self.transport.review(self.view.now, |id| self.view.neighborhood().contains(id));
+        let live = self.view.neighborhood().peers().len() + 1;
+        if live > self.view.config.budget().cap(budget::MEMBERS, live) {
+            self.events.warn_about(self.view.now, Subject::Members, Warning::TooManyMembers(live));
+        }
         // During a roll call, the majority on the list may be gone.
         if !self.roll_call.is_calling() {
             let expired = self.lifecycle.expired(&self.view, &members);
@@ -310,7 +323,7 @@ impl Endpoint {
                 lifecycle::Notice::Flush => self.each_service(|service, cx| service.flush(cx)),
                 lifecycle::Notice::Leave => {
                     self.each_service(|service, cx| service.close(cx, true));
-                    self.flush_paths();
+                    self.flush_paths(false);
                     self.request(Request::leave());
                 }
                 // They are replies, which the life cycle takes itself.
@@ -332,9 +345,13 @@ impl Endpoint {
         }
     }
 
-    pub(super) fn flush_paths(&mut self) {
-        self.transport.flush(self.view.now, |peer, bytes| {
+    pub(super) fn flush_paths(&mut self, is_lazy: bool) {
+        let warn = |peer, bytes| {
             self.events.warn(Warning::LargeDatagramsLost { to: self.view.describe(peer), bytes });
-        });
+        };
+        match is_lazy {
+            true => self.transport.flush_lazily(self.view.now, warn),
+            false => self.transport.flush(self.view.now, warn),
+        }
     }
 }

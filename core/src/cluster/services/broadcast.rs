@@ -43,6 +43,7 @@ use crate::driver::Host;
 use crate::protocols::lifecycle::Flush;
 use crate::protocols::reach::{self, Among, Progress, Prover, Refusal};
 use crate::protocols::streams;
+use crate::protocols::streams::part::take_first;
 use crate::reach::{Millionths, Outcome};
 use crate::rumor::{Id, PayloadTooLong, Rumor};
 use crate::transport::frame::{Extension, Frame, Receipt};
@@ -76,8 +77,7 @@ impl Broadcast {
         let mut host = Host::new(TICK, seed);
         // It only draws its key.
         host.step(view.now, &mut processing, crate::Event::Start).for_each(drop);
-        let (next, confirming, reply, has_rejected, inbound, backpressure, recent) =
-            Default::default();
+        let (next, confirming, reply, has_rejected, inbound, backpressure) = Default::default();
         let next_relay = view.now;
         Self {
             next,
@@ -93,7 +93,7 @@ impl Broadcast {
             history,
             inbound,
             backpressure,
-            recent,
+            recent: Recent::new(view.config.budget()),
         }
     }
 
@@ -203,19 +203,10 @@ impl Broadcast {
         use streams::Notice::{Delivered, Has, Missed, NotSent, TurnedAway};
         match notice {
             Delivered(Rumor { id, payload }) if id.origin != cx.view.id() => {
-                if let Some(sequence) = self.duplicates.admit(id.origin, id.sequence, id.sequence) {
-                    self.inbound.count_delivery();
-                    if self.history.contains(cx.view, id) {
-                        cx.metrics.skipped += 1;
-                        return;
-                    }
-                    cx.metrics.delivered += 1;
-                    self.recent.push(id, &payload, cx.view.system_time);
-                    cx.events.push(Event::Message {
-                        from: cx.view.describe(id.origin),
-                        sequence,
-                        payload,
-                    });
+                if cx.view.streams().delivers_batches {
+                    self.on_batch(cx, id, payload);
+                } else if self.accept(cx, id, &payload) {
+                    deliver(cx, id, payload);
                 }
             }
             Missed { origin, first, last } => {
@@ -289,6 +280,33 @@ impl Broadcast {
         if processed { &self.processing.protocol } else { &view.node.protocol.delivery.reach }
     }
 
+    /// Whether a message is for the application: neither a duplicate nor skipped history.
+    fn accept(&mut self, cx: &mut Cx<'_>, id: Id<SocketPeer>, payload: &[u8]) -> bool {
+        if self.duplicates.admit(id.origin, id.sequence, id.sequence).is_none() {
+            return false;
+        }
+        self.inbound.count_delivery();
+        if self.history.contains(cx.view, id) {
+            cx.metrics.skipped += 1;
+            return false;
+        }
+        cx.metrics.delivered += 1;
+        self.recent.push(id, payload, cx.view.system_time);
+        true
+    }
+
+    /// Duplicates and history can only be at the beginning of a batch.
+    fn on_batch(&mut self, cx: &mut Cx<'_>, mut id: Id<SocketPeer>, mut rest: Bytes) {
+        let mut accepted = None;
+        while let (batch, Some(payload)) = (rest.clone(), take_first(&mut rest)) {
+            if self.accept(cx, id, &payload) {
+                accepted.get_or_insert((id, batch));
+            }
+            id.sequence += 1;
+        }
+        accepted.into_iter().for_each(|(first, batch)| deliver(cx, first, batch));
+    }
+
     fn end(&mut self, cx: &mut Cx<'_>, sequence: u64, outcome: Outcome<SocketPeer>) {
         let Some(pending) = self.confirming.pending.remove(&sequence) else { return };
         let Ended { outcome, elapsed, excluded } = pending.end_with(cx.view, outcome);
@@ -307,7 +325,7 @@ impl Broadcast {
     }
 
     fn admit(&mut self, cx: &Cx<'_>, payload: &Bytes) -> Result<(), SendError> {
-        PayloadTooLong::check(payload, cx.view.config.limits.message as u32)?;
+        PayloadTooLong::check(payload, cx.view.config.limits().message as u32)?;
         if cx.standing.is_leaving() {
             return Err(SendError::Closed);
         }
@@ -405,7 +423,9 @@ impl Service for Broadcast {
     fn review(&mut self, cx: &mut Cx<'_>, members: &[Member]) {
         let view = cx.view;
         self.recent.review(view, members);
-        self.duplicates.forget(|id| view.get(id).is_some() || view.streams().stream(id).is_some());
+        self.duplicates.forget(view.config.budget(), |id| {
+            view.get(id).is_some() || view.streams().stream(id).is_some()
+        });
         self.history.review(cx);
         if self.bottlenecks.is_due(cx.now) {
             self.warn_of_slow_receivers(cx);
@@ -415,6 +435,10 @@ impl Service for Broadcast {
     fn is_flushed(&self, Standing { view, .. }: Standing<'_>) -> bool {
         !self.is_confirming() && view.node.protocol.is_flushed(view.neighborhood())
     }
+}
+
+fn deliver(cx: &mut Cx<'_>, Id { origin, sequence }: Id<SocketPeer>, payload: Bytes) {
+    cx.events.push(Event::Message { from: cx.view.describe(origin), sequence, payload });
 }
 
 /// Messages to the whole view share their acknowledgements.

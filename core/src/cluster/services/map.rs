@@ -179,7 +179,7 @@ impl Replication {
             hidden: hidden as u64,
             tombstones: replica.tombstones() as u64,
             bytes: replica.size(),
-            capacity: view.config.map_capacity,
+            capacity: view.config.map().capacity,
             synchronized: machine.is_synchronized(),
             catching_up: !machine.is_synchronized() && self.starting.is_behind(),
             outdated: self.returning.is_outdated(view),
@@ -247,6 +247,10 @@ impl Replication {
             (Message::Answer(_) | Message::Writes { .. }, _) => Some(message),
         };
         message.into_iter().for_each(|message| self.step(cx, Event::Message { from, message }));
+    }
+
+    pub(super) fn on_refused(&mut self, cx: &mut Cx<'_>) {
+        self.request(cx, Request::Overflow);
     }
 
     pub(super) fn on_receipt(&mut self, cx: &mut Cx<'_>, from: SocketPeer, receipt: Receipt) {

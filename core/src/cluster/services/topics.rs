@@ -71,6 +71,8 @@ pub(crate) struct Messaging {
     /// The topics of publications that were blocked since the latest sample.
     blocked: BTreeSet<Subject>,
     bottlenecks: Bottlenecks,
+    /// The publishers with a refused frame that the subscriptions have yet to report.
+    refused: BTreeSet<SocketPeer>,
     /// The subscribers that were lagging when the node left.
     pub(super) unflushed: Vec<Member>,
 }
@@ -88,6 +90,7 @@ impl Messaging {
             confirming,
             blocked,
             bottlenecks,
+            refused: BTreeSet::new(),
             unflushed,
         }
     }
@@ -182,9 +185,20 @@ impl Messaging {
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_>, from: SocketPeer, message: Message) {
         if self.is_started || cx.view.serves(from) {
             self.start(cx);
+            if self.refused.contains(&from)
+                && let Some(lost) = self.machine().lost_before(from, &message)
+            {
+                self.refused.remove(&from);
+                self.hosted.step(cx, crate::Event::Message { from, message: lost });
+            }
             self.hosted.step(cx, crate::Event::Message { from, message });
             self.drain(cx);
         }
+    }
+
+    pub(super) fn on_refused(&mut self, cx: &Cx<'_>, from: SocketPeer) {
+        self.refused.insert(from);
+        self.refused.retain(|id| cx.view.serves(*id));
     }
 
     fn start(&mut self, cx: &mut Cx<'_>) {

@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 use core::mem;
 
 use crate::SocketPeer;
+use crate::budget::{self, MemoryBudget};
 
 /// The capacity for all peers together, in bytes.
 const CAPACITY: usize = 4 << 20;
@@ -14,6 +15,7 @@ pub(super) struct Backlog {
     /// No queue is empty.
     queues: BTreeMap<SocketPeer, Queue>,
     bytes: usize,
+    pub(super) budget: MemoryBudget,
 }
 
 #[derive(Debug, Default)]
@@ -25,7 +27,7 @@ struct Queue {
 impl Backlog {
     /// Returns false if the backlog is full.
     pub(super) fn push(&mut self, to: SocketPeer, frame: &[u8]) -> bool {
-        let fits = self.bytes + frame.len() <= CAPACITY;
+        let fits = self.bytes + frame.len() <= self.budget.cap(budget::QUEUE, CAPACITY);
         if fits {
             self.bytes += frame.len();
             self.queues.entry(to).or_default().frames.push(frame.into());

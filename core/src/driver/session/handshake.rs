@@ -58,7 +58,7 @@ pub struct Handshake<C: Crypto> {
     pub crypto: C,
     /// What this node announces.
     pub extensions: Extensions,
-    limits: Limits,
+    pub(super) limits: Limits,
     /// The number of the last token.
     issued: u64,
     /// No Answer with this number or a smaller one is accepted.

@@ -21,6 +21,9 @@ pub(super) const MAX_PROBES: usize = 1024;
 /// The most entries, intervals or peers in a list: more than a batch of the shortest.
 const MAX_LIST: usize = 1 << 14;
 
+/// The first byte of a query.
+pub(crate) const QUERY: u8 = 2;
+
 /// A message between nodes.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
@@ -133,7 +136,7 @@ impl<P: Peer> Wire for Message<P> {
                 frame.value(&(fingerprint.to_be_bytes(), floor, seen, is_synchronized, is_reply));
             }
             Self::Query(Query { number, table, probes }) => {
-                frame.byte(2);
+                frame.byte(QUERY);
                 frame.value(&(number, table));
                 let mut bounds = Bounds::default();
                 frame.list(probes, |frame, (range, probe)| {
@@ -163,7 +166,7 @@ impl<P: Peer> Wire for Message<P> {
                 is_synchronized: frame.value()?,
                 is_reply: frame.value()?,
             }),
-            2 => {
+            QUERY => {
                 let ((number, table), mut bounds) = (frame.value()?, Bounds::default());
                 let probes = frame.list(MAX_PROBES, |frame| {
                     let start = bounds.read(frame)?.ok_or(Malformed::Garbled)?;

@@ -106,6 +106,8 @@ pub enum Request<P: Peer> {
     Compare(P),
     /// Declares the replica synchronised, because no other node is.
     Synchronized,
+    /// The driver had no capacity for a message with entries. That counts as an entry that has not fitted.
+    Overflow,
 }
 
 /// What the map reports to the application.

@@ -199,6 +199,15 @@ impl Incoming {
         self.frame.bytes.len()
     }
 
+    pub(crate) fn beginning(&self) -> &[u8] {
+        &self.frame.bytes
+    }
+
+    /// Drops the incomplete frame, and so ignores its further fragments.
+    pub(crate) fn refuse(&mut self) {
+        self.frame.bytes = Vec::new();
+    }
+
     /// The number of incomplete frames that were dropped since the last call.
     pub fn take_dropped(&mut self) -> u64 {
         mem::take(&mut self.frame.dropped)

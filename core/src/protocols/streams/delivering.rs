@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use crate::protocols::streams::Streams;
 use crate::protocols::streams::limits::{max_fragments, max_joined};
-use crate::protocols::streams::part::{Content, Part, messages};
+use crate::protocols::streams::part::{Content, LENGTH, Part, batch_of, messages};
 use crate::protocols::streams::settings::Notice;
 use crate::protocols::streams::stream::Stream;
 use crate::rumor::{Id, Rumor};
@@ -24,6 +24,9 @@ impl<P: Peer> Streams<P> {
             Content::Messages(block) => {
                 stream.end_message();
                 report_missed(context, stream, segment.sequence);
+                if self.delivers_batches {
+                    return deliver_batch(context, stream, segment.sequence, block);
+                }
                 for (sequence, message) in (segment.sequence..).zip(messages(block)) {
                     deliver_next(context, stream, sequence, message);
                 }
@@ -48,6 +51,7 @@ impl<P: Peer> Streams<P> {
                     if message.len() > max_joined(&self.settings) {
                         return report_missed(context, stream, segment.sequence + 1);
                     }
+                    let message = if self.delivers_batches { batch_of(&message) } else { message };
                     deliver_next(context, stream, segment.sequence, message);
                 }
             }
@@ -79,6 +83,21 @@ fn deliver_next<P: Peer>(
         stream.sequence = Some(sequence + 1);
         let id = Id { origin: stream.origin, sequence };
         context.notify(Notice::Delivered(Rumor { id, payload }));
+    }
+}
+
+/// Delivers the messages of a segment in one notice, if they are the next ones.
+fn deliver_batch<P: Peer>(
+    context: &mut Context<'_, P, Streams<P>>,
+    stream: &mut Stream<P>,
+    first: u64,
+    block: &Bytes,
+) {
+    let (next, length) = messages(block)
+        .fold((first, 0), |(next, length), it| (next + 1, length + LENGTH + it.len()));
+    if next > first && stream.sequence == Some(first) {
+        deliver_next(context, stream, first, block.slice(..length));
+        stream.sequence = Some(next);
     }
 }
 

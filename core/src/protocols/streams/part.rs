@@ -68,6 +68,22 @@ pub fn append(block: &mut Vec<u8>, message: &Bytes) {
     block.extend_from_slice(message);
 }
 
+/// In a delivered batch, this length stands for all that follows. No segment is as long.
+const REST: [u8; LENGTH] = [u8::MAX; LENGTH];
+
+/// A delivered batch of one message, which can have any length.
+pub(super) fn batch_of(message: &[u8]) -> Bytes {
+    [&REST, message].concat().into()
+}
+
+/// Removes the first message from a delivered batch.
+pub(crate) fn take_first(batch: &mut Bytes) -> Option<Bytes> {
+    let message =
+        if batch.starts_with(&REST) { batch.slice(LENGTH..) } else { messages(batch).next()? };
+    *batch = batch.slice(LENGTH + message.len()..);
+    Some(message)
+}
+
 /// Splits a message into fragments of at most `size` bytes.
 pub fn pieces(message: &Bytes, size: usize) -> impl Iterator<Item = Content> {
     let count = message.len().div_ceil(size) as u32;
@@ -76,4 +92,22 @@ pub fn pieces(message: &Bytes, size: usize) -> impl Iterator<Item = Content> {
         let bytes = message.slice(start..message.len().min(start + size));
         Content::Piece { index, count, bytes }
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn a_batch_reads_back(short: Vec<Vec<u8>>, long in 0..70_000_usize) {
+            let (mut block, long) = (Vec::new(), alloc::vec![u8::MAX; long]);
+            short.iter().for_each(|message| append(&mut block, &message.clone().into()));
+            let read = |mut batch| Vec::from_iter(core::iter::from_fn(|| take_first(&mut batch)));
+            prop_assert_eq!(read(block.into()), short);
+            prop_assert_eq!(read(batch_of(&long)), [long]);
+        }
+    }
 }

@@ -35,6 +35,7 @@ enum Mode<P: Peer> {
     Plain,
     Reporting(u64),
     Stable(Option<u64>, Stability<P>, Vec<Tracking<P>>),
+    Batches(Option<u64>, Option<Stability<P>>, Vec<Tracking<P>>),
 }
 
 impl<P: Peer> From<Streams<P>> for Stored<P> {
@@ -42,6 +43,9 @@ impl<P: Peer> From<Streams<P>> for Stored<P> {
         let Streams { settings, fanout, draft, accepts, age, ticking, digest_start, .. } = it;
         let tracking = it.streams.iter().map(|stream| stream.tracking);
         let mode = match it.stability {
+            stability if it.delivers_batches => {
+                Mode::Batches(it.reported, stability, tracking.collect())
+            }
             Some(stability) => Mode::Stable(it.reported, stability, tracking.collect()),
             None => it.reported.map_or(Mode::Plain, Mode::Reporting),
         };
@@ -63,10 +67,12 @@ impl<P: Peer> From<Stored<P>> for Streams<P> {
             digest_start,
             mode,
         } = it;
+        let delivers_batches = matches!(mode, Mode::Batches(..));
         let (reported, stability, tracking) = match mode {
             Mode::Plain => (None, None, Vec::new()),
             Mode::Reporting(count) => (Some(count), None, Vec::new()),
             Mode::Stable(reported, stability, tracking) => (reported, Some(stability), tracking),
+            Mode::Batches(reported, stability, tracking) => (reported, stability, tracking),
         };
         streams.iter_mut().zip(tracking).for_each(|(stream, tracking)| stream.tracking = tracking);
         let streams = Table::new(streams);
@@ -78,6 +84,7 @@ impl<P: Peer> From<Stored<P>> for Streams<P> {
             accepts,
             reported,
             stability,
+            delivers_batches,
             age,
             ticking,
             digest_start,

@@ -59,7 +59,7 @@ pub struct Gap {
 }
 
 /// The kinds below this one are a publication, with its two flags.
-const LOST: u8 = 4;
+pub(crate) const LOST: u8 = 4;
 const CHANGE: u8 = 5;
 const TABLE: u8 = 6;
 const ASK: u8 = 7;

@@ -125,8 +125,9 @@ pub enum Delivery<P> {
     Missed {
         /// Their publisher.
         from: P,
-        /// Their topic. It is unknown beyond 1,024 topics in one gap, and after one of the two nodes
-        /// has dropped the other from its member list. They may then be those of another subscription.
+        /// Their topic. It is unknown beyond 1,024 topics in one gap, for what exceeds a memory limit,
+        /// and after one of the two nodes has dropped the other from its member list.
+        /// They may then be those of another subscription.
         topic: Option<Subject>,
         /// Their number; 0 if that is unknown, too.
         count: u64,

@@ -125,6 +125,22 @@ impl<P: Peer> Topics<P> {
         context.send(self.links[&from].ack(self.version), &[from]);
     }
 
+    /// For a driver that has refused a message, and may have no capacity for the publisher's `LOST` either: one
+    /// without topics that covers all before this message. `None` unless this message shows how many that are.
+    pub(crate) fn lost_before(&self, from: P, message: &Message) -> Option<Message> {
+        let (Message::Publication(Publication { number: next, .. })
+        | Message::Ask { sent: next, .. }) = *message
+        else {
+            return None;
+        };
+        let received = self.links.get(&from)?.received;
+        // The first number of a new link is unknown.
+        let first = if received == 0 { next } else { received };
+        let gap =
+            (next > received).then(|| Gap { version: u64::MAX, topic: None, count: next - first });
+        Some(Message::Lost { first, gaps: Vec::from_iter(gap) })
+    }
+
     /// The publisher has logged nothing before `first`. If this node has not received that far,
     /// the link is new to one of the two. A publisher that has forgotten this node may have sent
     /// anything meanwhile.

@@ -11,6 +11,7 @@ use super::lanes::Lanes;
 use super::queue::Queue;
 use super::{ACK_DELAY, Message, Rtt};
 use crate::SocketPeer;
+use crate::budget::MemoryBudget;
 use crate::protocols::path::{Ack, Bulk, OVERHEAD, Outgoing, Packet, SMALL, SendBuffer, Timer};
 use crate::wire::{Wire, encode_message};
 
@@ -29,6 +30,8 @@ const RAISE_INTERVAL: Duration = Duration::from_secs(600);
 pub(crate) struct Sender {
     pub(crate) rtt: Rtt,
     congestion: Congestion,
+    /// The bytes in flight at which new chunks wait, whatever the congestion window.
+    pub(crate) max_in_flight: usize,
     queue: Queue,
     pub(crate) bulk: Outgoing,
     pub(crate) lanes: Lanes,
@@ -48,9 +51,14 @@ pub(crate) struct Scratch {
     encoded: Vec<u8>,
     /// Chunks are slices of this. It is used again when they are acknowledged.
     memory: BytesMut,
+    budget: MemoryBudget,
 }
 
 impl Scratch {
+    pub(crate) fn new(budget: MemoryBudget) -> Self {
+        Self { budget, ..Self::default() }
+    }
+
     /// Encodes a short frame without an allocation of its own. `tail` follows it.
     pub(crate) fn encode(&mut self, frame: &impl Wire, tail: Bytes) -> Bulk {
         self.encoded.clear();
@@ -59,6 +67,10 @@ impl Scratch {
     }
 
     fn freeze(&mut self) -> Bytes {
+        // A single slice would keep its whole buffer in memory.
+        if self.budget.is_limited() {
+            return Bytes::copy_from_slice(&mem::take(&mut self.encoded));
+        }
         if !self.memory.try_reclaim(self.encoded.len()) {
             self.memory = BytesMut::with_capacity(self.encoded.len().max(16 << 10));
         }
@@ -73,6 +85,7 @@ impl Sender {
         Self {
             rtt,
             congestion: Congestion::new(max_datagram),
+            max_in_flight: usize::MAX,
             queue: Queue::default(),
             bulk: Outgoing::new(first),
             lanes: Lanes::default(),
@@ -82,6 +95,10 @@ impl Sender {
             loss_deadline: Duration::MAX,
             reduced: None,
         }
+    }
+
+    pub(crate) fn in_flight(&self) -> usize {
+        self.buffer.in_flight
     }
 
     pub(crate) fn push(&mut self, message: Message) {
@@ -139,7 +156,8 @@ impl Sender {
         let has_frames = self.bulk.bytes() > 0 || !self.lanes.is_empty();
         let has_new = self.queue.len() > 0 || self.is_open && has_frames;
         let release = || self.congestion.release(self.buffer.in_flight, self.rtt.smoothed());
-        self.buffer.has_chunk(has_new).then(release)?
+        let fits = self.buffer.in_flight < self.max_in_flight;
+        self.buffer.has_chunk(has_new && fits).then(release)?
     }
 
     /// If the peer has stopped answering, the path is cleared and no longer open.
@@ -187,6 +205,9 @@ impl Sender {
         };
         if let Some(data) = &data {
             self.congestion.on_sent(now, data.chunk.size(), self.rtt.smoothed());
+        }
+        if scratch.budget.is_limited() && self.queue.len() == 0 {
+            self.queue = Queue::default();
         }
         self.sent_at = now;
         Some(Packet { ack: None, serial: Some(serial), data })

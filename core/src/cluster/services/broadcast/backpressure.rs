@@ -61,8 +61,8 @@ impl Backpressure {
     /// Whether the node has to pause or to resume.
     pub(crate) fn must_adjust(&self, view: &View, events: &Events) -> bool {
         match self.is_paused {
-            true => self.total(events) < view.config.limits.backlog / 2,
-            false => self.total(events) >= view.config.limits.backlog,
+            true => self.total(events) < view.config.limits().backlog / 2,
+            false => self.total(events) >= view.config.limits().backlog,
         }
     }
 
@@ -85,7 +85,7 @@ impl Backpressure {
     }
 
     pub(crate) fn must_discard(&self, view: &View, events: &Events) -> bool {
-        self.total(events) >= DISCARD_FACTOR * view.config.limits.backlog
+        self.total(events) >= DISCARD_FACTOR * view.config.limits().backlog
     }
 
     pub(super) fn is_paused(&self) -> bool {

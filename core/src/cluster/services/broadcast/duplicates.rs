@@ -3,6 +3,7 @@
 use alloc::collections::BTreeMap;
 
 use crate::SocketPeer;
+use crate::budget::{self, MemoryBudget};
 
 /// The number of latest origins that are remembered even if they are gone: a node that was paused
 /// may offer them again. Our choice: well more than the machine remembers.
@@ -35,8 +36,9 @@ impl Duplicates {
     }
 
     /// Forgets all origins but the latest, and those that may still send.
-    pub(super) fn forget(&mut self, may_go_on: impl Fn(SocketPeer) -> bool) {
-        self.origins.retain(|&id, origin| origin.rank + LATEST > self.count || may_go_on(id));
+    pub(super) fn forget(&mut self, budget: MemoryBudget, may_go_on: impl Fn(SocketPeer) -> bool) {
+        let latest = budget.cap(budget::PEERS, LATEST);
+        self.origins.retain(|&id, origin| origin.rank + latest > self.count || may_go_on(id));
     }
 }
 
@@ -63,7 +65,7 @@ mod tests {
         for number in 1..=LATEST + 2 {
             seen.admit(origin(number), 0, 0);
         }
-        seen.forget(|id| id == origin(1));
+        seen.forget(MemoryBudget::default(), |id| id == origin(1));
         assert_eq!([1, 2, 3].map(|it| seen.admit(origin(it), 0, 0)), [None, Some(0), None]);
     }
 }

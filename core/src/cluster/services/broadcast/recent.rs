@@ -12,6 +12,7 @@ use arrayvec::ArrayVec;
 
 use super::flush::complete_before;
 use crate::SocketPeer;
+use crate::budget::{self, MemoryBudget};
 use crate::cluster::Member;
 use crate::cluster::view::View;
 use crate::reach::Reach;
@@ -85,14 +86,20 @@ impl RecentMessage {
     }
 }
 
-/// The latest first.
-#[derive(Default)]
-pub(crate) struct Recent(VecDeque<RecentMessage>);
+pub(crate) struct Recent {
+    /// The latest first.
+    latest: VecDeque<RecentMessage>,
+    capacity: usize,
+}
 
 impl Recent {
+    pub(super) fn new(budget: MemoryBudget) -> Self {
+        Self { latest: VecDeque::with_capacity(1), capacity: budget.cap(budget::RECENT, MESSAGES) }
+    }
+
     pub(super) fn push(&mut self, id: Id<SocketPeer>, payload: &[u8], at: Duration) {
-        self.0.truncate(MESSAGES - 1);
-        self.0.push_front(RecentMessage {
+        self.latest.truncate(self.capacity - 1);
+        self.latest.push_front(RecentMessage {
             id,
             at,
             reach: 1,
@@ -107,11 +114,11 @@ impl Recent {
 
     /// All members are asked about the latest message. A lone node asks none.
     pub(super) fn confirm_latest(&mut self, reach: &Reach<SocketPeer>) {
-        self.0[0].confirmed = (reach.of > 1).then_some((reach.have, reach.of));
+        self.latest[0].confirmed = (reach.of > 1).then_some((reach.have, reach.of));
     }
 
     pub(super) fn acknowledge(&mut self, id: Id<SocketPeer>) {
-        let message = self.0.iter_mut().find(|message| message.id == id);
+        let message = self.latest.iter_mut().find(|message| message.id == id);
         if let Some((have, _)) = message.and_then(|message| message.confirmed.as_mut()) {
             *have += 1;
         }
@@ -119,13 +126,13 @@ impl Recent {
 
     pub(crate) fn messages(&mut self, view: &View) -> Vec<RecentMessage> {
         self.review(view, &view.members());
-        self.0.iter().cloned().collect()
+        self.latest.iter().cloned().collect()
     }
 
     pub(super) fn review(&mut self, view: &View, members: &[Member]) {
         let live = members.iter().filter(|member| member.is_live()).map(Member::id);
         let live = (!view.is_overlay()).then(|| live.collect());
-        for message in &mut self.0 {
+        for message in &mut self.latest {
             let Id { origin, sequence } = message.id;
             let stream = view.streams().stream(origin);
             let children = stream.into_iter().flat_map(|stream| {
@@ -146,7 +153,7 @@ mod tests {
     }
 
     fn sent() -> Recent {
-        let mut recent = Recent::default();
+        let mut recent = Recent::new(MemoryBudget::default());
         recent.push(Id { origin: member(1), sequence: 0 }, b"hello", Duration::ZERO);
         recent
     }
@@ -160,7 +167,7 @@ mod tests {
     ) -> (u32, u32, Option<u32>) {
         let live = live.map(|live| (1..=live).map(member).collect());
         let children = children.iter().map(|&(port, has_it)| (member(port), has_it));
-        let message = &mut recent.0[0];
+        let message = &mut recent.latest[0];
         message.review(true, live.as_ref(), children, Duration::from_secs(second));
         (message.reach, message.observable, message.members())
     }
@@ -173,7 +180,7 @@ mod tests {
         // Another one joins and gets the message. Then all others fail.
         assert_eq!(review(recent, Some(5), &[(2, true), (5, true)], 2), (2, 2, Some(4)));
         assert_eq!(review(recent, Some(1), &[], 3), (2, 2, Some(4)));
-        assert_eq!(recent.0[0].grown, Duration::from_secs(2));
+        assert_eq!(recent.latest[0].grown, Duration::from_secs(2));
     }
 
     #[test]
@@ -186,7 +193,7 @@ mod tests {
             doubt: Default::default(),
             silent: Vec::new(),
         });
-        recent.acknowledge(recent.0[0].id);
+        recent.acknowledge(recent.latest[0].id);
         assert_eq!(review(recent, None, &[(2, true)], 2), (7, 8, Some(8)));
     }
 }

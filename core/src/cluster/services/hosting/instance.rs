@@ -10,6 +10,7 @@ use postcard::ser_flavors::Size;
 
 use super::ProtocolError;
 use super::queue::Queue;
+use crate::budget::MemoryBudget;
 use crate::cluster::config::TICK;
 use crate::driver::{Host, Input, Recordable, Work};
 use crate::trace::{Budget, Section};
@@ -54,8 +55,8 @@ pub(super) struct Typed<X: Protocol<SocketPeer>> {
 }
 
 impl<X: Protocol<SocketPeer>> Typed<X> {
-    pub(super) fn new(machine: X, seed: u64) -> Self {
-        Self { machine, host: Host::new(TICK, seed), notices: Queue::new(), reported: 0 }
+    pub(super) fn new(machine: X, seed: u64, budget: MemoryBudget) -> Self {
+        Self { machine, host: Host::new(TICK, seed), notices: Queue::new(budget), reported: 0 }
     }
 
     pub(super) fn poll_notice(&mut self) -> Result<Option<X::Notice>, ProtocolError> {

@@ -9,6 +9,7 @@ use super::queue::Queue;
 use super::quota::Quota;
 use super::{Problem, Traffic, is_reachable};
 use crate::SocketPeer;
+use crate::budget::MemoryBudget;
 use crate::cluster::Warning;
 use crate::cluster::context::Cx;
 use crate::cluster::events::Subject;
@@ -28,10 +29,10 @@ pub(super) struct Mailbox {
 }
 
 impl Mailbox {
-    pub(super) fn new(id: ProtocolId, lane: Lane) -> Self {
-        let (mut header, quota, traffic) = Default::default();
+    pub(super) fn new(id: ProtocolId, lane: Lane, budget: MemoryBudget) -> Self {
+        let (quota, (mut header, traffic)) = (Quota::new(budget), Default::default());
         encode_message(&Frame::Hosted(id.clone(), Bytes::new()), &mut header);
-        Self { id, lane, header: header.into(), inbox: Queue::new(), quota, traffic }
+        Self { id, lane, header: header.into(), inbox: Queue::new(budget), quota, traffic }
     }
 
     pub(super) fn receive(&mut self, cx: &mut Cx<'_>, from: SocketPeer, message: &[u8]) {

@@ -2,6 +2,8 @@
 
 use alloc::collections::VecDeque;
 
+use crate::budget::{self, MemoryBudget};
+
 /// The bytes at which it is full. Our choice: as for the events that nobody reads.
 const CAPACITY: usize = 16 << 20;
 
@@ -11,11 +13,12 @@ pub(super) const OVERHEAD: usize = 128;
 pub(super) struct Queue<T> {
     items: VecDeque<(T, usize)>,
     bytes: usize,
+    capacity: usize,
 }
 
 impl<T> Queue<T> {
-    pub(super) fn new() -> Self {
-        Self { items: VecDeque::new(), bytes: 0 }
+    pub(super) fn new(budget: MemoryBudget) -> Self {
+        Self { items: VecDeque::new(), bytes: 0, capacity: budget.cap(budget::QUEUE, CAPACITY) }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -23,7 +26,7 @@ impl<T> Queue<T> {
     }
 
     pub(super) fn is_full(&self) -> bool {
-        self.bytes >= CAPACITY
+        self.bytes >= self.capacity
     }
 
     pub(super) fn push(&mut self, item: T, length: usize) {

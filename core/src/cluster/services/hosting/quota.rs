@@ -9,6 +9,7 @@ use core::time::Duration;
 use bytes::Bytes;
 
 use super::queue::OVERHEAD;
+use crate::budget::{self, MemoryBudget};
 
 /// The core reads no clock, so work has a nominal cost. Our choices: several times that of a simple handler.
 pub(super) const STEP: Duration = Duration::from_micros(10);
@@ -24,10 +25,15 @@ const QUEUED: usize = 32 << 20;
 pub(super) struct Quota {
     /// A leaky bucket: when the work so far would be done.
     busy_until: Duration,
+    budget: MemoryBudget,
     queued: Arc<AtomicUsize>,
 }
 
 impl Quota {
+    pub(super) fn new(budget: MemoryBudget) -> Self {
+        Self { budget, ..Self::default() }
+    }
+
     /// The work that is not paid for yet.
     pub(super) fn debt(&self, now: Duration) -> Duration {
         self.busy_until.saturating_sub(now)
@@ -59,7 +65,7 @@ impl Quota {
     ) -> Option<Bytes> {
         let size = message.len() + destinations * OVERHEAD;
         self.charge_bytes(now, size);
-        (self.queued.load(Relaxed) < QUEUED).then(|| {
+        (self.queued.load(Relaxed) < self.budget.cap(budget::INBOX, QUEUED)).then(|| {
             self.queued.fetch_add(size, Relaxed);
             Bytes::from_owner(Counted { message, size, queued: Arc::clone(&self.queued) })
         })

@@ -13,6 +13,7 @@ use super::instance::{Instance, Typed};
 use super::mailbox::Mailbox;
 use super::runner::Runner;
 use super::{Hosting, ProtocolError};
+use crate::budget::MemoryBudget;
 use crate::cluster::view::View;
 use crate::protocols::negotiation::ProtocolId;
 use crate::subject::Subject;
@@ -24,7 +25,7 @@ use crate::{Protocol, SocketPeer};
 pub(crate) type Guard = fn(&mut dyn FnMut()) -> Result<(), String>;
 
 /// Makes an instance in the initial state, from its random seed.
-type Factory = Arc<dyn Fn(u64) -> Box<dyn Instance> + Send + Sync + RefUnwindSafe>;
+type Factory = Arc<dyn Fn(u64, MemoryBudget) -> Box<dyn Instance> + Send + Sync + RefUnwindSafe>;
 
 #[derive(Clone)]
 pub(crate) struct Registry {
@@ -39,7 +40,8 @@ impl Registry {
     {
         // It is only ever cloned.
         let initial = AssertUnwindSafe(initial);
-        let factory: Factory = Arc::new(move |seed| Box::new(Typed::new(X::clone(&initial), seed)));
+        let factory: Factory =
+            Arc::new(move |seed, budget| Box::new(Typed::new(X::clone(&initial), seed, budget)));
         self.protocols.push((name.into(), version, factory));
     }
 
@@ -52,11 +54,19 @@ impl Registry {
                 return Err(ProtocolError::Duplicate(text));
             }
             // Its draws do not depend on the other protocols.
-            let instance = factory(SipHasher13::new_with_keys(seed, 0).hash(text.as_bytes()));
+            let instance = factory(
+                SipHasher13::new_with_keys(seed, 0).hash(text.as_bytes()),
+                view.config.budget(),
+            );
             let name = Subject::new(&text).map_err(|why| ProtocolError::InvalidName(text, why))?;
             let (id, lane) =
                 (ProtocolId { name, version }, lanes.next().ok_or(ProtocolError::TooMany)?);
-            runners.push(Runner::new(view.id(), Mailbox::new(id, lane), instance, self.guard));
+            runners.push(Runner::new(
+                view.id(),
+                Mailbox::new(id, lane, view.config.budget()),
+                instance,
+                self.guard,
+            ));
         }
         Ok(Hosting::new(view, runners))
     }

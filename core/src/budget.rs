@@ -1,0 +1,73 @@
+//! How a [memory limit](crate::cluster::Config::memory_limit) is divided among the parts of a node.
+//!
+//! The shares are our choices. The rest of the limit is for the state about members, and for what containers
+//! allocate beyond their contents. `tests/cluster/memory.rs` measures the sum.
+
+/// The smallest limit, in bytes.
+pub(crate) const SMALLEST: usize = 128_000;
+
+/// The limit that holds the shares below while all services are busy. They cannot be smaller, so a lower
+/// limit relies on some services being idle.
+const UNIT: usize = 256_000;
+
+/// What a part gets of each [`UNIT`], up to its default.
+#[derive(Clone, Copy)]
+pub(crate) struct Share(u64);
+
+/// The live members for which the rest suffices. More are reported, and not refused: a confirmation
+/// would overlook them.
+pub(crate) const MEMBERS: Share = Share(10);
+/// The peers with a session, and the former origins whose duplicates are recognised.
+pub(crate) const PEERS: Share = Share(24);
+
+/// The bytes of stored segments.
+pub(crate) const STORE: Share = Share(26_400);
+/// The origins of broadcasts. Each keeps a segment.
+pub(crate) const ORIGINS: Share = Share(16);
+/// The segments in flight from each.
+pub(crate) const CREDIT: Share = Share(4);
+/// The bytes of a broadcast.
+pub(crate) const MESSAGE: Share = Share(4000);
+/// The messages on an operator's display.
+pub(crate) const RECENT: Share = Share(1);
+/// The confirmations or queries in progress, the handlers, and the searches that are forwarded.
+pub(crate) const REQUESTS: Share = Share(8);
+
+/// The bytes of the map's entries.
+pub(crate) const MAP: Share = Share(8000);
+/// The intervals of its seen writes.
+pub(crate) const INTERVALS: Share = Share(128);
+
+/// The bytes in a queue at which its source waits, in a batch of the map, in its tombstones, and in
+/// chunks that are out of order.
+pub(crate) const BACKLOG: Share = Share(1500);
+/// The bytes at which a queue is full.
+pub(crate) const QUEUE: Share = Share(4000);
+/// The same for a subscription, which has to take all messages of a datagram, and for what a hosted protocol sends.
+pub(crate) const INBOX: Share = Share(8000);
+/// The same for events. Messages stop long before it.
+pub(crate) const EVENTS: Share = Share(16_000);
+
+/// The bytes of incomplete frames, in all paths. A copy of the whole map is one frame.
+pub(crate) const FRAMES: Share = MAP;
+/// The bytes of a frame that takes ten times as many when it is decoded.
+pub(crate) const DENSE_FRAME: Share = Share(1200);
+/// The bytes in flight on all paths, beyond which each has only one datagram.
+pub(crate) const IN_FLIGHT: Share = Share(3000);
+
+/// The memory limit of a node, if it has one.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct MemoryBudget(pub(crate) Option<usize>);
+
+impl MemoryBudget {
+    pub(crate) fn is_limited(self) -> bool {
+        self.0.is_some()
+    }
+
+    /// Reduces a default to a share.
+    pub(crate) fn cap<T: TryFrom<u64> + Ord + Copy>(self, Share(share): Share, default: T) -> T {
+        let Some(limit) = self.0 else { return default };
+        let scaled = share.saturating_mul(limit.max(UNIT) as u64) / UNIT as u64;
+        T::try_from(scaled).map_or(default, |scaled| scaled.min(default))
+    }
+}
