@@ -37,7 +37,7 @@
 //! - Line 13 ignores membership updates from a node that is considered failed, until it has refuted
 //!   that. A node that receives nothing would otherwise declare all others failed.
 //! - When a partition heals, each side has declared the other failed. So a reported failure counts as
-//!   a suspicion, unless this node's own suspicion is about to expire; the member learns of it at once.
+//!   a confirmed suspicion, unless this node's own is about to expire; the member learns of it at once.
 //!   And a node in a minority gossips no failures.
 //! - No member reports itself as suspected or failed. Such a record is the verdict of a failure
 //!   detector beside this one, which a complete node has for the case that most members are silent.
@@ -432,7 +432,10 @@ impl<P: Peer> Protocol<P> for Membership<P> {
                     && self.members.is_live(&record.peer)
                     && (page.is_some() || !self.is_about_to_fail(&record.peer));
                 if is_doubted {
-                    record.state = State::Suspected { confirmations: 0 };
+                    // Gossip is recent, whereas a copied list may be from the time of a partition.
+                    let needed = suspicion::needed(&self.settings, self.size());
+                    let confirmations = if page.is_some() { 0 } else { needed };
+                    record.state = State::Suspected { confirmations };
                 }
                 let spreads = page.is_none_or(|(copying, _)| copying.is_news);
                 self.take(context, &record, Cause::Report, spreads);

@@ -102,7 +102,7 @@ fn membership() {
             membership::Request::Describe(profile.expect("a profile"))
         }
     });
-    assert_eq!(hash, 0xee98_296a_c961_dccd, "{hash:#018x}");
+    assert_eq!(hash, 0x288e_49d7_60dc_0a61, "{hash:#018x}");
 }
 
 #[test]

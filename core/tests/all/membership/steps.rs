@@ -307,10 +307,11 @@ proptest! {
 }
 
 #[test]
-fn a_reported_failure_is_a_suspicion_of_which_the_member_learns_at_once() {
+fn a_reported_failure_is_a_confirmed_suspicion_of_which_the_member_learns_at_once() {
     let mut machine = member([1, 2]);
     let effects = machine.receive(1, news([Record::new(2, 1, State::Failed)]));
     assert_eq!(notices(&effects), [Notice::Suspected { peer: 2, cause: Cause::Report }]);
     let [(to, message)] = &sent(&effects)[..] else { panic!("{effects:?}") };
-    assert_eq!((&to[..], &message.records[..]), (&[2][..], &[Record::new(2, 1, SUSPECTED)][..]));
+    let confirmed = Record::new(2, 1, State::Suspected { confirmations: 1 });
+    assert_eq!((&to[..], &message.records[..]), (&[2][..], &[confirmed][..]));
 }
