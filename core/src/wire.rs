@@ -126,6 +126,9 @@ pub enum Malformed {
 /// A message that can be sent over a network.
 ///
 /// For messages without lists and payloads, use [`wire_by_serde!`](crate::wire_by_serde!).
+#[diagnostic::on_unimplemented(
+    note = "add `rumormill::wire_by_serde!(Message);` for the type of your messages"
+)]
 pub trait Wire: Sized {
     /// Appends the message to a frame.
     fn encode(&self, frame: &mut Writer<'_>);

@@ -227,9 +227,15 @@ fn protocol(protocol: &Protocol) -> String {
 
 /// A line for the neighbours of a protocol, and one for each reason why other members are none.
 fn participants(protocol: &Protocol, members: &[Member]) -> impl Iterator<Item = String> {
-    let others = protocol.others.iter().map(|(reason, peers)| (&reason[..], peers));
-    [("neighbours", &protocol.neighbors)].into_iter().chain(others).map(|(title, peers)| {
-        let names = Vec::from_iter(members.iter().filter(|it| peers.contains(&it.peer)).map(name));
+    let mut groups = BTreeMap::from([(None, Vec::new())]);
+    for member in members {
+        let reason = protocol.others.get(&member.peer).copied();
+        if reason.is_some() || protocol.neighbors.contains(&member.peer) {
+            groups.entry(reason).or_default().push(name(member));
+        }
+    }
+    groups.into_iter().map(|(reason, names)| {
+        let title = reason.map_or("neighbours".into(), |it| it.to_string());
         format!("  {title}: {}", if names.is_empty() { "none".into() } else { some_of(&names) })
     })
 }

@@ -99,9 +99,12 @@ impl<X: Protocol<SocketPeer>> ProtocolHandle<X> {
 
     /// Reads the state between two steps, or as a panic has left it.
     ///
-    /// The node is locked meanwhile: `read` should be brief, and deadlocks if it calls the node.
+    /// The node is locked meanwhile, so `read` should be brief.
+    ///
+    /// # Panics
+    /// If `read` calls the node.
     pub fn read<T>(&self, read: impl FnOnce(&X) -> T) -> T {
-        read(self.cluster.shared.lock().endpoint.protocol(&self.name).expect(CHECKED))
+        self.cluster.shared.lend(|node| read(node.protocol(&self.name).expect(CHECKED)))
     }
 
     /// The notices that were not read yet, from the start on. Several streams share them: each notice goes to one.

@@ -3,11 +3,12 @@
 //! A handle calls the endpoint under a lock, as in quinn. So reads need no `await`, and a request is either made or not:
 //! none is in a channel when its future is dropped.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
-use std::mem;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
+use std::{mem, ptr};
 
 use rumormill_core::SocketPeer;
 use rumormill_core::cluster::{Endpoint, Event, Requirement};
@@ -27,6 +28,11 @@ use crate::system::lock;
 
 /// The default timeout of a query and of statistics: that of a confirmation.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
+
+thread_local! {
+    /// The node under whose lock this thread runs code of the application.
+    static LENT: Cell<*const Shared> = const { Cell::new(ptr::null()) };
+}
 
 pub(super) struct Shared {
     pub(super) id: SocketPeer,
@@ -110,7 +116,25 @@ impl Shared {
     }
 
     pub(super) fn lock(&self) -> MutexGuard<'_, State> {
+        assert!(
+            !ptr::eq(LENT.get(), self),
+            "the closure of `read` cannot call its node; do that before or after it"
+        );
         lock(&self.state)
+    }
+
+    /// Lets the application read the endpoint. If it calls the node meanwhile, that panics instead of deadlocking.
+    pub(super) fn lend<T>(&self, read: impl FnOnce(&Endpoint) -> T) -> T {
+        struct Restore(*const Shared);
+
+        impl Drop for Restore {
+            fn drop(&mut self) {
+                LENT.set(self.0);
+            }
+        }
+
+        let (state, _restore) = (self.lock(), Restore(LENT.replace(self)));
+        read(&state.endpoint)
     }
 
     /// Lets the endpoint notice that its host was suspended, even before the task's next turn.

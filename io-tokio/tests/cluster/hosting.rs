@@ -1,7 +1,7 @@
 //! Protocols of the application: their neighbours, their start and their end.
 
 use std::iter;
-use std::panic::{RefUnwindSafe, UnwindSafe};
+use std::panic::{AssertUnwindSafe, RefUnwindSafe, UnwindSafe, catch_unwind};
 
 use bytes::Bytes;
 use rumormill_core::protocols::renyi_erdos::{self, RenyiErdos};
@@ -234,6 +234,22 @@ async fn leaving_waits_until_the_protocol_is_flushed_or_warns() -> Result {
         assert_eq!((begun.elapsed().as_secs(), problems(&a)), (waited, expected));
     }
     Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_just_before_leaving_is_still_gossiped() -> Result {
+    let [a, b] = join(&host(&MemoryNetwork::new(9))).await?;
+    puppet(&a).request(Order::Repeat(Ticks(300), Order::Send(blob(1)).into())).await?;
+    a.leave().await?;
+    assert_eq!((puppet(&b).read(|it| it.received), problems(&a)), (3, vec![]));
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn calling_the_node_while_reading_is_no_deadlock() -> Result {
+    let [node] = join(&host(&MemoryNetwork::new(10))).await?;
+    assert!(catch_unwind(AssertUnwindSafe(|| puppet(&node).read(|_| node.members()))).is_err());
+    Ok(puppet(&node).request(Order::Send(blob(1))).await?)
 }
 
 #[tokio::test(start_paused = true)]

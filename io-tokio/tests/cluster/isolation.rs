@@ -49,7 +49,7 @@ async fn a_flood_is_dropped_and_counted() -> Result {
     network.set_latency(10 * MS, Duration::ZERO);
     network.set_loss(0.02);
     puppet(&nodes[0]).request(Order::Repeat(Ticks(0), Order::Send(blob(1 << 20)).into())).await?;
-    assert_eq!(unharmed(&nodes).await?, [vec![Problem::OverQuota], vec![]]);
+    assert_eq!(unharmed(&nodes).await?, [vec![Problem::OverQuota, Problem::Throttled], vec![]]);
     let traffic = puppet(&nodes[0]).status().traffic;
     assert!(traffic.sent < 5 && traffic.over_quota > 50, "{traffic:?}");
     Ok(())
@@ -59,7 +59,7 @@ async fn a_flood_is_dropped_and_counted() -> Result {
 async fn endless_messages_to_itself_are_throttled() -> Result {
     let nodes = pair(&MemoryNetwork::new(2)).await?;
     puppet(&nodes[0]).request(Order::SendTo(nodes[0].id())).await?;
-    assert_eq!(unharmed(&nodes).await?, [vec![Problem::OverQuota], vec![]]);
+    assert_eq!(unharmed(&nodes).await?, [vec![Problem::Throttled, Problem::OverQuota], vec![]]);
     assert!(puppet(&nodes[0]).read(|it| it.received) > 1000);
     timeout(MS, puppet(&nodes[0]).request(Order::Send(blob(1)))).await??;
     Ok(timeout(secs(1), nodes[0].leave()).await??)

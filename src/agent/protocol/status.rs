@@ -5,7 +5,7 @@ use std::time::SystemTime;
 
 use serde::{Deserialize, Serialize};
 
-use crate::cluster::hosting::{ProtocolStatus, Traffic};
+use crate::cluster::hosting::{Exclusion, ProtocolStatus, Traffic};
 use crate::cluster::map::MapStatus;
 use crate::cluster::{self, MemberState, NotReady};
 use crate::node::Counters;
@@ -244,8 +244,8 @@ pub struct Protocol {
     pub panic: Option<String>,
     /// The other live members that run it.
     pub neighbors: Vec<String>,
-    /// The live members that do not, by the reason.
-    pub others: BTreeMap<String, Vec<String>>,
+    /// The live members that do not.
+    pub others: BTreeMap<String, Exclusion>,
     pub traffic: Traffic,
 }
 
@@ -253,10 +253,7 @@ impl Protocol {
     pub fn new(status: ProtocolStatus) -> Self {
         let ProtocolStatus { version, running, panic, traffic, .. } = status;
         let neighbors = status.neighbors.iter().map(|it| it.id().to_string()).collect();
-        let mut others = BTreeMap::<_, Vec<_>>::new();
-        for (member, reason) in status.others {
-            others.entry(reason.to_string()).or_default().push(member.id().to_string());
-        }
+        let others = status.others.iter().map(|(it, why)| (it.id().to_string(), *why)).collect();
         Self { version, running, panic, neighbors, others, traffic }
     }
 

@@ -8,8 +8,8 @@
 //!   for the [stall timeout](crate::cluster::Config::stall_timeout). Later neighbours arrive in `on_neighbor`.
 //! - **Messages** are retransmitted, but are lost if a peer stops answering, or beyond the quota. The
 //!   protocol is not told.
-//! - **It ends** when the node leaves, as soon as it [is flushed](Protocol::is_flushed). The node then waits
-//!   for the messages that are on their way. The state is not stored.
+//! - **It ends** when the node leaves, as soon as it [is flushed](Protocol::is_flushed), and has no timer
+//!   within a probe interval of its latest request. The node then waits for the messages that are on their way. The state is not stored.
 //!
 //! Each protocol has this quota. [`Traffic`] counts what is dropped.
 //!

@@ -80,6 +80,11 @@ pub enum Problem {
         "sends more than the network or the nodes can take, so messages were dropped; send less, or less often"
     )]
     OverQuota,
+    /// Its timers or messages have waited for the quota of steps during a whole probe interval.
+    #[error(
+        "is throttled to 100,000 steps a second; look for a timer without a delay, or endless messages"
+    )]
+    Throttled,
     /// A message of this member was dropped.
     #[error("cannot decode a message of {0}: {1}; change the version whenever the messages change")]
     Undecodable(Member, Malformed),

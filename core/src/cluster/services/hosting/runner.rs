@@ -31,6 +31,9 @@ pub(super) struct Runner {
     /// The work of the requests since backpressure was last found to be off. Up to a burst they do not wait,
     /// so that a protocol that keeps itself busy can still be told to stop.
     requested: Duration,
+    /// Until when its timers may still pass the latest request on, even though the node leaves.
+    lingers_until: Duration,
+    throttled_since: Option<Duration>,
     is_notified: bool,
 }
 
@@ -58,6 +61,8 @@ impl Runner {
             mailbox,
             phase: Phase::Starting,
             requested: Duration::ZERO,
+            lingers_until: Duration::ZERO,
+            throttled_since: None,
             is_notified: false,
         }
     }
@@ -153,6 +158,7 @@ impl Runner {
         let before = self.mailbox.quota.debt(cx.now);
         self.step(cx, Cause::Request(request));
         self.requested += self.mailbox.quota.debt(cx.now) - before;
+        self.lingers_until = cx.now + cx.view.config.probe_interval();
         self.check_panic()
     }
 
@@ -181,17 +187,15 @@ impl Runner {
 
     /// Handles timers and messages in turns, as far as the quota allows.
     pub(super) fn run(&mut self, cx: &mut Cx<'_>) {
-        while self.phase == Phase::Running && self.mailbox.quota.allows_step(cx.now) {
-            let is_due = self.instance.deadline().is_some_and(|at| at <= cx.now);
-            if is_due {
+        while self.has_work(cx.now) && self.mailbox.quota.allows_step(cx.now) {
+            if self.is_timer_due(cx.now) {
                 self.step(cx, Cause::Timer);
             }
-            match self.mailbox.inbox.pop() {
-                Some((from, message)) => self.step(cx, Cause::Message(from, &message)),
-                None if is_due => {}
-                None => break,
+            if let Some((from, message)) = self.mailbox.inbox.pop() {
+                self.step(cx, Cause::Message(from, &message));
             }
         }
+        self.note_throttling(cx);
         if cx.standing.is_leaving() {
             self.flush(cx);
         }
@@ -207,9 +211,30 @@ impl Runner {
         }
     }
 
+    fn is_timer_due(&self, now: Duration) -> bool {
+        self.instance.deadline().is_some_and(|at| at <= now)
+    }
+
+    fn has_work(&self, now: Duration) -> bool {
+        self.phase == Phase::Running && (self.is_timer_due(now) || !self.mailbox.inbox.is_empty())
+    }
+
+    fn note_throttling(&mut self, cx: &mut Cx<'_>) {
+        if !self.has_work(cx.now) {
+            self.throttled_since = None;
+        } else if cx.now - *self.throttled_since.get_or_insert(cx.now)
+            >= cx.view.config.probe_interval()
+        {
+            self.throttled_since = None;
+            self.mailbox.warn(cx, Problem::Throttled);
+        }
+    }
+
     fn flush(&mut self, cx: &mut Cx<'_>) {
+        let lingers = !self.view.peers().is_empty()
+            && self.instance.deadline().is_some_and(|at| at.max(cx.now) <= self.lingers_until);
         if self.is_starting()
-            || self.guarded(cx, |it, _| it.instance.is_flushed(&it.view)) == Some(true)
+            || !lingers && self.guarded(cx, |it, _| it.instance.is_flushed(&it.view)) == Some(true)
         {
             self.phase = Phase::Draining;
         }

@@ -29,7 +29,8 @@ pub struct ProtocolStatus {
 }
 
 /// Why a live member is no neighbour of a protocol.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(tag = "reason", content = "version", rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Exclusion {
     /// It hosts none of this name, or has stopped it.
