@@ -97,7 +97,7 @@ impl<P: Peer, X: Protocol<P>> Event<P, X> {
 }
 
 /// The input of a machine that does not own its view.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub(crate) enum Input<X: Protocol<SocketPeer>> {
     Event(Event<SocketPeer, X>),

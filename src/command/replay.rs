@@ -104,7 +104,8 @@ fn replay_file(file: &Path) -> Result<Report> {
     let difference = replayed.as_ref().err().map(ToString::to_string);
     let sections = if title.machine == MACHINE { sections::replay(&trace) } else { Vec::new() };
     let difference = difference.or_else(|| sections.iter().find_map(sections::Report::difference));
-    let summary = summary(file, &title, &replayed);
+    let is_cut = replayed.is_ok() && sections.iter().any(sections::Report::is_cut);
+    let summary = summary(file, &title, &replayed) + if is_cut { sections::CUT } else { "" };
     if title.machine == MACHINE && matches!(replayed, Err(ReplayError::Differs { .. })) {
         log_info(CHANGES);
     }

@@ -6,7 +6,7 @@ use rumormill::protocols::gauges::Gauges;
 use rumormill::protocols::map::Map;
 use rumormill::protocols::queries::Queries;
 use rumormill::protocols::topics::Topics;
-use rumormill::trace::{ReplayError, Replayed, SectionError};
+use rumormill::trace::{Replayed, SectionError};
 use rumormill::unstable::lifecycle::Lifecycle;
 use rumormill::unstable::trace::{HOSTED, RELEASE, Section};
 use serde::Serialize;
@@ -25,8 +25,8 @@ const BUILT_IN: [(&str, Replay); 5] = [
 ];
 
 /// The machines of a node that no trace holds.
-pub(super) const UNRECORDED: &str = "paths, handshakes, key rotation, roll calls, negotiation, skipped history, \
-    confirmations of processing, and the map's choice of its first source";
+pub(super) const UNRECORDED: &str =
+    "retransmission, encryption, and the other parts that docs/operating.md lists";
 
 #[derive(Serialize)]
 pub(super) struct Report {
@@ -58,7 +58,7 @@ pub(super) fn replay(trace: &[u8]) -> Vec<Report> {
 }
 
 fn judge(section: &Section) -> Verdict {
-    let Section { machine, version, is_cut, .. } = section;
+    let Section { machine, version, .. } = section;
     let replayed = match BUILT_IN.iter().find(|(name, _)| name == machine) {
         Some((_, replay)) => replay(section, RELEASE),
         None if machine.starts_with(HOSTED) => {
@@ -70,18 +70,26 @@ fn judge(section: &Section) -> Verdict {
         None => Err(SectionError::Version(version.clone())),
     };
     match replayed {
-        Ok(Replayed { steps, .. }) => Verdict::Identical { steps, cut: *is_cut },
+        Ok(Replayed { steps, .. }) => Verdict::Identical { steps, cut: false },
+        Err(SectionError::Cut(Replayed { nodes: 0, .. })) => Verdict::Skipped {
+            reason: "its first state was too large for the limit of the recording".into(),
+        },
+        Err(SectionError::Cut(Replayed { steps, .. })) => Verdict::Identical { steps, cut: true },
         Err(it @ (SectionError::Version(_) | SectionError::Format)) => {
             Verdict::Skipped { reason: it.to_string() }
-        }
-        Err(SectionError::Replay(ReplayError::Differs { entry, difference, .. })) => {
-            Verdict::Differs { difference: format!("step {entry}: {difference}") }
         }
         Err(it) => Verdict::Differs { difference: it.to_string() },
     }
 }
 
+/// What a verdict adds if the recording is cut.
+pub(super) const CUT: &str = ", until the limit of the recording";
+
 impl Report {
+    pub(super) fn is_cut(&self) -> bool {
+        matches!(self.verdict, Verdict::Identical { cut: true, .. })
+    }
+
     /// The difference, with the name of the machine.
     pub(super) fn difference(&self) -> Option<String> {
         let Verdict::Differs { difference } = &self.verdict else { return None };
@@ -94,7 +102,7 @@ impl fmt::Display for Report {
         let machine = printable(&self.machine);
         match &self.verdict {
             Verdict::Identical { steps, cut } => {
-                let end = if *cut { ", until the limit of the recording" } else { "" };
+                let end = if *cut { CUT } else { "" };
                 write!(
                     f,
                     "✓ {machine}, identical: {}{end}",

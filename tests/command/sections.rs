@@ -5,7 +5,7 @@ use std::fs;
 use std::time::Duration;
 
 use rumormill::cluster::{All, Cluster, MemoryNetwork};
-use rumormill::trace::{ReplayError, SectionError, Title, replay_protocol};
+use rumormill::trace::{SectionError, Title, replay_protocol};
 use rumormill::unstable::trace::Section;
 use rumormill::{Context, Protocol, SocketPeer};
 use serde::{Deserialize, Serialize};
@@ -93,7 +93,11 @@ impl Protocol<SocketPeer> for Changed {
 #[tokio::test(start_paused = true)]
 async fn a_changed_protocol_differs() -> Result {
     let replayed = replay_protocol::<Changed>(&record(64 << 20).await?, "counter", 1);
-    assert!(matches!(replayed, Err(SectionError::Replay(ReplayError::Differs { .. }))));
+    let error = replayed.expect_err("it differs").to_string();
+    assert!(
+        error.starts_with("step 0 of the protocol counter differs: in the replay of Start"),
+        "{error}"
+    );
     Ok(())
 }
 
@@ -129,8 +133,12 @@ async fn sections_of_another_version_and_missing_ones_are_named() -> Result {
 async fn a_recording_ends_at_its_limit_and_replays_until_there() -> Result {
     let trace = record(10_000).await?;
     assert!((10_000..12_000).contains(&trace.len()), "{}", trace.len());
-    replay_protocol::<Counter<_>>(&trace, "counter", 1)?;
+    let replayed = replay_protocol::<Counter<_>>(&trace, "counter", 1);
+    assert!(matches!(replayed, Err(SectionError::Cut(it)) if it.steps > 0), "{replayed:?}");
     let (code, text, _) = replay("cut-sections", &trace)?;
-    assert!(code == Some(0) && text.contains("until the limit of the recording"), "{text}");
+    assert!(
+        code == Some(0) && text.matches("until the limit of the recording").count() == 6,
+        "{text}"
+    );
     Ok(())
 }

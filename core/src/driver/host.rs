@@ -77,7 +77,7 @@ impl<X: Protocol<SocketPeer>> Host<X> {
     }
 
     pub(crate) fn take_section(&mut self, machine: &X) -> Option<Section> {
-        self.section.take()?.finish(machine)
+        Some(self.section.take()?.finish(machine))
     }
 
     /// Passes an event to a machine that owns its view.

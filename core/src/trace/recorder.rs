@@ -45,8 +45,7 @@ pub(crate) trait StepRecorder<X: Protocol<SocketPeer>>:
         effects: &mut Effects<SocketPeer, X>,
     );
 
-    /// `None` if not even the first state was recorded.
-    fn finish(&mut self, machine: &X) -> Option<Section>;
+    fn finish(&mut self, machine: &X) -> Section;
 }
 
 pub(crate) struct SectionRecorder {
@@ -110,13 +109,14 @@ impl<X: Protocol<SocketPeer>> StepRecorder<X> for SectionRecorder {
         self.write(&(draws, Some(Vec::from_iter(effects.iter()))));
     }
 
-    fn finish(&mut self, machine: &X) -> Option<Section> {
+    fn finish(&mut self, machine: &X) -> Section {
         if let Some(draws) = self.draws.take() {
             self.write(&(draws, None::<()>));
         } else if !self.section.is_cut {
             self.write(&Entry::End(digest(machine)));
         }
         self.section.steps = mem::take(&mut self.steps).into();
-        Some(self.section.clone()).filter(|it| !it.steps.is_empty())
+        self.section.is_cut |= self.budget.left() == 0;
+        self.section.clone()
     }
 }

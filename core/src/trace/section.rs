@@ -14,7 +14,7 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{ReplayError, Replayed, Title, append, step};
+use super::{Difference, ReplayError, Replayed, Title, append, step};
 use crate::{Protocol, SocketPeer};
 
 const MAGIC: &str = "rumormill sections";
@@ -34,8 +34,8 @@ pub struct Section {
     pub version: String,
     /// The version of the layout of the steps.
     format: u8,
-    /// Whether the recording has ended before the machine's last step.
-    pub is_cut: bool,
+    /// Whether the recording has reached its limit. The steps are empty if not even the first state has fitted.
+    pub(super) is_cut: bool,
     pub(super) steps: Bytes,
 }
 
@@ -43,11 +43,34 @@ pub struct Section {
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum SectionError {
-    /// The trace has no section of this name.
-    #[error(
-        "the trace lacks the {0}: it is cut short, the node did not host it, or its state exceeded the limit of the recording"
-    )]
-    Missing(String),
+    /// The trace has no such protocol, but these.
+    #[error("the trace has no protocol of this name; it has {0:?}")]
+    Missing(Vec<String>),
+    /// The recording has reached its limit. This much came before, and is identical.
+    #[error("only the first {} steps were recorded, and they are identical; raise the limit of the recording", .0.steps)]
+    Cut(Replayed),
+    /// A step differs.
+    #[error("step {step} of the {machine} differs: in the replay of {input}, {difference}")]
+    #[non_exhaustive]
+    Step {
+        /// The name of the machine.
+        machine: String,
+        /// The number of the step, from 0.
+        step: u64,
+        /// Its event.
+        input: String,
+        /// The difference.
+        difference: Difference,
+    },
+    /// All steps have the same effects, but the final state differs. The trace has only its hash.
+    #[error("the final state of the {machine} differs: in the replay it is {replayed}")]
+    #[non_exhaustive]
+    State {
+        /// The name of the machine.
+        machine: String,
+        /// The state after the replay.
+        replayed: String,
+    },
     /// The machine had this other version.
     #[error("it was recorded with version {0}; replay it with that version")]
     Version(String),
@@ -57,15 +80,15 @@ pub enum SectionError {
     /// The recorded protocol has panicked in this step, counted from 0, and the replayed one has not.
     #[error("step {0} has panicked when it was recorded, and does not now")]
     Panicked(u64),
-    /// The trace is damaged, or the machine behaves differently.
+    /// The trace is damaged.
     #[error(transparent)]
-    Replay(#[from] ReplayError),
+    Damaged(#[from] ReplayError),
 }
 
 /// Replays a [hosted protocol](crate::cluster::hosting) from the whole trace of its node.
 ///
 /// # Errors
-/// If the trace does not hold this version of it, or it behaves differently.
+/// If the trace does not hold this version of it, is cut, or the protocol behaves differently.
 ///
 /// # Panics
 /// If the protocol panics, as it does where it has panicked in the node.
@@ -76,8 +99,10 @@ pub fn replay_protocol<X: Protocol<SocketPeer>>(
 ) -> Result<Replayed, SectionError> {
     Title::read(trace)?;
     let Section { machine, version, .. } = Section::hosted(name, version);
-    let section = Section::read_all(trace)?.into_iter().find(|it| it.machine == machine);
-    section.ok_or(SectionError::Missing(machine))?.replay::<X>(&version)
+    let sections = Section::read_all(trace)?;
+    let names = sections.iter().filter_map(|it| it.machine.strip_prefix(HOSTED)).map(String::from);
+    let section = sections.iter().find(|it| it.machine == machine);
+    section.ok_or_else(|| SectionError::Missing(names.collect()))?.replay::<X>(&version)
 }
 
 impl Section {
@@ -117,7 +142,9 @@ impl Section {
         match () {
             () if self.version != version => Err(SectionError::Version(self.version.clone())),
             () if self.format != step::FORMAT => Err(SectionError::Format),
-            () => step::replay::<X>(&self.steps),
+            () if !self.is_cut => step::replay::<X>(self),
+            () if self.steps.is_empty() => Err(SectionError::Cut(Replayed::default())),
+            () => Err(SectionError::Cut(step::replay::<X>(self)?)),
         }
     }
 }

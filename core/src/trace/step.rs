@@ -13,7 +13,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use super::{Difference, ReplayError, Replayed, SectionError};
+use super::{ReplayError, Replayed, Section, SectionError};
 use crate::neighborhood::Unchecked;
 use crate::node::Input;
 use crate::{Draw, Effects, Neighborhood, Protocol, Script, SocketPeer};
@@ -64,21 +64,20 @@ pub(super) fn digest(state: &impl Serialize) -> [u8; 32] {
     Sha256::digest(postcard::to_allocvec(state).unwrap_or_default()).into()
 }
 
-pub(super) fn replay<X: Protocol<SocketPeer>>(mut steps: &[u8]) -> Result<Replayed, SectionError> {
-    let (steps, effects) = (&mut steps, &mut Effects::new());
+pub(super) fn replay<X: Protocol<SocketPeer>>(section: &Section) -> Result<Replayed, SectionError> {
+    let (steps, effects) = (&mut &section.steps[..], &mut Effects::new());
     let (mut done, mut view) = (Replayed { nodes: 1, ..Replayed::default() }, None);
     let mut machine: X = take(steps, 0)?;
     loop {
         let entry = done.steps;
-        let differs = |difference| ReplayError::Differs { entry, node: 0, difference };
         match take(steps, entry)? {
             Entry::Step(None) => {}
             Entry::Step(Some(change)) => view = change.apply(view.as_ref()),
             Entry::End(_) if !steps.is_empty() => return Err(ReplayError::Garbled { entry }.into()),
             Entry::End(recorded) if recorded == digest(&machine) => return Ok(done),
             Entry::End(_) => {
-                let (recorded, replayed) = ("the recorded one".into(), format!("{machine:?}"));
-                return Err(differs(Difference::End { recorded, replayed }).into());
+                let (machine, replayed) = (section.machine.clone(), format!("{machine:?}"));
+                return Err(SectionError::State { machine, replayed });
             }
         }
         let view = view.as_ref().ok_or(ReplayError::Garbled { entry })?;
@@ -88,9 +87,15 @@ pub(super) fn replay<X: Protocol<SocketPeer>>(mut steps: &[u8]) -> Result<Replay
             return Err(SectionError::Panicked(entry));
         };
         done.compare(&draws, &recorded, effects, |random, effects| {
-            input.handle(&mut machine, view, random, effects)
+            input.clone().handle(&mut machine, view, random, effects)
         })
-        .map_err(differs)?;
+        .map_err(|difference| {
+            let input = match input {
+                Input::Event(event) => format!("{event:?}"),
+                Input::Change(change) => format!("{change:?}"),
+            };
+            SectionError::Step { machine: section.machine.clone(), step: entry, input, difference }
+        })?;
     }
 }
 
@@ -109,7 +114,7 @@ mod tests {
     use super::*;
     use crate::Ticks;
     use crate::protocols::negotiation::{Negotiation, Request};
-    use crate::trace::{Budget, Section, SectionRecorder, StepRecorder};
+    use crate::trace::{Budget, SectionRecorder, StepRecorder};
     use crate::transport::testing::peer;
 
     /// A trace of nothing but a section with one step.
@@ -122,7 +127,7 @@ mod tests {
             Input::Event(crate::Event::Request(Request::Up(peer(2)))),
         );
         recorder.step(machine, &view, input, &mut Script::new(&[]), &mut Effects::new());
-        Section::write_all(recorder.finish(machine).as_slice(), &mut trace);
+        Section::write_all(&[recorder.finish(machine)], &mut trace);
         trace
     }
 
