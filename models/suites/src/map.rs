@@ -39,6 +39,8 @@ pub(super) fn suites() -> Vec<Suite> {
                         one message is lost, and one is duplicated";
     let full_about = "the map: one of two replicas is full, and both have writes; up to four \
                       passes, in rounds";
+    let overflow_about = "the map: both of two nodes write; a message is lost, and one node reports at any \
+                          time that one has exceeded its memory; in rounds";
     let expired_about =
         "the map: one of two nodes drops a key or two without a tombstone, in rounds";
     let restart_about =
@@ -92,6 +94,7 @@ pub(super) fn suites() -> Vec<Suite> {
                 ("never_pulls_from_a_full_replica", SHARED),
             ],
         ),
+        Suite::new("map-overflow-2", overflow_about, overflow),
         Suite::new("map-expired-2", expired_about, expired::<Machine>)
             .with_bugs(expired::<Seeded>, &[("never_asks_a_stale_peer_to_pull", CONVERGED)]),
         Suite::new("map-wiped-2", restart_about("an empty disk"), wiped::<Machine>)
@@ -202,6 +205,16 @@ fn full<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
     case.setting.first_requests = requests([(0, put("c"))]);
     case.setting.scheduler = Scheduler::Rounds;
     stop_after(4, &mut case);
+    case
+}
+
+fn overflow() -> Case<Host<Machine>, ()> {
+    let mut case = case(&[Disk::blank(), Disk::blank()], &settings(), &[KEPT, CONVERGED]);
+    case.setting.scheduler = Scheduler::Rounds;
+    case.setting.first_requests = requests([(0, put("a")), (1, put("b"))]);
+    case.setting.requests = vec![(ModelPeer(1), Request::Overflow)];
+    case.setting.faults.loss = Fault::AtMost(1);
+    stop_after(8, &mut case);
     case
 }
 
