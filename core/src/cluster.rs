@@ -25,7 +25,7 @@ mod roll_call;
 mod services;
 mod view;
 
-pub use crate::driver::session::Encryption;
+pub use crate::driver::session::{Encryption, ForwardSecrecy};
 pub use crate::reach::{Outcome, Uncertainty};
 pub use builder::{EndpointBuilder, StartError};
 pub use capabilities::Capability;

@@ -53,6 +53,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
     /// Starts the state machine.
     ///
     /// Take `secret` from a cryptographic random generator, anew for each start: the keys of sessions depend on it.
+    /// Erase it afterwards, for forward secrecy.
     ///
     /// # Errors
     /// When a setting or the node's epoch is invalid.

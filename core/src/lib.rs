@@ -115,11 +115,17 @@ pub use stack::{MAX_REQUESTS, Pending, Route, RouteIn, Wiring};
 /// What only the suites and the command need. These are not part of the public API, and change in any release.
 #[doc(hidden)]
 pub mod unstable {
+    pub mod exchange {
+        pub use crate::driver::session::exchange::*;
+    }
     pub mod lifecycle {
         pub use crate::protocols::lifecycle::*;
     }
     pub mod negotiation {
         pub use crate::protocols::negotiation::*;
+    }
+    pub mod noise {
+        pub use crate::driver::session::noise::*;
     }
     pub mod path {
         pub use crate::protocols::path::*;

@@ -127,7 +127,14 @@ impl Cluster {
         self.shared.lock().endpoint.is_encrypted()
     }
 
-    /// Moves on to another stage of [encryption](Config::encryption).
+    /// The live members with which this node has an encrypted session without [forward secrecy](Config::forward_secrecy).
+    #[must_use]
+    pub fn members_without_forward_secrecy(&self) -> Vec<Member> {
+        self.shared.lock().endpoint.members_without_forward_secrecy()
+    }
+
+    /// Moves on to another stage of [encryption](Config::encryption). A node that requires
+    /// [forward secrecy](Config::forward_secrecy) stays at the last one.
     pub fn set_encryption(&self, stage: Encryption) {
         self.shared.update(|state, now| state.endpoint.set_encryption(now, stage));
     }

@@ -5,6 +5,7 @@ use std::time::SystemTime;
 
 use rumormill_core::Epoch;
 use rumormill_core::keys::Key;
+use zeroize::Zeroizing;
 
 /// The current time as an epoch: the milliseconds since 1970. It is greater than that of every earlier process at
 /// the same address, unless the clock of the host was set back.
@@ -15,8 +16,8 @@ pub fn epoch_now() -> Epoch {
 }
 
 /// Random bytes of the operating system.
-pub(crate) fn random() -> [u8; 32] {
-    *Key::generate().as_bytes()
+pub(crate) fn random() -> Zeroizing<[u8; 32]> {
+    Zeroizing::new(*Key::generate().as_bytes())
 }
 
 /// Ignores poisoning: a panic of its task stops a node, and the handles can still read it.

@@ -27,7 +27,7 @@ use super::prediction::Prediction;
 use super::protocol::Sent;
 use super::protocol::status::{Member, Message, Obstacle, Protocol, Services, Status, Totals, now};
 use super::protocol::text::beginning;
-use crate::cluster::{self, Cluster, Encryption, Metrics, NotReady, RecentMessage};
+use crate::cluster::{self, Cluster, Encryption, ForwardSecrecy, Metrics, NotReady, RecentMessage};
 use watch::Feeds;
 
 /// How many clients of a server may wait with a message or a write. Its other slots for operations remain for reads.
@@ -129,6 +129,12 @@ impl Service {
                     | NotReady::Founding
             )
         });
+        let forward_secrecy =
+            cluster.key_ring().map_or(ForwardSecrecy::Off, |_| config.forward_secrecy);
+        let exposed = match forward_secrecy {
+            ForwardSecrecy::Off => Vec::new(),
+            _ => cluster.members_without_forward_secrecy(),
+        };
         Status {
             version: env!("CARGO_PKG_VERSION"),
             cluster: config.label,
@@ -137,6 +143,8 @@ impl Service {
             encrypted: cluster.is_encrypted(),
             accepts_plaintext: cluster.key_ring().is_some()
                 && config.encryption != Encryption::Require,
+            forward_secrecy,
+            without_forward_secrecy: exposed.iter().map(|it| Member::new(it, None)).collect(),
             ready: problem.is_none(),
             obstacle: problem.and_then(Obstacle::of),
             reason: reason.map(|reason| reason.to_string()),

@@ -39,6 +39,8 @@ struct Shown {
     encrypted: Option<bool>,
     #[serde(default)]
     accepts_plaintext: bool,
+    #[serde(default)]
+    without_forward_secrecy: Vec<Member>,
     ready: bool,
     obstacle: Option<Obstacle>,
     reason: Option<String>,
@@ -110,6 +112,13 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
             let advice = "start them, or remove them with `rumormill members forget`";
             output
                 .say(format_args!("absent since the restart: {}; {advice}", named(&shown.absent)));
+        }
+        if !shown.without_forward_secrecy.is_empty() {
+            let advice = "upgrade them, with --forward-secrecy prefer";
+            output.say(format_args!(
+                "without forward secrecy: {}; {advice}",
+                named(&shown.without_forward_secrecy)
+            ));
         }
         troubles(&shown.members).for_each(|line| output.say(line));
         output.say(format_args!("messages: {}", messages(&shown.totals)));

@@ -409,3 +409,25 @@ fn skip_history(test: &str, seed: PathBuf, late: PathBuf) -> Result {
     assert!(!late.node.has_said("before"));
     seed.has_understood_all()
 }
+
+#[test]
+fn a_member_without_forward_secrecy_is_named_or_refused() -> Result {
+    let (homes, off) = (homes::<3>("mixed-secrecy"), ["--forward-secrecy=off"]);
+    let flags = if accepts(&released(), &["run", off[0]]) { &off[..] } else { &[] };
+    let old = Agent::start(released(), &homes[0], flags);
+    let join = |home: &Path, mode| {
+        Agent::start(
+            THIS_COMMAND.into(),
+            home,
+            &["--join", &old.address, "--forward-secrecy", mode],
+        )
+    };
+    let (new, begun) = (join(&homes[1], "prefer"), Instant::now());
+    let line = format!("without forward secrecy: {};", old.address);
+    while !new.begin(&["status"]).finish().out.contains(&line) {
+        assert!(begun.elapsed() < LIMIT, "the status never says `{line}`");
+    }
+    let refusal = format!("requires forward secrecy, and {} does not offer it", old.address);
+    join(&homes[2], "require").node.says_aside(&refusal);
+    old.has_understood_all()
+}

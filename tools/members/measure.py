@@ -2,6 +2,7 @@
 """Measures clusters of `rumormill run` on this host, with default settings.
 
 idle      the datagrams that a node sends per second in an idle cluster
+join      how soon nodes that start at once list each other; set RUMORMILL_KEY to encrypt
 late      how soon a seed that starts late without --join is a member of a cluster that knows it
 split     how soon two clusters merge that started during a network partition
 
@@ -116,6 +117,14 @@ def idle(group: Group, size: int, seconds: int, has_map: bool) -> bool:
     return is_complete and (round(mean(rates), 1) if has_map else most) <= 5
 
 
+def join(group: Group, size: int, flags: list[str]) -> bool:
+    first = "127.0.0.1:7101"
+    begun = time.monotonic()
+    for number in range(size):
+        group.start(f"127.0.0.1:{7101 + number}", [first] if number else [], *flags)
+    return say(f"{size} nodes", begun, group.wait(size, group.nodes))
+
+
 def late(group: Group, size: int, flags: list[str]) -> bool:
     seeds = ["127.0.0.1:7101", "127.0.0.1:7102"]
     for number in range(size - 1):
@@ -152,12 +161,12 @@ def split(group: Group, size: int) -> bool:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("what", choices=["idle", "late", "split"])
+    parser.add_argument("what", choices=["idle", "join", "late", "split"])
     parser.add_argument("--nodes", type=int, default=10)
     parser.add_argument("--seconds", type=int, default=30, help="of `idle`")
     parser.add_argument("--map", action="store_true", help="write a key before `idle`")
     parser.add_argument("--command", type=Path, default=Path("target/release/rumormill"))
-    parser.add_argument("--flags", type=str.split, default=[], help="node flags for `late`")
+    parser.add_argument("--flags", type=str.split, default=[], help="of `join` and `late`")
     arguments = parser.parse_args()
     if arguments.what == "split" and "RUMORMILL_SPLIT" not in os.environ:
         network = ["unshare", "--user", "--net", "--map-root-user", sys.executable, *sys.argv]
@@ -169,6 +178,8 @@ def main() -> int:
             match arguments.what:
                 case "idle":
                     holds = idle(group, arguments.nodes, arguments.seconds, arguments.map)
+                case "join":
+                    holds = join(group, arguments.nodes, arguments.flags)
                 case "late":
                     holds = late(group, arguments.nodes, arguments.flags)
                 case _:

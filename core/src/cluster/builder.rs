@@ -163,7 +163,7 @@ impl EndpointBuilder {
     ///
     /// `id` is the address at which others reach the node, with an epoch that grows at each restart:
     /// use the milliseconds since 1970. `entropy` must be fresh bytes from a cryptographic generator,
-    /// since the session keys and the identity of its writes depend on it.
+    /// since the session keys and the identity of its writes depend on it. Erase it afterwards, for forward secrecy.
     ///
     /// # Errors
     /// If a setting or an address is invalid.
@@ -218,6 +218,7 @@ impl EndpointBuilder {
                 .recording
                 .map(|it| Recording { limit: record_limit.unwrap_or(it.limit), ..it }),
             budget: config.budget(),
+            forward_secrecy: config.forward_secrecy,
             ..driver
         };
         let transport = Transport::new(

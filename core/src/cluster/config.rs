@@ -11,7 +11,7 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Encryption, capabilities};
+use super::{Encryption, ForwardSecrecy, capabilities};
 use crate::budget::{self, MemoryBudget};
 use crate::driver::MAX_DATAGRAM;
 use crate::protocols::membership::{BadProfile, Profile};
@@ -63,6 +63,8 @@ pub struct Config {
     pub label: String,
     /// How a node that has a key uses it. Default: it requires encryption.
     pub encryption: Encryption,
+    /// Whether a node that has a key uses the Noise key exchange. Default: off.
+    pub forward_secrecy: ForwardSecrecy,
     /// The name of this node on the member list. Default: none.
     pub name: String,
     /// The tags of this node. Together with the name they take at most 200 bytes.
@@ -195,6 +197,7 @@ impl From<Preset> for Config {
         Self {
             label: "rumormill".into(),
             encryption: Encryption::Require,
+            forward_secrecy: ForwardSecrecy::default(),
             name: String::new(),
             tags: BTreeMap::new(),
             value: 0.0,

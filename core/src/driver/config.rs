@@ -3,7 +3,7 @@
 use core::net::SocketAddr;
 use core::time::Duration;
 
-use super::session::{Encryption, EncryptionUnavailable, OVERHEAD, Parameters};
+use super::session::{Encryption, EncryptionUnavailable, ForwardSecrecy, OVERHEAD, Parameters};
 use crate::budget::MemoryBudget;
 use crate::keys::KeyRing;
 use crate::trace::Title;
@@ -35,6 +35,8 @@ pub struct DriverConfig {
     pub recording: Option<Recording>,
     /// The keys of the cluster. Without them, nothing is encrypted or authenticated.
     pub keys: Option<KeyRing>,
+    /// Whether a node with keys uses the Noise key exchange.
+    pub forward_secrecy: ForwardSecrecy,
     /// The settings that the handshake announces and compares. With `None`, it announces none and accepts any.
     pub parameters: Option<Parameters>,
     /// Whether a node without keys exchanges frames with addresses that have not completed a handshake.
@@ -58,6 +60,7 @@ impl Default for DriverConfig {
             loss: Loss::NONE,
             recording: None,
             keys: None,
+            forward_secrecy: ForwardSecrecy::default(),
             parameters: None,
             accept_unvalidated: false,
             advertised: None,
@@ -79,6 +82,10 @@ impl DriverConfig {
         }
         if epoch == Epoch::UNKNOWN || epoch > Epoch::LAST {
             return Err(DriverError::Epoch);
+        }
+        let always_encrypts = self.keys.is_some() && self.encryption == Encryption::Require;
+        if self.forward_secrecy == ForwardSecrecy::Require && !always_encrypts {
+            return Err(DriverError::ForwardSecrecy);
         }
         if self.tick.is_zero() { Err(DriverError::Tick) } else { Ok(()) }
     }
@@ -106,6 +113,11 @@ pub enum DriverError {
     /// There are keys, and this build cannot encrypt.
     #[error(transparent)]
     Encryption(#[from] EncryptionUnavailable),
+    /// Forward secrecy is required, and encryption is not.
+    #[error(
+        "forward secrecy is required, but plaintext is accepted; give a key, and require encryption"
+    )]
+    ForwardSecrecy,
 }
 
 /// Injected loss: each outgoing datagram is dropped with this probability, independently of the others, and

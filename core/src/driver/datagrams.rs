@@ -10,6 +10,7 @@ use super::mismatch::Mismatches;
 use super::outbound::Outbound;
 use super::rotation::frame::KEY_MAGIC;
 use super::rotation::{Keys, RotationHost};
+use super::session::exchange::AGEING;
 use super::session::{Arrival, Encryption, OpenError, Opened, Sessions};
 use super::{
     Counters, DriverConfig, DriverError, Gate, Mismatch, Refused, SendFailure, Transmit, Work,
@@ -45,6 +46,8 @@ pub(crate) struct Datagrams {
     sessions: Sessions,
     /// When handshakes are retransmitted, if any are under way.
     handshake_deadline: Option<Duration>,
+    /// When the sessions grow older, if any have a lifetime.
+    ageing_deadline: Option<Duration>,
     gate: Gate,
     /// The memory that the payloads of received frames share.
     frames: BytesMut,
@@ -69,6 +72,7 @@ impl Datagrams {
             me,
             sessions: Sessions::from_config(config, gate, secret)?,
             handshake_deadline: None,
+            ageing_deadline: None,
             gate,
             frames: BytesMut::new(),
             outbound: Outbound::new(config, epoch),
@@ -95,11 +99,20 @@ impl Datagrams {
             self.outbound.retransmit_handshakes(&mut self.sessions, &mut self.counters.outgoing);
             self.arm_handshake_timer(now);
         }
+        while let Some(due) = self.ageing_deadline.take_if(|deadline| *deadline <= now) {
+            self.sessions.age();
+            self.arm_ageing_timer(due);
+        }
         self.with_keys(now, neighbors, |keys| keys.handle_timeout());
     }
 
     pub(crate) fn deadline(&self) -> Option<Duration> {
-        self.rotation.deadline().into_iter().chain(self.handshake_deadline).min()
+        self.rotation
+            .deadline()
+            .into_iter()
+            .chain(self.handshake_deadline)
+            .chain(self.ageing_deadline)
+            .min()
     }
 
     pub(crate) fn poll_transmit(&mut self, max_datagrams: usize) -> Option<Transmit<'_>> {
@@ -129,6 +142,10 @@ impl Datagrams {
 
     pub(crate) fn is_encrypted(&self) -> bool {
         self.sessions.has_key()
+    }
+
+    pub(crate) fn lacks_forward_secrecy(&self, peer: SocketPeer) -> bool {
+        self.sessions.lacks_forward_secrecy(peer)
     }
 
     pub(crate) fn key_ring(&self) -> Option<&KeyRing> {
@@ -251,6 +268,7 @@ impl Datagrams {
         }
         self.outbound.send_waiting(&mut self.sessions, from);
         self.arm_handshake_timer(now);
+        self.arm_ageing_timer(now);
         opened
     }
 
@@ -279,6 +297,12 @@ impl Datagrams {
             self.mismatches.report(now, source, mismatch);
         }
         self.dropped = Some(reason);
+    }
+
+    fn arm_ageing_timer(&mut self, now: Duration) {
+        if self.ageing_deadline.is_none() && self.sessions.is_ageing() {
+            self.ageing_deadline = Some(now.saturating_add(AGEING));
+        }
     }
 
     fn arm_handshake_timer(&mut self, now: Duration) {

@@ -66,6 +66,11 @@ pub enum Mismatch {
         /// The name of the limit.
         setting: &'static str,
     },
+    /// One of the two requires forward secrecy, and the other does not offer it.
+    ForwardSecrecy {
+        /// Whether this node requires it.
+        ours: bool,
+    },
 }
 
 impl Mismatch {
@@ -80,6 +85,7 @@ impl Mismatch {
             Self::Version { .. } => "version",
             Self::Protocol => "protocol",
             Self::Limit { setting } => setting,
+            Self::ForwardSecrecy { .. } => "forward-secrecy",
         }
     }
 
@@ -125,6 +131,12 @@ impl Mismatch {
                 write!(f, "rejected a message from {peer} whose origin has another {setting}")
             }
             Self::Protocol => write!(f, "{dropped} with a message of an unknown kind"),
+            Self::ForwardSecrecy { ours: true } => {
+                write!(f, "this node requires forward secrecy, and {peer} does not offer it")
+            }
+            Self::ForwardSecrecy { ours: false } => {
+                write!(f, "{peer} requires forward secrecy, and this node has it off")
+            }
         }
     }
 
@@ -139,6 +151,9 @@ impl Mismatch {
             }
             Self::Version { .. } => "run the same release on all nodes of the cluster",
             Self::Limit { .. } => "set the same value on all nodes of the cluster",
+            Self::ForwardSecrecy { .. } => {
+                "set forward-secrecy to prefer until all nodes are upgraded and offer it"
+            }
             Self::Protocol => {
                 "run the same release of the same program on all nodes of the cluster"
             }

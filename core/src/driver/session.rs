@@ -2,7 +2,8 @@
 //!
 //! Two nodes agree on a session by a handshake of three datagrams (Hello, Challenge, Answer), while their frames wait.
 //! Each session has a key of its own, derived from the cluster's key, its label, and a token of each node. Nodes whose
-//! [`Parameters`] differ form no session.
+//! [`Parameters`] differ form no session. With [`ForwardSecrecy`], the two datagrams of a Noise key exchange replace the
+//! Answer, and yield the key.
 //!
 //! # Amplification
 //!
@@ -21,13 +22,18 @@ mod backlog;
 pub mod crypto;
 mod encryption;
 mod envelope;
+pub(crate) mod exchange;
 mod format;
 #[doc(hidden)]
 pub mod handshake;
 mod hint;
+#[cfg_attr(not(feature = "encryption"), path = "session/nnpsk0/absent.rs")]
+mod nnpsk0;
+pub(crate) mod noise;
 mod opening;
 mod outcome;
 mod parameters;
+mod ratchet;
 mod rotation;
 mod secrets;
 mod translation;
@@ -43,14 +49,15 @@ use crate::keys::KeyRing;
 use crate::wire::{self, Label};
 use crate::{Peer as _, SocketPeer};
 use backlog::Backlog;
-use crypto::Crypto as _;
+use crypto::{Crypto as _, Extensions};
 use format::{HEADER, TAG};
 use handshake::{Handshake, Limits, Protection};
+use noise::Noise;
 use secrets::Secrets;
 use translation::Translation;
 use unvalidated::Budget;
 
-pub use encryption::Encryption;
+pub use encryption::{Encryption, ForwardSecrecy};
 pub(super) use envelope::{Arrival, Envelope};
 pub use format::HandshakeDatagram;
 pub use outcome::{Due, OpenError, Opened, Sealed};
@@ -75,6 +82,7 @@ pub struct Sessions {
     ring: KeyRing,
     stage: Encryption,
     handshake: Handshake<Secrets>,
+    noise: Noise<Secrets>,
     translation: Translation,
     backlog: Backlog,
     /// Only a node without a key can have one.
@@ -86,7 +94,8 @@ pub struct Sessions {
 }
 
 impl Sessions {
-    /// A node of the cluster with this label. Without keys it validates addresses, and encrypts nothing.
+    /// A node of the cluster with this label. Without keys it validates addresses, and encrypts nothing. It has no
+    /// [`ForwardSecrecy`], which needs the clock of a [`Driver`](super::Driver).
     ///
     /// `secret` must be unpredictable, and new for each process: with that of an earlier one, nonces are used twice.
     ///
@@ -105,6 +114,7 @@ impl Sessions {
         Ok(Self {
             ring: keys.clone(),
             handshake: Handshake::new(Secrets::new(keys, label, secret), LIMITS),
+            noise: Noise::default(),
             stage: Encryption::Require,
             translation: Translation::default(),
             backlog: Backlog::default(),
@@ -120,9 +130,10 @@ impl Sessions {
         secret: &[u8; 32],
     ) -> Result<Self, EncryptionUnavailable> {
         let mut sessions = Self::new(config.keys.as_ref(), config.label, secret)?;
-        sessions.handshake.extensions = config.parameters.map(Into::into).unwrap_or_default();
+        let extensions = config.parameters.map(Extensions::from).unwrap_or_default();
+        let secrecy = config.keys.as_ref().map_or(ForwardSecrecy::Off, |_| config.forward_secrecy);
         sessions.handshake.extensions =
-            sessions.handshake.extensions.with_address(config.advertised);
+            extensions.with_address(config.advertised).with_forward_secrecy(secrecy);
         sessions.handshake.limits.peers = config.budget.cap(budget::PEERS, LIMITS.peers);
         sessions.backlog.budget = config.budget;
         sessions.translation.address = config.advertised;
@@ -229,7 +240,7 @@ impl Sessions {
     /// Whether [`tick`](Self::tick) has something to do.
     #[must_use]
     pub fn is_handshaking(&self) -> bool {
-        self.handshake.has_attempts()
+        self.handshake.has_attempts() || self.noise.has_initiated()
     }
 
     /// Retransmits and times out handshakes. Call it every 100 ms. Returns the number of frames that were dropped
@@ -253,7 +264,24 @@ impl Sessions {
             }
             dropped += self.backlog.take(to, usize::MAX).len();
         }
+        self.noise.tick(&self.handshake, |to, it| {
+            send(to, Due::Handshake(&format::encode_initiation(it)))
+        });
         dropped
+    }
+
+    /// Whether [`age`](Self::age) has something to do.
+    pub(super) fn is_ageing(&self) -> bool {
+        self.handshake.is_ageing()
+    }
+
+    /// Lets the sessions with forward secrecy grow older by [`exchange::AGEING`].
+    pub(super) fn age(&mut self) {
+        self.noise.age(&mut self.handshake);
+    }
+
+    pub(super) fn lacks_forward_secrecy(&self, peer: SocketPeer) -> bool {
+        self.handshake.lacks_forward_secrecy(peer.to_contact())
     }
 
     /// Gives credit for a valid frame, if its source is not validated. Returns whether it did.

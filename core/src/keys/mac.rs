@@ -18,9 +18,9 @@ impl Mac {
         self.over(parts).finalize().into_bytes().into()
     }
 
-    /// Compares in constant time.
-    pub(crate) fn verify(&self, parts: &[&[u8]], code: &[u8]) -> bool {
-        self.over(parts).verify_slice(code).is_ok()
+    /// Compares the first `N` bytes, in constant time.
+    pub(crate) fn verify<const N: usize>(&self, parts: &[&[u8]], code: &[u8; N]) -> bool {
+        self.over(parts).verify_truncated_left(code).is_ok()
     }
 
     fn over(&self, parts: &[&[u8]]) -> Hmac<Sha256> {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
-use rumormill_core::cluster::{Config, EndpointBuilder, NotReady, StartError};
+use rumormill_core::cluster::{Config, EndpointBuilder, NotReady, Preset, StartError};
 use rumormill_core::endpoint::Mismatch;
 use rumormill_core::unstable::lifecycle;
 use rumormill_core::wire::Wire;
@@ -53,7 +53,7 @@ pub struct ClusterBuilder {
     key_file: Option<PathBuf>,
     store_keys: Option<StoreKeys>,
     data_dir: Option<PathBuf>,
-    join_timeout: Duration,
+    join_timeout: Option<Duration>,
     /// A client has no address of its own, so [`join`](Self::join) tries one of either family.
     may_switch_family: bool,
     wants_thread: bool,
@@ -129,7 +129,7 @@ impl Default for ClusterBuilder {
             key_file: None,
             store_keys: None,
             data_dir: None,
-            join_timeout: Duration::from_secs(10),
+            join_timeout: None,
             may_switch_family: false,
             wants_thread: false,
             catalogue: Arc::new(Memory::default()),
@@ -230,9 +230,16 @@ impl ClusterBuilder {
         Self { endpoint: self.endpoint.succeed(&predecessor.shared.lock().endpoint), ..self }
     }
 
-    /// Limits the wait for DNS and for the seeds, but not that of a [founder](NotReady::Founding). Default: ten seconds.
+    /// Limits the wait for DNS and for the seeds, but not that of a [founder](NotReady::Founding). Default: ten seconds,
+    /// or twenty with [`Preset::Wide`].
     pub fn join_timeout(self, join_timeout: Duration) -> Self {
-        Self { join_timeout, ..self }
+        Self { join_timeout: Some(join_timeout), ..self }
+    }
+
+    /// With its key exchanges, a join can take more than ten round trips.
+    fn effective_timeout(&self) -> Duration {
+        let seconds = if self.config.preset == Preset::Wide { 20 } else { 10 };
+        self.join_timeout.unwrap_or(Duration::from_secs(seconds))
     }
 
     /// Answers the [searches](Cluster::search) of other nodes from this catalogue.
@@ -360,7 +367,7 @@ impl ClusterBuilder {
         let cluster = self.launch(runtime, true).await?;
         // Reading a large map takes a while.
         let spent = if self.data_dir.is_some() { Duration::ZERO } else { begun.elapsed() };
-        let answered = timeout(self.join_timeout.saturating_sub(spent), async {
+        let answered = timeout(self.effective_timeout().saturating_sub(spent), async {
             tokio::select! {
                 biased;
                 _ = cluster.ready() => None,
@@ -387,7 +394,7 @@ impl ClusterBuilder {
             return None;
         }
         let mut resolver = self.resolver().ok()?;
-        resolver.find_any(None, self.join_timeout).await.ok()?;
+        resolver.find_any(None, self.effective_timeout()).await.ok()?;
         let mut seeds = resolver.addresses(None);
         seeds.retain(|seed| seed.is_ipv4() != first.address().is_ipv4());
         if seeds.is_empty() {
@@ -455,7 +462,7 @@ impl ClusterBuilder {
                 && self.network.interfaces().is_ok_and(|host| advertise.needs_routes(bind, &host))
         };
         if resolves_first || given.is_some_and(needs_seeds) {
-            let found = resolver.find_any(given, self.join_timeout).await;
+            let found = resolver.find_any(given, self.effective_timeout()).await;
             // Otherwise the error that follows lists the candidates.
             if let (Err((name, error)), true) = (found, resolves_first) {
                 return Err(JoinError::Resolve(name, error));

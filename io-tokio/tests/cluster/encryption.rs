@@ -1,7 +1,8 @@
 //! Encryption is turned on in a running cluster.
 
 use rumormill_tokio::cluster::{
-    Cluster, ClusterBuilder, Encryption, Event, MemoryNetwork, Outcome, RotationError,
+    Cluster, ClusterBuilder, Encryption, Event, ForwardSecrecy, MemoryNetwork, Outcome, Preset,
+    RotationError,
 };
 use rumormill_tokio::{Key, KeyRing};
 use tokio::time::sleep;
@@ -104,4 +105,53 @@ async fn clients_with_and_without_the_key_work_until_the_last_stage() -> Result 
         assert_eq!(client.seed(seed.address()).join().await?.send("x").await?.reach().have, 2);
     }
     Ok(())
+}
+
+fn with_secrecy(network: &MemoryNetwork, setting: ForwardSecrecy) -> ClusterBuilder {
+    node(network).config(config(|it| it.forward_secrecy = setting)).keys(Key::from_bytes([7; 32]))
+}
+
+#[tokio::test(start_paused = true)]
+async fn members_without_forward_secrecy_are_named_through_an_upgrade_and_a_rollback() -> Result {
+    let network = MemoryNetwork::new(1);
+    let seed = with_secrecy(&network, ForwardSecrecy::Prefer).join().await?;
+    for setting in [ForwardSecrecy::Off, ForwardSecrecy::Require, ForwardSecrecy::Off] {
+        let other =
+            with_secrecy(&network, setting).bind("127.0.0.1:9").seed(seed.address()).join().await?;
+        assert_all_confirm(&[seed.clone(), other.clone()]).await?;
+        let named = Vec::from_iter(seed.members_without_forward_secrecy().iter().map(|it| it.id()));
+        assert_eq!(named, Vec::from_iter((setting == ForwardSecrecy::Off).then(|| other.id())));
+        other.leave().await?;
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_requires_forward_secrecy_never_accepts_plaintext() -> Result {
+    let network = MemoryNetwork::new(1);
+    let keyless = node(&network).config(config(|it| it.forward_secrecy = ForwardSecrecy::Require));
+    assert!(keyless.start().await.is_err());
+    let seed = with_secrecy(&network, ForwardSecrecy::Require).join().await?;
+    seed.set_encryption(Encryption::Allow);
+    assert!(seed.is_encrypted() && seed.config().encryption == Encryption::Require);
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn key_exchanges_at_the_longest_round_trip_get_no_member_declared_failed() -> Result {
+    let network = MemoryNetwork::new(1);
+    network.set_latency(secs(1) / 2, secs(0));
+    let wide =
+        config(|it| (it.preset, it.forward_secrecy) = (Preset::Wide, ForwardSecrecy::Require));
+    let builder = || node(&network).config(wide.clone()).keys(Key::from_bytes([7; 32]));
+    let mut nodes = vec![builder().join().await?];
+    let mut events = nodes[0].observe_members();
+    for _ in 1..12 {
+        nodes.push(builder().seed(nodes[0].address()).join().await?);
+    }
+    sleep(secs(60)).await;
+    while let Some(event) = events.try_next() {
+        assert!(!matches!(event, Event::Failed(_)), "{event:?}");
+    }
+    assert_all_confirm(&nodes).await
 }

@@ -13,6 +13,7 @@ mod keys;
 mod logs;
 mod measured;
 mod mutations;
+mod noise;
 mod pace;
 mod parrot;
 mod plain_driver;

@@ -52,6 +52,14 @@ impl Host {
         }
     }
 
+    /// Lets minutes pass, and wakes the driver only when it asks for that.
+    pub(crate) fn sleep(&mut self, minutes: u64) {
+        self.now += Duration::from_mins(minutes);
+        while let Some(due) = self.driver.poll_timeout().filter(|due| *due <= self.now) {
+            self.driver.handle_timeout(due);
+        }
+    }
+
     pub(crate) fn sent(&mut self) -> Vec<Vec<u8>> {
         std::iter::from_fn(|| Some(self.driver.poll_transmit(1)?.contents.to_vec())).collect()
     }

@@ -1,6 +1,7 @@
 //! Suites for the handshake: the state machine that runs on sockets, with symbolic cryptography.
 
 mod host;
+mod noise;
 mod symbolic;
 
 use std::collections::BTreeSet;
@@ -44,7 +45,7 @@ impl Machine for Real {}
 impl Machine for Seeded {}
 
 pub(super) fn suites() -> Vec<Suite> {
-    vec![
+    let mut suites = vec![
         Suite::new(
             "handshake-forged-2",
             "an adversary that knows all tokens but not the key forges handshakes",
@@ -97,22 +98,20 @@ pub(super) fn suites() -> Vec<Suite> {
         Suite::new(
             "handshake-simultaneous-2",
             "two nodes connect to each other at the same time, in any order",
-            simultaneous::<Real>,
+            || simultaneous::<Real>(pair()),
         )
-        .with_bugs(simultaneous::<Seeded>, &[("keeps_one_session", CONVERGE)]),
-        Suite::new(
-            "handshake-lossy-2",
-            "one handshake, in rounds; a datagram is lost",
-            lossy::<Real>,
-        )
-        .with_bugs(lossy::<Seeded>, &[("never_retransmits_answer", SURVIVES)]),
+        .with_bugs(|| simultaneous::<Seeded>(pair()), &[("keeps_one_session", CONVERGE)]),
+        Suite::new("handshake-lossy-2", "one handshake, in rounds; a datagram is lost", || {
+            lossy::<Real>(pair())
+        })
+        .with_bugs(|| lossy::<Seeded>(pair()), &[("never_retransmits_answer", SURVIVES)]),
         Suite::new(
             "handshake-restart-2",
             "a node pings another in rounds; two datagrams are lost, and the other restarts",
-            restarted::<Real>,
+            || restarted::<Real>(pair()),
         )
         .with_bugs(
-            restarted::<Seeded>,
+            || restarted::<Seeded>(pair()),
             &[("handshake_never_times_out", RECOVERS), ("ignores_unknown_session", RECOVERS)],
         ),
         Suite::new(
@@ -121,24 +120,28 @@ pub(super) fn suites() -> Vec<Suite> {
             conflicting::<Real>,
         )
         .with_bugs(conflicting::<Seeded>, &[("only_warns_of_parameters", REJECTED)]),
-    ]
+    ];
+    suites.extend(noise::suites());
+    suites
 }
 
 fn secrets(process: ModelPeer) -> Symbolic {
-    Symbolic { key: Key::Cluster, process }
+    Symbolic { key: Key::Cluster, process, ephemerals: 0 }
 }
 
 /// A host with capacity for `peers` peers. It retransmits once.
 fn host(me: ModelPeer, peers: usize) -> Real {
     let life = |process| Handshake::new(secrets(process), Limits { peers, timeout: 2 });
-    let (script, waiting, sealed, accepted) = Default::default();
+    let (noise, script, waiting, sealed, accepted, exchanges) = Default::default();
     Real {
         handshake: life(me),
+        noise,
         next_life: me.next_life().map(life),
         script,
         waiting,
         sealed,
         accepted,
+        exchanges,
     }
 }
 
@@ -155,7 +158,7 @@ fn setting<X: Machine>(hosts: &[Real], scheduler: Scheduler) -> Setting<X, ()> {
 }
 
 fn signed(key: Key, message: Message<Token>) -> Datagram {
-    let signer = Symbolic { key, process: STRANGER };
+    let signer = Symbolic { key, ..secrets(STRANGER) };
     Datagram::Handshake(signer.sign(signer.active_key(), message))
 }
 
@@ -176,10 +179,13 @@ fn forged<X: Machine>() -> Case<X, ()> {
     ] {
         setting.forgeries.push((STRANGER, to, signed(Key::Guessed, message)));
     }
-    let needs_key = Property::new(NEEDS_KEY, PropertyKind::Always, |at| {
+    Case { setting, properties: vec![needs_key()] }
+}
+
+fn needs_key<X: Machine>() -> Property<X, ()> {
+    Property::new(NEEDS_KEY, PropertyKind::Always, |at| {
         hosts(at).iter().all(|host| !host.handshake.is_validated(STRANGER))
-    });
-    Case { setting, properties: vec![needs_key] }
+    })
 }
 
 fn spoofed<X: Machine>() -> Case<X, ()> {
@@ -195,10 +201,13 @@ fn spoofed<X: Machine>() -> Case<X, ()> {
     ] {
         setting.forgeries.push((STRANGER, to, signed(Key::Cluster, message)));
     }
-    let validated = Property::new(VALIDATED, PropertyKind::Always, |at| {
+    Case { setting, properties: vec![validated()] }
+}
+
+fn validated<X: Machine>() -> Property<X, ()> {
+    Property::new(VALIDATED, PropertyKind::Always, |at| {
         hosts(at).iter().all(|host| host.handshake.clone().protect(STRANGER).is_none())
-    });
-    Case { setting, properties: vec![validated] }
+    })
 }
 
 fn replayed<X: Machine>() -> Case<X, ()> {
@@ -224,8 +233,8 @@ fn evicted<X: Machine>() -> Case<X, ()> {
     Case { setting, properties: replay_protection() }
 }
 
-fn simultaneous<X: Machine>() -> Case<X, ()> {
-    let mut setting = setting(&pair(), ANY_ORDER);
+fn simultaneous<X: Machine>(pair: [Real; 2]) -> Case<X, ()> {
+    let mut setting = setting(&pair, ANY_ORDER);
     setting.first_requests.push((B, Request::Ping(A)));
     let converge = Property::new(CONVERGE, PropertyKind::Surely, |at| {
         are_connected(at) && at.in_flight().next().is_none()
@@ -233,8 +242,7 @@ fn simultaneous<X: Machine>() -> Case<X, ()> {
     Case { setting, properties: vec![converge] }
 }
 
-fn lossy<X: Machine>() -> Case<X, ()> {
-    let mut hosts = pair();
+fn lossy<X: Machine>(mut hosts: [Real; 2]) -> Case<X, ()> {
     hosts[0].script = vec![Request::Ping(B), Request::Idle];
     let mut setting = setting(&hosts, Scheduler::Rounds);
     setting.first_requests.clear();
@@ -242,8 +250,7 @@ fn lossy<X: Machine>() -> Case<X, ()> {
     Case { setting, properties: vec![Property::new(SURVIVES, PropertyKind::Surely, are_connected)] }
 }
 
-fn restarted<X: Machine>() -> Case<X, ()> {
-    let mut pair = pair();
+fn restarted<X: Machine>(mut pair: [Real; 2]) -> Case<X, ()> {
     pair[0].script = vec![Request::Ping(B); 7];
     pair[1].script = vec![Request::Idle, Request::Restart];
     let mut setting = setting(&pair, Scheduler::Rounds);

@@ -28,6 +28,10 @@ pub struct Status {
     pub encrypted: bool,
     /// Whether it has a key, and still accepts datagrams in plaintext.
     pub accepts_plaintext: bool,
+    /// The setting, or `off` without a key.
+    pub forward_secrecy: cluster::ForwardSecrecy,
+    /// Unless that is `off`, the live members whose sessions with this node are encrypted without forward secrecy.
+    pub without_forward_secrecy: Vec<Member>,
     /// Whether the node reaches its cluster. The first node of a cluster is ready alone, unless other members have
     /// failed.
     pub ready: bool,

@@ -16,6 +16,7 @@ use nix::sys::signal::Signal as Known;
 use nix::unistd::tcgetpgrp;
 use rumormill::Cluster;
 use rumormill::agent::HttpServer;
+use rumormill::cluster::ForwardSecrecy;
 use rumormill::node::{KeyId, KeyRing};
 use serde_json::{Map, Value};
 use signal_hook::consts::{SIGALRM, SIGIO, SIGPROF, SIGUSR1, SIGUSR2, SIGVTALRM, SIGXFSZ};
@@ -145,10 +146,15 @@ impl<'a> Reloading<'a> {
         .await?;
         // The file may have another `bind`, which the node does not use yet.
         settings.join.iter().try_for_each(|seed| seed.check(cluster.local_address()))?;
+        let has_other_stage = cluster.config().encryption != settings.config.encryption;
         if cluster.key_ring().is_none() && given.contains_key("encryption") {
             anyhow::bail!("the node has no key, and gets its first one only by a restart");
-        } else if cluster.config().encryption != settings.config.encryption && self.has_handlers {
+        } else if has_other_stage && self.has_handlers {
             anyhow::bail!("the node has handlers, so --encryption changes only by a restart");
+        } else if has_other_stage && cluster.config().forward_secrecy == ForwardSecrecy::Require {
+            anyhow::bail!(
+                "the node requires forward secrecy, so --encryption changes only by a restart"
+            );
         }
         let has_other_token = http.map_or(Ok(false), |server| server.set_token(token))?;
         let names = names(&self.given, &given);

@@ -19,7 +19,8 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use rumormill::Bias;
 use rumormill::agent::handlers::Handler;
 use rumormill::cluster::{
-    Cluster, ClusterBuilder, Config, ConfigError, Encryption, OverlayConfig, Preset, Seed,
+    Cluster, ClusterBuilder, Config, ConfigError, Encryption, ForwardSecrecy, OverlayConfig,
+    Preset, Seed,
 };
 use rumormill::node::KeyRing;
 use rumormill::wire::Label;
@@ -167,6 +168,10 @@ struct Flags {
     /// require]
     #[arg(long, value_name = "STAGE", value_parser = stages())]
     encryption: Option<Encryption>,
+    /// Whether a node with a key uses the Noise key exchange, so that the key does not open recorded traffic [default:
+    /// off]
+    #[arg(long, value_name = "MODE", value_parser = secrecy_modes())]
+    forward_secrecy: Option<ForwardSecrecy>,
     /// Store the replicated map and the members in this directory, so that a restart loses nothing and needs no seed;
     /// it is created if necessary [default: the map is in memory only]
     #[arg(long, value_name = "DIR")]
@@ -370,6 +375,14 @@ fn stages() -> impl TypedValueParser<Value = Encryption> {
     ])
 }
 
+fn secrecy_modes() -> impl TypedValueParser<Value = ForwardSecrecy> {
+    variants([
+        ("off", "Never; a handshake takes one round trip instead of two"),
+        ("prefer", "With each peer that offers it"),
+        ("require", "Refuse other peers, such as releases up to 0.1.1"),
+    ])
+}
+
 /// Parses the variants of an enum by their names in the file. Each has its help.
 fn variants<T>(all: [(&'static str, &'static str); 3]) -> impl TypedValueParser<Value = T>
 where
@@ -487,7 +500,13 @@ impl Settings {
                 "--encryption needs a key; give it with --key-file or in RUMORMILL_KEY"
             )));
         }
-        if (has_no_key || config.encryption != Encryption::Require) && !file.handler.is_empty() {
+        let accepts_plaintext = has_no_key || config.encryption != Encryption::Require;
+        if accepts_plaintext && config.forward_secrecy == ForwardSecrecy::Require {
+            errors.note::<()>(Err(anyhow!(
+                "--forward-secrecy require needs a key, and --encryption require"
+            )));
+        }
+        if accepts_plaintext && !file.handler.is_empty() {
             let address = |text: &str| match text.parse() {
                 Ok(Seed::Address(address)) => Some(address),
                 _ => {
@@ -547,6 +566,7 @@ fn config(flags: &Flags, file: &Flags, errors: &mut Errors) -> Config {
     config.fanout_margin = flags.margin.or(file.margin).unwrap_or(config.fanout_margin);
     config.max_datagram = flags.max_datagram.or(file.max_datagram).unwrap_or(config.max_datagram);
     config.encryption = flags.encryption.or(file.encryption).unwrap_or_default();
+    config.forward_secrecy = flags.forward_secrecy.or(file.forward_secrecy).unwrap_or_default();
     config.expected_size = flags.expected_size.or(file.expected_size);
     config.member_retention = flags.member_retention.or(file.member_retention);
     config.map_capacity = flags.map_capacity.or(file.map_capacity).unwrap_or(config.map_capacity);

@@ -38,6 +38,12 @@ fn a_stage_needs_a_key() {
 }
 
 #[test]
+fn forward_secrecy_cannot_be_required_without_a_key() {
+    let refused = Nodes::of("keyless-secrecy").ask(&["run", "--forward-secrecy", "require"], "");
+    assert!(refused.error().contains("require needs a key"), "{refused:?}");
+}
+
+#[test]
 fn members_shows_the_release_and_the_capabilities() {
     let nodes = Nodes::of("release");
     let (_node, _) = nodes.node(&[]);

@@ -14,7 +14,8 @@ use crate::cluster::{
     Aggregate, Event, NextKey, RotateOptions, RotationError, Size, Unconfirmed, Unflushed,
 };
 use crate::cluster::{
-    Config, ConfigError, Encryption, ForgetError, Links, Member, MemberState, NotReady, Request,
+    Config, ConfigError, Encryption, ForgetError, ForwardSecrecy, Links, Member, MemberState,
+    NotReady, Request,
 };
 use crate::driver::SendFailure;
 use crate::keys::{KeyId, KeyRing};
@@ -238,8 +239,20 @@ impl Endpoint {
         self.transport.datagrams.is_encrypted()
     }
 
-    /// Moves on to another stage of [encryption](Config::encryption).
+    /// The live members with which this node has an encrypted session without [forward secrecy](Config::forward_secrecy).
+    #[must_use]
+    pub fn members_without_forward_secrecy(&self) -> Vec<Member> {
+        let mut members = self.view.members();
+        members.retain(|it| it.is_live() && self.transport.datagrams.lacks_forward_secrecy(it.id));
+        members
+    }
+
+    /// Moves on to another stage of [encryption](Config::encryption). A node that requires
+    /// [forward secrecy](Config::forward_secrecy) stays at the last one.
     pub fn set_encryption(&mut self, now: Duration, stage: Encryption) {
+        if self.view.config.forward_secrecy == ForwardSecrecy::Require {
+            return;
+        }
         self.view.advance(now);
         self.view.config.encryption = stage;
         self.transport.datagrams.set_encryption(self.view.now, stage);

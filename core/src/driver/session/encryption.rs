@@ -1,4 +1,4 @@
-//! The stages in which a running cluster turns encryption on.
+//! The stages in which a running cluster turns encryption and forward secrecy on.
 
 use serde::{Deserialize, Serialize};
 
@@ -16,5 +16,20 @@ pub enum Encryption {
     Prefer,
     /// It encrypts, and refuses plaintext.
     #[default]
+    Require,
+}
+
+/// Whether the keys of sessions come from a Noise key exchange, so that the cluster's key does not open recorded
+/// traffic. Releases up to 0.1.1 behave as [`Off`](Self::Off).
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum ForwardSecrecy {
+    /// Never. A handshake then takes one round trip instead of two.
+    #[default]
+    Off,
+    /// With each peer that offers it.
+    Prefer,
+    /// Always: other peers are refused. This needs a key, and the stage [`Encryption::Require`].
     Require,
 }

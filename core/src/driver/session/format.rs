@@ -9,10 +9,13 @@
 //! | Challenge, Answer | key id (4), tokens a and b (32), MAC (32) |
 //! | Unknown | session id (4) and number (8) of the datagram that cannot be opened; nothing for a plain one |
 //! | Hint | token a (16), reason (1), for one reason an address |
+//! | Initiation | key id (4), cookie (16), Noise message (48) |
+//! | Response | session id (4), Noise message (48), MAC (16) |
 
 use arrayvec::ArrayVec;
 
 use super::crypto::{self, Extensions, Message, Nonce, SessionId};
+use super::exchange;
 use crate::keys::KeyId;
 use crate::wire::{self, Malformed, VERSION};
 
@@ -34,6 +37,13 @@ pub(super) type Token = [u8; 16];
 
 pub(super) type Packet = crypto::Packet<Token, [u8; 32]>;
 
+/// An ephemeral public key, and the tag of an empty payload.
+pub(super) type NoiseMessage = [u8; 32 + TAG];
+
+pub(super) type Initiation = exchange::Initiation<Token, NoiseMessage>;
+
+pub(super) type Response = exchange::Response<(NoiseMessage, [u8; 16])>;
+
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Kind {
     Sealed,
@@ -43,12 +53,14 @@ pub(super) enum Kind {
     Unknown,
     Reject,
     Hint,
+    Initiation,
+    Response,
     /// A frame that is not encrypted.
     Plain,
 }
 
 impl Kind {
-    const ALL: [Self; 7] = [
+    const ALL: [Self; 9] = [
         Self::Sealed,
         Self::Hello,
         Self::Challenge,
@@ -56,6 +68,8 @@ impl Kind {
         Self::Unknown,
         Self::Reject,
         Self::Hint,
+        Self::Initiation,
+        Self::Response,
     ];
 
     pub(super) fn of(datagram: &[u8]) -> Result<Self, Malformed> {
@@ -130,11 +144,43 @@ pub(super) fn decode(datagram: &[u8]) -> Result<Packet, Malformed> {
             Kind::Challenge => Message::Challenge(a, b),
             Kind::Answer => Message::Answer(a, b),
             Kind::Reject => Message::Reject(a, Extensions(b)),
-            Kind::Sealed | Kind::Unknown | Kind::Hint | Kind::Plain => return None,
+            _ => return None,
         };
         Some(Packet { key: KeyId(key), message, mac: mac.try_into().ok()? })
     };
     packet().ok_or(Malformed::Garbled)
+}
+
+/// All of an Initiation that precedes its Noise message.
+pub(super) fn prologue(key: KeyId, cookie: Token) -> HandshakeDatagram {
+    datagram(Kind::Initiation, &[&key.0, &cookie])
+}
+
+pub(super) fn encode_initiation(it: &Initiation) -> HandshakeDatagram {
+    prologue(it.key, it.cookie).into_iter().chain(it.first).collect()
+}
+
+pub(super) fn decode_initiation(datagram: &[u8]) -> Result<Initiation, Malformed> {
+    let (key, cookie, first) = split(datagram).ok_or(Malformed::Garbled)?;
+    Ok(Initiation { key: KeyId(key), cookie, first })
+}
+
+pub(super) fn encode_response(
+    Response { id, second: (message, mac) }: &Response,
+) -> HandshakeDatagram {
+    datagram(Kind::Response, &[id, message, mac])
+}
+
+pub(super) fn decode_response(datagram: &[u8]) -> Result<Response, Malformed> {
+    let (id, message, mac) = split(datagram).ok_or(Malformed::Garbled)?;
+    Ok(Response { id, second: (message, mac) })
+}
+
+/// The id and the two fields that make up the rest of a datagram.
+fn split<const A: usize, const B: usize>(datagram: &[u8]) -> Option<([u8; 4], [u8; A], [u8; B])> {
+    let (&id, rest) = datagram.get(PREFIX..)?.split_first_chunk()?;
+    let (&a, b) = rest.split_first_chunk()?;
+    Some((id, a, b.try_into().ok()?))
 }
 
 #[cfg(test)]
@@ -146,8 +192,19 @@ mod tests {
 
     proptest! {
         #[test]
+        fn a_message_of_the_key_exchange_has_one_length_and_keeps_all_its_bytes(
+            body in prop_oneof![vec(any::<u8>(), 68), vec(any::<u8>(), 0..100)],
+        ) {
+            let [first, second] = [Kind::Initiation, Kind::Response].map(|it| [&it.prefix(), &body[..]].concat());
+            let again = decode_initiation(&first).ok().map(|it| encode_initiation(&it).to_vec());
+            prop_assert_eq!(again, (body.len() == 68).then_some(first));
+            let again = decode_response(&second).ok().map(|it| encode_response(&it).to_vec());
+            prop_assert_eq!(again, (body.len() == 68).then_some(second));
+        }
+
+        #[test]
         fn a_packet_has_one_length_and_keeps_all_its_bytes(
-            kind in 0..8_u8,
+            kind in 0..10_u8,
             body in prop_oneof![vec(any::<u8>(), 68), vec(any::<u8>(), 0..100)],
         ) {
             let datagram = [&[b'r', b's', VERSION, kind], &body[..]].concat();

@@ -17,7 +17,7 @@
 //!
 //! All messages but Unknown are authenticated with the cluster's key. A token is a number that the process uses once,
 //! and a MAC of it under the secret of the process. The key of a session is derived from the cluster's key and both
-//! tokens.
+//! tokens. Between nodes that offer it, the Noise key exchange (`noise.rs`) replaces the Answer and that key.
 //!
 //! # Why replays change nothing
 //!
@@ -30,6 +30,7 @@
 //!
 //! No clock is involved. No nonce is used twice, since each session has its own key, and each side counts its datagrams.
 
+mod lifetime;
 mod session;
 mod window;
 
@@ -67,6 +68,8 @@ pub struct Handshake<C: Crypto> {
     /// A logical clock, to find the least recently used peers.
     clock: u64,
     attempts: BTreeMap<C::Peer, Attempt<C::Token, C::Mac>>,
+    /// Whether a session may have a limited lifetime.
+    is_ageing: bool,
 }
 
 /// The bounds of the state.
@@ -83,9 +86,11 @@ pub struct Limits {
 struct Validated<K> {
     /// The session in which frames are sent. After a handshake without a key there is none.
     latest: Option<Box<Session<K>>>,
-    /// For frames in flight. After simultaneous handshakes it may be the peer's latest one.
-    previous: Option<Box<Session<K>>>,
-    /// The number in the last accepted Answer.
+    /// For frames in flight, the most recent first. After simultaneous handshakes, one may be the peer's latest.
+    others: Vec<Box<Session<K>>>,
+    /// The one of them that becomes the latest as soon as the peer uses it.
+    next: Option<SessionId>,
+    /// The number in the last accepted Answer or Initiation.
     answered: u64,
     last_used: u64,
 }
@@ -97,6 +102,8 @@ struct Attempt<T, M> {
     /// The Hello or the Answer, until the peer is known to have the session.
     retransmit: Option<Packet<T, M>>,
     session: Option<SessionId>,
+    /// Whether it has gone on to a key exchange.
+    is_prolonged: bool,
     age: u8,
 }
 
@@ -130,8 +137,18 @@ pub struct Received<C: Crypto> {
 impl<C: Crypto> Handshake<C> {
     /// A node without sessions, which announces no parameters.
     pub fn new(crypto: C, limits: Limits) -> Self {
-        let (peers, attempts, extensions) = Default::default();
-        Self { crypto, extensions, limits, issued: 0, floor: 0, peers, clock: 1, attempts }
+        let (peers, attempts, extensions, is_ageing) = Default::default();
+        Self {
+            crypto,
+            extensions,
+            limits,
+            issued: 0,
+            floor: 0,
+            peers,
+            clock: 1,
+            attempts,
+            is_ageing,
+        }
     }
 
     /// Begins a handshake and returns its Hello, unless there is an attempt already.
@@ -145,7 +162,9 @@ impl<C: Crypto> Handshake<C> {
         let token = self.crypto.token(self.issued, None);
         let hello =
             self.crypto.sign(self.crypto.active_key(), Message::Hello(token, self.extensions));
-        self.attempts.insert(to, Attempt { token, retransmit: Some(hello), session: None, age: 0 });
+        let attempt =
+            Attempt { token, retransmit: Some(hello), session: None, is_prolonged: false, age: 0 };
+        self.attempts.insert(to, attempt);
         hello
     }
 
@@ -169,6 +188,21 @@ impl<C: Crypto> Handshake<C> {
     /// Ends an attempt, as its timeout would.
     pub(super) fn expire(&mut self, to: C::Peer) {
         self.attempts.remove(&to);
+    }
+
+    /// Stops the Hellos of an attempt, and gives it the time for another round trip.
+    pub(super) fn prolong(&mut self, to: C::Peer) {
+        if let Some(attempt) = self.attempts.get_mut(&to) {
+            (attempt.is_prolonged, attempt.retransmit, attempt.age) = (true, None, 0);
+        }
+    }
+
+    fn complete_attempt(&mut self, to: C::Peer, id: SessionId) {
+        if let Some(attempt) = self.attempts.get_mut(&to)
+            && attempt.session.is_none()
+        {
+            (attempt.session, attempt.retransmit) = (Some(id), None);
+        }
     }
 
     /// Handles a packet.
@@ -203,13 +237,24 @@ impl<C: Crypto> Handshake<C> {
     }
 
     fn on_hello(&mut self, from: C::Peer, key: KeyId, a: C::Token) -> Result<Signed<C>, OpenError> {
+        let number = self.number_for(a)?;
+        let b = self.responder_token(number, a, from);
+        Ok(self.crypto.sign(key, Message::Challenge(a, b)))
+    }
+
+    /// A new number for the token that challenges this one.
+    pub(super) fn number_for(&mut self, a: C::Token) -> Result<u64, OpenError> {
         if a == self.crypto.token(C::number(&a), None) {
             // It is a Hello of this node.
             return Err(OpenError::Source);
         }
         self.issued += 1;
-        let b = self.responder_token(self.issued, a, from);
-        Ok(self.crypto.sign(key, Message::Challenge(a, b)))
+        Ok(self.issued)
+    }
+
+    /// Whether the token with this number may have begun a session already.
+    pub(super) fn is_spent(&self, by: C::Peer, number: u64) -> bool {
+        number <= self.peers.get(&by).map_or(0, |peer| peer.answered).max(self.floor)
     }
 
     fn on_challenge(
@@ -244,14 +289,10 @@ impl<C: Crypto> Handshake<C> {
             // It was retransmitted before a frame of this node arrived.
             return Ok(());
         }
-        if number <= last.max(self.floor) {
+        if self.is_spent(from, number) {
             return Err(OpenError::Replayed);
         }
-        if let Some(attempt) = self.attempts.get_mut(&from)
-            && attempt.session.is_none()
-        {
-            (attempt.session, attempt.retransmit) = (Some(C::session_id(&b)), None);
-        }
+        self.complete_attempt(from, C::session_id(&b));
         self.begin_session(from, key, [a, b], Side::Responder).answered = number;
         Ok(())
     }
@@ -268,7 +309,7 @@ impl<C: Crypto> Handshake<C> {
     ) -> Result<Option<Signed<C>>, OpenError> {
         let peer = self.peers.get(&from).ok_or(OpenError::Unsolicited)?;
         let [latest, previous] =
-            [&peer.latest, &peer.previous].map(|session| Some(session.as_ref()?.id));
+            [peer.latest.as_ref(), peer.others.first()].map(|session| Some(session?.id));
         if id == latest {
             Ok(self.connect(from))
         } else if id == previous {
@@ -289,14 +330,20 @@ impl<C: Crypto> Handshake<C> {
         tokens: [C::Token; 2],
         side: Side,
     ) -> &mut Validated<C::Cipher> {
-        if self.peers.len() >= self.limits.peers && !self.is_validated(with) {
+        let (id, cipher) = (C::session_id(&tokens[1]), self.crypto.cipher(key, tokens));
+        let peer = self.validate(with);
+        (peer.others, peer.next) = (Vec::from_iter(peer.latest.take()), None);
+        peer.latest = cipher.map(|cipher| Box::new(Session::new(id, key, cipher, side)));
+        peer
+    }
+
+    fn validate(&mut self, peer: C::Peer) -> &mut Validated<C::Cipher> {
+        if self.peers.len() >= self.limits.peers && !self.is_validated(peer) {
             self.evict();
         }
-        let (id, cipher) = (C::session_id(&tokens[1]), self.crypto.cipher(key, tokens));
-        let new = Validated { latest: None, previous: None, answered: 0, last_used: 0 };
-        let peer = self.peers.entry(with).or_insert(new);
-        peer.previous = peer.latest.take();
-        peer.latest = cipher.map(|cipher| Box::new(Session::new(id, key, cipher, side)));
+        let new =
+            Validated { latest: None, others: Vec::new(), next: None, answered: 0, last_used: 0 };
+        let peer = self.peers.entry(peer).or_insert(new);
         peer.touch(&mut self.clock);
         peer
     }
@@ -354,12 +401,12 @@ impl<C: Crypto> Handshake<C> {
         decrypt: impl FnOnce(&C::Cipher, Nonce) -> Result<T, OpenError>,
     ) -> Result<T, OpenError> {
         let peer = self.peers.get_mut(&from).ok_or(OpenError::NoSession)?;
-        let mut sessions = peer.latest.iter_mut().chain(&mut peer.previous);
+        let mut sessions = peer.latest.iter_mut().chain(&mut peer.others);
         let session = sessions.find(|session| session.id == id).ok_or(OpenError::NoSession)?;
         let frame = session.open(number, decrypt)?;
-        if peer.latest.is_none() && self.crypto.encrypts() {
-            // A handshake without a key has crossed this one.
-            peer.latest = peer.previous.take();
+        // Without a latest session, a handshake without a key has crossed this one.
+        if peer.next == Some(id) || peer.latest.is_none() && self.crypto.encrypts() {
+            peer.switch_to(id);
         }
         peer.touch(&mut self.clock);
         if let Some(attempt) = self.attempts.get_mut(&from)
@@ -375,10 +422,8 @@ impl<C: Crypto> Handshake<C> {
     pub fn rekey(&mut self, accepted: &[KeyId]) {
         for peer in self.peers.values_mut() {
             // The session before a handshake without a key may be that of an earlier process.
-            let previous = peer.previous.take().filter(|_| peer.latest.is_some());
-            let sessions = peer.latest.take().into_iter().chain(previous);
-            let mut kept = sessions.filter(|session| accepted.contains(&session.key));
-            (peer.latest, peer.previous) = (kept.next(), kept.next());
+            let is_encrypted = peer.latest.is_some();
+            peer.retain(|session| is_encrypted && accepted.contains(&session.key));
         }
         let active = Some(self.crypto.active_key());
         let is_stale = |&&to: &&C::Peer| self.session_key(to) != active && !self.is_connecting(to);
@@ -404,14 +449,23 @@ impl<C: Crypto> Handshake<C> {
         self.peers.contains_key(&peer)
     }
 
-    /// Whether a Hello to the peer awaits its response.
+    /// Whether an attempt has not led to a session yet.
     pub fn is_connecting(&self, to: C::Peer) -> bool {
         self.attempts.get(&to).is_some_and(|attempt| attempt.session.is_none())
     }
 
+    /// Whether a Hello to the peer awaits its response.
+    pub(super) fn awaits_challenge(&self, to: C::Peer) -> bool {
+        self.attempts.get(&to).is_some_and(|it| it.session.is_none() && !it.is_prolonged)
+    }
+
     /// For how many ticks it has done so.
     pub fn unanswered_for(&self, to: C::Peer) -> u8 {
-        self.attempts.get(&to).filter(|it| it.session.is_none()).map_or(0, |it| it.age)
+        self.attempt_age(to).filter(|_| self.awaits_challenge(to)).unwrap_or(0)
+    }
+
+    pub(super) fn attempt_age(&self, to: C::Peer) -> Option<u8> {
+        self.attempts.get(&to).map(|attempt| attempt.age)
     }
 
     /// Whether [`tick`](Self::tick) has something to do.
@@ -435,6 +489,24 @@ impl<C: Crypto> Handshake<C> {
 }
 
 impl<K> Validated<K> {
+    /// Sends in one of the other sessions from now on.
+    fn switch_to(&mut self, id: SessionId) {
+        self.next = None;
+        if let Some(index) = self.others.iter().position(|session| session.id == id)
+            && let Some(former) = self.latest.replace(self.others.remove(index))
+        {
+            self.others.insert(0, former);
+        }
+    }
+
+    /// Drops sessions. If the latest is among them, the first of the rest takes its place.
+    fn retain(&mut self, keep: impl Fn(&Session<K>) -> bool) {
+        self.others.retain(|session| keep(session));
+        if self.latest.take_if(|session| !keep(session)).is_some() && !self.others.is_empty() {
+            self.latest = Some(self.others.remove(0));
+        }
+    }
+
     /// Makes it the most recently used peer.
     fn touch(&mut self, clock: &mut u64) {
         *clock += u64::from(self.last_used != *clock);

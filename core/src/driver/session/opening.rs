@@ -6,6 +6,7 @@ use super::crypto::{Crypto as _, Message};
 use super::envelope::Arrival;
 use super::format::{self, HEADER, Kind, PREFIX, TAG};
 use super::hint::{self, Hint};
+use super::noise::Step;
 use super::{HandshakeDatagram, OpenError, Opened, Sessions};
 use crate::SocketPeer;
 use crate::wire::{self, Malformed};
@@ -36,6 +37,8 @@ impl Sessions {
             Kind::Hello | Kind::Challenge | Kind::Answer | Kind::Reject => {
                 return self.on_packet(datagram, arrival).map(handshake);
             }
+            Kind::Initiation => return self.on_initiation(datagram, arrival).map(handshake),
+            Kind::Response => return self.on_response(datagram, from).map(handshake),
             Kind::Unknown => return self.on_unknown(datagram, from).map(handshake),
             Kind::Hint => return self.on_hint(datagram).map(handshake),
         };
@@ -84,14 +87,16 @@ impl Sessions {
         {
             return Ok(None);
         }
-        let received = self.handshake.on_packet(from, &packet)?;
+        let (reply, conflict) = match self.noise.on_packet(&mut self.handshake, from, &packet)? {
+            Step::Handshake(it) => (it.reply.as_ref().map(format::encode), it.conflict),
+            Step::Initiate(it) => (Some(format::encode_initiation(&it)), None),
+        };
         let ours = self.handshake.extensions;
-        self.mismatch = received
-            .conflict
-            .and_then(|(peer, theirs)| Some((peer, ours.lasting_mismatch(theirs)?)));
+        self.mismatch =
+            conflict.and_then(|(peer, theirs)| Some((peer, ours.lasting_mismatch(theirs)?)));
         match packet.message {
             Message::Hello(a, theirs)
-                if received.conflict.is_none() && theirs.is_elsewhere_than(from.address()) =>
+                if conflict.is_none() && theirs.is_elsewhere_than(from.address()) =>
             {
                 let hint = || Some(hint::encode_source(a, from.address()));
                 return arrival.envelope.is_none().then(hint).ok_or(OpenError::Source);
@@ -102,7 +107,19 @@ impl Sessions {
             Message::Answer(..) => self.follow_handshake(from, arrival),
             Message::Hello(..) | Message::Reject(..) => {}
         }
-        Ok(received.reply.as_ref().map(format::encode))
+        Ok(reply)
+    }
+
+    fn on_initiation(&mut self, datagram: &[u8], arrival: &Arrival) -> Reply {
+        let (from, initiation) = (arrival.sender(), format::decode_initiation(datagram)?);
+        let response = self.noise.on_initiation(&mut self.handshake, from, &initiation)?;
+        self.follow_handshake(from, arrival);
+        Ok(Some(format::encode_response(&response)))
+    }
+
+    fn on_response(&mut self, datagram: &[u8], from: SocketPeer) -> Reply {
+        self.noise.on_response(&mut self.handshake, from, &format::decode_response(datagram)?)?;
+        Ok(None)
     }
 
     fn on_unknown(&mut self, datagram: &[u8], from: SocketPeer) -> Reply {
@@ -122,7 +139,7 @@ impl Sessions {
         let peer = self.handshake.destination_of(token)?;
         match hint {
             Hint::Mismatch(it) => {
-                self.mismatch = self.handshake.is_connecting(peer).then_some((peer, it))
+                self.mismatch = self.handshake.awaits_challenge(peer).then_some((peer, it))
             }
             Hint::Source(source) => self.follow_hint(peer, source),
         }

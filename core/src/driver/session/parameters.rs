@@ -6,8 +6,12 @@ use core::net::SocketAddr;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+use super::ForwardSecrecy;
 use super::envelope::write_address;
 use crate::endpoint::Mismatch;
+
+const OFFERS_NOISE: u8 = 1 << 2;
+const REQUIRES_NOISE: u8 = 1 << 3;
 
 /// The settings on which two nodes must agree.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -30,12 +34,35 @@ impl Parameters {
 }
 
 /// The bytes in which a node announces its [`Parameters`]: `max_datagram` (2; zero for none), flags (1; from the lowest
-/// bit: `overlay`, `adapts`), a hash of its advertised address (8; zero for none), and 5 reserved ones. Reserved bits are
-/// sent as zeros, authenticated, and ignored.
+/// bit: `overlay`, `adapts`, offers Noise, requires it), a hash of its advertised address (8; zero for none), and 5
+/// reserved ones. Reserved bits are sent as zeros, authenticated, and ignored.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
 pub struct Extensions(pub(super) [u8; 16]);
 
 impl Extensions {
+    /// Announces this setting, too.
+    #[must_use]
+    pub fn with_forward_secrecy(mut self, setting: ForwardSecrecy) -> Self {
+        self.0[2] |= match setting {
+            ForwardSecrecy::Off => 0,
+            ForwardSecrecy::Prefer => OFFERS_NOISE,
+            ForwardSecrecy::Require => OFFERS_NOISE | REQUIRES_NOISE,
+        };
+        self
+    }
+
+    /// Whether the node uses the key exchange with those that offer it, too.
+    #[must_use]
+    pub fn offers_noise(self) -> bool {
+        self.0[2] & OFFERS_NOISE != 0
+    }
+
+    /// Whether it refuses all others.
+    #[must_use]
+    pub fn requires_noise(self) -> bool {
+        self.0[2] & REQUIRES_NOISE != 0
+    }
+
     pub(super) fn with_address(mut self, address: Option<SocketAddr>) -> Self {
         let hash = address.map(|_| Sha256::digest(write_address(address))).unwrap_or_default();
         self.0[3..11].copy_from_slice(&hash[..8]);
@@ -47,7 +74,7 @@ impl Extensions {
         self != self.with_address(None) && self != self.with_address(Some(address))
     }
 
-    /// Whether both announce parameters, and different ones.
+    /// Whether they announce different parameters, or one requires what the other does not offer.
     #[must_use]
     pub fn conflict_with(self, theirs: Self) -> bool {
         self.mismatch(theirs).is_some()
@@ -55,11 +82,16 @@ impl Extensions {
 
     /// The mismatch, unless the peer resolves it.
     pub(super) fn lasting_mismatch(self, theirs: Self) -> Option<Mismatch> {
-        let adapts = theirs.parameters()?.adapts;
+        let adapts = theirs.parameters().is_some_and(|it| it.adapts);
         self.mismatch(theirs).filter(|it| !(adapts && matches!(it, Mismatch::MaxDatagram { .. })))
     }
 
     fn mismatch(self, theirs: Self) -> Option<Mismatch> {
+        if self.offers_noise() != theirs.offers_noise()
+            && (self.requires_noise() || theirs.requires_noise())
+        {
+            return Some(Mismatch::ForwardSecrecy { ours: self.requires_noise() });
+        }
         let (ours, theirs) = (self.parameters()?, theirs.parameters()?);
         if ours.max_datagram != theirs.max_datagram {
             let (ours, theirs) = (ours.max_datagram.into(), Some(theirs.max_datagram.into()));
@@ -102,7 +134,7 @@ mod tests {
         fn reserved_bits_are_ignored(max_datagram in 1..=u16::MAX, overlay: bool, adapts: bool, flags: u8, rest: [u8; 13]) {
             let parameters = Parameters { max_datagram, overlay, adapts };
             let mut later = Extensions::from(parameters);
-            later.0[2] |= flags << 2;
+            later.0[2] |= flags << 4;
             later.0[3..].copy_from_slice(&rest);
             prop_assert_eq!(later.parameters(), Some(parameters));
             prop_assert!(!later.conflict_with(parameters.into()));

@@ -1,4 +1,4 @@
-//! The cryptography of the handshake on a network: HMAC-SHA-256 for MACs, tokens and session keys.
+//! The cryptography of the handshake on a network: HMAC-SHA-256 for MACs, tokens and derived keys, and Noise.
 
 use alloc::vec::Vec;
 use core::net::IpAddr;
@@ -7,8 +7,10 @@ use zeroize::Zeroizing;
 
 use super::aead::Aead;
 use super::crypto::{Crypto, Message, SessionId};
-use super::format::{Kind, Packet, Token, fields};
-use super::{Encryption, OpenError};
+use super::exchange::KeyExchange;
+use super::format::{self, Initiation, Kind, NoiseMessage, Packet, Token, fields};
+use super::ratchet::Ratchet;
+use super::{Encryption, HandshakeDatagram, OpenError, nnpsk0};
 use crate::SocketPeer;
 use crate::keys::{KeyId, KeyRing, Mac};
 use crate::wire::{Label, Malformed};
@@ -23,17 +25,30 @@ pub(super) struct Secrets {
     keys: Vec<(KeyId, Mac)>,
     /// The key of tokens. Only this process knows it.
     token_key: Mac,
+    ephemerals: Ratchet,
+}
+
+pub(super) type Secret = Zeroizing<[u8; 32]>;
+
+/// What one side brings to a key exchange.
+#[cfg_attr(not(feature = "encryption"), expect(dead_code))]
+pub(super) struct NoiseInputs {
+    pub(super) psk: Secret,
+    pub(super) prologue: HandshakeDatagram,
+    pub(super) ephemeral: Secret,
 }
 
 impl Secrets {
     pub(super) fn new(ring: &KeyRing, label: Label, secret: &[u8; 32]) -> Self {
-        let mut secrets = Self { label, keys: Vec::new(), token_key: Mac::new(secret) };
+        let (token_key, ephemerals) = (Mac::new(secret), Ratchet::new(secret));
+        let mut secrets = Self { label, keys: Vec::new(), token_key, ephemerals };
         secrets.set_keys(ring, Encryption::Require);
         secrets
     }
 
     pub(super) fn set_keys(&mut self, ring: &KeyRing, stage: Encryption) {
-        let bound = |root: Mac| Mac::new(&root.sign(&[b"label", self.label.as_str().as_bytes()]));
+        let label = self.label.as_str().as_bytes();
+        let bound = |root: Mac| Mac::new(&Secret::new(root.sign(&[b"label", label]))[..]);
         self.keys = ring.keys().iter().map(|key| (key.id(), bound(key.root()))).collect();
         let none = (NO_KEY, bound(Mac::new(b"no key")));
         match stage {
@@ -49,6 +64,18 @@ impl Secrets {
 
     pub(super) fn ids(&self) -> impl Iterator<Item = KeyId> {
         self.keys.iter().map(|(id, _)| *id).filter(|id| *id != NO_KEY || !self.can_decrypt())
+    }
+
+    fn noise_inputs(&self, key: KeyId, cookie: Token) -> Result<NoiseInputs, OpenError> {
+        if !Self::is_secret(key) {
+            return Err(OpenError::NotEncrypted);
+        }
+        let psk = self.key(key)?.sign(&[b"noise"]).into();
+        Ok(NoiseInputs {
+            psk,
+            prologue: format::prologue(key, cookie),
+            ephemeral: self.ephemerals.key(),
+        })
     }
 
     fn key(&self, id: KeyId) -> Result<&Mac, OpenError> {
@@ -122,5 +149,47 @@ impl Crypto for Secrets {
     fn cipher(&self, key: KeyId, [a, b]: [Token; 2]) -> Option<Aead> {
         let key = self.key(key).ok().filter(|_| key != NO_KEY)?;
         Aead::new(&Zeroizing::new(key.sign(&[&[Kind::Sealed as u8], &a, &b])))
+    }
+}
+
+impl KeyExchange for Secrets {
+    type Initiator = nnpsk0::Initiator;
+    type First = NoiseMessage;
+    type Second = (NoiseMessage, [u8; 16]);
+
+    fn is_secret(key: KeyId) -> bool {
+        key != NO_KEY
+    }
+
+    fn initiate(
+        &mut self,
+        key: KeyId,
+        cookie: Token,
+    ) -> Result<(Self::Initiator, NoiseMessage), OpenError> {
+        let inputs = self.noise_inputs(key, cookie)?;
+        self.ephemerals.advance();
+        nnpsk0::initiate(&inputs).ok_or(OpenError::Encrypted)
+    }
+
+    fn respond(&mut self, to: &Initiation) -> Result<(Aead, Self::Second), OpenError> {
+        let inputs = self.noise_inputs(to.key, to.cookie)?;
+        let (cipher, message) = nnpsk0::respond(&inputs, &to.first).ok_or(OpenError::Forged)?;
+        self.ephemerals.advance();
+        let mac = self.key(to.key)?.sign(&[&[Kind::Response as u8], &to.first, &message]);
+        Ok((cipher, (message, *mac.first_chunk().expect("it is longer"))))
+    }
+
+    fn verify_response(
+        &self,
+        to: &Initiation,
+        (message, mac): &Self::Second,
+    ) -> Result<(), OpenError> {
+        let is_authentic =
+            self.key(to.key)?.verify(&[&[Kind::Response as u8], &to.first, message], mac);
+        is_authentic.then_some(()).ok_or(OpenError::Forged)
+    }
+
+    fn finish(initiator: Self::Initiator, (message, _): &Self::Second) -> Result<Aead, OpenError> {
+        nnpsk0::finish(initiator, message).ok_or(OpenError::Forged)
     }
 }

@@ -25,7 +25,7 @@
 //! ```
 //!
 //! A reply to an envelope goes to the address in it. So the handshake validates the advertised address, and is the same
-//! as without envelopes.
+//! as without envelopes. An Initiation counts as an Answer.
 
 use alloc::collections::BTreeMap;
 use core::mem;
@@ -114,7 +114,7 @@ impl Sessions {
         let it = &self.translation;
         let is_known = it.peers.contains_key(&to)
             || it.attempts.contains_key(&to)
-            || it.is_anonymous() && self.handshake.is_connecting(to);
+            || it.is_anonymous() && self.handshake.awaits_challenge(to);
         let is_silent = it.address.is_some() && self.handshake.unanswered_for(to) >= PROBE_AGE;
         (is_known || is_silent).then(|| it.envelope(is_known))
     }
@@ -151,7 +151,7 @@ impl Sessions {
     }
 
     pub(super) fn follow_hint(&mut self, peer: SocketPeer, source: SocketAddr) {
-        if self.handshake.is_connecting(peer) {
+        if self.handshake.awaits_challenge(peer) {
             self.translation.attempts.insert(peer, Some(source));
         } else {
             self.set_envelopes(peer, true);

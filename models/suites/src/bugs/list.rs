@@ -15,6 +15,7 @@ mod member;
 mod membership;
 mod negotiation;
 mod neighbors;
+mod noise;
 mod path;
 mod periodic_gossip;
 mod queries;
@@ -69,6 +70,7 @@ const BY_PROTOCOL: &[&[Bug]] = &[
     gauges::BUGS,
     rendezvous::BUGS,
     handshake::BUGS,
+    noise::BUGS,
     lifecycle::BUGS,
     roll_call::BUGS,
     negotiation::BUGS,

@@ -1,23 +1,28 @@
 //! A protocol that stands in for the driver around the handshake. It sends pings, answers them, and
 //! logs all nonces.
 
+use std::collections::BTreeSet;
+
 use rumormill_core::endpoint::session::crypto::{Nonce, SessionId, Signed};
 use rumormill_core::endpoint::session::{OpenError, handshake as real};
+use rumormill_core::unstable::exchange::{InitiationOf, Response};
+use rumormill_core::unstable::noise as real_noise;
 use rumormill_core::{Context, Never, Protocol, Ticks};
 use rumormill_models::ModelPeer;
 use serde::{Deserialize, Serialize};
 
-use super::symbolic::{Cipher, Symbolic};
-use crate::bugs::handshake as seeded;
+use super::symbolic::{Cipher, Share, Symbolic};
+use crate::bugs::{handshake as seeded, noise as seeded_noise};
 
-pub(super) type Real = Host<real::Handshake<Symbolic>>;
+pub(super) type Real = Host<real::Handshake<Symbolic>, real_noise::Noise<Symbolic>>;
 
 /// The copy of the protocol with seeded bugs.
-pub(super) type Seeded = Host<seeded::Handshake<Symbolic>>;
+pub(super) type Seeded = Host<seeded::Handshake<Symbolic>, seeded_noise::Noise<Symbolic>>;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-pub(super) struct Host<H> {
+pub(super) struct Host<H, N> {
     pub(super) handshake: H,
+    pub(super) noise: N,
     /// The handshake state to restart with. `None` once it has restarted.
     pub(super) next_life: Option<H>,
     /// What it does at each of its remaining ticks.
@@ -28,6 +33,8 @@ pub(super) struct Host<H> {
     pub(super) sealed: Vec<(Cipher, Nonce)>,
     /// The frames that it has accepted, across restarts.
     pub(super) accepted: Vec<(Cipher, Nonce)>,
+    /// The key exchanges to which it has responded, across restarts.
+    pub(super) exchanges: BTreeSet<(Share, Share)>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
@@ -35,6 +42,8 @@ pub(super) enum Datagram {
     Handshake(Signed<Symbolic>),
     Sealed { id: SessionId, cipher: Cipher, nonce: Nonce, is_ping: bool },
     Unknown(SessionId),
+    Initiation(InitiationOf<Symbolic>),
+    Response(Response<Share>),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -44,11 +53,13 @@ pub(super) enum Request {
     /// still arrive.
     Restart,
     Idle,
+    /// Begins a handshake although there is a session.
+    Renew(ModelPeer),
 }
 
 /// The handshake and its copy with bugs are different types with the same methods.
 macro_rules! host {
-    ($host:ident, $module:ident) => {
+    ($host:ident, $module:ident, $noise:ident) => {
         impl $host {
             fn send(
                 &mut self,
@@ -63,6 +74,10 @@ macro_rules! host {
                     return;
                 }
                 self.waiting = Some(to);
+                self.connect(context, to);
+            }
+
+            fn connect(&mut self, context: &mut Context<'_, ModelPeer, Self>, to: ModelPeer) {
                 if let Some(hello) = self.handshake.connect(to) {
                     context.send(Datagram::Handshake(hello), &[to]);
                 }
@@ -73,12 +88,26 @@ macro_rules! host {
                 context: &mut Context<'_, ModelPeer, Self>,
                 from: ModelPeer,
                 datagram: Datagram,
-            ) -> Result<Option<Signed<Symbolic>>, OpenError> {
+            ) -> Result<Option<Datagram>, OpenError> {
+                let Self { handshake, noise, .. } = self;
                 match datagram {
                     Datagram::Handshake(packet) => {
-                        Ok(self.handshake.on_packet(from, &packet)?.reply)
+                        match noise.on_packet(handshake, from, &packet)? {
+                            $noise::Step::Handshake(it) => Ok(it.reply.map(Datagram::Handshake)),
+                            $noise::Step::Initiate(it) => Ok(Some(Datagram::Initiation(it))),
+                        }
                     }
-                    Datagram::Unknown(id) => self.handshake.on_unknown(from, Some(id)),
+                    Datagram::Initiation(it) => {
+                        let response = noise.on_initiation(handshake, from, &it)?;
+                        self.exchanges.insert((it.first, response.second));
+                        Ok(Some(Datagram::Response(response)))
+                    }
+                    Datagram::Response(it) => {
+                        noise.on_response(handshake, from, &it).map(|()| None)
+                    }
+                    Datagram::Unknown(id) => {
+                        Ok(handshake.on_unknown(from, Some(id))?.map(Datagram::Handshake))
+                    }
                     Datagram::Sealed { id, cipher, nonce, is_ping } => {
                         self.handshake.on_sealed(from, id, nonce.number, decrypt(cipher, nonce))?;
                         self.accepted.push((cipher, nonce));
@@ -107,6 +136,8 @@ macro_rules! host {
                 let expired = self
                     .handshake
                     .tick(|to, packet| context.send(Datagram::Handshake(*packet), &[to]));
+                self.noise
+                    .tick(&self.handshake, |to, it| context.send(Datagram::Initiation(*it), &[to]));
                 self.waiting.take_if(|to| expired.contains(to));
                 let request = self.script.remove(0);
                 self.on_request(context, request);
@@ -118,9 +149,10 @@ macro_rules! host {
                     Request::Ping(to) => self.send(context, to, true),
                     Request::Restart => {
                         self.handshake = self.next_life.take().expect("it restarts once");
-                        self.waiting = None;
+                        (self.noise, self.waiting) = Default::default();
                     }
                     Request::Idle => {}
+                    Request::Renew(to) => self.connect(context, to),
                 }
             }
 
@@ -131,7 +163,7 @@ macro_rules! host {
                 datagram: Datagram,
             ) {
                 match (self.open(context, from, datagram), datagram) {
-                    (Ok(Some(reply)), _) => context.send(Datagram::Handshake(reply), &[from]),
+                    (Ok(Some(reply)), _) => context.send(reply, &[from]),
                     (Err(OpenError::NoSession), Datagram::Sealed { id, .. }) => {
                         context.send(Datagram::Unknown(id), &[from]);
                     }
@@ -145,8 +177,8 @@ macro_rules! host {
     };
 }
 
-host!(Real, real);
-host!(Seeded, seeded);
+host!(Real, real, real_noise);
+host!(Seeded, seeded, seeded_noise);
 
 /// A frame decrypts only with the key and the nonce that encrypted it.
 pub(super) fn decrypt(

@@ -4,6 +4,7 @@
 use rumormill_core::endpoint::session::OpenError;
 use rumormill_core::endpoint::session::crypto::{Crypto, Message, Packet, SessionId, Signed};
 use rumormill_core::keys::KeyId;
+use rumormill_core::unstable::exchange::{InitiationOf, KeyExchange};
 use rumormill_models::ModelPeer;
 use serde::{Deserialize, Serialize};
 
@@ -13,6 +14,8 @@ pub(super) struct Symbolic {
     pub(super) key: Key,
     /// Stands for the secret of the process, which changes with each restart.
     pub(super) process: ModelPeer,
+    /// The number of ephemeral keys that it has made.
+    pub(super) ephemerals: u64,
 }
 
 /// Both have the same id, since that is public.
@@ -22,13 +25,33 @@ pub(super) enum Key {
     Guessed,
 }
 
-/// The process that made a token, and its number.
+/// The process that made a token or an ephemeral key, and its number.
 type Serial = (ModelPeer, u64);
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub(super) struct Token(Serial, Option<(Serial, ModelPeer)>);
 
-pub(super) type Cipher = (Key, [Token; 2]);
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub(super) enum Cipher {
+    /// Whoever learns the key can compute it.
+    Derived(Key, [Token; 2]),
+    /// It needs one of these ephemeral keys.
+    Exchanged([Serial; 2]),
+}
+
+/// A Noise message: an ephemeral key, authenticated with a pre-shared one.
+pub(super) type Share = (Serial, Key);
+
+impl Symbolic {
+    fn authenticate(&self, key: Key) -> Result<(), OpenError> {
+        if key == self.key { Ok(()) } else { Err(OpenError::Forged) }
+    }
+
+    fn ephemeral(&mut self) -> Serial {
+        self.ephemerals += 1;
+        (self.process, self.ephemerals)
+    }
+}
 
 impl Crypto for Symbolic {
     type Peer = ModelPeer;
@@ -62,10 +85,40 @@ impl Crypto for Symbolic {
     }
 
     fn verify(&self, packet: &Signed<Self>) -> Result<(), OpenError> {
-        if packet.mac == self.key { Ok(()) } else { Err(OpenError::Forged) }
+        self.authenticate(packet.mac)
     }
 
     fn cipher(&self, _: KeyId, tokens: [Token; 2]) -> Option<Cipher> {
-        Some((self.key, tokens))
+        Some(Cipher::Derived(self.key, tokens))
+    }
+}
+
+impl KeyExchange for Symbolic {
+    type Initiator = Serial;
+    type First = Share;
+    type Second = Share;
+
+    fn is_secret(_: KeyId) -> bool {
+        true
+    }
+
+    fn initiate(&mut self, _: KeyId, _: Token) -> Result<(Serial, Share), OpenError> {
+        let ours = self.ephemeral();
+        Ok((ours, (ours, self.key)))
+    }
+
+    fn respond(&mut self, to: &InitiationOf<Self>) -> Result<(Cipher, Share), OpenError> {
+        let (theirs, key) = to.first;
+        self.authenticate(key)?;
+        let ours = self.ephemeral();
+        Ok((Cipher::Exchanged([theirs, ours]), (ours, key)))
+    }
+
+    fn verify_response(&self, _: &InitiationOf<Self>, &(_, key): &Share) -> Result<(), OpenError> {
+        self.authenticate(key)
+    }
+
+    fn finish(ours: Serial, &(theirs, _): &Share) -> Result<Cipher, OpenError> {
+        Ok(Cipher::Exchanged([ours, theirs]))
     }
 }

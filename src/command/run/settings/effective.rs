@@ -46,6 +46,7 @@ fn defaults(settings: &Settings) -> Value {
     });
     if settings.key_file.is_some() {
         defaults["encryption"] = json!(config.encryption);
+        defaults["forward_secrecy"] = json!(config.forward_secrecy);
     }
     if settings.operation.http.is_some() {
         defaults["http_require_token"] = settings.operation.http_require_token.into();

@@ -6,6 +6,7 @@ use super::window::Window;
 use crate::endpoint::session::OpenError;
 use crate::endpoint::session::crypto::{Nonce, SessionId, Side};
 use crate::keys::KeyId;
+use crate::unstable::exchange::AGEING;
 
 /// The most datagrams that a session encrypts. Up to there, an attacker can distinguish encrypted from random data with
 /// a probability of at most 2^-57 (RFC 9001, appendix B.1).
@@ -13,6 +14,19 @@ const CONFIDENTIALITY_LIMIT: u64 = 1 << 23;
 
 /// The number after which a handshake begins to replace it. Our choice: the rest lasts for seconds at any rate.
 const RENEWAL: u64 = CONFIDENTIALITY_LIMIT / 2;
+
+/// An hour, in the units of an age.
+const HOUR: u8 = (3600 / AGEING.as_secs()) as u8;
+
+/// The ages at which the initiator and the responder renew a session. Our choice: a renewal takes two datagrams of
+/// each, so a node among 1,000 adds 0.14 a second to the 4 that it sends when idle.
+const RENEWAL_AGES: [u8; 2] = [4 * HOUR, 4 * HOUR + HOUR / 2];
+
+/// The age from which nothing is sent.
+const LIFETIME: u8 = 5 * HOUR;
+
+/// So many steps of an age take at least one whole unit. That outlasts frames in flight, and the peer's lag in counting.
+const GRACE: u8 = 2;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub(super) struct Session<K> {
@@ -23,21 +37,46 @@ pub(super) struct Session<K> {
     side: Side,
     sent: u64,
     received: Window,
+    /// In units of [`AGEING`]. Without forward secrecy a limit would gain nothing, and there is none.
+    age: Option<u8>,
 }
 
 impl<K> Session<K> {
     pub(super) fn new(id: SessionId, key: KeyId, cipher: K, side: Side) -> Self {
-        Self { id, key, cipher, side, sent: 0, received: Window::default() }
+        Self { id, key, cipher, side, sent: 0, received: Window::default(), age: None }
     }
 
-    /// Whether the session needs renewal: it has encrypted too many datagrams, or this node initiated it and has since
+    /// A session with forward secrecy.
+    pub(super) fn ephemeral(id: SessionId, key: KeyId, cipher: K, side: Side) -> Self {
+        Self { age: Some(0), ..Self::new(id, key, cipher, side) }
+    }
+
+    pub(super) fn is_ephemeral(&self) -> bool {
+        self.age.is_some()
+    }
+
+    pub(super) fn age(&mut self) {
+        self.age = self.age.map(|age| age + 1);
+    }
+
+    pub(super) fn is_new(&self) -> bool {
+        self.age < Some(GRACE)
+    }
+
+    pub(super) fn is_expired(&self) -> bool {
+        self.age >= Some(LIFETIME + GRACE)
+    }
+
+    /// Whether the session needs renewal: it is old or much used, or this node initiated it and has since
     /// activated another key. If both nodes insisted on their active keys, they would renew it endlessly.
     pub(super) fn is_stale(&self, active: KeyId) -> bool {
-        self.sent >= RENEWAL || (self.side == Side::Initiator && self.key != active)
+        self.sent >= RENEWAL
+            || self.age >= Some(RENEWAL_AGES[self.side as usize])
+            || (self.side == Side::Initiator && self.key != active)
     }
 
     pub(super) fn is_exhausted(&self) -> bool {
-        self.sent >= CONFIDENTIALITY_LIMIT
+        self.sent >= CONFIDENTIALITY_LIMIT || self.age >= Some(LIFETIME)
     }
 
     pub(super) fn next_nonce(&mut self) -> Nonce {

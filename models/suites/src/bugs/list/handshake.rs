@@ -66,8 +66,8 @@ pub(super) const BUGS: &[Bug] = &[
         name: "keeps_one_session",
         thought: "a new session replaces the old one on both sides",
         file: HANDSHAKE,
-        right: "peer.previous = peer.latest.take();",
-        wrong: "",
+        right: "Vec::from_iter(peer.latest.take())",
+        wrong: "Vec::new()",
     },
     Bug {
         name: "never_retransmits_answer",

@@ -1,0 +1,85 @@
+//! The messages of the key exchange, and the cryptography that it needs: real on a network, symbolic in a model checker.
+
+use core::fmt::Debug;
+use core::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::OpenError;
+use super::crypto::{Crypto, SessionId};
+use crate::keys::KeyId;
+
+/// The unit in which the age of a session is counted.
+pub const AGEING: Duration = Duration::from_secs(600);
+
+/// The two messages of `NNpsk0`.
+pub trait KeyExchange: Crypto {
+    /// The initiator's state between the messages, with its ephemeral key.
+    type Initiator;
+    /// `-> psk, e`
+    type First: Copy + Eq + Debug;
+    /// `<- e, ee`, with a MAC.
+    type Second: Copy + Debug;
+
+    /// Whether this is a key of the cluster, and not the well-known one of plaintext.
+    fn is_secret(key: KeyId) -> bool;
+
+    /// Writes the first message, with a new ephemeral key.
+    ///
+    /// # Errors
+    /// When the key is unknown.
+    fn initiate(
+        &mut self,
+        key: KeyId,
+        cookie: Self::Token,
+    ) -> Result<(Self::Initiator, Self::First), OpenError>;
+
+    /// Reads the first message, and writes the second one with a new ephemeral key.
+    ///
+    /// # Errors
+    /// When it is not authentic. That costs no curve arithmetic, and changes nothing.
+    fn respond(
+        &mut self,
+        to: &InitiationOf<Self>,
+    ) -> Result<(Self::Cipher, Self::Second), OpenError>;
+
+    /// Checks the MAC of the second message. Noise itself would notice a forgery only after the curve arithmetic.
+    ///
+    /// # Errors
+    /// When the key is unknown, or the MAC is wrong.
+    fn verify_response(
+        &self,
+        to: &InitiationOf<Self>,
+        second: &Self::Second,
+    ) -> Result<(), OpenError>;
+
+    /// Reads the second message.
+    ///
+    /// # Errors
+    /// When it is not authentic.
+    fn finish(initiator: Self::Initiator, second: &Self::Second)
+    -> Result<Self::Cipher, OpenError>;
+}
+
+/// Proves the initiator's address, and begins the key exchange.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub struct Initiation<T, F> {
+    /// The id of the pre-shared key.
+    pub key: KeyId,
+    /// The responder's token, from its Challenge.
+    pub cookie: T,
+    /// The Noise message, which authenticates the other fields as its prologue.
+    pub first: F,
+}
+
+/// An Initiation with the tokens and messages of `C`.
+pub type InitiationOf<C> = Initiation<<C as Crypto>::Token, <C as KeyExchange>::First>;
+
+/// Completes the key exchange.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub struct Response<S> {
+    /// The session, which the cookie names.
+    pub id: SessionId,
+    /// The Noise message.
+    pub second: S,
+}

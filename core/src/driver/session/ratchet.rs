@@ -1,0 +1,35 @@
+//! The generator of ephemeral keys: a KDF chain, whose state does not reveal the keys that it has passed.
+
+use alloc::boxed::Box;
+use core::fmt;
+
+use sha2::{Digest, Sha256};
+
+use super::secrets::Secret;
+use crate::keys::Mac;
+
+/// The state is on the heap, so that moving a node leaves no copy of it.
+pub(super) struct Ratchet(Box<Secret>);
+
+impl Ratchet {
+    pub(super) fn new(secret: &[u8; 32]) -> Self {
+        // Not an HMAC: the node keeps one under this secret, for its tokens.
+        let hash = Sha256::new().chain_update("rumormill ephemeral keys").chain_update(secret);
+        Self(Box::new(Secret::new(hash.finalize().into())))
+    }
+
+    pub(super) fn key(&self) -> Secret {
+        Mac::new(&self.0[..]).sign(&[b"key"]).into()
+    }
+
+    /// Moves on to the next key, and overwrites the state.
+    pub(super) fn advance(&mut self) {
+        **self.0 = Mac::new(&self.0[..]).sign(&[b"next"]);
+    }
+}
+
+impl fmt::Debug for Ratchet {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Ratchet").finish_non_exhaustive()
+    }
+}
