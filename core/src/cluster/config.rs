@@ -63,7 +63,7 @@ pub struct Config {
     pub label: String,
     /// How a node that has a key uses it. Default: it requires encryption.
     pub encryption: Encryption,
-    /// Whether a node that has a key uses the Noise key exchange. Default: off.
+    /// Whether a node that has a key uses the Noise key exchange. Default: with each peer that offers it.
     pub forward_secrecy: ForwardSecrecy,
     /// The name of this node on the member list. Default: none.
     pub name: String,

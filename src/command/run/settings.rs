@@ -169,7 +169,7 @@ struct Flags {
     #[arg(long, value_name = "STAGE", value_parser = stages())]
     encryption: Option<Encryption>,
     /// Whether a node with a key uses the Noise key exchange, so that the key does not open recorded traffic [default:
-    /// off]
+    /// prefer]
     #[arg(long, value_name = "MODE", value_parser = secrecy_modes())]
     forward_secrecy: Option<ForwardSecrecy>,
     /// Store the replicated map and the members in this directory, so that a restart loses nothing and needs no seed;

@@ -26,9 +26,9 @@ pub enum Encryption {
 #[non_exhaustive]
 pub enum ForwardSecrecy {
     /// Never. A handshake then takes one round trip instead of two.
-    #[default]
     Off,
     /// With each peer that offers it.
+    #[default]
     Prefer,
     /// Always: other peers are refused. This needs a key, and the stage [`Encryption::Require`].
     Require,
