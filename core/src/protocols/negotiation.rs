@@ -44,7 +44,8 @@ pub struct Negotiation<P: Peer> {
 pub struct Link {
     /// The member's table, once it has arrived.
     pub table: Option<Vec<ProtocolId>>,
-    is_aware: bool,
+    /// Whether the member has this node's table.
+    pub is_aware: bool,
 }
 
 /// Two nodes run the same protocol if both fields agree.
@@ -68,7 +69,7 @@ pub struct Message {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Request<P: Peer> {
-    /// This member is live.
+    /// This member is live. Each such request causes an offer.
     Up(P),
     /// It no longer is.
     Down(P),

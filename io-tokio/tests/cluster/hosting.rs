@@ -196,6 +196,18 @@ async fn a_protocol_starts_after_the_join_and_does_not_wait_for_a_silent_member(
 }
 
 #[tokio::test(start_paused = true)]
+async fn hosting_adds_no_retry_to_a_join() -> Result {
+    let mut times = Vec::new();
+    for builder in [node, host] {
+        let begun = Instant::now();
+        join::<6>(&builder(&MemoryNetwork::new(11))).await?;
+        times.push(begun.elapsed());
+    }
+    assert!(times[1] < times[0] + secs(1) / 4, "{times:?}");
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
 async fn each_protocol_has_draws_of_its_own() -> Result {
     let node = node(&MemoryNetwork::new(3)).rng_seed(5);
     let with = |node: ClusterBuilder, name| node.protocol(name, 1, Puppet::default());

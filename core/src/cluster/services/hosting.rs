@@ -160,6 +160,20 @@ impl Hosting {
         }
     }
 
+    fn try_start(&mut self, cx: &mut Cx<'_>) {
+        if self.start_by.is_none() && cx.standing.has_joined() {
+            self.start_by = Some(cx.now + cx.view.config.stall_timeout);
+            // The members have ignored the offers that came before they listed this node.
+            let unaware = self.negotiation.machine.links.iter().filter(|(_, link)| !link.is_aware);
+            for id in Vec::from_iter(unaware.map(|(id, _)| *id)) {
+                self.negotiation.step(cx, Event::Request(Request::Up(id)));
+            }
+        }
+        if self.start_by.is_some_and(|at| at <= cx.now || self.negotiation.machine.is_settled()) {
+            self.runners.iter_mut().for_each(|runner| runner.start(cx));
+        }
+    }
+
     /// Follows the negotiation, and lets each protocol take the steps that are due.
     fn advance(&mut self, cx: &mut Cx<'_>) {
         while let Some(id) = self.negotiation.host.poll_notice() {
@@ -168,11 +182,8 @@ impl Hosting {
                 runner.on_member(cx, id, exclusion);
             }
         }
-        if self.is_starting() && (self.start_by.is_some() || cx.standing.has_joined()) {
-            let deadline = *self.start_by.get_or_insert(cx.now + cx.view.config.stall_timeout);
-            if self.negotiation.machine.is_settled() || deadline <= cx.now {
-                self.runners.iter_mut().for_each(|runner| runner.start(cx));
-            }
+        if self.is_starting() {
+            self.try_start(cx);
         }
         for runner in &mut self.runners {
             runner.run(cx);
