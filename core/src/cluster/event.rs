@@ -212,7 +212,9 @@ pub enum Warning {
     #[error("the member list is full, so {0} was rejected; run larger clusters as an overlay")]
     ListFull(SocketAddr),
     /// A segment of this sender was rejected. Further ones are only counted.
-    #[error("rejected a message of {0}: too many nodes send, or it has a greater max_datagram")]
+    #[error(
+        "rejected a message of {0}: too many nodes send, or it has a greater max_datagram, or this node too low a memory_limit"
+    )]
     Rejected(Member),
     /// A member is back after longer than messages are retained.
     #[error(
@@ -228,7 +230,7 @@ pub enum Warning {
     /// The replica has no capacity for entries that other nodes have, or for an expired ephemeral entry of
     /// this node. It keeps trying.
     #[error(
-        "the map is full, so this node lacks some of its keys; delete keys, or raise map_capacity"
+        "the map is full, so this node lacks some of its keys; delete keys, or raise map_capacity, and any memory_limit"
     )]
     MapFull,
     /// A commit has failed for this reason. Further failures in a row are not reported.
@@ -324,7 +326,7 @@ pub enum Warning {
     /// A message or a part of the map exceeds the [`memory_limit`](super::Config::memory_limit), and was not
     /// received. At most once a minute; [`refused`](super::Metrics::refused) counts all.
     #[error(
-        "refused data from {0} that does not fit into this node's memory; raise memory_limit, or send less"
+        "refused data that came through {0} and does not fit into this node's memory; raise memory_limit, or send less"
     )]
     DoesNotFit(Member),
     /// The [`memory_limit`](super::Config::memory_limit) is too low for this number of live members. At most once a minute.

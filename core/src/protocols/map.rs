@@ -93,7 +93,9 @@ pub struct Map<P: Peer> {
     /// Whether an entry did not fit since the replica last agreed with another one.
     is_full: bool,
     /// The periods until a full replica takes part in anti-entropy again.
-    backoff: u8,
+    backoff: u16,
+    /// The passes in a row in which the driver has refused a message.
+    overflows: u8,
     is_synchronized: bool,
 }
 
@@ -113,6 +115,7 @@ impl<P: Peer> Map<P> {
             declined: 0,
             is_full: false,
             backoff: 0,
+            overflows: 0,
             is_synchronized: false,
         }
     }
@@ -363,6 +366,16 @@ impl<P: Peer> Map<P> {
     fn agree(&mut self, is_other_synchronized: bool) {
         self.is_synchronized |= is_other_synchronized;
         (self.declined, self.is_full) = (0, false);
+        (self.backoff, self.overflows) = (0, 0);
+    }
+
+    /// The next pass would fetch the same answer in vain, so it waits for 4, 16 and then 64 timeouts.
+    fn on_overflow(&mut self) {
+        self.is_full = true;
+        if self.pass.is_some() && self.backoff == 0 {
+            self.overflows = (self.overflows + 1).min(3);
+            self.backoff = u16::from(self.settings.timeout) << (2 * self.overflows);
+        }
     }
 }
 
@@ -418,7 +431,7 @@ impl<P: Peer> Protocol<P> for Map<P> {
             }
             Request::Compare(_) => {}
             Request::Synchronized => self.is_synchronized = true,
-            Request::Overflow => self.is_full = true,
+            Request::Overflow => self.on_overflow(),
         }
         self.purge_tombstones(context);
     }

@@ -246,6 +246,14 @@ fn a_stream_arrives_whole_and_a_large_value_is_refused() {
 }
 
 #[test]
+fn a_map_that_does_not_fit_is_fetched_ever_more_rarely() {
+    let mut cluster = Cluster::new(Some(LIMIT));
+    cluster.put(0, "large", 20_000);
+    (0..3).for_each(|_| cluster.wait(100));
+    assert_eq!(cluster.nodes[SMALL].endpoint.map_status().incomplete_repairs, 3);
+}
+
+#[test]
 #[ignore = "it takes long"]
 fn twenty_thousand_messages_stay_within_the_limit() {
     assert!(stream_and_put(Some(LIMIT), 20_000).0.peak("20,000 messages and a put") <= LIMIT);

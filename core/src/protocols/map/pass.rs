@@ -232,7 +232,7 @@ impl<P: Peer> Map<P> {
             self.agree(pass.is_peer_synchronized);
             Comparison::Repaired
         } else {
-            self.backoff = self.settings.timeout;
+            self.backoff = self.settings.timeout.into();
             Comparison::Incomplete
         };
         if pass.is_peer_stale {
