@@ -412,7 +412,7 @@ fn skip_history(test: &str, seed: PathBuf, late: PathBuf) -> Result {
 
 #[test]
 fn a_member_without_forward_secrecy_is_named_or_refused() -> Result {
-    let (homes, off) = (homes::<3>("mixed-secrecy"), ["--forward-secrecy=off"]);
+    let (homes, off) = (homes::<4>("mixed-secrecy"), ["--forward-secrecy=off"]);
     let flags = if accepts(&released(), &["run", off[0]]) { &off[..] } else { &[] };
     let old = Agent::start(released(), &homes[0], flags);
     let join = |home: &Path, mode| {
@@ -424,10 +424,15 @@ fn a_member_without_forward_secrecy_is_named_or_refused() -> Result {
     };
     let (new, begun) = (join(&homes[1], "prefer"), Instant::now());
     let line = format!("without forward secrecy: {};", old.address);
-    while !new.begin(&["status"]).finish().out.contains(&line) {
-        assert!(begun.elapsed() < LIMIT, "the status never says `{line}`");
-    }
+    let await_line = |agent: &Agent| {
+        while !agent.begin(&["status"]).finish().out.contains(&line) {
+            assert!(begun.elapsed() < LIMIT, "the status never says `{line}`");
+        }
+    };
+    await_line(&new);
     let refusal = format!("requires forward secrecy, and {} does not offer it", old.address);
     join(&homes[2], "require").node.says_aside(&refusal);
+    let flags = ["--join", &new.address, "--forward-secrecy=require"];
+    await_line(&Agent::start(THIS_COMMAND.into(), &homes[3], &flags));
     old.has_understood_all()
 }

@@ -145,7 +145,9 @@ impl Datagrams {
     }
 
     pub(crate) fn lacks_forward_secrecy(&self, peer: SocketPeer) -> bool {
-        self.sessions.lacks_forward_secrecy(peer)
+        let was_refused =
+            || self.mismatches.contains(peer.address(), Mismatch::ForwardSecrecy { ours: true });
+        self.sessions.has_forward_secrecy(peer).map_or_else(was_refused, |has| !has)
     }
 
     pub(crate) fn key_ring(&self) -> Option<&KeyRing> {

@@ -203,6 +203,11 @@ impl Mismatches {
         }
     }
 
+    /// Whether this is among the latest reports.
+    pub(crate) fn contains(&self, peer: SocketAddr, mismatch: Mismatch) -> bool {
+        self.0.iter().any(|report| (report.peer, report.mismatch) == (peer, mismatch))
+    }
+
     pub(crate) fn poll(&mut self) -> Option<(SocketAddr, Mismatch)> {
         let report = self.0.iter_mut().find(|report| !report.polled)?;
         report.polled = true;

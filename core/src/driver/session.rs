@@ -280,8 +280,8 @@ impl Sessions {
         self.noise.age(&mut self.handshake);
     }
 
-    pub(super) fn lacks_forward_secrecy(&self, peer: SocketPeer) -> bool {
-        self.handshake.lacks_forward_secrecy(peer.to_contact())
+    pub(super) fn has_forward_secrecy(&self, peer: SocketPeer) -> Option<bool> {
+        self.handshake.has_forward_secrecy(peer.to_contact())
     }
 
     /// Gives credit for a valid frame, if its source is not validated. Returns whether it did.

@@ -239,7 +239,8 @@ impl Endpoint {
         self.transport.datagrams.is_encrypted()
     }
 
-    /// The live members with which this node has an encrypted session without [forward secrecy](Config::forward_secrecy).
+    /// The live members with which this node has an encrypted session without [forward secrecy](Config::forward_secrecy),
+    /// or which it has lately refused for lack of it.
     #[must_use]
     pub fn members_without_forward_secrecy(&self) -> Vec<Member> {
         let mut members = self.view.members();

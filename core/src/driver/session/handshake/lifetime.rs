@@ -84,8 +84,8 @@ impl<C: Crypto> Handshake<C> {
         self.is_ageing
     }
 
-    /// Whether frames to the peer are encrypted with a key that follows from the cluster's.
-    pub(crate) fn lacks_forward_secrecy(&self, peer: C::Peer) -> bool {
-        self.peers.get(&peer).and_then(|it| it.latest.as_ref()).is_some_and(|it| !it.is_ephemeral())
+    /// Whether the key of the frames to the peer is ephemeral. `None` without a session.
+    pub(crate) fn has_forward_secrecy(&self, peer: C::Peer) -> Option<bool> {
+        Some(self.peers.get(&peer)?.latest.as_ref()?.is_ephemeral())
     }
 }
