@@ -91,9 +91,9 @@ class Platforms(unittest.TestCase):
         emulate = Path(__file__).with_name("emulate.py")
         device = Program(self, emulate, FIRMWARE, self.seed, self.folder)
         self.assert_greets(device, "hello from a Cortex-M4")
-        self.call("send", f"{messages}stop\n")
-        self.assertNotIn("has left with writes", device.succeeds())
         address = (self.folder / "address").read_text()
+        self.call("send", f"{messages}stop {address}\n")
+        self.assertNotIn("has left with writes", device.succeeds())
         self.agents[0].says(f"left: {address}")
         return device, address
 

@@ -1,5 +1,5 @@
 //! An encrypted member on a Cortex-M4. It writes its address to the map, confirms a broadcast, and leaves
-//! when it receives the message `stop`. `tools/platforms/emulate.py` runs it.
+//! when it receives `stop` and its address. `tools/platforms/emulate.py` runs it.
 #![no_std]
 #![no_main]
 
@@ -11,6 +11,7 @@ mod heap;
 mod link;
 
 use alloc::boxed::Box;
+use alloc::format;
 use alloc::string::{String, ToString};
 use core::error::Error;
 use core::ffi::CStr;
@@ -53,6 +54,7 @@ fn run() -> Result {
     // The node has not copied the map yet, so only the timestamp ranks this above the write of the last run.
     node.map_write(time.now()?, &Write::put("sensor/address", node.id().address().to_string()))?;
 
+    let stop = format!("stop {}", node.id().address());
     let (mut has_greeted, mut link) = (false, Link::open()?);
     while let Some(deadline) = node.poll_timeout() {
         let received = link.receive(deadline.saturating_sub(time.now()?))?;
@@ -70,7 +72,7 @@ fn run() -> Result {
         }
         while let Some(output) = node.poll(now) {
             match output {
-                Output::Event(Event::Message { payload, .. }) if payload == "stop" => {
+                Output::Event(Event::Message { payload, .. }) if payload == stop => {
                     node.leave(now, Duration::from_secs(10));
                 }
                 Output::Event(Event::Outcome { outcome, .. }) => eprintln!("{}", outcome.reach()),
