@@ -6,6 +6,7 @@ pub mod exact;
 pub mod explore;
 pub(crate) mod graph;
 pub(crate) mod intern;
+pub(crate) mod lists;
 pub(crate) mod peer;
 pub mod posed;
 pub(crate) mod progress;

@@ -21,7 +21,7 @@ mod exploration;
 mod markup;
 mod simulation;
 
-use exploration::{graph, intern, peer, progress, property, renaming};
+use exploration::{graph, intern, lists, peer, progress, property, renaming};
 
 pub use cluster_property::{ClusterProperty, ClusterState};
 pub use exploration::{diagram, draws, exact, explore, posed, random, space, stateright, world};

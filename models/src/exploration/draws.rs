@@ -11,6 +11,7 @@ use num_traits::{CheckedMul, One};
 use rumormill_core::{Bias, Draw, Positions, Randomness, first_subset};
 
 use crate::Weight;
+use crate::lists::mapped;
 
 /// One sequence of outcomes of a handler's draws.
 #[derive(Clone)]
@@ -77,10 +78,20 @@ pub enum DrawError {
 pub fn every_branch<T>(
     mut handler: impl FnMut(&mut Odometer) -> T,
 ) -> Result<Vec<Branch<T>>, DrawError> {
+    let mut values = Vec::new();
+    let mut branches = enumerate(&mut |odometer| values.push(handler(odometer)))?.into_iter();
+    Ok(mapped(values, |value| {
+        let Branch { weight, draws, .. } = branches.next().expect("a branch for each run");
+        Branch { weight, draws, value }
+    }))
+}
+
+/// The part of [`every_branch`] that is compiled once.
+fn enumerate(handler: &mut dyn FnMut(&mut Odometer)) -> Result<Vec<Branch<()>>, DrawError> {
     let mut odometer = Odometer::default();
     let mut branches = Vec::new();
     loop {
-        let value = unless_endless(|| handler(&mut odometer))?;
+        unless_endless(|| handler(&mut odometer))?;
         if odometer.departed || odometer.next != odometer.draws.len() {
             return Err(DrawError::Impure);
         }
@@ -88,7 +99,7 @@ pub fn every_branch<T>(
             return Err(DrawError::TooManyBranches);
         }
         let weight = odometer.weight().ok_or(DrawError::TooFine)?;
-        branches.push(Branch { weight, draws: odometer.draws.clone(), value });
+        branches.push(Branch { weight, draws: odometer.draws.clone(), value: () });
         if !odometer.advance() {
             return Ok(branches);
         }
@@ -98,7 +109,7 @@ pub fn every_branch<T>(
 /// The payload with which the odometer unwinds when there are too many draws.
 struct Endless;
 
-fn unless_endless<T>(run: impl FnOnce() -> T) -> Result<T, DrawError> {
+fn unless_endless(run: impl FnOnce()) -> Result<(), DrawError> {
     // State that the aborted run left inconsistent is not used again.
     catch_unwind(AssertUnwindSafe(run)).map_err(|cause| {
         if cause.is::<Endless>() { DrawError::Endless } else { resume_unwind(cause) }

@@ -7,7 +7,7 @@ use hashbrown::{DefaultHashBuilder, HashTable};
 /// Gives equal values the same number, and different values different ones.
 pub(crate) struct Interner<T> {
     values: Vec<T>,
-    numbers: HashTable<u32>,
+    numbers: Numbers,
     hasher: DefaultHashBuilder,
 }
 
@@ -15,7 +15,7 @@ impl<T> Default for Interner<T> {
     fn default() -> Self {
         Self {
             values: Vec::new(),
-            numbers: HashTable::new(),
+            numbers: Numbers::default(),
             hasher: DefaultHashBuilder::default(),
         }
     }
@@ -23,14 +23,12 @@ impl<T> Default for Interner<T> {
 
 impl<T: Eq + Hash> Interner<T> {
     pub(crate) fn number(&mut self, value: T) -> u32 {
-        let Self { values, numbers, hasher } = self;
-        let hash = hasher.hash_one(&value);
-        if let Some(&number) = numbers.find(hash, |&number| values[number as usize] == value) {
-            return number;
+        let hash = self.hasher.hash_one(&value);
+        let number =
+            self.numbers.find_or_add(hash, &|number| self.values[number as usize] == value);
+        if number as usize == self.values.len() {
+            self.values.push(value);
         }
-        let number = values.len() as u32;
-        values.push(value);
-        numbers.insert_unique(hash, number, |&number| hasher.hash_one(&values[number as usize]));
         number
     }
 
@@ -40,5 +38,22 @@ impl<T: Eq + Hash> Interner<T> {
 
     pub(crate) fn len(&self) -> usize {
         self.values.len()
+    }
+}
+
+/// The numbers with the hashes of their values. It is not generic, so that it is compiled once.
+#[derive(Default)]
+struct Numbers(HashTable<(u64, u32)>);
+
+impl Numbers {
+    /// The number of an equal value, or else the next one.
+    fn find_or_add(&mut self, hash: u64, is_equal: &dyn Fn(u32) -> bool) -> u32 {
+        let next = self.0.len() as u32;
+        let entry = self.0.entry(
+            hash,
+            |&(known, number)| known == hash && is_equal(number),
+            |&(hash, _)| hash,
+        );
+        entry.or_insert((hash, next)).get().1
     }
 }

@@ -5,6 +5,7 @@ use std::fmt;
 use rumormill_core::{Bias, Protocol};
 
 use crate::ModelPeer;
+use crate::lists::mapped;
 use crate::world::{Application, Predicate, Snapshot};
 
 /// The kind of a property: how a state predicate `p` must hold.
@@ -119,6 +120,6 @@ impl PropertyInfo {
         properties: &[Property<X, A>],
     ) -> Vec<Self> {
         let claimed = |&Property { name, notion, .. }: &Property<X, A>| Self { name, notion };
-        properties.iter().map(claimed).collect()
+        mapped(properties, claimed)
     }
 }

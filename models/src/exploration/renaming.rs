@@ -11,6 +11,7 @@ use serde::ser::{self, Serializer};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::ModelPeer;
+use crate::lists::heapsort;
 
 /// The value with each node renamed: all lives of node `i` become node `names[i]`. Nodes beyond the
 /// list keep their names.
@@ -56,9 +57,7 @@ where
     T: Deserialize<'de> + Ord,
     D: serde::Deserializer<'de>,
 {
-    let mut list = Vec::deserialize(deserializer)?;
-    list.sort_unstable();
-    Ok(list)
+    Ok(heapsort(Vec::deserialize(deserializer)?))
 }
 
 type Result<T, E = Error> = std::result::Result<T, E>;

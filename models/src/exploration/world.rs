@@ -97,6 +97,7 @@ use steps::Stimulus;
 use typed::TypedMachines;
 
 use crate::ModelPeer;
+use crate::lists::mapped;
 use crate::property::{Property, PropertyKind};
 
 /// The model to check: a cluster of nodes, a scheduler, the faults and an application.
@@ -279,7 +280,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> World<X, A> {
 
     /// Erases the types of predicates, for the engine.
     pub(crate) fn tests(predicates: impl Iterator<Item = Predicate<X, A>>) -> Tests {
-        Tests(predicates.map(Self::test).collect())
+        Tests(mapped(predicates, Self::test).into())
     }
 
     fn test(holds: Predicate<X, A>) -> Box<Test> {

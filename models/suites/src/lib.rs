@@ -138,10 +138,15 @@ impl Suite {
         about: impl Into<String>,
         case: impl Fn() -> C + Send + Sync + 'static,
     ) -> Self {
+        Self::erased(name.into(), about.into(), Box::new(move |only| case().build(only)))
+    }
+
+    /// The part of `new` that is compiled once.
+    fn erased(name: String, about: String, case: Box<Build>) -> Self {
         Self {
-            name: name.into(),
-            about: about.into(),
-            case: Arc::new(move |only| case().build(only)),
+            name,
+            about,
+            case: case.into(),
             expected: None,
             bugs: Vec::new(),
             refuted: Vec::new(),
@@ -152,11 +157,15 @@ impl Suite {
 
     /// Adds seeded bugs to check in `case`, each with the claim that must catch it.
     fn with_bugs<C: Pose>(
-        mut self,
+        self,
         case: impl Fn() -> C + Send + Sync + 'static,
         bugs: &[(&str, &'static str)],
     ) -> Self {
-        let case: Arc<Build> = Arc::new(move |only| case().build(only));
+        self.with_erased_bugs(Box::new(move |only| case().build(only)), bugs)
+    }
+
+    fn with_erased_bugs(mut self, case: Box<Build>, bugs: &[(&str, &'static str)]) -> Self {
+        let case: Arc<Build> = case.into();
         for &(name, claim) in bugs {
             let bug = BUGS.iter().find(|bug| bug.name == name).expect("a bug of the list");
             self.bugs.push(SeededBug { bug, claim, case: case.clone() });

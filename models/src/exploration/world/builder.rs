@@ -12,6 +12,7 @@ use super::typed::{Recover, TypedMachines};
 use super::{Application, Engine, Setting, World, WorldError, later_life};
 use crate::ModelPeer;
 use crate::intern::Interner;
+use crate::lists::mapped;
 
 /// A builder for worlds with options that [`Setting`] has no fields for. Created by
 /// [`World::builder`].
@@ -90,10 +91,11 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
             let machines = setting.nodes.len();
             rules.symmetry = Some(Symmetry::of(machines, &|names| setting.described(names))?);
         }
-        let Setting { nodes, later_lives, application, scheduler, stop, .. } = setting;
-        let lives: Arc<[_]> = nodes.into_iter().chain(later_lives).collect();
-        let asked = [setting.first_requests, setting.requests];
-        let asked = asked.map(|list| list.into_iter().map(|(_, request)| request).collect());
+        let Setting { mut nodes, mut later_lives, application, scheduler, stop, .. } = setting;
+        nodes.append(&mut later_lives);
+        let lives: Arc<[_]> = nodes.into();
+        let request = |(_, request)| request;
+        let asked = [mapped(setting.first_requests, request), mapped(setting.requests, request)];
         let typed =
             TypedMachines::new(lives.clone(), recover, application, scheduler, asked, messages);
         let steps: Box<Mutex<Steps>> = Box::new(Mutex::new(Steps::new(typed)));

@@ -8,6 +8,7 @@ use rumormill_core::{Draw, Effect, Event, Protocol, Ticks};
 use super::explain::InternedStep;
 use super::{Envelope, ExecutionStep, Handled, Partition};
 use crate::ModelPeer;
+use crate::lists::mapped;
 
 /// An [`ExecutionStep`] with its values rendered as text.
 pub(crate) enum RenderedStep {
@@ -58,7 +59,7 @@ impl RenderedStep {
     pub(crate) fn of<X: Protocol<ModelPeer>>(scene: &ExecutionStep<X>) -> Self {
         match scene {
             ExecutionStep::Acted { node, from, handled, copied, torn, forged } => {
-                let (node, from, steps) = (*node, *from, handled.iter().map(step).collect());
+                let (node, from, steps) = (*node, *from, mapped(handled, step));
                 let (copied, torn, forged) = (*copied, *torn, *forged);
                 Self::Acted(Acted { node, from, steps, copied, torn, forged })
             }
@@ -157,7 +158,7 @@ fn step<X: Protocol<ModelPeer>>(handled: &Handled<X>) -> Step {
         Effect::Disarm { timer } => RenderedEffect::Disarm(words(timer)),
         Effect::Notify(notice) => RenderedEffect::Notify(words(notice)),
     };
-    let effects = handled.effects.iter().map(effect).collect();
+    let effects = mapped(&handled.effects, effect);
     Step { cause: Cause::of(&handled.event), draws: handled.draws.clone(), effects }
 }
 

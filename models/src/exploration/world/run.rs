@@ -6,6 +6,7 @@ use super::Scheduler;
 use super::application::Application;
 use super::local::{Armed, Local};
 use crate::ModelPeer;
+use crate::lists::mapped;
 
 /// One event that a node handled within a step of the world.
 #[derive(Clone, Debug)]
@@ -52,12 +53,12 @@ impl<X: Protocol<ModelPeer>, S> Run<X, S> {
             run.local.node.handle(event.clone(), &mut recorder, &mut effects);
             run.overflow += effects.overflow();
             run.undone_changes += effects.undone_changes();
-            let effects: Vec<_> = effects.iter().map(owned).collect();
+            let effects = mapped(effects.iter(), owned);
             for effect in &effects {
                 run.carry_out(effect, scheduler, matches!(event, Event::Start));
                 let Local { node, application: remembered, .. } = &mut run.local;
                 let requests = application.on_effect(node.me(), remembered, effect);
-                events.extend(requests.into_iter().map(Event::Request));
+                events.append(&mut mapped(requests, Event::Request));
             }
             run.handled.push(Handled { event, draws, effects });
             if run.handled.len() == MAX_REQUESTS {
@@ -76,7 +77,9 @@ impl<X: Protocol<ModelPeer>, S> Run<X, S> {
     ) {
         match effect {
             Effect::Send { to, message } => {
-                self.sends.extend(to.iter().map(|&peer| (peer, message.clone())));
+                for &peer in to.iter() {
+                    self.sends.push((peer, message.clone()));
+                }
             }
             Effect::Arm { timer, after } => {
                 self.local.arm(armed(scheduler, is_start, *timer, *after));

@@ -8,6 +8,7 @@ use super::rules::Rules;
 use super::state::Flight;
 use super::{MAX_BUDGET, Snapshot, WorldError};
 use crate::intern::Interner;
+use crate::lists::mapped;
 use crate::peer::LAST_PLACE;
 use crate::renaming::{Unreadable, encode};
 use crate::{ModelPeer, Weight};
@@ -227,16 +228,15 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Setting<X, A> {
 
     /// The rules of this setting, without the symmetry. Interns the forged messages.
     pub(super) fn rules(&self, messages: &mut Interner<X::Message>) -> Rules {
-        let asked =
-            |requests: &[(ModelPeer, X::Request)]| requests.iter().map(|(node, _)| *node).collect();
+        let asked = |requests: &[(ModelPeer, X::Request)]| mapped(requests, |(node, _)| *node);
         let forged = |(from, to, message): &(ModelPeer, ModelPeer, X::Message)| {
             let message = messages.number(message.clone());
             Flight { to: *to, from: *from, message, ticks: 0 }
         };
         Rules {
-            group: self.nodes.iter().map(Node::me).collect(),
+            group: mapped(&self.nodes, Node::me),
             latecomers: self.latecomers.clone(),
-            later_lives: self.later_lives.iter().map(Node::me).collect(),
+            later_lives: mapped(&self.later_lives, Node::me),
             restarts: self.restarts,
             is_durable: false,
             is_fair: false,
@@ -245,7 +245,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Setting<X, A> {
             faults: self.faults,
             first_requests: asked(&self.first_requests),
             requests: asked(&self.requests),
-            forgeries: self.forgeries.iter().map(forged).collect(),
+            forgeries: mapped(&self.forgeries, forged),
             anonymous_senders: self.anonymous_senders,
             symmetry: None,
             unordered: self.unordered,
@@ -257,21 +257,23 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Setting<X, A> {
     pub(super) fn described(&self, names: &[u8]) -> Result<Vec<Vec<u8>>, Unreadable> {
         let start_is_a_rule = !self.from_any_start;
         let asked_first = if start_is_a_rule { &self.first_requests[..] } else { &[] };
-        let machines = self.nodes.iter().filter(|_| start_is_a_rule).chain(&self.later_lives);
+        let first_lives = if start_is_a_rule { &self.nodes[..] } else { &[] };
         let mut described = vec![encode(&(asked_first, &self.requests), names)?];
-        described.extend(in_no_order(self.forgeries.iter(), names)?);
-        described.extend(in_no_order(machines, names)?);
-        described.extend(in_no_order(self.latecomers.iter(), names)?);
+        described.extend(in_no_order(&[&self.forgeries], names)?);
+        described.extend(in_no_order(&[first_lives, &self.later_lives], names)?);
+        described.extend(in_no_order(&[&self.latecomers], names)?);
         Ok(described)
     }
 }
 
 /// The bytes of the values under these names, sorted.
-fn in_no_order<'a, T: Serialize + 'a>(
-    values: impl Iterator<Item = &'a T>,
-    names: &[u8],
-) -> Result<Vec<Vec<u8>>, Unreadable> {
-    let mut written = values.map(|value| encode(value, names)).collect::<Result<Vec<_>, _>>()?;
+fn in_no_order<T: Serialize>(lists: &[&[T]], names: &[u8]) -> Result<Vec<Vec<u8>>, Unreadable> {
+    let mut written = Vec::new();
+    for &values in lists {
+        for value in values {
+            written.push(encode(value, names)?);
+        }
+    }
     written.sort_unstable();
     Ok(written)
 }
@@ -281,7 +283,7 @@ fn in_no_order<'a, T: Serialize + 'a>(
 #[doc(alias = "cluster")]
 pub fn group<X: Protocol<ModelPeer>>(size: u8, protocol: &X) -> Vec<Node<ModelPeer, X>> {
     let view = |me| Neighborhood::of(ModelPeer(me), (0..size).map(ModelPeer));
-    (0..size).map(|me| Node::new(view(me), protocol.clone())).collect()
+    mapped(0..size, |me| Node::new(view(me), protocol.clone()))
 }
 
 /// The next life of a node: a new peer with the same index, and with the protocol and view of

@@ -24,6 +24,7 @@ use super::{Scheduler, WorldError};
 use crate::draws::{DrawError, every_branch};
 use crate::exact::seeded;
 use crate::intern::Interner;
+use crate::lists::mapped;
 use crate::renaming::{Unreadable, disordered, encode, renamed};
 use crate::{ModelPeer, Weight};
 
@@ -123,9 +124,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
         let branches = every_branch(|random| {
             Run::of(&self.application, self.scheduler, before.clone(), event.clone(), random)
         })?;
-        let explained =
-            branches.into_iter().map(|branch| self.tell(branch.weight, branch.value, tally));
-        Ok(explained.collect())
+        Ok(mapped(branches, |branch| self.tell(branch.weight, branch.value, tally)))
     }
 
     /// Applies a stimulus to a node; returns the event that its handler gets, if there is one.
@@ -174,8 +173,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
         tally.handled += run.handled.len() as u64;
         tally.overflow += u64::from(run.overflow);
         tally.undone_changes += u64::from(run.undone_changes);
-        let sends = run.sends.into_iter().map(|(to, message)| (to, self.messages.number(message)));
-        let mut sends: Vec<_> = sends.collect();
+        let mut sends = mapped(run.sends, |(to, message)| (to, self.messages.number(message)));
         sends.sort_unstable();
         let local = self.number(run.local);
         ExplainedOutcome { outcome: Outcome { weight, local, sends }, handled: run.handled }
@@ -192,7 +190,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
         if self.summaries.len() < self.locals.len() {
             let Local { node, alive, started, timers, .. } = self.locals.value(number);
             let numbered = |armed: &Armed<X::Timer>| armed.with(self.timers.number(armed.timer));
-            let timers = timers.iter().map(numbered).collect();
+            let timers = mapped(timers, numbered);
             let (me, alive, started) = (node.me(), *alive, *started);
             self.summaries.push(LocalSummary { me, alive, started, timers });
         }
@@ -216,7 +214,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Machines for TypedMachines<X, A>
         tally: &mut Tally,
     ) -> Result<Vec<Outcome>, DrawError> {
         let ways = self.ways(local, stimulus, tally)?;
-        Ok(ways.into_iter().map(|explained| explained.outcome).collect())
+        Ok(mapped(ways, |explained| explained.outcome))
     }
 
     fn outcome(
@@ -254,11 +252,11 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Machines for TypedMachines<X, A>
         Ok(match value {
             Value::Local(local) => {
                 let orders = disorders(self.locals.value(local))?;
-                orders.into_iter().map(|other| self.number(other)).collect()
+                mapped(orders, |other| self.number(other))
             }
             Value::Message(message) => {
                 let orders = disorders(self.messages.value(message))?;
-                orders.into_iter().map(|other| self.messages.number(other)).collect()
+                mapped(orders, |other| self.messages.number(other))
             }
         })
     }
