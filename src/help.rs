@@ -61,6 +61,12 @@ pub(crate) fn grouped(command: Command) -> Command {
     command.before_help(groups).help_template(template)
 }
 
+/// Whether only the feature `command` has this subcommand.
+pub(crate) fn needs_all_features(subcommand: &str) -> bool {
+    let [_of_nodes, others @ ..] = GROUPS;
+    others.iter().any(|(_, names)| names.contains(&subcommand))
+}
+
 fn heading_of(subcommand: &str) -> &'static str {
     let group = GROUPS.iter().find(|(_, names)| names.contains(&subcommand));
     group.map_or(OTHER, |(heading, _)| heading)

@@ -6,10 +6,26 @@ use clap::error::ErrorKind;
 use clap::{Command, FromArgMatches};
 use rumormill::node::KeyRing;
 
+use crate::help::needs_all_features;
+
 /// Parses the arguments of the process.
 pub(crate) fn parse<A: FromArgMatches>(mut command: Command) -> Result<A, clap::Error> {
-    let matches = command.try_get_matches_from_mut(with_negative_values(std::env::args_os()))?;
+    let arguments = with_negative_values(std::env::args_os());
+    if let Some(name) = left_out(&command, &arguments) {
+        let advice = format!(
+            "this build has only the subcommands for nodes; to get `{name}`, install rumormill with its default features: \
+             `cargo install --locked --path .` in its repository"
+        );
+        return Err(clap::Error::raw(ErrorKind::InvalidSubcommand, advice));
+    }
+    let matches = command.try_get_matches_from_mut(arguments)?;
     A::from_arg_matches(&matches).map_err(|error| error.format(&mut command))
+}
+
+/// The subcommand that is asked for, if the features of this build leave it out.
+fn left_out<'a>(command: &Command, arguments: &'a [OsString]) -> Option<&'a str> {
+    let name = arguments.iter().skip(1).find(|it| *it != "help")?.to_str()?;
+    (needs_all_features(name) && command.find_subcommand(name).is_none()).then_some(name)
 }
 
 /// Joins `--nodes -5` to `--nodes=-5`. Otherwise `-5` would be refused as an unknown flag, and not for its range.
@@ -98,6 +114,22 @@ mod tests {
         let text = "error: invalid value '1' for '--nodes <NODES>': 1 is not in 2..=250\n";
         let line = "invalid value '1' for '--nodes <NODES>': choose a number from 2 to 250";
         assert_eq!(flatten(text), line);
+    }
+
+    #[test]
+    fn a_subcommand_of_another_build_is_told_from_an_unknown_one() {
+        let command = Command::new("rumormill").subcommands(["kv", "demo"].map(Command::new));
+        for (line, name) in [
+            ("rumormill check --list", Some("check")),
+            ("rumormill help stress", Some("stress")),
+            ("rumormill demo", None),
+            ("rumormill kv check", None),
+            ("rumormill chek", None),
+            ("rumormill", None),
+        ] {
+            let arguments: Vec<_> = line.split(' ').map(OsString::from).collect();
+            assert_eq!(left_out(&command, &arguments), name, "{line}");
+        }
     }
 
     #[test]
