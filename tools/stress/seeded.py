@@ -5,6 +5,10 @@
 
 Builds a copy of the sources in which an environment variable switches each bug on. Exits with 1
 unless the command finds each of them, with a counterexample of at most 60 lines.
+
+The copy also has a leak, which the soak must find:
+
+    SEEDED_BUG=leak tools/soak/soak.py --minutes 30 --command target/seeded/debug/rumormill
 """
 
 import json
@@ -153,6 +157,14 @@ BUGS = {
     ),
 }
 
+# For the soak, since `stress` does not measure the heap: 200 bytes with each delivered message.
+LEAK = Bug(
+    "cluster/services/broadcast.rs",
+    "cx.events.push(Event::Message { from: cx.view.describe(origin), sequence, payload })",
+    "core::hint::black_box(alloc::vec![1_u8; 200]).leak(); "
+    "cx.events.push(Event::Message { from: cx.view.describe(origin), sequence, payload })",
+)
+
 SWITCH = """
 extern crate std;
 pub fn is_seeded(bug: &str) -> bool {
@@ -172,7 +184,7 @@ def seed() -> None:
     (COPY / link).symlink_to((ROOT / link).resolve())
     safeguards = [(name, bug.also) for name, bug in BUGS.items() if bug.also]
     outdated = []
-    for name, bug in [*BUGS.items(), *safeguards]:
+    for name, bug in [*BUGS.items(), *safeguards, ("leak", LEAK)]:
         path = COPY / "core/src" / bug.file
         text = path.read_text() if path.exists() else ""
         if text.count(bug.right) != 1:
