@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use socket2::SockRef;
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
 
 use super::connection;
 use super::guard::{Guard, Token};
@@ -37,6 +38,8 @@ pub struct HttpOptions {
 #[must_use = "nothing is served before `serve` is called"]
 pub struct HttpListener {
     listener: TcpListener,
+    /// Dropped after the listener, which tells the server that its address is free.
+    _listening: watch::Receiver<()>,
     server: HttpServer,
 }
 
@@ -46,6 +49,7 @@ pub struct HttpServer {
     address: SocketAddr,
     guard: Arc<Guard>,
     slots: Slots,
+    listening: watch::Sender<()>,
 }
 
 /// The error of starting or reconfiguring an HTTP server.
@@ -111,10 +115,10 @@ impl HttpOptions {
         SockRef::from(&listener).listen(BACKLOG).map_err(refused)?;
         let address = listener.local_addr().map_err(refused)?;
         let is_open = address.ip().is_loopback() && !self.requires_token;
-        let guard = Arc::new(Guard::new(is_open, &self.hosts));
-        let server = HttpServer { address, guard, slots: Slots::new(GRACE) };
+        let guard = Guard::new(is_open, &self.hosts);
+        let server = HttpServer::new(address, guard);
         server.set_token(self.token)?;
-        Ok(HttpListener { listener, server })
+        Ok(HttpListener { listener, _listening: server.listening.subscribe(), server })
     }
 }
 
@@ -174,6 +178,15 @@ fn tune(stream: &TcpStream) -> io::Result<()> {
 }
 
 impl HttpServer {
+    fn new(address: SocketAddr, guard: Guard) -> Self {
+        Self {
+            address,
+            guard: Arc::new(guard),
+            slots: Slots::new(GRACE),
+            listening: watch::Sender::new(()),
+        }
+    }
+
     /// The local address of the server.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
@@ -192,9 +205,11 @@ impl HttpServer {
         }
     }
 
-    /// Gives the clients of a stopped node up to a second to read their last events.
+    /// Waits until the server of a stopped node has freed its address, and gives its clients up to a second to read their
+    /// last events.
     #[doc(hidden)]
     pub async fn drain(&self) {
+        self.listening.closed().await;
         self.slots.drain().await;
     }
 }
@@ -203,6 +218,20 @@ impl HttpServer {
 mod tests {
     use super::*;
     use crate::agent::service::Result;
+    use crate::cluster::MemoryNetwork;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_drained_server_has_freed_its_address() -> Result<()> {
+        let cluster = Cluster::builder().network(&MemoryNetwork::new(1)).join().await?;
+        cluster.leave().await?;
+        // Its task has not run yet, and so has not noticed that the node has stopped.
+        let server = serve_http(&cluster, "127.0.0.1:0").await?;
+        let bind = || std::net::TcpListener::bind(server.address());
+        assert!(bind().is_err());
+        server.drain().await;
+        assert!(bind().is_ok());
+        Ok(())
+    }
 
     #[tokio::test]
     async fn a_required_token_must_be_given() {
@@ -212,9 +241,7 @@ mod tests {
 
     #[test]
     fn a_server_that_others_reach_keeps_its_token() -> Result<()> {
-        let guard = Arc::new(Guard::new(false, &[]));
-        let server =
-            HttpServer { address: "192.0.2.1:80".parse()?, guard, slots: Slots::new(GRACE) };
+        let server = HttpServer::new("192.0.2.1:80".parse()?, Guard::new(false, &[]));
         let token: Token = "0123456789abcdef".parse()?;
         assert!(server.set_token(Some(token.clone()))?);
         assert!(matches!(server.set_token(None), Err(HttpError::TokenRequired(_))));
