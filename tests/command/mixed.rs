@@ -439,7 +439,9 @@ fn a_member_without_forward_secrecy_is_named_or_refused() -> Result {
     await_line(&new);
     let refusal = format!("requires forward secrecy, and {} does not offer it", old.address);
     join(&homes[2], "require").node.says_aside(&refusal);
+    old.has_understood_all()?;
     let flags = ["--join", &new.address, "--forward-secrecy=require"];
     await_line(&Agent::start(THIS_COMMAND.into(), &homes[3], &flags));
-    old.has_understood_all()
+    // That node answers the old one's Hello with a Reject, which f6fc386 does not know.
+    if has_services(&old.program) { old.has_understood_all() } else { Ok(()) }
 }
