@@ -129,6 +129,7 @@ def endure(
         happened += more
         memory |= {seconds + at: nodes for at, nodes in later.items()}
         seconds += OVERTIME
+    print(f"{summary}: {verdict}", file=sys.stderr)
     if verdict is Verdict.LEAK:
         group.problems.append(f"{summary}, when all stores are full")
     require(group, "faults", happened, FAULTS)
