@@ -66,7 +66,8 @@ impl World<'_> {
     fn wait_until_off_route(&mut self, crashed: Pid, limit: Duration) -> Verdict {
         let (id, end) = (self.processes[crashed].id(), self.now + limit);
         let limits = self.scenario.config.limits;
-        let is_routed = limits.batch < 1024 && (self.scenario.zones > 1 || limits.fanout < 3);
+        let is_large = self.scenario.nodes > usize::from(limits.fanout).pow(2);
+        let is_routed = limits.batch < 1024 && (self.scenario.zones > 1 || is_large);
         while is_routed
             && self.now < end
             && let Some(writer) = self.running(0)
