@@ -30,6 +30,15 @@ fn a_sample_of_the_seeds_violates_no_invariant() {
     assert!(stress(&["--seed", "22", "--runs", "20"]).ends_with("no violation in 20 runs\n"));
 }
 
+/// The seed has walks of 32 hops among three nodes, while most datagrams are duplicated.
+#[test]
+fn duplicates_do_not_multiply_the_walks_of_a_search() {
+    let report: Value =
+        serde_json::from_str(&stress(&["--seed=4311", "--runs=1", "--json"])).expect("a document");
+    let duplicates = report["coverage"]["datagrams duplicated"].as_u64().expect("a count");
+    assert!((500..50_000).contains(&duplicates), "{duplicates}");
+}
+
 #[test]
 fn the_same_seeds_give_the_same_runs_on_any_number_of_threads() {
     let run = |seed, threads| stress(&["--runs", "20", "--seed", seed, "--threads", threads]);

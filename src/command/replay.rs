@@ -31,7 +31,8 @@ pub(crate) struct Arguments {
 const CHANGES: &str = "a trace of release f6fc386 differs where the node has changed since: it announces unchanged tags at \
     once, accepts the messages of a node with a slightly different --max-datagram, raises its credit on slow links, \
     and names recent streams in every digest; and in an overlay, unlike 83baa90 too, it sends a search to a seed that \
-    has not answered only if the other neighbours are too few";
+    has not answered only if the other neighbours are too few; and unlike 0.1.1 too, it counts how often the walk \
+    of a search returns";
 
 #[derive(Serialize)]
 struct Report {

@@ -41,7 +41,8 @@
 //! - [`Mode::Rings`] is expanding-ring search: it floods with a small TTL first, and with a larger
 //!   one if too little was found. The query keeps its id, so nodes that have answered forward it
 //!   without answering again.
-//! - [`Mode::Walk`] sends a few copies on random walks and does not flood.
+//! - [`Mode::Walk`] sends a few copies on random walks and does not flood. A duplicated message
+//!   forks a walk, so a node stops forwarding a query that has returned 255 times.
 
 use alloc::vec::Vec;
 
@@ -95,9 +96,9 @@ struct Received<P: Peer> {
     id: Id<P>,
     /// The first sender. Hits are sent back to it.
     from: P,
-    /// The widest ring in which it has arrived.
+    /// The widest ring in which it has arrived. For walks, each return counts as a ring.
     ring: u8,
-    /// How many periods ago that was.
+    /// How many periods ago it arrived first, or in a wider flood.
     periods: u8,
     /// How many results were sent back.
     results: u16,
@@ -298,7 +299,7 @@ impl<P: Peer> Search<P> {
                 (received.ring, received.periods) = (ring, 0);
                 true
             }
-            Some(_) => way == Way::Walk,
+            Some(received) => way == Way::Walk && received.count_return(),
             None if is_own => way == Way::Walk,
             None => {
                 self.remember(id, from, ring)?;
@@ -412,6 +413,15 @@ impl<P: Peer> Search<P> {
         if was_idle && !self.is_idle() {
             context.set_timer(self.settings.period, Period);
         }
+    }
+}
+
+impl<P: Peer> Received<P> {
+    /// Returns whether the walk may go on. Within the default limits, only forked walks are
+    /// stopped: a return takes three hops, so 16 walks of 32 hops come by at most 176 times.
+    fn count_return(&mut self) -> bool {
+        self.ring = self.ring.saturating_add(1);
+        self.ring < u8::MAX
     }
 }
 

@@ -155,6 +155,15 @@ fn a_walk_may_return_to_a_process_without_asking_it_again() {
 }
 
 #[test]
+fn the_duplicates_of_a_walk_are_forwarded_a_limited_number_of_times() {
+    let mut machine = among(&[1, 2], searching());
+    let copies = (0..1000).flat_map(|_| sent(&machine.receive(1, query(id(9), 5, Way::Walk))));
+    assert_eq!(copies.count(), 255);
+    assert_eq!(sent(&machine.receive(1, query(id(8), 5, Way::Walk))).len(), 1, "another query");
+    assert_eq!(sent(&machine.ask(matches(id(9), 1))), [(vec![1], hit(id(9), 0, 1))]);
+}
+
+#[test]
 fn results_are_sent_to_the_first_sender_of_the_query() {
     let mut machine = among(&[1, 2], searching());
     machine.receive(2, query(id(9), 2, FLOOD));

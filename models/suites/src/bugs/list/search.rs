@@ -37,8 +37,8 @@ pub(super) const BUGS: &[Bug] = &[
         name: "asks_for_every_copy",
         thought: "a repeated query needs another answer",
         file: SEARCH,
-        right: "            Some(_) => way == Way::Walk,\n",
-        wrong: "            Some(_) => {\n                context.notify(Notice::Asked { id, text: text.clone() });\n                way == Way::Walk\n            }\n",
+        right: "            Some(received) => way == Way::Walk && received.count_return(),\n",
+        wrong: "            Some(received) => {\n                context.notify(Notice::Asked { id, text: text.clone() });\n                way == Way::Walk && received.count_return()\n            }\n",
     },
     Bug {
         name: "forgets_its_own",
