@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::{Encryption, ForwardSecrecy, capabilities};
 use crate::budget::{self, MemoryBudget};
 use crate::driver::MAX_DATAGRAM;
+use crate::protocols::fanout::FANOUT;
 use crate::protocols::membership::{BadProfile, Profile};
 use crate::wire::{DEFAULT_MAX_DATAGRAM, Label, LabelTooLong};
 
@@ -128,6 +129,10 @@ pub struct Config {
     #[doc(hidden)]
     #[serde(skip)]
     pub limits: Limits,
+    /// To how many members a node sends the bulk writes of the map. Like `limits`, only for the stress test.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub map_fanout: u8,
 }
 
 /// The network between the nodes.
@@ -230,6 +235,7 @@ impl From<Preset> for Config {
             skip_history: false,
             memory_limit: None,
             limits: Limits::default(),
+            map_fanout: FANOUT as u8,
         }
     }
 }

@@ -169,7 +169,7 @@ impl Config {
         }
         settings.timeout = self.stall_timeout_in(period);
         settings.batch = self.limits().batch;
-        settings.children = self.limits.fanout;
+        settings.children = self.map_fanout;
         settings.capacity = self.budget().cap(budget::MAP, self.map_capacity);
         settings.intervals = self.budget().cap(budget::INTERVALS, settings.intervals);
         settings.tombstones = self.limits().tombstones;

@@ -4,7 +4,6 @@ use core::time::Duration;
 
 use super::MAX_MESSAGE;
 use crate::budget::{self, MemoryBudget};
-use crate::protocols::fanout::FANOUT;
 
 /// Not part of the public API. The stress test makes them tiny, so that every table fills.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -29,8 +28,6 @@ pub struct Limits {
     pub retention: Duration,
     /// The size after which a message of the map takes no further entries.
     pub batch: u32,
-    /// To how many members a node sends the bulk writes of the map.
-    pub fanout: u8,
     /// How often the limits of topics and queries are halved; at most 7 times.
     pub shrink_services: u8,
 }
@@ -65,7 +62,6 @@ impl Default for Limits {
             tombstones: 8 << 20,
             retention: Duration::from_secs(3600),
             batch: 256 << 10,
-            fanout: FANOUT as u8,
             shrink_services: 0,
         }
     }

@@ -65,9 +65,9 @@ impl World<'_> {
     /// With tiny batches even one short write takes a route. A crashed relay would make further replicas differ.
     fn wait_until_off_route(&mut self, crashed: Pid, limit: Duration) -> Verdict {
         let (id, end) = (self.processes[crashed].id(), self.now + limit);
-        let limits = self.scenario.config.limits;
-        let is_large = self.scenario.nodes > usize::from(limits.fanout).pow(2);
-        let is_routed = limits.batch < 1024 && (self.scenario.zones > 1 || is_large);
+        let config = &self.scenario.config;
+        let is_large = self.scenario.nodes > usize::from(config.map_fanout).pow(2);
+        let is_routed = config.limits.batch < 1024 && (self.scenario.zones > 1 || is_large);
         while is_routed
             && self.now < end
             && let Some(writer) = self.running(0)

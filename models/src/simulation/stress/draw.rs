@@ -88,7 +88,7 @@ impl Scenario {
         }
         if !is_overlay && draw.sometimes(2) {
             draw.scenario.zones = draw.number(1..=4);
-            draw.scenario.config.limits.fanout = draw.one_of(&[1, 2, 3]);
+            draw.scenario.config.map_fanout = draw.one_of(&[1, 2, 3]);
         }
         draw.scenario.steps.sort_by_key(|step| step.at);
         draw.scenario

@@ -21,6 +21,7 @@ const SETTINGS: &[fn(&mut Scenario)] = &[
     |it| it.config.expected_size = None,
     |it| it.config.skip_history = false,
     |it| it.config.limits = Limits::default(),
+    |it| it.config.map_fanout = Config::default().map_fanout,
     |it| it.config.preset = Config::default().preset,
     |it| it.config.max_datagram = Config::default().max_datagram,
     |it| it.config.stall_timeout = Config::default().stall_timeout,

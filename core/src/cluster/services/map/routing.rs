@@ -41,7 +41,7 @@ impl Routing {
         let is_alive = |id| view.get(id).is_some_and(|it| it.state == MemberState::Alive);
         let relays = view.neighbors().filter(|id| is_alive(*id) && view.relays(*id));
         let mut relays = Vec::from_iter(relays.map(|id| (view.zone_of(id), id)));
-        let (own, fanout) = (view.zone_of(view.id()), usize::from(view.config.limits.fanout));
+        let (own, fanout) = (view.zone_of(view.id()), usize::from(view.config.map_fanout));
         // A further hop would save few copies.
         if relays.len() < fanout * fanout && relays.iter().all(|(zone, _)| *zone == own) {
             return Some(Route::default());
