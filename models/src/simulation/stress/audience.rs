@@ -151,9 +151,14 @@ impl Audiences {
         self.unsettled.append(&mut self.joining);
         self.excuse_founder();
         if !std::mem::take(&mut self.joining_seeds).is_empty() {
-            self.is_split = true;
-            self.of.retain(|process, _| self.established.contains(process));
+            self.split();
         }
+    }
+
+    /// The members that are not established may found a cluster of their own.
+    pub(super) fn split(&mut self) {
+        self.is_split = true;
+        self.of.retain(|process, _| self.established.contains(process));
     }
 
     fn excuse_founder(&mut self) {

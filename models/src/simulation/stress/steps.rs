@@ -270,6 +270,17 @@ impl World<'_> {
         }
     }
 
+    /// Whether an outage may hide the founder from a process whose seed, and the seed of that, have never
+    /// joined. To the process, they look like seeds that start together.
+    pub(super) fn is_in_cut_chain(&self, pid: Pid) -> bool {
+        let before = &self.nodes[..self.processes[pid].node];
+        let [_, .., seed_of_seed, seed] = before else { return false };
+        let mut lives = seed.lives.iter().chain(&seed_of_seed.lives);
+        self.scenario.is_chained
+            && self.now < self.unreachable_until
+            && lives.all(|it| !self.processes[*it].was_ready)
+    }
+
     fn address_of(&self, node: usize) -> SocketAddr {
         self.nodes[node].lives.last().map_or(address(node), |it| self.processes[*it].id().address())
     }

@@ -346,6 +346,9 @@ impl<'a> World<'a> {
             (process.was_ready, process.joined) = (true, Some(self.now));
             let waiting = std::mem::take(&mut process.when_ready);
             self.audiences.ready(pid, self.members().collect::<Vec<_>>().into_iter());
+            if self.is_in_cut_chain(pid) {
+                self.audiences.split();
+            }
             self.unchain(pid);
             waiting.into_iter().for_each(|(node, burst)| self.enqueue(node, burst));
         }
