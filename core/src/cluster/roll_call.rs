@@ -36,8 +36,8 @@ impl RollCall {
     }
 
     pub(super) fn review(&mut self, view: &View, transport: &mut Transport) {
-        if view.list().is_some_and(roll_call::is_needed) {
-            self.step(view, transport, Event::Request(Request::Call));
+        if let Some(call) = view.list().and_then(roll_call::needed) {
+            self.step(view, transport, Event::Request(call));
         }
     }
 

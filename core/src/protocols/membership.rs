@@ -40,7 +40,7 @@
 //!   a confirmed suspicion, unless this node's own is about to expire; the member learns of it at once.
 //!   And a node in a minority gossips no failures.
 //! - No member reports itself as suspected or failed. Such a record is the verdict of a failure
-//!   detector beside this one, which a complete node has for the case that most members are silent.
+//!   detector beside this one, which a complete node has for the case that many members are silent.
 //! - If two running nodes have the same address, each claims it until both know of the conflict.
 //!   The later one then stays on the list, and the other returns when that has failed or left.
 //! - A member cannot raise the maximum incarnation number, which only forged records reach. At this
@@ -220,6 +220,11 @@ impl<P: Peer> Membership<P> {
     /// Whether most relays of a failed probe are silent.
     pub(crate) fn lacks_relays(&self) -> bool {
         self.probing.lacks_relays()
+    }
+
+    /// How many members are suspected.
+    pub(crate) fn suspected(&self) -> u32 {
+        self.members.suspected()
     }
 
     /// A hash of the live members.

@@ -1,15 +1,15 @@
-//! A roll call: failure detection when most members are silent.
+//! A roll call: failure detection when many members are silent.
 //!
 //! [SWIM](crate::protocols::membership) probes one member in a period, and relies on the others for the
 //! rest. If most have died, few are left to do that, and without replies from relays Lifeguard slows them down.
 //!
 //! ```text
-//! when most relays of a failed probe are silent, or the last call has found failures
+//! when most relays of a failed probe are silent, many members are suspected, or the last call has found failures
 //!   repeat while a member is silent, or was not called
 //!     call more members: a sample at first, then four times as many, up to a window
 //!     send(PING) to each silent member m; after a miss, also send(RELAY, m) to one that has replied
 //!     wait for a period
-//!     if half of the called members have replied then stop       ▷ SWIM copes with the others
+//!     if half of the called have replied, and few were suspected then stop       ▷ SWIM copes
 //!     if any member has replied, suspect those that have missed `patience` rounds
 //!     declare those failed that have missed the suspicion timeout, too
 //!     if none has replied, wait for some periods                 ▷ This node may be slow, or cut off
@@ -20,7 +20,8 @@
 //! own, and the lists of the other nodes answer them.
 //!
 //! Survivors cannot tell that they are not a cut-off minority. So a [verdict](Verdict::message) of failure is not
-//! gossiped: each survivor comes to its own.
+//! gossiped: each survivor comes to its own. If about half have died, a sample would mislead some survivors, but
+//! the suspicions that the others gossip do not.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -31,6 +32,9 @@ use crate::protocols::membership::{
     self, Kind, MAX_CONFIRMATIONS, Membership, Record, State, suspicion,
 };
 use crate::{Context, Peer, Protocol, Ticks, as_set};
+
+/// So many members are "many", if they are a quarter of all. Our choice: SWIM soon probes fewer.
+const MANY: u32 = 8;
 
 /// The roll calls of one node.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -48,6 +52,8 @@ pub struct RollCall<P: Peer> {
     called: u32,
     /// Whether the call has found a failure. More members may have died meanwhile.
     has_failure: bool,
+    /// Whether this call, or the one after the rest, goes on however many reply.
+    calls_all: bool,
     /// The sequence number of the next probe, counted from the first.
     next: u16,
 }
@@ -77,8 +83,10 @@ pub struct Settings {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Request<P: Peer> {
-    /// A call [is needed](is_needed).
+    /// Calls a sample, and the others unless half reply.
     Call,
+    /// Calls all members.
+    CallAll,
     /// This member has refuted a suspicion.
     Recovered(P),
 }
@@ -104,10 +112,13 @@ pub enum Timer {
     Rest,
 }
 
-/// Whether most relays of a failed probe of this list are silent. Ask once in a period.
+/// The call that this list needs. Ask once in a period.
 #[must_use]
-pub fn is_needed<P: Peer>(list: &Membership<P>) -> bool {
-    list.lacks_relays()
+pub fn needed<P: Peer>(list: &Membership<P>) -> Option<Request<P>> {
+    if list.suspected() >= MANY.max(list.size() / 4) {
+        return Some(Request::CallAll);
+    }
+    list.lacks_relays().then_some(Request::Call)
 }
 
 impl Settings {
@@ -132,8 +143,9 @@ impl<P: Peer> RollCall<P> {
     /// Creates the state without a call.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
-        let (is_busy, uncalled, silent, present, called, has_failure, next) = Default::default();
-        Self { settings, is_busy, uncalled, silent, present, called, has_failure, next }
+        let (is_busy, uncalled, silent, present, called, has_failure, calls_all, next) =
+            Default::default();
+        Self { settings, is_busy, uncalled, silent, present, called, has_failure, calls_all, next }
     }
 
     /// Whether a call is under way. Messages matter only then.
@@ -176,11 +188,11 @@ impl<P: Peer> RollCall<P> {
     }
 
     fn end_round(&mut self, context: &mut Context<'_, P, Self>) {
-        let are_most_present = 2 * self.present.len() as u32 >= self.called;
-        if !are_most_present {
+        let swim_copes = !self.calls_all && 2 * self.present.len() as u32 >= self.called;
+        if !swim_copes {
             self.judge(context);
         }
-        if are_most_present || self.silent.is_empty() && self.uncalled.is_empty() {
+        if swim_copes || self.silent.is_empty() && self.uncalled.is_empty() {
             self.wait(context, self.called.div_ceil(self.settings.sample), Timer::Rest);
             let Self { is_busy, has_failure, next, .. } = *self;
             *self = Self { is_busy, has_failure, next, ..Self::new(self.settings.clone()) };
@@ -235,15 +247,16 @@ impl<P: Peer> Protocol<P> for RollCall<P> {
         match timer {
             Timer::Round => self.end_round(context),
             Timer::Backoff => self.begin_round(context),
-            Timer::Rest if self.has_failure => self.begin_call(context),
+            Timer::Rest if self.has_failure || self.calls_all => self.begin_call(context),
             Timer::Rest => self.is_busy = false,
         }
     }
 
     fn on_request(&mut self, context: &mut Context<'_, P, Self>, request: Request<P>) {
+        self.calls_all |= matches!(request, Request::CallAll);
         match request {
-            Request::Call if self.is_busy => {}
-            Request::Call => self.begin_call(context),
+            Request::Call | Request::CallAll if self.is_busy => {}
+            Request::Call | Request::CallAll => self.begin_call(context),
             Request::Recovered(member) => self.note_present(member),
         }
     }

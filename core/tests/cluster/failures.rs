@@ -66,7 +66,8 @@ fn live(node: &Endpoint) -> usize {
 
 #[test]
 fn the_survivors_detect_a_mass_crash() {
-    for (survivors, count, seconds) in [(3, 23, 20), (3, 50, 20), (10, 100, 20), (1, 20, 60)] {
+    let cases = [(3, 23, 20), (3, 50, 20), (23, 49, 20), (10, 100, 20), (1, 20, 60)];
+    for (survivors, count, seconds) in cases {
         let mut nodes = settled(count);
         let start = nodes.now;
         nodes.suspended = (survivors..count).collect();

@@ -22,7 +22,8 @@ type Seeded = bugs::roll_call::RollCall<ModelPeer>;
 type World<X> = Case<Host<X>, List>;
 
 const SPARED: &str = "a roll call fails no member that a relay reaches, or that refutes";
-const DETECTED: &str = "a roll call fails all crashed members, if they are the majority";
+const DETECTED: &str =
+    "a roll call fails all crashed members, if they are the majority or it calls all";
 const MODEST: &str = "a node that hears no member spreads no suspicion";
 const BOUNDED: &str = "a roll call probes at most a window of members at a time";
 
@@ -35,6 +36,7 @@ pub(super) fn suites() -> Vec<Suite> {
     let refuted_about =
         "a roll call: two of five members have crashed, and one is heard only by gossip";
     let alone_about = "a roll call: all three other members have crashed; the window holds two";
+    let all_about = "a roll call of all members, of which only one in four has crashed";
     vec![
         Suite::new("roll-call-relayed-3", relayed_about, relayed::<Machine>)
             .among_strangers()
@@ -53,6 +55,9 @@ pub(super) fn suites() -> Vec<Suite> {
                 ("calls_all_at_once", BOUNDED),
             ],
         ),
+        Suite::new("roll-call-all-3", all_about, all::<Machine>)
+            .among_strangers()
+            .with_bugs(all::<Seeded>, &[("trusts_every_sample", DETECTED)]),
     ]
 }
 
@@ -68,6 +73,12 @@ fn refuted<X: Protocol<ModelPeer>>() -> World<X> {
 
 fn alone<X: Protocol<ModelPeer>>() -> World<X> {
     world((1, 4), 2, List { refutes: false }, &[DETECTED, MODEST, BOUNDED])
+}
+
+fn all<X: Protocol<ModelPeer>>() -> World<X> {
+    let mut world = world((3, 4), 3, List { refutes: false }, &[SPARED, DETECTED]);
+    world.setting.first_requests = vec![(CALLER, Request::CallAll)];
+    world
 }
 
 fn world<X: Protocol<ModelPeer>>(

@@ -142,6 +142,10 @@ impl<P: Peer> Members<P> {
         self.live
     }
 
+    pub(super) fn suspected(&self) -> u32 {
+        self.suspected
+    }
+
     /// The number of failed members.
     #[must_use]
     pub fn failed(&self) -> u32 {

@@ -47,4 +47,11 @@ pub(super) const BUGS: &[Bug] = &[
         right: "Request::Recovered(member) => self.note_present(member),",
         wrong: "Request::Recovered(_) => {}",
     },
+    Bug {
+        name: "trusts_every_sample",
+        thought: "if half reply, the others gossip the failures",
+        file: ROLL_CALL,
+        right: "!self.calls_all && 2",
+        wrong: "2",
+    },
 ];

@@ -96,8 +96,8 @@ impl Detector for Rumormill {
                 Timer::List(timer) => self.step(now, Event::Timer(timer), outputs),
                 Timer::Call(timer) => self.step_call(now, Event::Timer(timer), outputs),
             }
-            if roll_call::is_needed(&self.node.protocol) {
-                self.step_call(now, Event::Request(Request::Call), outputs);
+            if let Some(call) = roll_call::needed(&self.node.protocol) {
+                self.step_call(now, Event::Request(call), outputs);
             }
         }
     }
