@@ -182,7 +182,7 @@ fn searches() {
         }
     };
     let hash = hash_over_views(&Search::new(common::searching()), ask);
-    assert_eq!(hash, 0x99ca_987b_2790_bf3d, "{hash:#018x}");
+    assert_eq!(hash, 0xbbb8_391b_93b8_e12c, "{hash:#018x}");
 }
 
 #[test]
