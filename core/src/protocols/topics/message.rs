@@ -2,6 +2,7 @@
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
+use core::cmp::Ordering;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -45,7 +46,7 @@ pub enum Message {
 }
 
 /// A message of the application on one link.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Publication {
     pub(super) head: Head,
     pub(super) topic: Subject,
@@ -53,6 +54,25 @@ pub struct Publication {
     pub(super) count: u64,
     /// It ends the encoding, without a length.
     pub payload: Bytes,
+}
+
+// Not derived: the order is public, and must not depend on the layout of the private fields.
+impl Ord for Publication {
+    fn cmp(&self, other: &Self) -> Ordering {
+        let Self { head, topic, count, payload } = self;
+        (head, topic, payload, count).cmp(&(
+            &other.head,
+            &other.topic,
+            &other.payload,
+            &other.count,
+        ))
+    }
+}
+
+impl PartialOrd for Publication {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
 }
 
 /// What differs between the copies of a publication.
