@@ -1,5 +1,6 @@
 //! Reads and writes of the replicated map for clients.
 
+#[cfg(unix)]
 mod prefix;
 
 use std::time::Duration;
