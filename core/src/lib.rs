@@ -5,7 +5,7 @@
 //!
 //! [`Endpoint`](cluster::Endpoint) is a complete node: SWIM membership, reliable broadcast, delivery
 //! confirmation and encryption. You provide the socket and the clock; its documentation has the
-//! event loop. With tokio, use `Cluster` of `rumormill_tokio`, which provides both.
+//! event loop. With tokio, use `rumormill::Cluster`, which provides both.
 //!
 //! ```
 //! # use rumormill_core as rumormill;

@@ -7,7 +7,7 @@
 //! | of a hosted protocol | on that path, in a [`Lane`] of its own |
 //! | probes, confirmations, polls, digests, the life cycle | in a datagram of its own, which never waits |
 //!
-//! Release f6fc386 and the low-level API have no paths. So a peer gets the messages of the trees in
+//! Early 0.1.0 and the low-level API have no paths. So a peer gets the messages of the trees in
 //! datagrams, paced only by its credit, until it has shown that it has paths: by joining, or by its
 //! answer to a [`hello`].
 

@@ -28,11 +28,11 @@ pub(crate) struct Arguments {
 }
 
 /// The known differences from traces of earlier releases.
-const CHANGES: &str = "a trace of release f6fc386 differs where the node has changed since: it announces unchanged tags at \
-    once, accepts the messages of a node with a slightly different --max-datagram, raises its credit on slow links, \
-    and names recent streams in every digest; and in an overlay, unlike 83baa90 too, it sends a search to a seed that \
-    has not answered only if the other neighbours are too few; and unlike 0.1.1 too, it counts how often the walk \
-    of a search returns";
+const CHANGES: &str = "a trace of an earlier release differs where the node has changed since. Unlike early 0.1.0, it \
+    announces unchanged tags at once, accepts the messages of a node with a slightly different --max-datagram, raises \
+    its credit on slow links, and names recent streams in every digest. Unlike 0.1.0, in an overlay it sends a search \
+    to a seed that has not answered only if the other neighbours are too few. Unlike 0.1.1, it counts how often the \
+    walk of a search returns";
 
 #[derive(Serialize)]
 struct Report {

@@ -2,7 +2,7 @@
 //! for each capability in hexadecimal. A member with a zone or a memory limit appends its zone, which may be empty, and
 //! then `leaf` if it has the limit: `0.1.2/7f/eu-west-1a/leaf`. Later releases may append further fields.
 //!
-//! A member without the tag has none of them, as release f6fc386. But the tag never displaces those of the application,
+//! A member without the tag has none of them, as early 0.1.0. But the tag never displaces those of the application,
 //! so nothing is known of a member that has no space for it, or uses its key.
 
 use alloc::format;
@@ -108,7 +108,7 @@ pub(super) fn read<'a>((key, text): (&str, &'a str)) -> Option<(&'a str, u64)> {
 }
 
 impl Member {
-    /// The version of rumormill that it runs. Release f6fc386 announces none, and neither does a member whose name and
+    /// The version of rumormill that it runs. Early 0.1.0 announces none, and neither does a member whose name and
     /// tags take more than 160 bytes.
     #[must_use]
     pub fn release(&self) -> Option<&str> {

@@ -301,7 +301,7 @@ impl<P: Peer> Lifecycle<P> {
         match process.weigh(recall) {
             Evidence::Enough => context.notify(Notice::Accepted { as_complete: false }),
             Evidence::Against => context.notify(Notice::OtherCluster(from)),
-            // Release f6fc386 sends no name, and answers no inquiry.
+            // Early 0.1.0 sends no name, and answers no inquiry.
             Evidence::Open if recall.name.is_none() && self.seeds.has_just_started() => {}
             Evidence::Open if recall.name.is_none() => {
                 context.notify(Notice::Accepted { as_complete: false });

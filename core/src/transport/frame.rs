@@ -1,6 +1,6 @@
 //! The messages between endpoints: those of the machine, and those of the components beside it.
 //!
-//! The first byte selects the layer. Release f6fc386 drops an [`Extension`] with a warning, so one is
+//! The first byte selects the layer. Early 0.1.0 drops an [`Extension`] with a warning, so one is
 //! sent only in reply to a later release, on request of the application, or to reach a silent member.
 
 use bytes::Bytes;

@@ -112,7 +112,7 @@ impl Exploration {
         Execution::through(world, &self.classes(run), run.back_to, IdleTimers::All).map(Some)
     }
 
-    /// Like [`execution`](Self::execution), in the wording of releases a06805c and f6fc386.
+    /// Like [`execution`](Self::execution), in the wording of the releases up to early 0.1.0.
     #[doc(hidden)]
     pub fn story<X: Protocol<ModelPeer>, A: Application<X>>(
         &self,

@@ -17,7 +17,7 @@ use crate::cluster::{
 use crate::node::Sent;
 use crate::reach::{DeliveryRequirement, Millionths, Outcome, Reach};
 
-/// The delivery requirement of a message or a write. Fields that release f6fc386 lacks are written only if they are set.
+/// The delivery requirement of a message or a write. Fields that early 0.1.0 lacks are written only if they are set.
 #[derive(Clone, PartialEq, Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Confirmation {

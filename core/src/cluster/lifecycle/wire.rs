@@ -3,7 +3,7 @@
 //! | message or request | bytes |
 //! |---|---|
 //! | `Announce` | a ping with the number 65535, and the sender's record |
-//! | `Status` | an extension. Release f6fc386 acknowledges the ping; a digest says that it has joined. |
+//! | `Status` | an extension. Early 0.1.0 acknowledges the ping; a digest says that it has joined. |
 //! | `Fetch`, `Page` | the list's request for its first page, with the sender's record; a page |
 //! | `Recall` | the list's update with one failed record, or its request with a second record |
 //! | `Inquiry`, `Vouch` | extensions |

@@ -1,6 +1,6 @@
 //! Names the sender of a datagram whose source address does not.
 //!
-//! An envelope is the magic `"rv"`, a byte of flags, an [address](write_address), and the datagram. Release f6fc386
+//! An envelope is the magic `"rv"`, a byte of flags, an [address](write_address), and the datagram. Early 0.1.0
 //! drops it without a warning. It is not authenticated, just as a source address is not: the handshake validates the
 //! address, and the session the datagram.
 

@@ -29,7 +29,7 @@ use serde::{Deserialize, Serialize};
 /// An attempt to reach the process that was at an address.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Recall {
-    /// Its name; `None` from release f6fc386.
+    /// Its name; `None` from early 0.1.0.
     pub name: Option<String>,
     /// Whether the sender only remembers it, and does not list it as failed.
     pub is_remembered: bool,

@@ -1,7 +1,7 @@
 //! The messages of [stability](super::stability), encoded as values of [`Message::Want`] that no
 //! child sends.
 //!
-//! [`Message`] is released, and cannot gain variants. Release f6fc386 reads a poll as a request for
+//! [`Message`] is released, and cannot gain variants. Early 0.1.0 reads a poll as a request for
 //! segments that it does not have. It replies with a digest entry, which gives the origin what it
 //! needs.
 

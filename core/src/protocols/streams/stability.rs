@@ -8,7 +8,7 @@
 //! every period, for each member that lacks polled segments
 //!   send(HEADS) to it if it has made no progress for two periods  ▷ It may then subscribe here
 //!   leave it behind if it has not reported for `patience` periods
-//! function Report(q, next)                   ▷ Also a digest of release f6fc386, if it shows progress
+//! function Report(q, next)                   ▷ Also a digest of early 0.1.0, if it shows progress
 //!   next[q] ← next; q is not left behind
 //! ```
 //!

@@ -1,4 +1,4 @@
-//! The serialised form of [`Streams`]. Without stability it is that of release f6fc386, whose traces contain it.
+//! The serialised form of [`Streams`]. Without stability it is that of early 0.1.0, whose traces contain it.
 
 use alloc::vec::Vec;
 

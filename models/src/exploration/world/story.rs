@@ -1,4 +1,4 @@
-//! Executions in the wording of releases a06805c and f6fc386, whose programs compare the lines.
+//! Executions in the wording of the releases up to early 0.1.0, whose programs compare the lines.
 
 use rumormill_core::trace::Title;
 use rumormill_core::{Node, Protocol};

@@ -11,7 +11,7 @@
 //! Only the node that is behind can see a time from the future. Its request makes the other one measure,
 //! too. Nodes whose clocks agree send nothing.
 //!
-//! Both messages are acknowledgements for [`NO_WRITER`], which release 83baa90 ignores without a warning.
+//! Both messages are acknowledgements for [`NO_WRITER`], which release 0.1.0 ignores without a warning.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::time::Duration;
