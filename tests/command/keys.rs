@@ -96,7 +96,8 @@ fn nodes_with_the_key_understand_each_other_and_others_are_reported() {
     a.says_aside("that is not encrypted; give all nodes of the cluster the same key");
     stranger.hears(b"an intruder\n");
     stranger.says_aside("waiting for a peer");
-    stranger.end("TERM");
+    let log = stranger.end("TERM").err;
+    assert!(log.contains(" datagrams sent") && !log.contains(" 0 datagrams sent"), "{log}");
     b.hears(b"from b\n");
     c.says("from b");
     c.hears(b"from c\n");
