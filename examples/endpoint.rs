@@ -1,7 +1,7 @@
 //! A member without tokio: it sends the lines of its input, prints what arrives, and then leaves.
 use std::sync::mpsc::{TryRecvError, sync_channel};
 use std::time::{Duration, Instant, UNIX_EPOCH};
-use std::{env, fs, io, net::UdpSocket, thread};
+use std::{env, fs, io, net::ToSocketAddrs, net::UdpSocket, thread};
 
 use rumormill::cluster::{Endpoint, Event::*, Output::Event, Requirement};
 use rumormill::{Epoch, SocketPeer, bytes::Bytes};
@@ -11,14 +11,14 @@ const MS: Duration = Duration::from_millis(1);
 pub(crate) fn main() -> Result<(), Box<dyn std::error::Error>> {
     let (socket, start) = (UdpSocket::bind("127.0.0.1:0")?, Instant::now());
     let id = SocketPeer::new(socket.local_addr()?, Epoch(UNIX_EPOCH.elapsed()?.as_millis() as u64));
-    let seed = env::var("SEED").unwrap_or("127.0.0.1:7101".into()).parse()?;
-    let (keys, mut entropy) = (fs::read_to_string("group.key")?.parse()?, [0; 32]);
+    let seeds = env::var("SEED").unwrap_or("localhost:7101".into()).to_socket_addrs()?;
+    let keys = fs::read_to_string("group.key").map_err(|error| format!("group.key: {error}"))?;
+    let (mut waiting, mut buffer, mut entropy) = (None, [0; 1 << 16], [0; 32]);
     getrandom::fill(&mut entropy)?;
-    let builder = Endpoint::builder().seeds([seed]).keys(keys);
+    let builder = Endpoint::builder().seeds(seeds.filter(|it| it.is_ipv4())).keys(keys.parse()?);
     let mut node = builder.start(id, &entropy, start.elapsed())?;
     let (input, lines) = sync_channel(1);
     thread::spawn(move || io::stdin().lines().try_for_each(|it| input.send(it.map(Bytes::from))));
-    let (mut waiting, mut buffer) = (None, [0; 1 << 16]);
     while let Some(deadline) = node.poll_timeout() {
         let wait = deadline.saturating_sub(start.elapsed());
         socket.set_read_timeout(Some(wait.clamp(MS, 10 * MS)))?; // The input is polled, too.
@@ -48,8 +48,8 @@ pub(crate) fn main() -> Result<(), Box<dyn std::error::Error>> {
                     node.keys_stored(now, keys.ids());
                 }
                 Event(Warning(warning)) => eprintln!("{warning}"),
-                // Subscriptions, watches, queries and replies arrive here, too.
-                other => eprintln!("{other:?}"),
+                Event(Joined(member)) => eprintln!("{member} has joined"),
+                _ => {} // Subscriptions, watches, queries and replies arrive here, too.
             }
         }
         while let Some(transmit) = node.poll_transmit(1) {
