@@ -97,7 +97,7 @@ fn nodes_with_the_key_understand_each_other_and_others_are_reported() {
     stranger.hears(b"an intruder\n");
     stranger.says_aside("waiting for a peer");
     let log = stranger.end("TERM").err;
-    assert!(log.contains(" datagrams sent") && !log.contains(" 0 datagrams sent"), "{log}");
+    assert!(log.contains(" for handshakes)") && !log.contains("sent (0 for handshakes)"), "{log}");
     b.hears(b"from b\n");
     c.says("from b");
     c.hears(b"from c\n");

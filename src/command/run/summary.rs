@@ -54,10 +54,13 @@ pub(super) fn print(
 /// Prints the counters of the node. Those of dropped messages are printed only if they are not zero.
 fn sum_up(metrics: &Metrics, asked: Asked) {
     let Counters { incoming, outgoing, work } = &metrics.counters;
-    // With handshakes, which are all that a node sends while no seed answers.
-    let sent = count(outgoing.sent + outgoing.greetings);
-    let received = count(incoming.accepted + incoming.greetings);
-    let mut line = format!("{sent} datagrams sent, {received} received");
+    let mut line = format!(
+        "{} datagrams sent ({} for handshakes), {} received ({} for handshakes)",
+        count(outgoing.sent + outgoing.greetings),
+        count(outgoing.greetings),
+        count(incoming.accepted + incoming.greetings),
+        count(incoming.greetings),
+    );
     for (number, what) in [
         (outgoing.failures.total() + outgoing.too_long, "not sent"),
         (incoming.refused.total(), "refused"),
