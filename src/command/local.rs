@@ -36,8 +36,15 @@ const REUSE: Duration = Duration::from_secs(2);
 #[derive(Args)]
 pub(super) struct Target {
     /// The advertised address of the local node; needed if this user runs several nodes on this host
-    #[arg(long, value_name = "HOST:PORT", global = true)]
+    #[arg(long, value_name = "HOST:PORT", global = true, value_parser = parse_node)]
     node: Option<Seed>,
+}
+
+/// A bare word may be a host without its port, or the name of a member.
+fn parse_node(text: &str) -> Result<Seed, String> {
+    let is_word = text.starts_with(char::is_alphabetic) && !text.contains(':');
+    let hint = if is_word { "; a node is selected by its address, not by its --name" } else { "" };
+    text.parse::<Seed>().map_err(|error| format!("{error}{hint}"))
 }
 
 /// A connection to a node's control socket.

@@ -239,6 +239,8 @@ fn the_node_is_chosen_by_its_address_and_dead_sockets_are_removed() {
     assert!(named.out.starts_with(&at_b), "{named:?}");
     let missing = nodes.ask(&["members", "--node", "127.0.0.1:1"], "");
     assert!(missing.error().contains("no node of this user runs at 127.0.0.1:1"), "{missing:?}");
+    let by_name = nodes.ask(&["members", "--node", "db-1"], "");
+    assert!(by_name.err.contains("by its address, not by its --name"), "{by_name:?}");
     // It is killed.
     drop(b);
     assert!(nodes.socket(&at_b).exists());
