@@ -62,7 +62,7 @@ mod simulate;
 mod stats;
 #[cfg(unix)]
 mod status;
-#[cfg(feature = "command")]
+#[cfg(feature = "stress")]
 mod stress;
 #[cfg(unix)]
 mod subscribe;
@@ -136,7 +136,7 @@ pub(crate) enum Command {
     Explore(explore::Arguments),
     #[cfg(feature = "command")]
     Simulate(Box<simulate::Arguments>),
-    #[cfg(feature = "command")]
+    #[cfg(feature = "stress")]
     Stress(stress::Arguments),
     #[cfg(feature = "command")]
     Demo(demo::Arguments),
@@ -183,7 +183,7 @@ impl Command {
             Self::Exact(arguments) => exact::run(&arguments),
             #[cfg(feature = "command")]
             Self::Simulate(arguments) => simulate::run(&arguments),
-            #[cfg(feature = "command")]
+            #[cfg(feature = "stress")]
             Self::Stress(arguments) => stress::run(&arguments),
             #[cfg(feature = "command")]
             Self::Explore(arguments) => explore::run(&arguments),

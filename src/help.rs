@@ -61,8 +61,8 @@ pub(crate) fn grouped(command: Command) -> Command {
     command.before_help(groups).help_template(template)
 }
 
-/// Whether only the feature `command` has this subcommand.
-pub(crate) fn needs_all_features(subcommand: &str) -> bool {
+/// Whether the feature `cli` alone lacks this subcommand.
+pub(crate) fn needs_more_features(subcommand: &str) -> bool {
     let [_of_nodes, others @ ..] = GROUPS;
     others.iter().any(|(_, names)| names.contains(&subcommand))
 }

@@ -6,7 +6,7 @@ use clap::error::ErrorKind;
 use clap::{Command, FromArgMatches};
 use rumormill::node::KeyRing;
 
-use crate::help::needs_all_features;
+use crate::help::needs_more_features;
 
 /// Parses the arguments of the process.
 pub(crate) fn parse<A: FromArgMatches>(mut command: Command) -> Result<A, clap::Error> {
@@ -25,7 +25,7 @@ pub(crate) fn parse<A: FromArgMatches>(mut command: Command) -> Result<A, clap::
 /// The subcommand that is asked for, if the features of this build leave it out.
 fn left_out<'a>(command: &Command, arguments: &'a [OsString]) -> Option<&'a str> {
     let name = arguments.iter().skip(1).find(|it| *it != "help")?.to_str()?;
-    (needs_all_features(name) && command.find_subcommand(name).is_none()).then_some(name)
+    (needs_more_features(name) && command.find_subcommand(name).is_none()).then_some(name)
 }
 
 /// Joins `--nodes -5` to `--nodes=-5`. Otherwise `-5` would be refused as an unknown flag, and not for its range.

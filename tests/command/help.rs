@@ -14,6 +14,8 @@ fn expected() -> Vec<(&'static str, &'static str)> {
         groups.push(("Check protocols", "check exact explore"));
         groups.push(("Simulate", "simulate stress"));
         groups.push(("Try it on this host", "demo cluster"));
+    } else if cfg!(feature = "stress") {
+        groups.push(("Simulate", "stress"));
     }
     groups.push(("Other", "completions help"));
     groups

@@ -13,7 +13,7 @@ fn every_subcommand_explains_itself() {
     for subcommand in ["demo", "check", "simulate", "explore", "run", "search", "replay"] {
         let help = finish(&[subcommand, "--help"]);
         if is_left_out(subcommand) {
-            assert!(help.error().contains("unrecognized subcommand"), "{help:?}");
+            assert!(help.error().contains("with its default features"), "{help:?}");
             continue;
         }
         assert_eq!((help.code, &help.err[..]), (Some(0), ""));

@@ -215,6 +215,7 @@ def main() -> int:
     """Tries the given bugs, or all."""
     seed()
     build = ["cargo", "build", "--locked", "--quiet", "--target-dir", str(COPY.parent)]
+    build += ["--no-default-features", "--features", "cli,stress"]
     subprocess.run(build, cwd=COPY, env=os.environ | {"RUSTFLAGS": "-Awarnings"}, check=True)
     found = [is_found(name) for name in sys.argv[1:] or BUGS]
     return int(not all(found))
