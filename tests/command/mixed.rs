@@ -383,8 +383,9 @@ fn a_hosted_protocol_runs_beside_a_released_node_and_sends_it_nothing_new() -> R
         let b = node.join().await?.protocol::<Counter<_>>("counter")?;
         a.request(Add(2)).await?;
         assert_eq!(timeout(LIMIT, b.notices().next()).await?, Some(Ok(2)));
-        let is_today = released() == fs::canonicalize(THIS_COMMAND)?;
-        let reason = if is_today { Exclusion::NotHosted } else { Exclusion::Unsupported };
+        // Hosting came in one release with this flag.
+        let can_host = accepts(&released(), &["run", "--zone", "a"]);
+        let reason = if can_host { Exclusion::NotHosted } else { Exclusion::Unsupported };
         assert_eq!(Vec::from_iter(a.status().others.iter().map(|it| it.1)), [reason]);
         Result::Ok(())
     })?;

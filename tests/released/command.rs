@@ -15,7 +15,8 @@ const FLAGS: &str = concat!(
     include_str!("flags.txt"),
     include_str!("f6fc386/flags.txt"),
     include_str!("83baa90/flags.txt"),
-    include_str!("854c48c/flags.txt")
+    include_str!("854c48c/flags.txt"),
+    include_str!("f4a24b13/flags.txt")
 );
 
 /// One field for each line, after the name of its document, with the type of its value.
@@ -23,7 +24,8 @@ const FIELDS: &str = concat!(
     include_str!("fields.txt"),
     include_str!("f6fc386/fields.txt"),
     include_str!("83baa90/fields.txt"),
-    include_str!("854c48c/fields.txt")
+    include_str!("854c48c/fields.txt"),
+    include_str!("f4a24b13/fields.txt")
 );
 
 /// `--help` ends a command once the flags before it are read.

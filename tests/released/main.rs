@@ -3,7 +3,7 @@
 //!
 //! The programs use the public items of that version and no others; whatever they need must stay, if
 //! only as a deprecated alias. The files below `data` are as that version wrote them. `flags.txt` and
-//! `fields.txt` list what its command takes and prints. `f6fc386`, `83baa90` and `854c48c` have
+//! `fields.txt` list what its command takes and prints. The folders named after commits have
 //! the same for the later releases.
 #![cfg(unix)]
 #![allow(deprecated, reason = "a renamed item stays under its old name")]
@@ -24,6 +24,8 @@ mod process;
 mod release_83baa90;
 #[path = "854c48c/mod.rs"]
 mod release_854c48c;
+#[path = "f4a24b13/mod.rs"]
+mod release_f4a24b13;
 mod simulating;
 mod stored;
 mod suites;

@@ -5,7 +5,7 @@ mod checking;
 mod cluster;
 mod endpoint;
 #[macro_use]
-mod shapes;
+pub(crate) mod shapes;
 pub(crate) mod stored;
 
 use std::path::PathBuf;

@@ -4,7 +4,8 @@
 macro_rules! calls {
     ($name:ty { $($call:ident($($argument:ty),*) $(.$then:tt $(($($more:ty)?))?)? $(-> $result:ty)?;)* }) => {
         const _: () = {
-            use super::{any, is_send};
+            use crate::f6fc386::shapes::any;
+            use crate::release_83baa90::shapes::is_send;
             type This = $name;
             $(let _ = || is_send(async {
                 let _: or_unit!($($result)?) =
@@ -51,6 +52,4 @@ mod endpoint;
 mod map;
 mod services;
 
-use crate::f6fc386::shapes::any;
-
-fn is_send(_: impl Send) {}
+pub(crate) fn is_send(_: impl Send) {}

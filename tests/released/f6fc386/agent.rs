@@ -110,12 +110,14 @@ impl Pair {
     }
 
     pub(crate) fn has_every_metric(&self, released: &str) -> Result {
-        let metrics = self.fetch("GET /metrics", "")?;
-        let is_missing = |released: &&str| !metrics.lines().any(|line| line.starts_with(released));
-        let missing: Vec<_> = released.lines().filter(is_missing).collect();
-        assert!(missing.is_empty(), "{missing:#?}");
-        Ok(())
+        self.fetch("GET /metrics", "").map(|metrics| has_every_metric(&metrics, released))
     }
+}
+
+pub(crate) fn has_every_metric(metrics: &str, released: &str) {
+    let is_missing = |released: &&str| !metrics.lines().any(|line| line.starts_with(released));
+    let missing: Vec<_> = released.lines().filter(is_missing).collect();
+    assert!(missing.is_empty(), "{missing:#?}");
 }
 
 #[test]
