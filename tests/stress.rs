@@ -1,6 +1,4 @@
 //! `rumormill stress`. It keeps all processors busy, so it does not run beside the tests that use sockets.
-//!
-//! The ignored tests are a step of `.ci/run`.
 
 use std::process::Command;
 
@@ -15,14 +13,19 @@ fn stress(arguments: &[&str]) -> String {
     out
 }
 
-/// `.ci/full` runs more seeds, and finds seeded bugs with them.
 #[test]
-#[ignore = "takes minutes: .ci/run stress"]
+#[ignore = "takes minutes; `.ci/full stress` runs it"]
 fn no_seed_violates_an_invariant_and_every_fault_occurs() {
     let report: Value = serde_json::from_str(&stress(&["--json"])).expect("a document");
     assert_eq!(report["runs"], 1000);
     let counts = report["coverage"].as_object().expect("counters");
     assert!(counts.len() > 30 && counts.values().all(|count| count != 0), "{report:#}");
+}
+
+#[test]
+#[ignore = "slow; `.ci/run stress` runs it"]
+fn the_first_two_hundred_seeds_violate_no_invariant() {
+    assert!(stress(&["--runs", "200"]).ends_with("no violation in 200 runs\n"));
 }
 
 #[test]
@@ -40,6 +43,7 @@ fn duplicates_do_not_multiply_the_walks_of_a_search() {
 }
 
 #[test]
+#[ignore = "slow; `.ci/run slow` runs it"]
 fn the_same_seeds_give_the_same_runs_on_any_number_of_threads() {
     let run = |seed, threads| stress(&["--runs", "20", "--seed", seed, "--threads", threads]);
     let first = run("1", "1");
@@ -47,9 +51,8 @@ fn the_same_seeds_give_the_same_runs_on_any_number_of_threads() {
     assert!(first == run("1", "2") && first != run("2", "1"));
 }
 
-/// `.ci/full` places two.
 #[test]
-#[ignore = "takes minutes: .ci/run stress"]
+#[ignore = "takes minutes; `.ci/full stress` runs it"]
 fn no_placement_of_one_fault_violates_an_invariant() {
     let report: Value =
         serde_json::from_str(&stress(&["--faults", "1", "--json"])).expect("a document");

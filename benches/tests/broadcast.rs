@@ -30,6 +30,7 @@ fn thirty_senders_miss_nothing_under_loss() {
 }
 
 #[test]
+#[ignore = "slow; `.ci/run slow` runs it"]
 fn more_long_messages_at_once_than_a_store_holds_all_arrive() {
     let mut testbed = local(20, 1);
     // The messages end together, so the nodes discard segments until their applications catch up.
@@ -52,6 +53,7 @@ fn a_slow_reader_slows_the_sender_and_misses_nothing() {
 }
 
 #[test]
+#[ignore = "slow; `.ci/run slow` runs it"]
 fn a_member_that_stops_reading_or_crashes_harms_no_other() {
     for seed in 0..3 {
         let mut testbed = local(12, seed);

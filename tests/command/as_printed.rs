@@ -17,6 +17,7 @@ fn files(folder: &Path) -> BTreeMap<String, Vec<u8>> {
 }
 
 #[test]
+#[ignore = "slow; `.ci/run slow` runs it"]
 fn the_runs_in_the_book_are_those_that_it_finds_and_replay() {
     let written = folder("as-printed");
     let path = written.to_str().expect("a path of ASCII");

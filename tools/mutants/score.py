@@ -142,7 +142,7 @@ def passes(program: Path, test: str, mutant: int, seconds: float) -> bool:
         resource.setrlimit(resource.RLIMIT_AS, (MEMORY, MEMORY))
         resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
 
-    command = [str(program), "--exact", test, "--test-threads=1"]
+    command = [str(program), "--exact", test, "--include-ignored", "--test-threads=1"]
     environment = PROPTEST | {"MUTANT": str(mutant)}
     done = subprocess.run(command, cwd=COPY, env=environment, capture_output=True, preexec_fn=limit)
     return done.returncode == 0

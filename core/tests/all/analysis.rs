@@ -70,6 +70,7 @@ fn several_targets_push_faster() {
 
 /// The figures of push are exact, the others were measured.
 #[test]
+#[ignore = "slow; `.ci/run slow` runs it"]
 fn losses_delay_each_mode() {
     let table = [
         (Mode::Push, 0.05, 18.83, 0.006),

@@ -75,6 +75,7 @@ fn consequences(trace: &[u8]) -> Vec<bool> {
 /// A flipped bit in the input of a machine may give another valid run, for example in a payload
 /// that the machine has seen before. In its behaviour it never does.
 #[test]
+#[ignore = "slow; `.ci/run slow` runs it"]
 fn flipped_bits_are_detected_and_harmless() {
     let trace = broadcasting(1, 120);
     let noticed_for_sure = consequences(&trace);

@@ -10,6 +10,7 @@ use tokio::time::sleep;
 use crate::support::*;
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow; `.ci/run slow` runs it"]
 async fn an_expected_size_outlasts_the_memory_of_failed_members() -> Result {
     let network = MemoryNetwork::new(1);
     let builder =

@@ -198,6 +198,7 @@ fn machines_lump_to_the_chain(nodes: Nodes, mode: Mode, fanout: u8) {
 }
 
 #[test]
+#[ignore = "slow; `.ci/run slow` runs it"]
 fn sound_machines_lump_to_the_chain() {
     for mode in MODES {
         for size in 2..=6 {
@@ -207,6 +208,7 @@ fn sound_machines_lump_to_the_chain() {
 }
 
 #[test]
+#[ignore = "slow; `.ci/run slow` runs it"]
 fn machines_with_two_targets_lump_to_the_chain() {
     for mode in MODES {
         for size in 3..=5 {
@@ -220,6 +222,7 @@ fn tenth() -> Bias {
 }
 
 #[test]
+#[ignore = "slow; `.ci/run slow` runs it"]
 fn machines_with_lost_messages_lump_to_the_chain() {
     for mode in MODES {
         for size in 2..=4 {
@@ -230,6 +233,7 @@ fn machines_with_lost_messages_lump_to_the_chain() {
 }
 
 #[test]
+#[ignore = "slow; `.ci/run slow` runs it"]
 fn machines_of_which_some_crashed_lump_to_the_chain() {
     for mode in MODES {
         for (size, crashed, fanout) in [(4, 1, 1), (5, 2, 1), (6, 1, 1), (5, 1, 2)] {

@@ -179,6 +179,7 @@ const PUBLISHED: [Row; 3] = [
 
 /// A false alarm has probability below 2e-4, and the seed is fixed.
 #[test]
+#[ignore = "slow; `.ci/run slow` runs it"]
 fn a_row_of_each_table_comes_out_as_published() {
     for row in &PUBLISHED {
         assert_eq!(deviations(row, 100, 1), [""; 0]);
@@ -187,6 +188,7 @@ fn a_row_of_each_table_comes_out_as_published() {
 
 /// What the text of the paper says of pushes: k useless contacts in all. Its Table 1 says otherwise.
 #[test]
+#[ignore = "slow; `.ci/run slow` runs it"]
 fn a_counter_that_is_never_reset_is_not_that_of_the_first_table() {
     let row = Row { removal: Removal::CounterWithoutReset, ..PUBLISHED[0] };
     assert_eq!(deviations(&row, 100, 1), ["residue", "traffic"]);

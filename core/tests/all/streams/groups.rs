@@ -119,6 +119,7 @@ fn a_newcomer_receives_what_is_sent_from_now_on() {
 
 /// A long message is taken only if there is room for the whole of it. The store has room for all.
 #[test]
+#[ignore = "slow; `.ci/run slow` runs it"]
 fn long_messages_from_all_processes_arrive() {
     for (size, store) in [(10, 16_384), (30, 32_768)] {
         let mut group = Group::new(size, Settings { store, ..settings() }, LOSSY, 8);

@@ -163,6 +163,33 @@ impl Scenario {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::simulation::stress::Coverage;
+
+    /// `.ci/full stress` covers all scripts.
+    fn survives_each_fault(name: &str, success: &str) {
+        let (_, script) = scripts().into_iter().find(|it| it.0 == name).expect("a script");
+        let mut coverage = Coverage::default();
+        for scenario in with_one_fault(&script) {
+            let run = scenario.run();
+            assert_eq!(run.violation, None, "{}", scenario.shrink());
+            coverage += &run.coverage;
+        }
+        for kind in ["datagrams lost", "datagrams dropped by a partition", "crashes", success] {
+            assert!(coverage.counts().any(|it| it.0 == kind && it.1 > 0), "no {kind}");
+        }
+    }
+
+    #[test]
+    #[ignore = "slow; `.ci/run stress` runs it"]
+    fn a_write_survives_each_fault() {
+        survives_each_fault("write", "writes confirmed as stored");
+    }
+
+    #[test]
+    #[ignore = "slow; `.ci/run stress` runs it"]
+    fn a_publication_survives_each_fault() {
+        survives_each_fault("publish", "publications confirmed");
+    }
 
     #[test]
     fn a_fault_of_a_datagram_strikes_once_and_changes_nothing_before_it() {

@@ -89,7 +89,16 @@ fn check(suites: &[Suite]) -> Vec<Report> {
     reports
 }
 
+/// The name of a suite begins with that of its protocol.
 #[test]
+fn the_first_suite_of_each_protocol_holds() {
+    let (mut suites, mut protocols) = (default_suites().1, BTreeSet::new());
+    suites.retain(|suite| protocols.insert(first_word(&suite.name).to_owned()));
+    assert!(check(&suites).len() >= 30);
+}
+
+#[test]
+#[ignore = "slow; `.ci/run slow` runs it"]
 fn the_quick_suites_hold_and_every_property_catches_a_bug_in_them() {
     let (slow, quick) = default_suites();
     let reports = check(&quick);

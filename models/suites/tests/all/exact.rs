@@ -15,6 +15,7 @@ fn report(suite: &str, runs: u32, seed: u64) -> ExactReport {
 
 /// There are up to 100 intervals, so a fresh seed fails with a probability of at most 10 %.
 #[test]
+#[ignore = "slow; `.ci/run slow` runs it"]
 fn every_interval_contains_the_exact_answer() {
     let suites = [
         ("reference-anonymous-3", "push gossip in rounds"),

@@ -44,6 +44,7 @@ fn fractions_are_equal() {
 
 /// Every trial of the quick table fails with another machine.
 #[test]
+#[ignore = "slow; `.ci/run slow` runs it"]
 fn other_machines_are_found_out() {
     for trial in quick_trials() {
         let mut other = trial.clone();

@@ -23,6 +23,7 @@ fn spread(fanout: u8, seed: u64) -> Vec<f64> {
 /// the jittered period at N = 100: a false alarm has probability below 1e-4, and the seeds are
 /// fixed. The published values are means of many runs themselves, to three decimals.
 #[test]
+#[ignore = "slow; `.ci/run slow` runs it"]
 fn unsynchronised_periods_take_as_long_as_published() {
     const RUNS: u64 = 1000;
     for (fanout, half, most) in [(1, 4.615, 8.754), (2, 2.384, 4.445), (3, 1.674, 3.041)] {

@@ -163,6 +163,7 @@ fn churn_stops_and_starts_the_configured_share() {
 /// independent program computed from the chain of infect-and-die. 4.5 standard errors: a false
 /// alarm has probability below 1e-5.
 #[test]
+#[ignore = "slow; `.ci/run slow` runs it"]
 fn the_coverage_with_losses_is_the_exact_one() {
     let coverage = |seed| {
         let mut setting = broadcast(1000, 4);
