@@ -82,7 +82,7 @@ fn argument_row(argument: &Arg) -> [String; 2] {
 
 /// A table of two columns, unless it has no rows.
 fn table(heading: &str, rows: impl Iterator<Item = [String; 2]>) -> Option<String> {
-    let cell = |text: String| text.replace('|', "\\|").replace('\n', "<br>");
+    let cell = |text: String| text.replace('|', "\\|").replace("\n\n", "\n").replace('\n', "<br>");
     let rows: Vec<_> = rows.map(|row| format!("| {} |", row.map(cell).join(" | "))).collect();
     (!rows.is_empty())
         .then(|| format!("| {heading} | description |\n|---|---|\n{}", rows.join("\n")))

@@ -10,9 +10,9 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Error, Result, anyhow};
 use clap::Args;
-use rumormill::node::{Key, KeyRing};
+use rumormill::node::{Key, KeyFileError, KeyRing};
 
 use super::Outcome;
 use super::output::{Output, log_info};
@@ -63,10 +63,23 @@ fn create(path: &Path, key: &Key) -> io::Result<()> {
 /// The keys in this file, or else in the environment variable. Without either, nothing is encrypted.
 pub(super) fn load(file: Option<&Path>) -> Result<Option<KeyRing>> {
     if let Some(file) = file {
-        return Ok(Some(KeyRing::read(file)?));
+        return KeyRing::read(file).map(Some).map_err(advise);
     }
     let Some(text) = env::var_os(VARIABLE) else { return Ok(None) };
     let text = text.into_string().map_err(|_| anyhow!("{VARIABLE} is not valid UTF-8"))?;
     let ring = text.parse().with_context(|| format!("cannot use the keys in {VARIABLE}"))?;
     Ok(Some(ring))
+}
+
+/// Says where a missing key file comes from.
+fn advise(error: KeyFileError) -> Error {
+    match &error {
+        KeyFileError::Unreadable { path, source } if source.kind() == io::ErrorKind::NotFound => {
+            anyhow!(
+                "{error}: {source}; copy the file from a member, or for a new cluster run `rumormill keygen {}`",
+                path.display()
+            )
+        }
+        _ => error.into(),
+    }
 }

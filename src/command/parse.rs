@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 use std::marker::PhantomData;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
-use std::num::NonZeroU32;
 use std::ops::RangeInclusive;
 use std::str::FromStr;
 use std::time::Duration;
@@ -28,8 +27,8 @@ pub(super) fn number(range: RangeInclusive<f64>, text: &str) -> Result<f64, Stri
 }
 
 /// A time in milliseconds, not zero.
-pub(super) fn milliseconds(text: &str) -> Result<NonZeroU32, String> {
-    whole(NonZeroU32::MIN..=NonZeroU32::MAX, text)
+pub(super) fn milliseconds(text: &str) -> Result<Duration, String> {
+    whole(1..=u32::MAX.into(), text).map(Duration::from_millis)
 }
 
 /// A time with its unit, not zero.
@@ -40,6 +39,12 @@ pub(super) fn duration(text: &str) -> Result<Duration, String> {
     let time = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
     let time = time.filter(|time| time.as_millis() > 0);
     time.ok_or_else(|| "give a time above 0 in ms, s, m or h, such as 500ms, 10s or 2m".into())
+}
+
+/// A [`duration`] in the range of [`milliseconds`], which can be added to any clock.
+pub(super) fn interval(text: &str) -> Result<Duration, String> {
+    let time = Some(duration(text)?).filter(|time| time.as_millis() <= u32::MAX.into());
+    time.ok_or_else(|| "give a time of at most 49 days".into())
 }
 
 /// A number of bytes, not zero, with an optional unit.

@@ -6,7 +6,6 @@ mod quality;
 mod results;
 
 use std::net::SocketAddr;
-use std::num::NonZeroU32;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -17,7 +16,7 @@ use rumormill::protocols::search::Mode;
 use tokio::time::{Instant, timeout};
 
 use super::output::Output;
-use super::parse::{address, milliseconds};
+use super::parse::{address, interval, milliseconds};
 use super::signals::{Signals, force_exit_after_signal};
 use super::{Outcome, client, query};
 use joining::wait_for_neighbors;
@@ -42,18 +41,13 @@ pub(crate) struct Arguments {
     mode: ModeFlags,
     #[command(flatten)]
     quality: QualityFlags,
-    /// How many milliseconds to wait for results [default: 5000, for walk 10000, for rings 20000]
-    #[arg(long, value_name = "MS", allow_negative_numbers = true, value_parser = milliseconds)]
-    for_ms: Option<NonZeroU32>,
-    /// How many milliseconds to wait for neighbours before the search
-    #[arg(
-        long,
-        value_name = "MS",
-        default_value = "10000",
-        allow_negative_numbers = true,
-        value_parser = milliseconds
-    )]
-    join_ms: NonZeroU32,
+    /// How long to wait for results [default: 5s, for walk 10s, for rings 20s]
+    #[arg(long, value_name = "TIME", value_parser = interval, conflicts_with = "for_ms")]
+    within: Option<Duration>,
+    /// How long to wait for neighbours before the search
+    #[arg(long, value_name = "TIME", value_parser = interval, conflicts_with = "join_ms")]
+    #[arg(default_value = "10s")]
+    join_timeout: Duration,
     /// The address on which to listen [default: a free port of the address from which this host reaches
     /// the first --via]
     #[arg(long, value_name = "IP:PORT", value_parser = address)]
@@ -64,20 +58,33 @@ pub(crate) struct Arguments {
     /// The file with the keys of the cluster [default: the environment variable RUMORMILL_KEY, or no encryption]
     #[arg(long, value_name = "FILE")]
     key_file: Option<PathBuf>,
-    /// The probe interval of the cluster in milliseconds; use the same value as its nodes [default: 1000]
-    #[arg(long, value_name = "MS", allow_negative_numbers = true, value_parser = milliseconds)]
-    upkeep_ms: Option<NonZeroU32>,
+    /// The probe interval of the cluster; use the same value as its nodes [default: 1s]
+    #[arg(long, value_name = "TIME", value_parser = interval, conflicts_with = "upkeep_ms")]
+    probe_interval: Option<Duration>,
     /// Print one JSON document to standard output
     #[arg(long)]
     json: bool,
+    /// --within in milliseconds
+    #[arg(long, value_name = "MS", value_parser = milliseconds, hide_short_help = true)]
+    for_ms: Option<Duration>,
+    /// --join-timeout in milliseconds
+    #[arg(long, value_name = "MS", value_parser = milliseconds, hide_short_help = true)]
+    join_ms: Option<Duration>,
+    /// --probe-interval in milliseconds
+    #[arg(long, value_name = "MS", value_parser = milliseconds, hide_short_help = true)]
+    upkeep_ms: Option<Duration>,
 }
 
 impl Arguments {
     fn config(&self) -> Config {
         let mut config = client::config(self.label.as_deref());
-        config.probe_interval = self.upkeep_ms.map(duration);
+        config.probe_interval = self.probe_interval.or(self.upkeep_ms);
         config.overlay = self.overlay.then(OverlayConfig::default);
         config
+    }
+
+    fn join_timeout(&self) -> Duration {
+        self.join_ms.unwrap_or(self.join_timeout)
     }
 
     async fn join(&self, config: &Config) -> Result<Cluster> {
@@ -89,17 +96,14 @@ impl Arguments {
         let advice = |via| {
             format!(
                 "no node of the cluster `{}` answers at {via} within {} ms; check --via, --label, --key-file and \
-                 --overlay, or wait longer with --join-ms",
-                config.label, self.join_ms
+                 --overlay, or wait longer with --join-timeout",
+                config.label,
+                self.join_timeout().as_millis()
             )
         };
-        let joined = builder.join_timeout(duration(self.join_ms)).join().await;
+        let joined = builder.join_timeout(self.join_timeout()).join().await;
         joined.map_err(|error| client::explain(error, advice))
     }
-}
-
-fn duration(milliseconds: NonZeroU32) -> Duration {
-    Duration::from_millis(milliseconds.get().into())
 }
 
 // This thread prints, while the node runs in another.
@@ -118,10 +122,11 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     let mut signals = Signals::listen()?;
     let (mut node, mut results) = (None, Results::new(output));
     let searching = async {
-        let deadline = Instant::now() + duration(arguments.join_ms);
+        let deadline = Instant::now() + arguments.join_timeout();
         let cluster = node.insert(arguments.join(&config).await?);
         results.begin(wait_for_neighbors(cluster, mode.copies().into(), deadline).await);
-        let limit = arguments.for_ms.map_or(arguments.mode.default_timeout(), duration);
+        let limit =
+            arguments.within.or(arguments.for_ms).unwrap_or(arguments.mode.default_timeout());
         timeout(limit, search(cluster, &arguments.query, mode, &mut results))
             .await
             .unwrap_or(Ok(End::Deadline))

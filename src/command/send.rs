@@ -48,8 +48,10 @@ pub(crate) struct Arguments {
     processed: bool,
     /// The maximum error probability of the confirmation; above 0, a random sample is asked instead of every member
     /// [default: 0]
-    #[arg(long, value_name = "PROBABILITY", allow_negative_numbers = true)]
-    doubt: Option<f64>,
+    ///
+    /// --doubt is an earlier name of this flag.
+    #[arg(long, alias = "doubt", value_name = "PROBABILITY", allow_negative_numbers = true)]
+    error_probability: Option<f64>,
     /// With --via: the name of the cluster, at most 32 bytes [default: rumormill]
     #[arg(long, value_name = "NAME", requires = "via", conflicts_with = "node")]
     label: Option<String>,
@@ -124,12 +126,13 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
 impl Arguments {
     /// The delivery requirement; `None` if it is enough that a node accepts the message.
     fn required(&self) -> Result<Option<Confirmation>> {
-        let &Self { doubt, processed, .. } = self;
-        let is_wanted = self.requirement.is_stated() || doubt.is_some() || processed;
+        let &Self { error_probability, processed, .. } = self;
+        let is_wanted = self.requirement.is_stated() || error_probability.is_some() || processed;
         if self.via.is_empty() && !is_wanted {
             return Ok(None);
         }
-        Ok(Some(Confirmation { processed, ..self.requirement.confirmation(doubt.unwrap_or(0.0))? }))
+        let confirmation = self.requirement.confirmation(error_probability.unwrap_or(0.0))?;
+        Ok(Some(Confirmation { processed, ..confirmation }))
     }
 
     async fn open(&self) -> Result<Route> {

@@ -1,4 +1,4 @@
-//! The grouped list of subcommands, and shell completions.
+//! The grouped list of subcommands, the short help, and shell completions.
 
 use std::process::Command;
 
@@ -52,6 +52,32 @@ fn the_help_lists_every_subcommand_once_under_its_use() {
         let expected = expected().into_iter().map(|(it, names)| (it, names.split(' ').collect()));
         assert_eq!(groups.collect::<Vec<_>>(), expected.collect::<Vec<_>>(), "{text}");
         assert!(text.contains("Options:\n") && text.contains("--version"), "{text}");
+    }
+}
+
+#[test]
+fn the_short_help_of_run_has_a_line_for_each_everyday_flag() {
+    let help = finish(&["run", "-h"]).out;
+    for line in help.lines() {
+        let is_continued = line.starts_with(' ') && !line.trim().starts_with('-');
+        assert!(line.len() <= 100 && !is_continued, "shorten it, or set `hide_short_help`: {line}");
+    }
+    assert!(help.lines().count() <= 45 && help.contains("\nEncryption:\n"), "{help}");
+}
+
+#[test]
+fn earlier_names_are_only_in_the_long_help() {
+    for (subcommand, earlier, current) in [
+        ("run", "--upkeep-ms", "--probe-interval"),
+        ("run", "--period-ms", "--gossip-interval"),
+        ("run", "--hot", "--stall-timeout"),
+        ("send", "--doubt", "--error-probability"),
+        ("search", "--for-ms", "--within"),
+        ("search", "--join-ms", "--join-timeout"),
+    ] {
+        let [short, long] = ["-h", "--help"].map(|flag| finish(&[subcommand, flag]).out);
+        assert!(short.contains(current) && !short.contains(earlier), "{short}");
+        assert!(long.contains(current) && long.contains(earlier), "{long}");
     }
 }
 

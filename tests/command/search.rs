@@ -308,7 +308,7 @@ fn a_node_that_only_searches_is_not_counted_and_has_no_value() {
     let (b, _) = node(&["--join", &at_a, "--value", "10"]);
     for _ in 0..4 {
         let found =
-            finish(&["search", "x", "--via", &at_a, "--for-ms", "300", "--upkeep-ms", "50"]);
+            finish(&["search", "x", "--via", &at_a, "--within=300ms", "--probe-interval=50ms"]);
         assert_eq!(found.code, Some(1), "{found:?}");
     }
     let values = a.says_aside("the values are ");

@@ -2,8 +2,10 @@
 
 pub(super) mod effective;
 mod file;
+mod flags;
 mod handlers;
 mod readers;
+mod renamed;
 mod variables;
 
 use std::collections::BTreeMap;
@@ -13,57 +15,60 @@ use std::num::{NonZeroU16, NonZeroU32};
 use std::path::{self, Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Error, Result, anyhow, bail, ensure};
+use anyhow::{Context, Error, Result, anyhow, bail, ensure};
 use clap::Args;
-use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use rumormill::Bias;
 use rumormill::agent::handlers::Handler;
 use rumormill::cluster::{
-    Cluster, ClusterBuilder, Config, ConfigError, Encryption, ForwardSecrecy, OverlayConfig,
-    Preset, Seed,
+    Cluster, ClusterBuilder, Config, ConfigError, Encryption, ForwardSecrecy, OverlayConfig, Seed,
 };
 use rumormill::node::KeyRing;
 use rumormill::wire::Label;
-use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::errors::Errors;
 use super::operation::{Operation, check_host};
 use super::printer::Form;
 use crate::command::output::log_warn;
-use crate::command::parse::{self, list};
-use crate::command::{keys, logs};
+use crate::command::{keys, logs, parse};
+use flags::Flags;
 
-/// The default of `--hot`.
-const HOT: u16 = 10;
+/// The default stall timeout, in gossip intervals.
+const STALL_INTERVALS: u16 = 10;
 
-/// Run a node that broadcasts the lines of its standard input and prints those it receives
+/// Run the agent: a member of a cluster, which the other subcommands talk to
 ///
-/// Each setting also has an environment variable, such as RUMORMILL_DATA_DIR for --data-dir; commas separate the items of
-/// a list. A flag overrides its variable, and a variable overrides the file.
+/// It also broadcasts the lines of its standard input, and prints those that it receives.
+///
+/// Each setting has an environment variable, such as RUMORMILL_DATA_DIR; commas separate the items of a list.
+///
+/// A flag overrides its variable, and a variable overrides the file. A TIME has a unit, as in 500ms, 10s or 2m.
 #[derive(Clone, Args)]
+#[command(after_help = "These are the everyday flags; --help explains all.", after_long_help = "")]
 pub(crate) struct Arguments {
-    /// Read settings from a TOML file; its keys are the flags below, with _ instead of -, and `join` is
-    /// a list; a flag overrides the file; its tables `[[handler]]` name programs that handle queries, topics, keys and
-    /// membership events
+    /// Read settings from a TOML file
+    ///
+    /// Its keys are the flags under the headings below, with _ instead of -; one that may be repeated is a list.
+    ///
+    /// Its tables `[[handler]]` name programs that handle queries, topics, keys and membership events.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    #[command(flatten)]
-    flags: Flags,
-    /// Print one JSON document to standard output, which is complete when the node shuts down
-    #[arg(long)]
-    pub(super) json: bool,
-    /// Print each event, such as a message, as a JSON line
-    #[arg(long, conflicts_with = "json")]
-    events: bool,
     /// Validate the settings and the files that they name, and exit
     #[arg(long)]
     pub(super) check_config: bool,
-    /// With --check-config: print the effective settings without secrets, as a configuration file; --json prints them as
-    /// JSON
-    #[arg(long, requires = "check_config")]
+    /// With --check-config: print the effective settings without secrets, as a configuration file
+    ///
+    /// --json prints them as JSON.
+    #[arg(long, requires = "check_config", hide_short_help = true)]
     pub(super) print: bool,
+    /// Print each event, such as a message, as a JSON line
+    #[arg(long, conflicts_with = "json")]
+    events: bool,
+    /// Print one JSON document to standard output, which is complete when the node shuts down
+    #[arg(long, hide_short_help = true)]
+    pub(super) json: bool,
+    #[command(flatten)]
+    flags: Flags,
 }
 
 impl Arguments {
@@ -115,12 +120,22 @@ impl Arguments {
 
     /// The settings that flags override: those of the file, with the variables applied.
     fn base(&self) -> Result<Flags> {
-        let mut base = self.file()?;
-        variables::apply(&mut base).map(|()| base)
+        renamed::check(&self.flags, |key| format!("--{}", key.replace('_', "-")))?;
+        let (mut base, mut of_variables) = (self.file()?, Flags::default());
+        variables::apply(&mut of_variables)?;
+        renamed::check(&of_variables, variables::of_setting)?;
+        renamed::remove_overridden(&mut base, &of_variables);
+        variables::apply(&mut base)?;
+        renamed::remove_overridden(&mut base, &self.flags);
+        Ok(base)
     }
 
     fn file(&self) -> Result<Flags> {
-        self.path()?.as_deref().map_or_else(|| Ok(Flags::default()), file::read)
+        let Some(path) = self.path()? else { return Ok(Flags::default()) };
+        let file = file::read(&path)?;
+        renamed::check(&file, |key| format!("`{key}`"))
+            .with_context(|| format!("cannot use {}", path.display()))?;
+        Ok(file)
     }
 }
 
@@ -138,262 +153,6 @@ pub(super) fn naming_variables(error: Error) -> Error {
         names if names.is_empty() => error,
         names => anyhow!("{error:#}\nalso check the variables that are set: {names}"),
     }
-}
-
-/// The settings that can be given by a flag, by a variable or in the file.
-#[derive(Clone, Args, Serialize, Deserialize, Default)]
-#[serde(deny_unknown_fields)]
-struct Flags {
-    /// The address on which the node listens; port 0 chooses a free port [default: 127.0.0.1:0]
-    #[arg(long, value_name = "IP:PORT", value_parser = readers::address::flag)]
-    #[serde(default, deserialize_with = "readers::address::file")]
-    bind: Option<SocketAddr>,
-    /// The address by which other nodes reach this one: an IP address with or without a port, an interface, or a subnet
-    /// [default: that of --bind; if that is a wildcard, the host's address that leads to the seeds, or its only one]
-    #[arg(long, value_name = "ADDRESS")]
-    advertise: Option<String>,
-    /// The address or host name of a seed: a node through which to join the cluster; may be repeated
-    #[arg(long, visible_alias = "peer", value_name = "HOST:PORT")]
-    #[serde(default, alias = "peers", deserialize_with = "list")]
-    join: Vec<Seed>,
-    /// The name of the cluster, at most 32 bytes; messages of other clusters are ignored
-    /// [default: rumormill]
-    #[arg(long, value_name = "NAME")]
-    label: Option<String>,
-    /// Encrypt with the first key in this file, and accept all of them; all nodes need the same key [default: the keys
-    /// in the environment variable RUMORMILL_KEY, or no encryption]
-    #[arg(long, value_name = "FILE")]
-    key_file: Option<PathBuf>,
-    /// How a node with a key uses it; to encrypt a running cluster, give all nodes each stage before the next [default:
-    /// require]
-    #[arg(long, value_name = "STAGE", value_parser = stages())]
-    encryption: Option<Encryption>,
-    /// Whether a node with a key uses the Noise key exchange, so that the key does not open recorded traffic [default:
-    /// prefer]
-    #[arg(long, value_name = "MODE", value_parser = secrecy_modes())]
-    forward_secrecy: Option<ForwardSecrecy>,
-    /// Store the replicated map and the members in this directory, so that a restart loses nothing and needs no seed;
-    /// it is created if necessary [default: the map is in memory only]
-    #[arg(long, value_name = "DIR")]
-    data_dir: Option<PathBuf>,
-    /// The size beyond which the map refuses writes, such as 64MiB or 2GB; an entry takes its key, its value and 160
-    /// bytes; should be the same on all nodes [default: 512MiB]
-    #[arg(long, value_name = "SIZE", value_parser = readers::size::flag)]
-    #[serde(default, deserialize_with = "readers::size::file")]
-    map_capacity: Option<u64>,
-    /// Start without the broadcasts that were sent before the node had joined; it does not print them, and no
-    /// confirmation counts it for them
-    #[arg(long)]
-    #[serde(default)]
-    skip_history: bool,
-    /// The name of the node in the member list
-    #[arg(long)]
-    name: Option<String>,
-    /// A tag of the node in the member list, such as role=web; may be repeated
-    #[arg(long, value_name = "KEY=VALUE")]
-    #[serde(default, alias = "tags", deserialize_with = "list")]
-    tag: Vec<String>,
-    /// The availability zone, rack or site of the node, such as eu-west-1a; bulk traffic of topics and of the map enters
-    /// each other zone once [default: none]
-    #[arg(long, value_name = "NAME")]
-    zone: Option<String>,
-    /// The kind of network, which sets this node's probe interval and failure detection timeouts; it may differ between
-    /// nodes, but with --overlay a node with a longer probe interval than the others gets no size estimate [default:
-    /// local]
-    #[arg(long, value_name = "NETWORK", value_parser = presets())]
-    preset: Option<Preset>,
-    /// Keep a partial view (CYCLON) instead of the full member list, for more than 5000 nodes; set it on all nodes or
-    /// on none
-    #[arg(long)]
-    #[serde(default)]
-    overlay: bool,
-    /// With --overlay: the cluster size to assume until there is an estimate; a larger value costs messages, a smaller
-    /// one makes it less certain that all nodes get a message [default: 1000]
-    #[arg(
-        long,
-        value_name = "NODES",
-        allow_negative_numbers = true,
-        value_parser = readers::positive::flag
-    )]
-    #[serde(default, deserialize_with = "readers::positive::file")]
-    size: Option<NonZeroU32>,
-    /// With --overlay: the number of neighbours in the view, from 1 to 250 [default: 20]
-    #[arg(
-        long,
-        value_name = "NODES",
-        allow_negative_numbers = true,
-        value_parser = readers::view::flag
-    )]
-    #[serde(default, deserialize_with = "readers::view::file")]
-    view: Option<u32>,
-    /// The probe interval in milliseconds: how often the node pings a member, or with --overlay all its neighbours
-    /// [default: 1000, or that of the --preset]
-    #[arg(
-        long,
-        value_name = "MS",
-        allow_negative_numbers = true,
-        value_parser = readers::positive::flag
-    )]
-    #[serde(default, deserialize_with = "readers::positive::file")]
-    upkeep_ms: Option<NonZeroU32>,
-    /// The c in the fanout ln N + c with which a node's first message is flooded, from -32 to 32 [default: 4]
-    #[arg(
-        long,
-        value_name = "PEERS",
-        allow_negative_numbers = true,
-        value_parser = readers::margin::flag
-    )]
-    #[serde(default, deserialize_with = "readers::margin::file")]
-    margin: Option<f64>,
-    /// The gossip interval in milliseconds: how often the node compares message digests with a neighbour [default: 500]
-    #[arg(
-        long,
-        value_name = "MS",
-        allow_negative_numbers = true,
-        value_parser = readers::positive::flag
-    )]
-    #[serde(default, deserialize_with = "readers::positive::file")]
-    period_ms: Option<NonZeroU32>,
-    /// The stall timeout in gossip intervals: how long a sender waits for a member that has stopped reading, and a node
-    /// looks for a missing message; from 1 to 65535, of which at most 255 count [default: 10]
-    #[arg(
-        long,
-        value_name = "PERIODS",
-        allow_negative_numbers = true,
-        value_parser = readers::hot::flag
-    )]
-    #[serde(default, deserialize_with = "readers::hot::file")]
-    hot: Option<NonZeroU16>,
-    /// The expected number of members; a confirmation then needs a majority of it, or with `send --all` a member list
-    /// of this size [default: unknown]
-    #[arg(
-        long,
-        value_name = "MEMBERS",
-        allow_negative_numbers = true,
-        value_parser = readers::members::flag
-    )]
-    #[serde(default, deserialize_with = "readers::members::file")]
-    expected_size: Option<u32>,
-    /// How long a failed member counts for confirmations, such as 5m: 60 to 65535 probe intervals. A time below the
-    /// default runs only while the node sees a majority, and then applies on all nodes; not for --overlay [default: 7200 probe intervals]
-    #[arg(long, value_name = "TIME", value_parser = readers::duration::flag)]
-    #[serde(
-        default,
-        deserialize_with = "readers::duration::file",
-        serialize_with = "handlers::seconds"
-    )]
-    member_retention: Option<Duration>,
-    /// The maximum datagram size in bytes; must be the same on all nodes [default: 1200]
-    #[arg(
-        long,
-        value_name = "BYTES",
-        allow_negative_numbers = true,
-        value_parser = readers::max_datagram::flag
-    )]
-    #[serde(default, deserialize_with = "readers::max_datagram::file")]
-    max_datagram: Option<usize>,
-    /// This node's input to the cluster-wide mean, minimum and maximum, from -1e12 to 1e12 [default: 0]
-    #[arg(
-        long,
-        value_name = "NUMBER",
-        allow_hyphen_values = true,
-        value_parser = readers::value::flag
-    )]
-    #[serde(default, deserialize_with = "readers::value::file")]
-    value: Option<f64>,
-    /// The random seed, which must differ between nodes; for seed nodes, see --join [default: random]
-    #[arg(long, allow_negative_numbers = true, value_parser = readers::seed::flag)]
-    #[serde(default, deserialize_with = "readers::seed::file")]
-    seed: Option<u64>,
-    /// The injected datagram loss in percent, from 0 to 90; for experiments [default: 0]
-    #[arg(
-        long,
-        value_name = "PERCENT",
-        allow_negative_numbers = true,
-        value_parser = readers::loss::flag
-    )]
-    #[serde(default, deserialize_with = "readers::loss::file")]
-    loss: Option<u32>,
-    /// Record a trace for `replay`, and write it to this file at shutdown
-    #[arg(long, value_name = "FILE")]
-    record: Option<PathBuf>,
-    /// End the recording at about this size [default: 64MiB]
-    #[arg(long, value_name = "SIZE", value_parser = readers::size::flag)]
-    #[serde(default, deserialize_with = "readers::size::file")]
-    record_limit: Option<u64>,
-    /// Make the names of the files below this directory searchable by other nodes
-    #[arg(long, value_name = "DIR")]
-    share: Option<PathBuf>,
-    /// Make the lines of this text file searchable by other nodes
-    #[arg(long, value_name = "FILE")]
-    share_list: Option<PathBuf>,
-    /// Serve the status page, Prometheus metrics, health probes, the map, topics and queries on this address
-    #[arg(long, value_name = "HOST:PORT")]
-    http: Option<Seed>,
-    /// A file with the bearer token, which messages and writes always need, and all requests but the health probes unless
-    /// --http is a loopback address
-    #[arg(long, value_name = "FILE")]
-    http_token_file: Option<PathBuf>,
-    /// Require the token for all requests but the health probes, also on a loopback address; use it behind a proxy
-    #[arg(long)]
-    #[serde(default)]
-    http_require_token: bool,
-    /// A host name that the HTTP server accepts besides `localhost` and IP addresses; may be repeated
-    #[arg(long, value_name = "NAME")]
-    #[serde(default, deserialize_with = "list")]
-    http_host: Vec<String>,
-    /// Write all of standard error as a log with timestamps and levels, in this format
-    #[arg(long, value_name = "FORMAT")]
-    log_format: Option<logs::Form>,
-    /// The log level (error, warn, info, debug or trace), or a filter by target [default: warn; with --log-format: info]
-    #[arg(long, value_name = "LEVEL")]
-    log_level: Option<String>,
-    #[arg(skip)]
-    #[serde(default, deserialize_with = "handlers::tables")]
-    handler: Vec<handlers::Table>,
-}
-
-impl Flags {
-    /// Those that are set, by their names in the file.
-    fn given(&self) -> Result<Map<String, Value>> {
-        let mut fields: Map<String, Value> = serde_json::from_value(serde_json::to_value(self)?)?;
-        let nothing = [Value::Null, Value::Bool(false), Value::Array(Vec::new())];
-        fields.retain(|_, value| !nothing.contains(value));
-        Ok(fields)
-    }
-}
-
-fn presets() -> impl TypedValueParser<Value = Preset> {
-    variants([
-        ("one-host", "All nodes on one host: a probe every 500 ms"),
-        ("local", "A local network: a probe every second"),
-        ("wide", "Round trips of up to a second: a probe every two seconds"),
-    ])
-}
-
-fn stages() -> impl TypedValueParser<Value = Encryption> {
-    variants([
-        ("allow", "Contact others in plaintext, and accept both"),
-        ("prefer", "Contact others with encryption, and accept both"),
-        ("require", "Encrypt, and refuse plaintext"),
-    ])
-}
-
-fn secrecy_modes() -> impl TypedValueParser<Value = ForwardSecrecy> {
-    variants([
-        ("off", "Never; a handshake takes one round trip instead of two"),
-        ("prefer", "With each peer that offers it"),
-        ("require", "Refuse other peers, such as releases up to 0.1.1"),
-    ])
-}
-
-/// Parses the variants of an enum by their names in the file. Each has its help.
-fn variants<T>(all: [(&'static str, &'static str); 3]) -> impl TypedValueParser<Value = T>
-where
-    T: DeserializeOwned + Clone + Send + Sync + 'static,
-{
-    PossibleValuesParser::new(all.map(|(name, help)| PossibleValue::new(name).help(help)))
-        .try_map(|name| serde_json::from_value::<T>(name.into()))
 }
 
 /// The settings of a node.
@@ -557,18 +316,14 @@ fn addressed(bind: SocketAddr, advertise: Option<&str>) -> ClusterBuilder {
 
 /// The library's defaults, overridden by the file and then by the flags.
 fn config(flags: &Flags, file: &Flags, errors: &mut Errors) -> Config {
-    let duration = |ms: NonZeroU32| Duration::from_millis(ms.get().into());
     let mut config = Config::from(flags.preset.or(file.preset).unwrap_or_default());
     let mut overlay = OverlayConfig::default();
     overlay.view = flags.view.or(file.view).unwrap_or(overlay.view);
     overlay.initial_size = flags.size.or(file.size).map_or(overlay.initial_size, NonZeroU32::get);
     config.overlay = (flags.overlay || file.overlay).then_some(overlay);
-    config.probe_interval = flags.upkeep_ms.or(file.upkeep_ms).map(duration);
-    config.gossip_interval =
-        flags.period_ms.or(file.period_ms).map_or(config.gossip_interval, duration);
-    let periods = flags.hot.or(file.hot).map_or(HOT, NonZeroU16::get).min(255);
-    config.stall_timeout = config.gossip_interval * periods.into();
-    config.fanout_margin = flags.margin.or(file.margin).unwrap_or(config.fanout_margin);
+    set_timing(&mut config, flags, file);
+    let margin = |it: &Flags| it.fanout_margin.or(it.margin);
+    config.fanout_margin = margin(flags).or(margin(file)).unwrap_or(config.fanout_margin);
     config.max_datagram = flags.max_datagram.or(file.max_datagram).unwrap_or(config.max_datagram);
     config.encryption = flags.encryption.or(file.encryption).unwrap_or_default();
     config.forward_secrecy = flags.forward_secrecy.or(file.forward_secrecy).unwrap_or_default();
@@ -590,6 +345,19 @@ fn config(flags: &Flags, file: &Flags, errors: &mut Errors) -> Config {
     config.label = flags.label.clone().or(file.label.clone()).unwrap_or(config.label);
     errors.note(Label::new(&config.label).map_err(Into::into));
     config
+}
+
+fn set_timing(config: &mut Config, flags: &Flags, file: &Flags) {
+    let duration = |ms: NonZeroU32| Duration::from_millis(ms.get().into());
+    let probe = |it: &Flags| it.probe_interval.or(it.upkeep_ms.map(duration));
+    config.probe_interval = probe(flags).or(probe(file));
+
+    let gossip = |it: &Flags| it.gossip_interval.or(it.period_ms.map(duration));
+    config.gossip_interval = gossip(flags).or(gossip(file)).unwrap_or(config.gossip_interval);
+
+    let intervals = |count: u16| config.gossip_interval * count.min(255).into();
+    let stall = |it: &Flags| it.stall_timeout.or(it.hot.map(NonZeroU16::get).map(intervals));
+    config.stall_timeout = stall(flags).or(stall(file)).unwrap_or(intervals(STALL_INTERVALS));
 }
 
 /// The directory is not opened, since a running node may have locked it.

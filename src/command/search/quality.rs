@@ -157,7 +157,7 @@ impl Quality {
         if neighbors < self.degree.into() {
             log_info(format_args!(
                 "the plan needs {} neighbours, but there were {neighbors}, so its probability does \
-                 not hold; check --size, or wait longer with --join-ms",
+                 not hold; check --size, or wait longer with --join-timeout",
                 self.degree
             ));
         }

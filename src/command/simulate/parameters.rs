@@ -50,6 +50,7 @@ impl Args for Parameters {
             // Negative numbers are values, so that the error is about the range.
             let flag = Arg::new(name).long(name).value_name("VALUES").allow_hyphen_values(true);
             let flag = flag.group(GROUP).help_heading("Parameters of experiments");
+            let flag = flag.visible_aliases((name == "doubt").then_some("error-probability"));
             flag.value_parser(value_parser!(Values)).help(help(&meanings))
         };
         command.group(ArgGroup::new(GROUP).multiple(true)).args(flags().into_iter().map(flag))

@@ -54,6 +54,73 @@ fn a_flag_overrides_a_variable_and_a_variable_overrides_the_file() {
     assert_eq!((&settings["view"], &settings["size"]), (&json!(7), &json!(1000)));
 }
 
+/// Each renamed setting by its earlier and its current name: a key, a value, and that value in the earlier unit.
+const RENAMED: [[(&str, &str, f64); 2]; 4] = [
+    [("upkeep_ms", "300", 300.0), ("probe_interval", "2s", 2000.0)],
+    [("period_ms", "300", 300.0), ("gossip_interval", "70ms", 70.0)],
+    [("hot", "3", 3.0), ("stall_timeout", "1m", 120.0)],
+    [("margin", "-1", -1.0), ("fanout_margin", "2.5", 2.5)],
+];
+
+#[derive(Clone, Copy, Debug)]
+enum Source {
+    File,
+    Variable,
+    Flag,
+}
+
+/// Prints the effective settings as JSON.
+fn check_from(test: &str, settings: [(Source, &str, &str); 2]) -> Finished {
+    let (mut check, mut content) = (command(&["run", "--check-config", "--json"]), String::new());
+    for (source, key, value) in settings {
+        match source {
+            Source::File => content += &format!("{key} = '{value}'\n"),
+            Source::Variable => _ = check.env(format!("RUMORMILL_{}", key.to_uppercase()), value),
+            Source::Flag => _ = check.arg(format!("--{}", key.replace('_', "-"))).arg(value),
+        }
+    }
+    check.args(["--config", &file(test, &content)]);
+    Running::of(check).finish()
+}
+
+#[test]
+fn either_name_of_a_setting_overrides_the_other_in_a_lower_source() {
+    use Source::*;
+    for [earlier, current] in RENAMED {
+        for (low, high) in [(File, Variable), (File, Flag), (Variable, Flag)] {
+            for (loser, (key, value, expected)) in [(earlier, current), (current, earlier)] {
+                let checked =
+                    check_from("either-name", [(low, loser.0, loser.1), (high, key, value)]);
+                assert_eq!(checked.json()[earlier.0], expected, "{key}: {high:?} over {low:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn both_names_of_a_setting_in_one_source_are_refused() {
+    for names in RENAMED {
+        for source in [Source::File, Source::Variable, Source::Flag] {
+            let refused =
+                check_from("both-names", names.map(|(key, value, _)| (source, key, value)));
+            let error = refused.error().to_lowercase().replace('-', "_");
+            assert!(names.iter().all(|(key, ..)| error.contains(key)), "{error}");
+            assert!(error.contains("are the same setting"), "{error}");
+        }
+    }
+}
+
+#[test]
+fn the_printed_file_has_one_name_for_each_setting() {
+    let print = |form| check(&[("HOT", "4")], &["--gossip-interval=250ms", form]);
+    let (printed, document) = (print("--print").out, print("--json").json());
+    for line in ["hot = 4\n", "gossip_interval = \"0.25s\"\n", "probe_interval = \"1s\"\n"] {
+        assert!(printed.contains(line), "{printed}");
+    }
+    assert_eq!(document["stall_timeout"], "1s");
+    assert_eq!(check(&[], &["--json", "--config", &file("one-name", &printed)]).json(), document);
+}
+
 #[test]
 fn each_setting_has_a_variable_that_must_not_be_empty_unless_it_is_a_list() {
     let help = finish(&["run", "--help"]).out;
@@ -82,6 +149,10 @@ fn an_error_names_its_variable() {
         ("CONFIG", "/none", "does not exist"),
         ("TAG", "web", "give a key and a value"),
         ("KEY_FILE", "/none", "cannot read the keys"),
+        ("KEY_FILE", "/none", "`rumormill keygen /none`"),
+        ("SEED", "localhost:7101", "use --join"),
+        ("PROBE_INTERVAL", "500", "such as 500ms"),
+        ("STALL_TIMEOUT", "1e15h", "at most 49 days"),
     ] {
         let Finished { code, err, .. } = check(&[(name, value)], &[]);
         let is_named = err.contains(&format!("RUMORMILL_{name}"));

@@ -3,7 +3,9 @@
 use anyhow::Result;
 use serde_json::{Map, Value, json};
 
-use super::{Arguments, HOT, Settings};
+use super::readers::in_seconds;
+use super::renamed::RENAMED;
+use super::{Arguments, Settings};
 use crate::command::output::Output;
 
 /// Replaces the values in the `env` of a handler, which may be secrets. Keys and tokens are not settings.
@@ -11,25 +13,37 @@ const HIDDEN: &str = "<not shown>";
 
 /// Prints the settings that are given, and the defaults of the others.
 pub(in crate::command::run) fn print(arguments: &Arguments, settings: &Settings) -> Result<()> {
-    let mut all = defaults(settings);
-    for (name, value) in arguments.given()? {
-        all[name] = value;
-    }
+    let given = arguments.given()?;
+    let mut all: Map<String, Value> = serde_json::from_value(defaults(settings))?;
+    all.extend(given.clone());
     let handlers = all.get_mut("handler").and_then(Value::as_array_mut).into_iter().flatten();
     handlers.filter_map(Value::as_object_mut).for_each(redact);
     let output = Output { json: arguments.json };
     if !arguments.json {
+        keep_one_name(&mut all, &given);
         output.say(toml::to_string(&all)?.trim_end());
     }
     output.document(&all)
 }
 
+/// A file has one name for each setting. Unless a current name is given, it is the one that earlier releases print and read.
+fn keep_one_name(all: &mut Map<String, Value>, given: &Map<String, Value>) {
+    let is_current = RENAMED.iter().any(|&[_, current]| given.contains_key(current));
+    for &[earlier, current] in RENAMED {
+        all.remove(if is_current && !given.contains_key(earlier) { earlier } else { current });
+    }
+}
+
 /// The values in use of the settings that have a default.
 fn defaults(settings: &Settings) -> Value {
     let config = &settings.config;
+    let stall_intervals =
+        config.stall_timeout.as_nanos().div_ceil(config.gossip_interval.as_nanos());
     let mut defaults = json!({
         "bind": settings.bind,
-        "hot": HOT,
+        "fanout_margin": config.fanout_margin,
+        "gossip_interval": in_seconds(config.gossip_interval),
+        "hot": stall_intervals.min(255),
         "join": [],
         "label": config.label,
         "loss": 0,
@@ -39,7 +53,9 @@ fn defaults(settings: &Settings) -> Value {
         "overlay": settings.is_overlay(),
         "period_ms": config.gossip_interval.as_millis(),
         "preset": config.preset,
+        "probe_interval": in_seconds(config.probe_interval()),
         "skip_history": config.skip_history,
+        "stall_timeout": in_seconds(config.stall_timeout),
         "tag": [],
         "upkeep_ms": config.probe_interval().as_millis(),
         "value": config.value,

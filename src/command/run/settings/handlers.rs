@@ -9,9 +9,9 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use rumormill::agent::handlers::{Handler, MemberChange, Program, Trigger};
 use rumormill::cluster::ServiceError;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Deserializer, Serialize};
 
-use super::readers;
+use super::readers::{self, seconds};
 use crate::command::parse::{list, list_as};
 use crate::command::run::errors::Errors;
 
@@ -36,10 +36,6 @@ pub(super) struct Table {
     max_output: Option<u64>,
     #[serde(default, deserialize_with = "readers::positive::file")]
     concurrency: Option<NonZeroU32>,
-}
-
-pub(super) fn seconds<S: Serializer>(time: &Option<Duration>, file: S) -> Result<S::Ok, S::Error> {
-    time.map(|time| format!("{}s", time.as_secs_f64())).serialize(file)
 }
 
 pub(super) fn tables<'de, D: Deserializer<'de>>(file: D) -> Result<Vec<Table>, D::Error> {

@@ -6,8 +6,8 @@ use std::num::{NonZeroU16, NonZeroU32};
 use std::time::Duration;
 
 use rumormill::cluster::{Config, MAX_MEMBERS, OverlayConfig};
-use serde::Deserializer;
 use serde::de::{Error, Visitor};
+use serde::{Deserializer, Serialize, Serializer};
 
 use crate::command::parse::{self, number, whole};
 
@@ -38,10 +38,24 @@ readers! {
     hot(text) -> NonZeroU16 { whole(NonZeroU16::MIN..=NonZeroU16::MAX, text) }
     max_datagram(text) -> usize { whole(Config::DATAGRAMS, text) }
     value(text) -> f64 { number(Config::VALUES, text) }
-    seed(text) -> u64 { whole(0..=u64::MAX, text) }
+    seed(text) -> u64 {
+        whole(0..=u64::MAX, text).map_err(|range| {
+            format!("this is the random seed, so {range}; to join through a seed node, use --join")
+        })
+    }
     size(text) -> u64 { parse::size(text) }
     duration(text) -> Duration { parse::duration(text) }
+    interval(text) -> Duration { parse::interval(text) }
     loss(text) -> u32 { whole(0..=90, text) }
+}
+
+/// Writes a time so that [`duration`] reads it.
+pub(super) fn seconds<S: Serializer>(time: &Option<Duration>, file: S) -> Result<S::Ok, S::Error> {
+    time.map(in_seconds).serialize(file)
+}
+
+pub(super) fn in_seconds(time: Duration) -> String {
+    format!("{}s", time.as_secs_f64())
 }
 
 /// A value in the file, as it would be typed.

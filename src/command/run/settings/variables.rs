@@ -62,7 +62,12 @@ fn flags() -> Vec<Arg> {
 }
 
 fn name(flag: &Arg) -> String {
-    format!("RUMORMILL_{}", long(flag).replace('-', "_").to_uppercase())
+    of_setting(long(flag))
+}
+
+/// The variable of a flag or a key.
+pub(super) fn of_setting(name: &str) -> String {
+    format!("RUMORMILL_{}", name.replace('-', "_").to_uppercase())
 }
 
 fn long(flag: &Arg) -> &str {
