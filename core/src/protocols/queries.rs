@@ -19,6 +19,9 @@
 //!
 //! The transport should retransmit and keep the order; a poll then only finds what it has given up.
 //! A node can be one of the members that it asks, if its messages to itself arrive.
+//!
+//! Of the slots for open queries, and of the budget, a member gets more only while it holds less than
+//! is free. So a silent member takes half, a second one a quarter, and the others are still served.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
@@ -32,7 +35,7 @@ mod message;
 mod responding;
 mod settings;
 
-use crate::protocols::queries::asking::Open;
+use crate::protocols::queries::asking::{Awaited, Open};
 pub use crate::protocols::queries::message::Message;
 use crate::protocols::queries::responding::Asker;
 pub use crate::protocols::queries::settings::{
@@ -52,6 +55,7 @@ pub struct Queries<P: Peer> {
     next: QueryId,
     /// The bytes of the answers that it is fetching.
     fetching: u64,
+    awaited: BTreeMap<P, Awaited>,
 
     handlers: BTreeSet<Subject>,
     askers: BTreeMap<P, Asker>,
@@ -64,9 +68,19 @@ impl<P: Peer> Queries<P> {
     /// Creates a node without handlers.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
-        let (armed, open, handlers, askers) = Default::default();
-        let next = QueryId(0);
-        Self { settings, armed, open, next, fetching: 0, handlers, askers, running: 0, stored: 0 }
+        let (armed, open, next, fetching, awaited, handlers, askers) = Default::default();
+        Self {
+            settings,
+            armed,
+            open,
+            next,
+            fetching,
+            awaited,
+            handlers,
+            askers,
+            running: 0,
+            stored: 0,
+        }
     }
 
     /// An idle node has no timer.
@@ -112,7 +126,7 @@ impl<P: Peer> Protocol<P> for Queries<P> {
 
     fn has_room(&self, request: &Request<P>) -> bool {
         match request {
-            Request::Ask { .. } => self.open.len() < self.settings.queries as usize,
+            Request::Ask { members, .. } => self.has_slot(members),
             Request::Handle(name) => {
                 self.handlers.len() < self.settings.queries as usize || self.handlers.contains(name)
             }

@@ -9,7 +9,7 @@ use rumormill_tokio::cluster::{
     MAX_MESSAGE, MemoryNetwork, OverlayConfig, Recipients, SendError, ServiceError, tag,
 };
 use tokio::sync::mpsc;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::support::*;
 
@@ -67,6 +67,44 @@ async fn a_query_goes_only_to_its_recipients() -> Result {
     let unmatched = a.query("name", "").to(tag("role", "db")).await;
     assert_eq!(unmatched.err(), Some(ServiceError::Members(SendError::NoRecipients)));
     assert_eq!((c.remove_tag("role"), c.remove_tag("role")), (Some("web".into()), None));
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn queries_that_wait_for_crashed_members_leave_slots_for_others() -> Result {
+    let [a, _b, c, d] = cluster(&MemoryNetwork::new(1)).await?;
+    let mut open = Vec::new();
+    for (crashed, name, total) in [(c, "n2", 1024), (d, "n3", 1536)] {
+        crashed.abort().await;
+        let ask = || a.query("any", "").to(Recipients::member(name));
+        while let Ok(replies) = timeout(secs(1) / 100, ask()).await {
+            open.push(replies?);
+        }
+        assert_eq!(open.len(), total);
+        let healthy = a.query("any", "").to(Recipients::member("n1")).timeout(secs(1) / 10);
+        assert_eq!(answers(healthy).await?, [Answer::NoHandler]);
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn long_replies_of_a_crashed_member_do_not_hold_up_those_of_others() -> Result {
+    let network = MemoryNetwork::new(1);
+    let [a, b, c] = cluster(&network).await?;
+    network.set_latency(secs(1) / 100, secs(0));
+    b.respond("long", |_| async { Ok(vec![0; 10_000]) })?;
+    c.respond("long", |_| async { Ok(vec![0; MAX_MESSAGE]) })?;
+    let mut open = Vec::new();
+    for _ in 0..8 {
+        open.push(a.query("long", "").to(Recipients::member("n2")).await?);
+    }
+    // The offers have arrived, and the beginning of the first reply.
+    sleep(secs(1) / 15).await;
+    assert_eq!(c.metrics().queries_received, 8);
+    c.abort().await;
+    let healthy = a.query("long", "").to(Recipients::member("n1")).timeout(secs(1) / 5);
+    assert!(matches!(answers(healthy).await?[..], [Answer::Value(_)]));
+    assert_eq!(open.remove(0).all().await[0].answer, Answer::Silent);
     Ok(())
 }
 

@@ -36,6 +36,14 @@ enum Stage {
     Fetching(u32),
 }
 
+/// The answers that one member still has to send.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Awaited {
+    answers: usize,
+    /// The bytes of those that are being fetched.
+    fetching: u64,
+}
+
 impl<P: Peer> Open<P> {
     pub(super) fn new(
         name: Subject,
@@ -63,6 +71,12 @@ impl<P: Peer> Queries<P> {
         self.open.contains_key(&id)
     }
 
+    pub(super) fn has_slot(&self, members: &[P]) -> bool {
+        let slots = (self.settings.queries as usize).saturating_mul(2);
+        let free = slots.saturating_sub(self.open.len());
+        free > 0 && members.iter().filter_map(|it| self.awaited.get(it)).all(|it| it.answers < free)
+    }
+
     /// Lines 1 and 2.
     pub(super) fn ask(&mut self, context: &mut Context<'_, P, Self>, open: Open<P>) {
         let id = self.next;
@@ -72,6 +86,7 @@ impl<P: Peer> Queries<P> {
             context.notify(Notice::Readable(id));
         }
         if !open.answers.is_empty() || !open.waiting.is_empty() {
+            open.waiting.keys().for_each(|it| self.awaited.entry(*it).or_default().answers += 1);
             self.open.insert(id, open);
             self.send_burst(context, id);
             self.arm(context, Timer::Poll);
@@ -146,15 +161,20 @@ impl<P: Peer> Queries<P> {
     fn fetch(&mut self, context: &mut Context<'_, P, Self>) {
         let budget = self.settings.budget;
         for (&id, open) in &mut self.open {
-            while self.fetching < budget
+            while let free @ 1.. = budget.saturating_sub(self.fetching)
                 && open.unread < budget
-                && let Some(member) = open.offers.pop_front()
+                && let Some(turn) = open
+                    .offers
+                    .iter()
+                    .position(|member| self.awaited.get(member).is_none_or(|it| it.fetching < free))
+                && let Some(member) = open.offers.remove(turn)
             {
                 if let Some(stage) = open.waiting.get_mut(&member)
                     && let Stage::Offered(length) = *stage
                 {
                     *stage = Stage::Fetching(length);
                     self.fetching += u64::from(length);
+                    self.awaited.entry(member).or_default().fetching += u64::from(length);
                     context.send(Message::Fetch { id }, &[member]);
                 }
             }
@@ -179,9 +199,21 @@ impl<P: Peer> Queries<P> {
         if let Stage::Offered(_) | Stage::Fetching(_) = stage {
             context.send(Message::Done { id }, &[from]);
         }
-        if let Stage::Fetching(length) = stage {
-            self.fetching -= u64::from(length);
+        self.stop_awaiting(from, stage);
+        if let Stage::Fetching(_) = stage {
             self.fetch(context);
+        }
+    }
+
+    fn stop_awaiting(&mut self, member: P, stage: Stage) {
+        let Some(awaited) = self.awaited.get_mut(&member) else { return };
+        if let Stage::Fetching(length) = stage {
+            awaited.fetching -= u64::from(length);
+            self.fetching -= u64::from(length);
+        }
+        awaited.answers -= 1;
+        if awaited.answers == 0 {
+            self.awaited.remove(&member);
         }
     }
 

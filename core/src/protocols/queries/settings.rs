@@ -26,7 +26,8 @@ pub struct Settings {
     pub period: Ticks,
     /// The members that a query is sent to at once. Above 0.
     pub burst: u32,
-    /// The most open queries, handlers, running handlers, and remembered queries of one asker.
+    /// The most handlers, running handlers, remembered queries of one asker, and queries that wait for one
+    /// member. Twice as many can be open.
     pub queries: u32,
     /// The longest answer that is sent without being fetched, in bytes.
     pub short: u64,

@@ -46,8 +46,8 @@ pub(super) const BUGS: &[Bug] = &[
         name: "fetches_all_at_once",
         thought: "it is enough to limit the unread answers",
         file: ASKING,
-        right: "self.fetching < budget",
-        wrong: "true",
+        right: "budget.saturating_sub(self.fetching)",
+        wrong: "budget",
     },
     Bug {
         name: "keeps_a_removed_handler",
