@@ -1,5 +1,6 @@
 //! The tokio runtime of a node: that of the application, or one on a dedicated thread.
 
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use std::{io, panic, thread};
 
@@ -7,6 +8,10 @@ use tokio::runtime::{Builder, EnterGuard, Handle};
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Sleep, Timeout};
+
+/// The most threads in the pool of a dedicated thread; they start on demand. Each of 1,024 handlers can take one, and
+/// the disk and the resolver still have tokio's default.
+const POOL: usize = 1024 + 512;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Runtime {
@@ -26,7 +31,9 @@ impl Runtime {
             return Ok(Self { handle, application, thread: None });
         }
         let ((reply, started), (users, user)) = (oneshot::channel(), watch::channel(()));
-        let run = move || match Builder::new_current_thread().enable_all().build() {
+        let build =
+            || Builder::new_current_thread().max_blocking_threads(POOL).enable_all().build();
+        let run = move || match build() {
             Ok(runtime) => {
                 let _the_caller_may_be_gone = reply.send(Ok(runtime.handle().clone()));
                 runtime.block_on(users.closed());
@@ -53,16 +60,26 @@ impl Runtime {
     }
 
     /// Runs code of the application, never on a dedicated thread. Returns `None` if it has panicked, or its runtime has
-    /// shut down. Dropping the future cancels it.
+    /// shut down meanwhile. Dropping the future cancels it.
     pub(crate) async fn run_callback<T: Send + 'static>(
         &self,
         callback: impl Future<Output = T> + Send + 'static,
     ) -> Option<T> {
-        if let Some(application) = &self.application {
-            let mut task = JoinSet::new();
-            task.spawn_on(callback, application);
-            return task.join_next().await?.ok();
+        let Some(application) = &self.application else { return self.run_in_pool(callback).await };
+        // A runtime that has shut down drops a new task, which must not take the callback with it.
+        let unstarted = Arc::new(Mutex::new(Some(callback)));
+        let (mut task, slot) = (JoinSet::new(), Arc::clone(&unstarted));
+        task.spawn_on(async move { Some(take(&slot)?.await) }, application);
+        match task.join_next().await? {
+            Ok(result) => result,
+            Err(_) => self.run_in_pool(take(&unstarted)?).await,
         }
+    }
+
+    async fn run_in_pool<T: Send + 'static>(
+        &self,
+        callback: impl Future<Output = T> + Send + 'static,
+    ) -> Option<T> {
         let (runtime, (_cancel_on_drop, cancelled)) = (self.clone(), oneshot::channel::<()>());
         let running = async move {
             tokio::select! {
@@ -94,4 +111,8 @@ impl Runtime {
     fn enter(&self) -> Option<EnterGuard<'_>> {
         (self.thread.is_some() || Handle::try_current().is_err()).then(|| self.handle.enter())
     }
+}
+
+fn take<T>(slot: &Mutex<Option<T>>) -> Option<T> {
+    slot.lock().ok()?.take()
 }

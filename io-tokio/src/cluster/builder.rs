@@ -258,7 +258,8 @@ impl ClusterBuilder {
     /// is started outside a tokio runtime always has one. Any executor can poll the futures of a [`Cluster`].
     ///
     /// [Handlers](Cluster::respond) and [`store_keys`](Self::store_keys) run in the tokio runtime that has started the node,
-    /// and without one on a pool of threads. A [catalogue](Self::catalogue) runs on the node's thread, and must not block.
+    /// and on a pool of threads if there is none, or it has shut down. A [catalogue](Self::catalogue) runs on the node's thread,
+    /// and must not block.
     ///
     /// The thread ends when the node has stopped and its handles are dropped. The process does not wait for it, so
     /// [leave](Cluster::leave) before `main` returns. On an [in-memory network](Self::network) this call has no effect, so

@@ -97,6 +97,32 @@ fn a_dedicated_thread_goes_on_while_the_only_worker_is_blocked() -> Result {
 }
 
 #[test]
+fn handlers_outlive_the_runtime_that_has_started_a_dedicated_thread() -> Result {
+    let a = tokio::runtime::Runtime::new()?.block_on(founder().dedicated_thread().join())?;
+    works_beside_a_blocked_handler(&a)
+}
+
+#[test]
+fn waiting_handlers_leave_threads_for_the_disk_and_for_other_handlers() -> Result {
+    let (directory, (enter, entered)) = (tempfile::tempdir()?, mpsc::channel());
+    let a = block_on(founder().data_dir(directory.path().join("a")).join())?;
+    a.respond("fast", |_| async { Ok("") })?;
+    a.respond::<_, &str>("wait", move |_| {
+        enter.send(()).expect("the test waits");
+        pending()
+    })?;
+    let mut open = Vec::new();
+    for _ in 0..600 {
+        open.push(block_on(a.query("wait", "").timeout(10 * LIMIT))?);
+    }
+    open.iter().try_for_each(|_| entered.recv_timeout(LIMIT))?;
+    let write = a.map().put("key", "value").confirmed_by(Recipients::all()).stored();
+    assert_eq!(block_on(write.timeout(LIMIT))?.reach().have, 1);
+    assert_eq!(block_on(ask(&a, "fast"))?, Answer::Value("".into()));
+    Ok(())
+}
+
+#[test]
 fn a_handler_on_a_thread_reports_its_panic_and_is_cancelled_with_its_node() -> Result {
     let a = block_on(founder().join())?;
     a.respond::<_, &str>("panic", |_| async { panic!("on purpose") })?;
