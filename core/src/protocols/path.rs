@@ -135,6 +135,11 @@ impl<T: Copy + Default> SendBuffer<T> {
         self.floor + self.flight.len() as u64
     }
 
+    /// The serial of the next transmission.
+    pub(crate) fn next_serial(&self) -> u64 {
+        self.serial
+    }
+
     /// The bytes beyond the first that the floor takes in the packet of that chunk.
     pub(crate) fn floor_overhead(&self) -> usize {
         varint_len(self.flight.len() as u64) - 1

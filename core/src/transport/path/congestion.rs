@@ -3,6 +3,10 @@
 //! The window shrinks to 0.7 and grows by 0.53 datagrams in a round trip. This takes the same share of a
 //! link as Reno does (RFC 9438, 4.3), and keeps a link with a short queue busier. While a queue is
 //! building up, it grows at half of this rate: a cluster sends many flows through the same link.
+//!
+//! A deep queue loses nothing, but delays the probes of the failure detector by seconds. So slow start
+//! pauses while round trips are longer than the shortest, and the window halves if they are much longer. A
+//! delay that remains at a small window has another cause, such as a new route, and is accepted.
 
 use core::time::Duration;
 
@@ -13,6 +17,13 @@ const INITIAL: usize = 10;
 
 /// The smallest window, in datagrams.
 const MINIMUM: usize = 2;
+
+/// The queueing delay at which the window halves. Slow start pauses at a quarter of it. Our choice:
+/// a probe is still answered within half of the default probe interval.
+const MAX_QUEUE: Duration = Duration::from_millis(200);
+
+/// The window below which a delay does not take it, in datagrams.
+const DRAINED: usize = 4;
 
 /// Larger datagrams count as several of this size.
 const DATAGRAM: usize = 1500;
@@ -26,6 +37,11 @@ pub(super) struct Congestion {
     acknowledged: usize,
     /// Losses of earlier transmissions than this one are accounted for.
     recovery: u64,
+    /// The same for delays.
+    draining: u64,
+    /// The part of the delay that is not of this path's making, and the rest of the latest one.
+    accepted_delay: Duration,
+    queue: Duration,
     /// When the pacer has sent all that it was given.
     idle_at: Duration,
 }
@@ -39,6 +55,9 @@ impl Congestion {
             slow_start_threshold: usize::MAX,
             acknowledged: 0,
             recovery: 0,
+            draining: 0,
+            accepted_delay: Duration::ZERO,
+            queue: Duration::ZERO,
             idle_at: Duration::ZERO,
         }
     }
@@ -64,7 +83,7 @@ impl Congestion {
         if serial < self.recovery || 2 * in_flight < self.window {
             return;
         }
-        if self.window < self.slow_start_threshold {
+        if self.window < self.slow_start_threshold && self.queue <= MAX_QUEUE / 4 {
             self.window += bytes;
             return;
         }
@@ -81,6 +100,22 @@ impl Congestion {
             self.window = (self.window * 7 / 10).max(MINIMUM * self.datagram);
             (self.slow_start_threshold, self.acknowledged) = (self.window, 0);
             self.recovery = next;
+        }
+    }
+
+    /// The transmission `serial` has taken this much longer than the fastest, and `next` is the first that has not been made.
+    pub(super) fn on_delay(&mut self, serial: u64, next: u64, delay: Duration) {
+        if serial < self.recovery.max(self.draining) {
+            return;
+        }
+        self.accepted_delay = self.accepted_delay.min(delay);
+        self.queue = delay - self.accepted_delay;
+        if self.queue > MAX_QUEUE {
+            let drained = self.window.min(DRAINED * self.datagram);
+            (self.window, self.draining) = ((self.window / 2).max(drained), next);
+            if self.window == drained {
+                self.accepted_delay = delay;
+            }
         }
     }
 

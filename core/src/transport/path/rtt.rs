@@ -62,6 +62,11 @@ impl Rtt {
         self.smoothed
     }
 
+    /// By how much the latest sample exceeds the least.
+    pub(super) fn delay(&self) -> Duration {
+        self.latest - self.least
+    }
+
     /// Whether datagrams wait in a queue on their way. The margin is that of HyStart++ (RFC 9406, 4.3).
     pub(super) fn shows_queue(&self) -> bool {
         self.smoothed > self.least + (self.least / 8).clamp(4 * GRANULARITY, 16 * GRANULARITY)

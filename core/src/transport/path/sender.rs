@@ -244,7 +244,10 @@ impl Sender {
                 sample = Some(self.rtt.adjust(now - at, ack.delay));
             }
         });
-        sample.inspect(|sample| self.rtt.update(*sample));
+        if let Some(sample) = sample {
+            self.rtt.update(sample);
+            self.congestion.on_delay(ack.echo, self.buffer.next_serial(), self.rtt.delay());
+        }
         if is_answer {
             self.detect_losses(now);
         }
