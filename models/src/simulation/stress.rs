@@ -23,6 +23,7 @@ mod draw;
 mod enumeration;
 mod history;
 pub mod hosted;
+mod isolation;
 mod ledger;
 mod membership;
 mod network;

@@ -2,6 +2,7 @@
 //! 2012), since a run with all of them rarely gets far in any one direction.
 
 mod hosted;
+mod isolation;
 mod map;
 mod overlay;
 mod searches;
@@ -55,6 +56,10 @@ impl Scenario {
     #[must_use]
     pub fn draw(seed: u64) -> Self {
         let mut draw = Draw { source: seeded(seed), scenario: Self::idle(seed, 2) };
+        if seed % 20 == 19 {
+            draw.degrade_one();
+            return draw.scenario;
+        }
         let is_overlay = seed % 10 == 3;
         let most_nodes = draw.most_nodes(is_overlay);
         draw.settings(most_nodes);

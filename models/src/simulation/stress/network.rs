@@ -57,7 +57,14 @@ impl Network {
         for Active { node, fault, until, idle_at } in &mut self.faults {
             let mut chance = |percent: u32| below(&mut self.source, 100) < percent.into();
             let (counter, is_dropped) = match fault {
-                Fault::Loss { percent } => (Counter::Lost, chance(*percent)),
+                Fault::LinkLoss { .. } | Fault::LinkDelay(_) if ![from, to].contains(node) => {
+                    continue;
+                }
+                Fault::Bandwidth { .. } if from != *node => continue,
+                Fault::Downlink { .. } if to != *node => continue,
+                Fault::Loss { percent } | Fault::LinkLoss { percent } => {
+                    (Counter::Lost, chance(*percent))
+                }
                 Fault::Block { other } => (
                     Counter::Blocked,
                     from != to && [(*node, *other), (*other, *node)].contains(&(from, to)),
@@ -70,7 +77,7 @@ impl Network {
                         (Counter::Partitioned, from != to)
                     }
                 }
-                Fault::Bandwidth { kilobytes } if from == *node => {
+                Fault::Bandwidth { kilobytes } | Fault::Downlink { kilobytes } => {
                     let wait = idle_at.saturating_sub(now);
                     if wait < LONGEST_QUEUE {
                         *idle_at =
@@ -92,6 +99,11 @@ impl Network {
                     coverage.count(Counter::Delayed);
                     continue;
                 }
+                Fault::LinkDelay(delay) => {
+                    copies.iter_mut().flatten().for_each(|arrival| *arrival += *delay);
+                    coverage.count(Counter::LinkDelayed);
+                    continue;
+                }
                 Fault::Datagram { skip: skip @ 1.., .. } if from == *node => {
                     *skip -= 1;
                     continue;
@@ -107,7 +119,7 @@ impl Network {
                     coverage.count(counter);
                     continue;
                 }
-                Fault::Bandwidth { .. } | Fault::Duplication { .. } | Fault::Datagram { .. } => {
+                Fault::Duplication { .. } | Fault::Datagram { .. } => {
                     continue;
                 }
             };

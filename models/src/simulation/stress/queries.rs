@@ -46,6 +46,17 @@ struct Asked {
     owed: Pids,
     handled: Pids,
     replied: Pids,
+    /// Those whose reply is their silence.
+    silent: Pids,
+}
+
+impl Queries {
+    /// Whether the asker has the member's own answer, and not its silence.
+    pub(super) fn has_answered(&self, pid: Pid, index: usize) -> bool {
+        self.asked
+            .get(index)
+            .is_some_and(|it| it.replied.contains(&pid) && !it.silent.contains(&pid))
+    }
 }
 
 fn has_handler(pid: Pid) -> bool {
@@ -85,6 +96,7 @@ impl World<'_> {
                 owed,
                 handled,
                 replied,
+                silent: Pids::new(),
             });
         }
         self.wake(pid, self.now);
@@ -183,6 +195,7 @@ impl World<'_> {
             Queries,
             "query {index} yields {name} twice"
         );
+        self.queries.asked[index].silent.extend((*answer == Answer::Silent).then_some(from));
         self.coverage.count(counter);
         Ok(())
     }

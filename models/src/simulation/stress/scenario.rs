@@ -6,6 +6,8 @@ use std::time::Duration;
 use rumormill_core::cluster::{Config, Limits};
 use rumormill_core::protocols::search::Mode;
 
+use super::isolation::ROUND;
+
 /// The settings, the workload and the faults of one run. It displays as a readable sequence.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Scenario {
@@ -93,6 +95,8 @@ pub(super) enum Action {
         bytes: usize,
         delay: Duration,
     },
+    /// All others subscribe, and the node publishes, writes and queries at a steady rate.
+    Load(Load),
     /// Asks for the statistics of a gauge.
     Collect,
     Search(Search),
@@ -116,6 +120,15 @@ pub(super) struct Search {
     pub(super) mode: Mode,
     pub(super) bytes: usize,
     pub(super) delay: Duration,
+}
+
+/// The number of [rounds](ROUND) of a steady load, and its lengths in bytes.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub(super) struct Load {
+    pub(super) rounds: u32,
+    pub(super) message: usize,
+    pub(super) value: usize,
+    pub(super) reply: usize,
 }
 
 pub(super) type Topic = &'static str;
@@ -198,6 +211,15 @@ pub(super) enum Fault {
     Bandwidth {
         kilobytes: u64,
     },
+    /// The same for its downlink.
+    Downlink {
+        kilobytes: u64,
+    },
+    /// These two affect what the node sends, and what it receives.
+    LinkLoss {
+        percent: u32,
+    },
+    LinkDelay(Duration),
     /// Cuts the node and these others off from the rest, or only what they send.
     Partition {
         others: Vec<usize>,
@@ -246,9 +268,9 @@ impl Fault {
     /// Whether all members stay reachable.
     pub(super) fn is_mild(&self) -> bool {
         match self {
-            Self::Loss { percent } => *percent <= 5,
-            Self::Delay(most) => *most <= Duration::from_millis(50),
-            Self::Bandwidth { kilobytes } => *kilobytes >= 1000,
+            Self::Loss { percent } | Self::LinkLoss { percent } => *percent <= 5,
+            Self::Delay(most) | Self::LinkDelay(most) => *most <= Duration::from_millis(50),
+            Self::Bandwidth { kilobytes } | Self::Downlink { kilobytes } => *kilobytes >= 1000,
             Self::Duplication { .. } | Self::Datagram { .. } => true,
             Self::Partition { .. } | Self::Block { .. } => false,
         }
@@ -351,6 +373,11 @@ impl fmt::Display for Step {
             Action::Query { bytes, delay } => {
                 write!(f, "{node} queries all members, which reply with {bytes} B after {delay:?}")
             }
+            Action::Load(Load { rounds, message, value, reply }) => write!(
+                f,
+                "{node} publishes {message} B to all and puts {value} B, {rounds} times at intervals of {ROUND:?}, \
+                 and queries all for {reply} B"
+            ),
             Action::Collect => write!(f, "{node} collects statistics"),
             Action::Register => write!(f, "{node} puts an ephemeral entry"),
             Action::SetClock(seconds) => write!(f, "the clock of {node} is off by {seconds} s"),
@@ -373,6 +400,13 @@ impl fmt::Display for Step {
                     }
                     Fault::Delay(delay) => write!(f, "datagrams are delayed by up to {delay:?}"),
                     Fault::Bandwidth { kilobytes } => write!(f, "{node} can send {kilobytes} kB/s"),
+                    Fault::Downlink { kilobytes } => {
+                        write!(f, "{node} can receive {kilobytes} kB/s")
+                    }
+                    Fault::LinkLoss { percent } => {
+                        write!(f, "the link of {node} loses {percent} %")
+                    }
+                    Fault::LinkDelay(delay) => write!(f, "the link of {node} takes {delay:?}"),
                     Fault::Partition { others, is_one_way } => {
                         let side = names(&[&[self.node], &others[..]].concat());
                         let way =

@@ -78,6 +78,7 @@ impl World<'_> {
                 self.enqueue_publications(pid, topic, *burst)
             }
             (Action::Query { bytes, delay }, Some(pid)) => self.query(pid, *bytes, *delay),
+            (Action::Load(load), Some(pid)) => self.begin_load(pid, *load),
             (Action::Collect, Some(pid)) => self.collect(pid)?,
             (Action::Search(search), Some(pid)) => self.search(pid, *search)?,
             (Action::SampleSize, Some(pid)) => self.sample_size(pid),

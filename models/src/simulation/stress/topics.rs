@@ -74,6 +74,11 @@ impl Stream {
 }
 
 impl Topics {
+    pub(super) fn has_read(&self, reader: Pid, stream: (Pid, Topic), index: usize) -> bool {
+        let message = self.published.get(&stream).and_then(|all| all.get(index));
+        message.is_some_and(|it| it.readers.contains(&reader))
+    }
+
     fn subscribers(&self, topic: Topic) -> impl Iterator<Item = &Subscription> {
         self.subscriptions.iter().filter(move |it| it.topics.contains(&topic))
     }

@@ -51,6 +51,8 @@ pub enum Invariant {
     Events,
     /// A [hosted protocol](super::hosted) has its properties, and keeps the rules of hosting.
     Hosted,
+    /// One degraded member delays publications, writes and queries between the others by at most three seconds.
+    Isolation,
 }
 
 /// An invariant that does not hold.
@@ -105,6 +107,7 @@ impl fmt::Display for Invariant {
             Self::Detection => "crashes are detected in time",
             Self::Events => "the events of a node add up to its live members",
             Self::Hosted => "the hosted protocol works",
+            Self::Isolation => "a degraded member does not hold up the healthy ones",
             Self::NoPanic => "the node does not panic",
         })
     }

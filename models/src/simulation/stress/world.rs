@@ -16,6 +16,7 @@ use super::coverage::{Counter, Coverage};
 use super::disk::Disk;
 use super::history::History;
 use super::hosted::Monitor;
+use super::isolation::{MAX_DELAY, Offered, ROUND, WARM_UP};
 use super::ledger::Ledger;
 use super::network::Network;
 use super::process::{Pid, Process, State};
@@ -65,6 +66,7 @@ pub(super) struct World<'a> {
     pub(super) topics: Topics,
     pub(super) queries: Queries,
     pub(super) searches: Searches,
+    pub(super) offered: Option<Offered>,
     /// Present if the nodes host a protocol.
     pub(super) monitor: Option<Monitor<'a>>,
     pub(super) has_small_node: bool,
@@ -127,6 +129,7 @@ impl<'a> World<'a> {
             topics: Topics::default(),
             queries: Queries::default(),
             searches: Searches::default(),
+            offered: None,
             monitor: None,
             has_small_node: scenario.has_small_node,
             audiences: Audiences::new(settling, scenario.config.overlay.is_some()),
@@ -166,6 +169,7 @@ impl<'a> World<'a> {
                 | Action::Pause(length)
                 | Action::FailDisk(length)
                 | Action::StopReading(length) => step.at + length,
+                Action::Load(load) => step.at + WARM_UP + ROUND * load.rounds + MAX_DELAY,
                 _ => step.at + 5 * scenario.config.probe_interval(),
             });
         }
@@ -304,6 +308,7 @@ impl<'a> World<'a> {
         process.endpoint.handle_timeout(process.clock.read(self.now));
         self.notice_readiness(pid);
         self.send(pid)?;
+        self.offer_load(pid)?;
         self.use_map(pid)?;
         self.use_topics(pid)?;
         self.use_queries(pid)?;
