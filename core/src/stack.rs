@@ -386,7 +386,7 @@ macro_rules! stack {
 
                 fn decode(
                     frame: &mut $crate::wire::Reader<'_>,
-                ) -> Result<Self, $crate::wire::Malformed> {
+                ) -> ::core::result::Result<Self, $crate::wire::Malformed> {
                     match frame.byte()? {
                         $(tag if tag == Tag::$Variant as u8 => {
                             Ok(Self::$Variant($crate::wire::Wire::decode(frame)?))

@@ -155,7 +155,7 @@ macro_rules! wire_by_serde {
 
             fn decode(
                 frame: &mut $crate::wire::Reader<'_>,
-            ) -> Result<Self, $crate::wire::Malformed> {
+            ) -> ::core::result::Result<Self, $crate::wire::Malformed> {
                 frame.value()
             }
         }

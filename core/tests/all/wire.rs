@@ -12,7 +12,7 @@ use rumormill_core::rumor::{Id, MAX_PAYLOAD, Rumor};
 use rumormill_core::stacks::broadcast::Message;
 use rumormill_core::stacks::{member, overlay};
 use rumormill_core::wire::{
-    Header, Label, MAGIC, MAX_LABEL, MAX_OVERHEAD, Malformed, VERSION, Wire, decode_frame,
+    Header, Label, MAGIC, MAX_LABEL, MAX_OVERHEAD, Malformed, Reader, VERSION, Wire, decode_frame,
     encode_frame,
 };
 use rumormill_core::{Epoch, Never, Peer, SocketPeer};
@@ -355,4 +355,16 @@ fn the_overhead_of_a_frame_is_an_upper_bound_that_is_reached() {
     let alone = Header { label: label(""), from: Epoch(0), to: Epoch(0) };
     let difference = encoded(&header, &message).len() - encoded(&alone, &message).len();
     assert_eq!(difference, MAX_OVERHEAD - 6);
+}
+
+#[test]
+fn the_macro_works_beside_an_alias_of_result() {
+    type Result = std::result::Result<Ping, Malformed>;
+
+    #[derive(PartialEq, Debug, serde::Serialize, serde::Deserialize)]
+    struct Ping(u8);
+    rumormill_core::wire_by_serde!(Ping);
+
+    let decoded: Result = Ping::decode(&mut Reader::new(&vec![7].into()));
+    assert_eq!(decoded, Ok(Ping(7)));
 }
