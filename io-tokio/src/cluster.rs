@@ -170,10 +170,17 @@ impl Cluster {
         self.shared.update(|state, now| state.endpoint.forget_failed(now, force))
     }
 
-    /// The members that this node knew before its restart, and still waits for; see [`ClusterBuilder::data_dir`].
+    /// The members that count although they are not on the list: those whose addresses other members have taken, and
+    /// those from before a restart; see [`ClusterBuilder::data_dir`].
     #[must_use]
     pub fn absent_members(&self) -> Vec<Member> {
         self.shared.lock().endpoint.absent_members()
+    }
+
+    /// Like the [absent members](Self::absent_members), but they had left. Only a key rotation waits for them.
+    #[must_use]
+    pub fn departed_members(&self) -> Vec<Member> {
+        self.shared.lock().endpoint.departed_members()
     }
 
     /// The smoothed round-trip time to a member, from acknowledgements and probes. `None` before the first of them.

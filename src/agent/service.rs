@@ -152,6 +152,7 @@ impl Service {
             behind: metrics.paused,
             members,
             absent: cluster.absent_members().iter().map(|it| Member::new(it, None)).collect(),
+            departed: cluster.departed_members().iter().map(|it| Member::new(it, None)).collect(),
             map: cluster.map().status(),
             gauges: cluster.gauges(),
             services: Services {

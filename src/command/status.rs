@@ -111,11 +111,7 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
         }
         output.say(format_args!("members: {}", members(&shown.members)));
         zones(&shown).into_iter().for_each(|line| output.say(line));
-        if !shown.absent.is_empty() {
-            let advice = "start them, or remove them with `rumormill members forget`";
-            output
-                .say(format_args!("absent since the restart: {}; {advice}", named(&shown.absent)));
-        }
+        absent(&shown).for_each(|line| output.say(line));
         if !shown.without_forward_secrecy.is_empty() {
             let advice = "upgrade them, with --forward-secrecy prefer";
             output.say(format_args!(
@@ -161,6 +157,17 @@ fn zones(shown: &Shown) -> Option<String> {
         None => "has none; set --zone".into(),
     };
     Some(format!("zones: {}; this node {own}", Vec::from_iter(sizes).join(", ")))
+}
+
+/// A line for each kind of absent members, if there are any.
+fn absent(shown: &Shown) -> impl Iterator<Item = String> {
+    let is_taken = |it: &Member| shown.members.iter().any(|other| address(other) == address(it));
+    let (displaced, others): (Vec<_>, _) = shown.absent.iter().cloned().partition(is_taken);
+    let advice = "start them, or remove them with `rumormill members forget`";
+    [("absent since the restart", others), ("absent, with their addresses in use", displaced)]
+        .into_iter()
+        .filter(|(_, members)| !members.is_empty())
+        .map(move |(title, members)| format!("{title}: {}; {advice}", named(&members)))
 }
 
 fn named(members: &[Member]) -> String {

@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 
 use super::config::TICK;
 use super::hosting::{Guard, ProtocolError, Registry};
-use super::lifecycle::Lifecycle;
+use super::lifecycle::{Lifecycle, StoredMembers};
 use super::map::{Replication, Snapshot};
 use super::roll_call::RollCall;
 use super::services::Services;
@@ -19,7 +19,7 @@ use super::{Config, ConfigError, Endpoint, MACHINE};
 use crate::driver::session::Parameters;
 use crate::driver::{Datagrams, DriverConfig, DriverError, Host, Loss, Recording};
 use crate::keys::KeyRing;
-use crate::protocols::lifecycle::{self, Trust};
+use crate::protocols::lifecycle::Trust;
 use crate::trace::Title;
 use crate::transport::Transport;
 use crate::wire::{Label, Wire};
@@ -44,7 +44,7 @@ pub struct EndpointBuilder {
 #[derive(Clone, Debug)]
 pub(super) struct Handover {
     pub(super) id: SocketPeer,
-    pub(super) members: Vec<(SocketPeer, String)>,
+    pub(super) members: StoredMembers,
     pub(super) duplicates: Duplicates,
     pub(super) skipped: Skipped,
 }
@@ -108,7 +108,8 @@ impl EndpointBuilder {
     }
 
     /// Makes the node durable. It starts with the map and the members of this snapshot, and
-    /// [`Endpoint::poll_commit`] yields what to store.
+    /// [`Endpoint::poll_commit`] yields what to store. If its epoch is not above the one that it has stored, it
+    /// raises it; see [`Endpoint::id`].
     pub fn storage(self, snapshot: Snapshot) -> Self {
         Self { snapshot: Some(snapshot), ..self }
     }
@@ -196,6 +197,11 @@ impl EndpointBuilder {
         if let Some(label) = stored_label.filter(|label| *label != config.label) {
             return Err(StartError::OtherCluster(label));
         }
+        let members =
+            handover.as_ref().map(|it| &it.members).or(snapshot.as_ref().map(|it| &it.members));
+        let members = members.cloned().unwrap_or_default();
+        let system_time = Duration::from_millis(id.epoch().0);
+        let id = members.successor(id, &config.name);
         let mut node = config.node_with(config.announced_profile()?, id, contacts());
         node.protocol.delivery.streams.delivers_batches = config.budget().is_limited();
         // The random draws may reveal these 64 bits. The other 192 remain secret.
@@ -230,17 +236,13 @@ impl EndpointBuilder {
         );
         let mut host = Host::new(TICK, rng_seed);
         host.record(driver.recording.as_ref(), &node);
-        let members =
-            handover.as_ref().map(|it| &it.members).or(snapshot.as_ref().map(|it| &it.members));
-        let start = lifecycle::Request::Start {
-            seeds: contacts().collect(),
-            remembered: members.cloned().unwrap_or_default(),
-        };
+        let start = members.start((id, &config.name), contacts().collect());
         let skipped = handover.as_ref().map(|it| it.skipped.clone());
         let (former_id, duplicates) = handover.map(|it| (it.id, it.duplicates)).unzip();
         let map =
             Replication::new(&config, writer(id, entropy), snapshot, rng_seed.rotate_left(56));
-        let view = View::new(config, node, now);
+        let mut view = View::new(config, node, now);
+        view.set_system_time(system_time);
         let lifecycle = Lifecycle::new(&view, trust, former_id, rng_seed.rotate_left(8));
         let roll_call = RollCall::new(&view, rng_seed.rotate_left(48));
         let history = History::new(&view, skipped, rng_seed.rotate_left(40));

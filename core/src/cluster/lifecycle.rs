@@ -1,6 +1,7 @@
 //! Runs the [life cycle](crate::protocols::lifecycle) beside the member list, and observes whether
 //! the node reaches its cluster.
 
+mod absent;
 mod forgetting;
 mod names;
 mod outdated;
@@ -9,11 +10,11 @@ mod standing;
 mod wire;
 
 use alloc::collections::BTreeSet;
-use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 use core::time::Duration;
 
+pub(super) use absent::StoredMembers;
 pub use forgetting::ForgetError;
 pub use readiness::NotReady;
 pub(super) use standing::{Counts, Standing};
@@ -263,7 +264,7 @@ impl Lifecycle {
         self.outdated.review(view);
         let departed = view.summary.departed.clone();
         let needed = if self.machine.remembered.is_empty() { Vec::new() } else { view.members() };
-        let members = needed.iter().map(|it| (it.id, String::from(it.name()))).collect();
+        let members = self.standing(view).listed(&needed);
         self.request(view, transport, Request::Review { departed, members });
     }
 
@@ -329,7 +330,12 @@ impl Lifecycle {
         if let Kind::Piece { .. } = message.kind {
             message.records.iter().for_each(|record| self.outdated.confirm(record.peer));
         }
-        wire::departures(message).for_each(|id| self.request(view, transport, Request::Forget(id)));
+        for record in &message.records {
+            if let Some(member) = self.standing(view).overwritten_by(record) {
+                self.request(view, transport, Request::Overwritten(member));
+            }
+        }
+        wire::departures(message).for_each(|request| self.request(view, transport, request));
         let Some(event) = wire::read(view, from, message) else { return true };
         if let Event::Message { message: lifecycle::Message::Announce, .. } = event {
             transport.paths.open(view.now, from);

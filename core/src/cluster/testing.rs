@@ -39,7 +39,8 @@ impl Fixture {
         let lifecycle = Lifecycle::new(&view, Trust::Joined, None, 0);
         let mut new = Self { view, lifecycle, transport: transport(me), events, metrics };
         new.lifecycle.observe(&new.view, &mut new.transport);
-        new.request(Request::Start { seeds: Vec::new(), remembered: Vec::new() });
+        let (seeds, remembered, unlisted) = Default::default();
+        new.request(Request::Start { seeds, remembered, unlisted });
         new.lifecycle.check_members(&new.view, &mut new.transport, &mut new.events);
         new
     }

@@ -6,6 +6,7 @@
 //! if none has a cluster: wait for former members, for a limited time; then found one together
 //! after a long pause: refresh the list, by the same steps as in joining
 //! if two members have one name: find out whether the older still runs            ▷ namesakes
+//! if a member takes the address of another: keep counting that one               ▷ absentees
 //! function Announce(q)
 //!   send(STATUS, stage, digest) to q
 //! function Recall(q)                    ▷ q looks for an earlier process at this address
@@ -23,12 +24,12 @@
 //! end of the [`History`].
 
 use alloc::collections::BTreeSet;
-use alloc::string::String;
 
 use serde::{Deserialize, Serialize};
 
 use crate::{Context, Neighborhood, Peer, Protocol};
 
+mod absentees;
 pub mod history;
 mod interface;
 mod joining;
@@ -39,6 +40,7 @@ mod reuse;
 mod seeds;
 pub mod synchronization;
 
+pub use crate::protocols::lifecycle::absentees::{Absentee, Listed, Origin};
 pub use crate::protocols::lifecycle::history::History;
 pub use crate::protocols::lifecycle::interface::{
     Flush, List, Message, Notice, Request, Role, Settings, Stage, Status, Timer, Trust, Work,
@@ -47,7 +49,7 @@ use crate::protocols::lifecycle::joining::Fallback;
 pub use crate::protocols::lifecycle::joining::Joining;
 pub use crate::protocols::lifecycle::leaving::Leaving;
 pub use crate::protocols::lifecycle::namesakes::Namesakes;
-pub use crate::protocols::lifecycle::remembered::{REMEMBERED_SEEDS, Remembered};
+pub use crate::protocols::lifecycle::remembered::Remembered;
 pub use crate::protocols::lifecycle::reuse::Recall;
 use crate::protocols::lifecycle::reuse::{Evidence, Process};
 pub use crate::protocols::lifecycle::seeds::Seeds;
@@ -70,7 +72,7 @@ pub struct Lifecycle<P: Peer> {
     departed: BTreeSet<P>,
     /// The configured seeds.
     pub seeds: Seeds<P>,
-    /// The members from before a restart.
+    /// The members that are not on the list.
     pub remembered: Remembered<P>,
     /// The members that share a name.
     pub namesakes: Namesakes<P>,
@@ -259,7 +261,7 @@ impl<P: Peer> Lifecycle<P> {
         }
     }
 
-    fn review(&mut self, context: &mut Context<'_, P, Self>, members: &[(P, String)]) {
+    fn review(&mut self, context: &mut Context<'_, P, Self>, members: &[Listed<P>]) {
         self.retry_seeds(context);
         let is_overlay = self.settings.role == Role::Overlay;
         if self.remembered.review(context, members, self.joining.is_done(), is_overlay) {
@@ -372,10 +374,10 @@ impl<P: Peer> Protocol<P> for Lifecycle<P> {
     fn on_request(&mut self, context: &mut Context<'_, P, Self>, request: Request<P>) {
         let view = context.neighborhood();
         match request {
-            Request::Start { seeds, remembered } => {
+            Request::Start { seeds, remembered, unlisted } => {
                 self.seeds.replace(view, seeds);
                 self.seeds.restart(context, &self.settings);
-                self.remembered.start(context, &self.settings, remembered);
+                self.remembered.start(context, &self.settings, remembered, &unlisted);
                 if !self.remembered.is_empty() {
                     self.update_contacts(context);
                 }
@@ -399,6 +401,8 @@ impl<P: Peer> Protocol<P> for Lifecycle<P> {
             Request::Joined(peer) if self.has_joined(view) => self.leaving.add_newcomer(peer),
             Request::Joined(_) => {}
             Request::Departed(peer) => _ = self.departed.insert(peer),
+            Request::Overwritten(member) => self.remembered.insert(view, member),
+            Request::Left(peer) => self.remembered.on_left(&peer),
             Request::Forget(peer) => self.remembered.forget(&peer),
             Request::Review { departed, members } => {
                 self.departed = departed;

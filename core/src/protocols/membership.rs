@@ -188,6 +188,11 @@ impl<P: Peer> Membership<P> {
         self.members.get(peer)
     }
 
+    /// The entry at the address of this peer, in any epoch.
+    pub(crate) fn at_place_of(&self, peer: &P) -> Option<&Member<P>> {
+        self.members.at_place_of(peer)
+    }
+
     /// The entry of an earlier epoch at the address of this peer.
     pub(crate) fn superseded_by(&self, peer: &P) -> Option<&Member<P>> {
         self.members.at_place_of(peer).filter(|known| peer.supersedes(&known.peer))

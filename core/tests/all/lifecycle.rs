@@ -1,8 +1,8 @@
 //! Single steps of the life cycle, for the rules that its suites do not reach.
 
 use rumormill_core::unstable::lifecycle::{
-    Lifecycle, List, Message, Notice, Recall, Request, Role, Settings, Stage, Status, Timer, Trust,
-    Work,
+    Lifecycle, List, Listed, Message, Notice, Recall, Request, Role, Settings, Stage, Status,
+    Timer, Trust, Work,
 };
 use rumormill_core::{Effect, Event, SocketPeer, Ticks};
 
@@ -42,7 +42,7 @@ fn started(role: Role, seeds: &[u8], remembered: &[u8]) -> Node {
     let mut node = Node::roomy(life(0, 2), [], 8, Lifecycle::new(settings(role)));
     let seeds = seeds.iter().copied().map(contact).collect();
     let remembered = remembered.iter().map(|it| (life(*it, 1), format!("node {it}"))).collect();
-    node.ask(Request::Start { seeds, remembered });
+    node.ask(Request::Start { seeds, remembered, unlisted: [].into() });
     node
 }
 
@@ -139,7 +139,7 @@ fn remembered_members_outlast_the_search_and_expire_after_the_retention() {
 #[test]
 fn a_remembered_member_is_back_under_its_name_or_is_forgotten() {
     let mut node = started(Role::Member, &[], &[1, 2]);
-    let members = vec![(life(7, 2), "node 1".into())];
+    let members = vec![Listed { id: life(7, 2), name: Some("node 1".into()), has_left: false }];
     let effects = node.ask(Request::Review { departed: [].into(), members });
     assert_eq!(notices(&effects), [Notice::Contacts(vec![contact(2)])]);
     node.ask(Request::Forget(life(2, 1)));
@@ -196,7 +196,7 @@ fn a_neighbor_does_not_show_the_founder_of_an_overlay_that_it_has_no_former_memb
     for (seeds, is_uncertain) in [(vec![], true), (vec![contact(1)], false)] {
         let machine = Lifecycle::new(settings(Role::Overlay));
         let mut node = Node::roomy(life(0, 2), [life(1, 1)], 8, machine);
-        node.ask(Request::Start { seeds, remembered: Vec::new() });
+        node.ask(Request::Start { seeds, remembered: Vec::new(), unlisted: [].into() });
         assert_eq!(notices(&node.ask(Request::Continue(Work::default()))), [Notice::Joined]);
         assert_eq!(node.node.protocol.may_be_restarting(), is_uncertain);
         fire(&mut node, Timer::Startup);

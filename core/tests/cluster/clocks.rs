@@ -1,6 +1,8 @@
 //! Clocks that differ.
 
-use rumormill_core::cluster::map::Write;
+use rumormill_core::cluster::Requirement;
+use rumormill_core::cluster::map::{Snapshot, Write};
+use rumormill_core::reach::Outcome;
 
 use super::*;
 
@@ -71,5 +73,33 @@ fn neither_a_small_offset_nor_a_delay_is_reported() {
             !warnings.iter().any(|it| matches!(it, Warning::ClockOffset { .. })),
             "{warnings:?}"
         );
+    }
+}
+
+#[test]
+fn a_durable_node_succeeds_its_earlier_runs_whatever_its_clock_says() {
+    let (mut nodes, mut snapshot) = (Nodes::new(2, &Config::default()), Snapshot::default());
+    let mut config = Config::default();
+    config.name = "durable".into();
+    for (index, clock) in (2..).zip([9 * DAY, 9 * DAY, 9 * DAY - MS, DAY, MS, 10 * DAY]) {
+        let builder = Endpoint::builder().config(config.clone()).seeds([address(0)]);
+        let id = SocketPeer::new(address(index), Epoch(clock.as_millis() as u64));
+        let node = builder.storage(snapshot).start(id, &[index as u8; 32], nodes.now);
+        nodes.all.push(node.expect("valid settings"));
+        assert_eq!(nodes.all[index].id() == id, index == 2 || clock > 9 * DAY);
+        nodes.wait(20_000 * MS);
+
+        nodes.all[0].send(nodes.now, "x", &Requirement::default()).expect("it has joined");
+        let outcome = nodes.event(0, |event| match event {
+            Event::Outcome { outcome, .. } => Some(outcome),
+            _ => None,
+        });
+        assert!(matches!(&outcome, Outcome::Met(reach) if reach.of == 3), "{clock:?}: {outcome:?}");
+
+        nodes.all[index].poll_commit().expect("the members have changed");
+        let image = nodes.all[index].map_image().expect("it is durable");
+        let records = image.records().filter_map(|(key, value)| Some((key, value?)));
+        snapshot = Snapshot::load(records).expect("an image is whole");
+        nodes.suspended.push(index);
     }
 }

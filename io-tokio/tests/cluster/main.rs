@@ -1,5 +1,6 @@
 //! `Cluster` on the in-memory network, in paused time.
 
+mod absent;
 mod confirmations;
 mod consumers;
 mod encryption;

@@ -33,8 +33,8 @@ use host::{Host, Machine, NEVER, Step};
 use list::Id;
 use process::{Process, established, member, survivor};
 use properties::{
-    CLOSED, COUNTED, CURRENT, ENDED, FLUSHED, JOINED, MUTUAL, PATIENT, REFRESHED, RELEASED, ROOTED,
-    SEPARATE, SUCCEEDED, TRUSTED, TWINS, properties,
+    CLOSED, COUNTED, CURRENT, DISPLACED, ENDED, FLUSHED, JOINED, MUTUAL, PATIENT, REFRESHED,
+    RELEASED, ROOTED, SEPARATE, SUCCEEDED, TRUSTED, TWINS, properties,
 };
 
 /// The copy of the protocol with seeded bugs.
@@ -138,6 +138,9 @@ fn restarting() -> Vec<Suite> {
     let recalled_about = "a reused address: a member of another cluster is at a remembered address";
     let remembered_about = "remembered members: two of three nodes restart from their disks, one of \
                             them at any time; one message is lost";
+    let shifted_about = "a restart: two of three members return, each at the address of another";
+    let displaced_about =
+        "a restart: two members return at the addresses of others; a survivor may forget the third";
     let rejoining_about = "remembered members: a node restarts from its disk; one member has kept \
                            running, and one is gone; one message is lost";
     vec![
@@ -171,6 +174,15 @@ fn restarting() -> Vec<Suite> {
         Suite::new("lifecycle-rejoining-2", rejoining_about, rejoining::<Machine>)
             .among_strangers()
             .with_bugs(rejoining::<Seeded>, &[("forgets_before_it_has_joined", COUNTED)]),
+        Suite::new("lifecycle-shifted-2", shifted_about, shifted::<Machine>)
+            .among_strangers()
+            .with_bugs(shifted::<Seeded>, &[("matches_a_process_twice", DISPLACED)]),
+        Suite::new("lifecycle-displaced-3", displaced_about, displaced::<Machine>)
+            .among_strangers()
+            .with_bugs(
+                displaced::<Seeded>,
+                &[("counts_only_the_list", DISPLACED), ("forgets_only_stored_members", DISPLACED)],
+            ),
     ]
 }
 
@@ -383,6 +395,26 @@ fn remembered<X: Protocol<Id>>() -> World<X> {
     let processes = [member(0, &[]).remembering(&[1, 2]), member(1, &[]).remembering(&[0, 2])];
     let hosts = processes.map(Process::restarted).map(Host::new);
     late(lossy(&hosts, &[MUTUAL, JOINED, COUNTED, RELEASED]), &[1])
+}
+
+fn shifted<X: Protocol<Id>>() -> World<X> {
+    let stored = (0..).zip(["a", "b", "c"]).map(|(at, name)| (process::first(at), name.into()));
+    let durable = |it: Process| Process { remembered: stored.clone().collect(), ..it.restarted() };
+    let processes = [member(0, &[]).named("b"), member(1, &[0]).named("c")];
+    world(&processes.map(durable).map(Host::new), &[JOINED, DISPLACED])
+}
+
+fn displaced<X: Protocol<Id>>() -> World<X> {
+    let named = |(at, name)| member(at, &[0]).named(name);
+    let [a, b, c] = [(1, "a"), (2, "b"), (3, "c")].map(named);
+    let known = [&a, &b, &c].map(|it| (it.id, it.name.clone()));
+    let mut survivor = survivor([member(0, &[]), a, b, c]);
+    // It has started already, so only the property reads this.
+    survivor.process.remembered = known.into();
+    let [b, c] = [(1, "b"), (2, "c")].map(named).map(Process::restarted).map(Host::new);
+    let mut world = sequential(world(&[survivor, b, c], &[DISPLACED]));
+    world.setting.requests = steps(0, &[Step::Forget(process::first(1))]);
+    world
 }
 
 fn rejoining<X: Protocol<Id>>() -> World<X> {

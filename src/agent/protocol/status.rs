@@ -48,8 +48,10 @@ pub struct Status {
     pub behind: bool,
     /// The members that the node knows, itself included.
     pub members: Vec<Member>,
-    /// The members that it knew before its restart, and still waits for.
+    /// The members that count although they are not on the list.
     pub absent: Vec<Member>,
+    /// The members that have left and are not on the list, and for which a key rotation waits.
+    pub departed: Vec<Member>,
     pub map: MapStatus,
     /// The gauges of this node.
     pub gauges: BTreeMap<String, f64>,

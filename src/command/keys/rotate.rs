@@ -10,9 +10,10 @@ use rumormill::agent::protocol::Answer;
 use rumormill::agent::protocol::keys::Rotation;
 use rumormill::agent::protocol::request::{Nothing, Request};
 use rumormill::agent::protocol::request::{Rotate, Secret};
-use rumormill::agent::protocol::status::State;
+use rumormill::agent::protocol::status::{Member, State};
 use rumormill::node::rotation::Progress;
 use rumormill::node::{KeyId, KeyRing};
+use serde::Deserialize;
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
@@ -61,6 +62,15 @@ pub(super) struct Arguments {
     json: bool,
 }
 
+/// The members in the status of a node.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Known {
+    members: Vec<Member>,
+    absent: Vec<Member>,
+    departed: Vec<Member>,
+}
+
 impl Arguments {
     fn order(&self) -> Result<Rotate> {
         let Self { to, without, without_failed, .. } = self;
@@ -88,10 +98,12 @@ impl Arguments {
         if self.without.is_empty() {
             return Ok(());
         }
-        let Answer::Members(mut known) = node.ask::<Value>(&Request::Members(Nothing {})).await?
+        let Answer::Status(Known { members, absent, departed }) =
+            node.ask(&Request::Status(Nothing {})).await?
         else {
             return Err(unexpected());
         };
+        let mut known = [members, absent, departed].concat();
         let is_known = |wanted: &SocketAddr| {
             known.iter().any(|member| members::address(member).parse() == Ok(*wanted))
         };

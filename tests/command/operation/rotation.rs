@@ -281,3 +281,23 @@ fn a_hang_up_reads_the_keys_again() {
     assert!(nodes.ask(&["keys"], "").error().contains("started without a key"));
     plain.end("TERM");
 }
+
+#[test]
+fn a_member_that_had_left_before_a_restart_is_named_and_can_be_left_out() {
+    let (nodes, folder) = (Nodes::of("rotation-departed"), folder("rotation-departed-files"));
+    let (file, data) = (key(&folder, "group.key"), folder.join("data"));
+    let durable = ["--name", "a", "--key-file", text(&file), "--data-dir", text(&data)];
+    let (a, at_a) = nodes.node(&durable);
+    let (b, at_b) = nodes.node(&["--name", "b", "--key-file", text(&file), "--join", &at_a]);
+    nodes.wait_for(&at_b, "the cluster", |status| status["ready"] == true);
+    b.end("TERM");
+    nodes.wait_for(&at_a, "its leave", |status| members(status, "left") == 1);
+    a.end("TERM");
+
+    let (_a, at_a) = nodes.node(&durable);
+    nodes.wait_for(&at_a, "its members", |status| status["departed"][0]["name"] == "b");
+    let halted = nodes.ask(&["keys", "rotate", "--within", "1s"], "");
+    assert!(halted.code == Some(1) && halted.out.contains(&format!("{at_b} (b)")), "{halted:?}");
+    let rotated = nodes.ask(&["keys", "rotate", "--without", &at_b], "");
+    assert!(rotated.code == Some(0) && rotated.err.contains("left out: "), "{rotated:?}");
+}

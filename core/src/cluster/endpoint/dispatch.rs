@@ -16,7 +16,7 @@ use crate::protocols::lifecycle::{self, Work};
 use crate::stacks::standard::Standard;
 use crate::stacks::{crowd, delivery, provider};
 use crate::transport::frame::{Extension, Frame};
-use crate::{Event, Protocol, SocketPeer};
+use crate::{Event, Peer, Protocol, SocketPeer};
 
 impl Endpoint {
     pub(super) fn standing(&self) -> Standing<'_> {
@@ -348,9 +348,14 @@ impl Endpoint {
         self.mark_as_left(members);
     }
 
-    /// The list treats each departure as the member's own announcement, and spreads it by gossip.
+    /// The list treats each departure as the member's own announcement, and spreads it by gossip. It has no entry for
+    /// a member without an epoch, or one whose address is taken.
     fn mark_as_left(&mut self, members: &[Member]) {
         for member in members {
+            let held = self.view.list().and_then(|list| list.at_place_of(&member.id));
+            if member.id.is_contact() || held.is_some_and(|it| it.peer != member.id) {
+                continue;
+            }
             self.pass_message(member.id, departure(slice::from_ref(member)));
             self.drain();
         }

@@ -42,12 +42,21 @@ impl Endpoint {
         self.view.get(id).map(|_| self.view.describe(id))
     }
 
-    /// The members that this node [stored](crate::cluster::EndpointBuilder::storage) before its restart, and
-    /// still waits for. They count towards the [expected size](crate::cluster::Config::expected_size), unless
-    /// that is set, until they are back or [forgotten](Self::forget).
+    /// The members that count although they are not on the list, until they are back or [forgotten](Self::forget):
+    /// those whose addresses other members have taken, and those that this node
+    /// [stored](crate::cluster::EndpointBuilder::storage) before its restart. An
+    /// [expected size](crate::cluster::Config::expected_size) takes the place of the latter in confirmations.
     #[must_use]
     pub fn absent_members(&self) -> Vec<Member> {
         self.standing().absent(&self.view.members())
+    }
+
+    /// Like the [absent members](Self::absent_members), but they had left. Only a key rotation waits for them.
+    #[must_use]
+    pub fn departed_members(&self) -> Vec<Member> {
+        let mut members = self.standing().unlisted(&self.view.members());
+        members.retain(|it| it.state == MemberState::Left);
+        members
     }
 
     /// The neighbours, and their roles in the broadcast trees.
@@ -101,8 +110,8 @@ impl Endpoint {
         Ok(())
     }
 
-    /// Marks the failed members with this name or address as having left, on all nodes that this
-    /// one reaches. Returns them; none if they have left already. One that is running rejoins by
+    /// Marks the failed or absent members with this name or address as having left, on all nodes that this
+    /// one reaches. Returns them; none if they are listed as having left. One that is running rejoins by
     /// itself.
     ///
     /// # Errors

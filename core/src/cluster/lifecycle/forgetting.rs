@@ -7,8 +7,8 @@ use alloc::vec::Vec;
 use core::net::SocketAddr;
 
 use super::Standing;
-use crate::SocketPeer;
 use crate::cluster::{Member, MemberState, Uncertainty};
+use crate::{Peer, SocketPeer};
 
 /// Why no member was forgotten.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
@@ -33,7 +33,7 @@ pub enum ForgetError {
     Probing,
 }
 
-/// The probe intervals for which each member has been failed while this node saw a majority.
+/// The probe intervals for which each member has been failed or absent while this node saw a majority.
 #[derive(Default)]
 pub(crate) struct Retention(BTreeMap<SocketPeer, u32>);
 
@@ -49,7 +49,8 @@ impl Retention {
         let counts = u32::from(
             standing.readiness().is_ok() && standing.uncertainty(true, members).is_none(),
         );
-        let mut failed = standing.failed(members);
+        let mut failed = standing.unlisted(members);
+        failed.extend(members.iter().filter(|it| it.state == MemberState::Failed).cloned());
         self.0 =
             failed.iter().map(|it| (it.id, self.0.get(&it.id).unwrap_or(&0) + counts)).collect();
         failed.retain(|member| self.0[&member.id] > limit);
@@ -69,16 +70,17 @@ impl Standing<'_> {
         }
     }
 
-    /// The failed members with this name or address; none if they have left already.
+    /// The failed and the absent members with this name or address; none if they are listed as having left.
     pub(crate) fn to_forget(self, member: &str) -> Result<Vec<Member>, ForgetError> {
         self.check_list()?;
         let address = member.parse::<SocketAddr>().ok().map(|it| SocketPeer::contact(it).address());
         let mut named = self.view.members();
-        named.extend(self.absent(&named));
+        named.extend(self.unlisted(&named));
         named.retain(|it| {
             Some(it.address()) == address || !member.is_empty() && it.name() == member
         });
-        let failed: Vec<_> = named.extract_if(.., |it| it.state == MemberState::Failed).collect();
+        let is_missing = |it: &mut Member| it.state == MemberState::Failed || it.id.is_contact();
+        let failed: Vec<_> = named.extract_if(.., is_missing).collect();
         match named.iter().find(|it| it.is_live()) {
             _ if !failed.is_empty() => Ok(failed),
             Some(live) => Err(ForgetError::NotFailed(Box::new(live.clone()))),

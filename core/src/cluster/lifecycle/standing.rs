@@ -3,17 +3,9 @@
 //! The list is wrong exactly when a confirmation matters most: during a join, a restart, a pause
 //! or a partition. A node that knows of such a risk sends no confirmed message.
 
-use alloc::string::String;
-use alloc::vec::Vec;
-use core::cmp::Reverse;
-use core::time::Duration;
-
 use super::{Connectivity, Machine};
 use crate::cluster::view::View;
-use crate::cluster::{Member, MemberState, Uncertainty};
-use crate::protocols::lifecycle::REMEMBERED_SEEDS;
-use crate::protocols::membership::Profile;
-use crate::{Peer, SocketPeer};
+use crate::cluster::{Member, Uncertainty};
 
 /// Read-only access to the life cycle.
 #[derive(Clone, Copy)]
@@ -97,39 +89,21 @@ impl Standing<'_> {
         let (live, known) = self
             .counted(members)
             .fold((0, 0), |(live, known), it| (live + u32::from(it.is_live()), known + 1));
-        let absent = self.absent(members).len() as u32;
-        let expected = self.expected_size();
+        let mut absentees = self.absentees(members);
+        absentees.retain(|it| !it.has_left());
+        let absent = absentees.len() as u32;
+        // An expected size overrides only what was stored.
+        let displaced = absentees.iter().filter(|it| !it.is_stored()).count() as u32;
+        let least = if displaced > 0 { known + displaced } else { 0 };
+        let expected = self.expected_size().map(|size| size.max(least));
         Counts { live, known, expected: expected.unwrap_or(known + absent) }
     }
 
-    /// The remembered members that count, and are not among these.
-    pub(crate) fn absent(self, members: &[Member]) -> Vec<Member> {
-        let failed = |(id, name): (_, String)| Member {
-            profile: Profile::new(&name, []).unwrap_or_default(),
-            state: MemberState::Failed,
-            ..Member::new(id, Duration::ZERO)
-        };
-        self.unlisted(members).into_iter().filter(|(id, _)| !id.is_contact()).map(failed).collect()
-    }
-
-    /// The other members that are live, have failed or are still absent, and the latest that have left.
-    pub(crate) fn members_to_remember(self) -> Vec<(SocketPeer, String)> {
-        let (mut members, me) = (self.view.members(), self.view.id());
-        let mut others = Vec::from_iter(self.counted(&members).filter(|it| it.id != me));
-        others.sort_by_key(|it| !it.is_live());
-        let mut all = Vec::from_iter(others.into_iter().map(|it| (it.id, it.name().into())));
-        all.extend(self.unlisted(&members));
-        members.retain(|it| it.state == MemberState::Left && it.id != me);
-        members.sort_by_key(|it| Reverse(it.changed));
-        all.extend(
-            members.iter().take(REMEMBERED_SEEDS).map(|it| (it.id.to_contact(), it.name().into())),
-        );
-        all
-    }
-
-    /// The size that the node expects while it remembers members.
+    /// The size that the node expects while members are absent.
     pub(super) fn remembered_size(self) -> Option<u32> {
-        (!self.machine.remembered.is_empty()).then(|| self.count(&self.view.members()).expected)
+        let counts =
+            (!self.machine.remembered.is_empty()).then(|| self.count(&self.view.members()));
+        counts.filter(|it| it.expected > it.known).map(|it| it.expected)
     }
 
     /// A client takes that of its seed.
@@ -141,9 +115,5 @@ impl Standing<'_> {
         let Self { view, machine, .. } = self;
         let has_just_resumed = view.pause.is_some() && view.list().is_some() && !view.is_alone();
         has_just_resumed || machine.is_refreshing(view.neighborhood())
-    }
-
-    fn unlisted(self, members: &[Member]) -> Vec<(SocketPeer, String)> {
-        self.machine.remembered.unlisted(members.iter().map(|it| (it.id, it.name())))
     }
 }

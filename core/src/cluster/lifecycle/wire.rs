@@ -14,7 +14,7 @@ use alloc::vec::Vec;
 use super::{Machine, Standing};
 use crate::cluster::view::View;
 use crate::cluster::{self, Member, Metrics, reach_message};
-use crate::protocols::lifecycle::{Message, Recall, Request, Stage, Status};
+use crate::protocols::lifecycle::{Absentee, Message, Recall, Request, Stage, Status};
 use crate::protocols::membership::{self, Kind, Profile, Record, State, Versioned};
 use crate::protocols::reach;
 use crate::stacks::delivery::Message::Reach;
@@ -36,7 +36,7 @@ pub(super) fn write(standing: Standing<'_>, message: Message<SocketPeer>) -> Opt
         Message::Announce => introduce(Kind::Ping { number: ANNOUNCEMENT, prober: None }),
         Message::Fetch => introduce(Kind::Ask { at: 0 }),
         Message::Status(Status { stage, digest, expected_size, .. }) => {
-            let expected_size = expected_size.or_else(|| standing.remembered_size());
+            let expected_size = standing.remembered_size().or(expected_size);
             Frame::Extension(Extension::Status { stage, digest, expected_size })
         }
         Message::Inquiry { seed } => Frame::Extension(Extension::Inquiry { seed }),
@@ -107,10 +107,13 @@ pub(super) fn read(
     })
 }
 
-/// The members whose departures a message announces.
-pub(super) fn departures(message: &ListMessage) -> impl Iterator<Item = SocketPeer> {
+/// The departures that a message announces. A member that is not on the list has no incarnation.
+pub(super) fn departures(message: &ListMessage) -> impl Iterator<Item = Request<SocketPeer>> {
     let is_departure = |it: &&Record<_>| message.kind == Kind::News && it.state == State::Left;
-    message.records.iter().filter(is_departure).map(|record| record.peer)
+    message.records.iter().filter(is_departure).map(|record| match record.incarnation {
+        0 => Request::Forget(record.peer),
+        _ => Request::Left(record.peer),
+    })
 }
 
 /// The announcement that these members have left. The list takes it from one of them, or from a live member.
@@ -134,7 +137,7 @@ impl Standing<'_> {
             }
             (Kind::Ask { at: 0 }, _) if !self.machine.seeds.contains(&to) => {
                 let known = self.machine.remembered.at(&to).zip(own_record(self.view, false));
-                let Some(((id, name), own)) = known else { return };
+                let Some((Absentee { id, name, .. }, own)) = known else { return };
                 // One that had left has no epoch.
                 let id = SocketPeer::new(id.address(), id.epoch().max(Epoch(1)));
                 message.records =

@@ -269,21 +269,23 @@ impl KeyJobs {
             return Err(RotationError::Client);
         }
         let members = self.key_holders(cx)?;
-        if let Some(why @ Uncertainty::BelowExpectedSize { .. }) =
-            cx.standing.uncertainty(false, &members)
-        {
+        let known = members.iter().filter(|it| it.state != MemberState::Left).count() as u32;
+        if let Some(expected) = cx.view.config.expected_size.filter(|size| known < *size) {
+            let why = Uncertainty::BelowExpectedSize { known, expected };
             return Err(RotationError::Uncertain(why));
         }
         let is_named = |member: &Member| options.without.contains(&member.address());
-        if let Some(live) = members.iter().find(|member| is_named(member) && member.is_live()) {
+        let is_left_out = |it: &Member| !it.is_live() && (options.without_failed || is_named(it));
+        let (absent, members): (Vec<_>, Vec<_>) = members.into_iter().partition(is_left_out);
+        // A live member may have taken the address of the one that is meant.
+        let is_meant = |it: &Member| absent.iter().all(|gone| gone.address() != it.address());
+        if let Some(live) = members.iter().find(|it| is_named(it) && is_meant(it)) {
             return Err(RotationError::NotGone(Box::new(live.clone())));
         }
-        Ok(members
-            .into_iter()
-            .partition(|it| is_named(it) || options.without_failed && !it.is_live()))
+        Ok((absent, members))
     }
 
-    /// The whole member list, if the node can start another operation with it.
+    /// The members that may have a key, if the node can start another operation with them.
     fn key_holders(&self, cx: &Cx<'_>) -> Result<Vec<Member>, RotationError> {
         if cx.standing.is_leaving() {
             Err(RotationError::Stopped)
@@ -298,7 +300,7 @@ impl KeyJobs {
         } else if self.listings.len() + self.rotations.len() >= MAX_OPERATIONS {
             Err(RotationError::Busy)
         } else {
-            Ok(cx.view.members())
+            Ok(cx.standing.key_holders())
         }
     }
 }

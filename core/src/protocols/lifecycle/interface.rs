@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::protocols::lifecycle::Recall;
+use crate::protocols::lifecycle::{Absentee, Listed, Recall};
 use crate::{Peer, Ticks};
 
 /// The settings of one node.
@@ -180,6 +180,8 @@ pub enum Request<P: Peer> {
         seeds: Vec<P>,
         /// The members from before a restart, with their names. One that had left has no epoch.
         remembered: Vec<(P, String)>,
+        /// Those of them that the list of the cluster lacked.
+        unlisted: BTreeSet<P>,
     },
     /// Replaces the seeds.
     Seeds(Vec<P>),
@@ -200,14 +202,18 @@ pub enum Request<P: Peer> {
     Joined(P),
     /// A member has failed or left.
     Departed(P),
+    /// The list may be about to give the address of this member to another process.
+    Overwritten(Absentee<P>),
     /// A member has announced its departure, or an operator has.
+    Left(P),
+    /// An operator has given up a member that is not on the list.
     Forget(P),
     /// Once in a probe interval, and after joining.
     Review {
         /// The members on the list that have failed or left.
         departed: BTreeSet<P>,
-        /// All members with their names. Needed only while some are remembered.
-        members: Vec<(P, String)>,
+        /// All members. Needed only while some are remembered.
+        members: Vec<Listed<P>>,
     },
     /// Once in a probe interval: the members that have the name of a later process, each with the latest.
     Namesakes(BTreeMap<P, P>),

@@ -1,32 +1,30 @@
-//! The members that a durable node knew before its restart.
+//! The members that a durable node knew before its restart, and those whose addresses others have taken.
 //!
-//! They are further seeds. Until each is back, by its address or its name, it counts towards the
-//! expected size: the first nodes of a restarted cluster are not all of it. This ends when the node
-//! joins a member that has kept running, since that one's list is current; or when a failed member
-//! would have dropped off the list.
+//! Until each is [back](super::absentees), it counts towards the expected size: the first nodes of a
+//! restarted cluster are not all of it. This ends when a failed member would have dropped off the list;
+//! or when the node joins a member that has kept running, and that would list it.
 //!
-//! Members that had left are only seeds. In a cluster that stops node by node, they are all that the
-//! last one knows.
+//! Members that had left count only for a key rotation. All from before the restart are further seeds: in
+//! a cluster that stops node by node, those that had left are all that the last one knows.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::mem;
 
 use serde::{Deserialize, Serialize};
 
+use crate::protocols::lifecycle::absentees::{Absentee, Absentees, Listed, Origin};
 use crate::protocols::lifecycle::{Lifecycle, Settings, Timer};
-use crate::{Context, Peer};
+use crate::{Context, Neighborhood, Peer};
 
 /// The most that are tried as seeds. Our choice: they take turns, one in each probe interval.
-pub const REMEMBERED_SEEDS: usize = 32;
+const REMEMBERED_SEEDS: usize = 32;
 
 /// The remembered members that are not back.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Remembered<P: Peer> {
-    /// With their names. One that had left has no epoch.
-    absent: Vec<(P, String)>,
+    absent: Absentees<P>,
     is_searching: bool,
     /// Whether one has answered, and whether that one has kept running.
     has_met_one: bool,
@@ -36,7 +34,7 @@ pub struct Remembered<P: Peer> {
 impl<P: Peer> Default for Remembered<P> {
     fn default() -> Self {
         Self {
-            absent: Vec::new(),
+            absent: Absentees::new(Vec::new()),
             is_searching: false,
             has_met_one: false,
             has_met_survivor: false,
@@ -48,7 +46,7 @@ impl<P: Peer> Remembered<P> {
     /// Whether there is none.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.absent.is_empty()
+        self.absent.all.is_empty()
     }
 
     /// Whether a node without seeds should wait for them before it is ready alone.
@@ -57,23 +55,18 @@ impl<P: Peer> Remembered<P> {
         self.is_searching && !self.is_empty()
     }
 
-    /// The one that was at the address of this peer.
+    /// The one that may be found at the address of this peer.
     #[must_use]
-    pub fn at(&self, peer: &P) -> Option<&(P, String)> {
-        self.absent.iter().find(|(id, _)| id.shares_place_with(peer))
+    pub fn at(&self, peer: &P) -> Option<&Absentee<P>> {
+        self.sought().find(|it| it.id.shares_place_with(peer))
     }
 
-    /// Those that have neither the address nor the name of one of these members.
-    pub fn unlisted<'a>(&self, members: impl Iterator<Item = (P, &'a str)>) -> Vec<(P, String)> {
-        if self.is_empty() {
-            return Vec::new();
-        }
-        let (addresses, names): (BTreeSet<_>, BTreeSet<_>) =
-            members.map(|(id, name)| (id.to_contact(), name)).unzip();
-        let is_listed = |(id, name): &(P, String)| {
-            addresses.contains(&id.to_contact()) || !name.is_empty() && names.contains(&**name)
-        };
-        self.absent.iter().filter(|it| !is_listed(it)).cloned().collect()
+    /// Those for which none of these members accounts.
+    #[must_use]
+    pub fn unlisted(&self, members: &[Listed<P>]) -> Vec<Absentee<P>> {
+        let mut absent = self.absent.clone();
+        absent.match_with(members);
+        absent.all
     }
 
     pub(super) fn has_met_one(&self) -> bool {
@@ -81,18 +74,21 @@ impl<P: Peer> Remembered<P> {
     }
 
     pub(super) fn seeds(&self) -> impl Iterator<Item = P> {
-        self.absent.iter().take(REMEMBERED_SEEDS).map(|(id, _)| id.to_contact())
+        self.sought().take(REMEMBERED_SEEDS).map(|it| it.id.to_contact())
     }
 
-    /// The former run of this node is not among them.
     pub(super) fn start(
         &mut self,
         context: &mut Context<'_, P, Lifecycle<P>>,
         settings: &Settings,
         members: Vec<(P, String)>,
+        unlisted: &BTreeSet<P>,
     ) {
-        self.absent = members;
-        self.forget(&context.me());
+        let origin = |id| Origin::Stored { was_unlisted: unlisted.contains(&id) };
+        let stored = members.into_iter().map(|(id, name)| Absentee::new(id, name, origin(id)));
+        self.absent = Absentees::new(stored.collect());
+        let me = Listed { id: context.me(), name: Some(settings.name.clone()), has_left: false };
+        self.absent.match_with(&[me]);
         if !self.is_empty() {
             self.is_searching = true;
             context.set_timer(settings.search, Timer::Search);
@@ -100,33 +96,54 @@ impl<P: Peer> Remembered<P> {
         }
     }
 
-    /// Drops those that are back. Returns whether any was dropped.
+    /// There are at most as many as the list has slots.
+    pub(super) fn insert(&mut self, view: &Neighborhood<P>, member: Absentee<P>) {
+        self.absent.insert(member, view.capacity() as usize);
+    }
+
+    /// Drops those that are back. Returns whether there are fewer seeds.
     pub(super) fn review(
         &mut self,
         context: &Context<'_, P, Lifecycle<P>>,
-        members: &[(P, String)],
+        members: &[Listed<P>],
         has_joined: bool,
         is_overlay: bool,
     ) -> bool {
-        let absent = self.unlisted(members.iter().map(|(id, name)| (*id, &**name)));
         let is_live = |id: &P| !id.is_contact() && context.neighborhood().contains(id);
-        self.has_met_survivor |= self.absent.iter().any(|(id, _)| is_live(id));
-        self.has_met_one |= absent.len() < self.absent.len();
-        let is_over = self.has_met_survivor && has_joined || is_overlay && self.has_met_one;
-        let before = mem::replace(&mut self.absent, if is_over { Vec::new() } else { absent });
-        self.absent.len() < before.len()
+        let lists_survivor = self.sought().any(|it| is_live(&it.id));
+        let before = self.sought().count();
+        self.absent.match_with(members);
+        self.absent.age();
+        self.has_met_survivor |= lists_survivor;
+        self.has_met_one |= self.sought().count() < before;
+        if is_overlay && self.has_met_one {
+            self.absent.all.clear();
+        } else if self.has_met_survivor && has_joined {
+            self.absent.all.retain(|it| !it.would_be_listed());
+        }
+        self.sought().count() < before
+    }
+
+    pub(super) fn on_left(&mut self, member: &P) {
+        for absent in self.absent.all.iter_mut().filter(|it| it.id == *member) {
+            absent.id = member.to_contact();
+        }
     }
 
     pub(super) fn forget(&mut self, member: &P) {
-        self.absent.retain(|(id, _)| !id.shares_place_with(member));
+        self.absent.all.retain(|it| it.id != *member);
     }
 
     pub(super) fn end_search(&mut self) {
         self.is_searching = false;
     }
 
-    /// Drops all. Returns whether there was any.
+    /// Drops those from before the restart. Returns whether there was any.
     pub(super) fn expire(&mut self) -> bool {
-        !mem::take(&mut self.absent).is_empty()
+        self.absent.all.extract_if(.., |it| it.is_stored()).count() > 0
+    }
+
+    fn sought(&self) -> impl Iterator<Item = &Absentee<P>> {
+        self.absent.all.iter().filter(|it| it.is_sought())
     }
 }

@@ -67,6 +67,8 @@ pub(super) enum Step {
     Rename,
     /// A long pause ends.
     Resume,
+    /// An operator gives up this member, if it is not on the list.
+    Forget(Id),
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
@@ -228,7 +230,11 @@ impl<X: Protocol<Id>> Host<X> {
         for &contact in &self.list.contacts {
             let sought = remembered.at(&contact).filter(|_| !seeds.contains(&contact));
             if self.list.at(contact).is_none_or(|(_, state)| state != State::Alive) {
-                self.send(context, contact, sought.map_or(FETCH, |it| recall(it.clone(), true)));
+                self.send(
+                    context,
+                    contact,
+                    sought.map_or(FETCH, |it| recall((it.id, it.name.clone()), true)),
+                );
             }
         }
         for member in self.list.that_are(State::Failed) {
@@ -279,7 +285,7 @@ impl<X: Protocol<Id>> Host<X> {
             Message::Probe => self.merge(context, sender),
             Message::Unanswered(member) => self.depart(context, member, State::Failed),
             Message::Left => {
-                self.request(context, Request::Forget(from));
+                self.request(context, Request::Left(from));
                 self.depart(context, from, State::Left);
             }
             Message::Broadcast(count) => self.received = self.received.max(count),
@@ -326,7 +332,8 @@ impl<X: Protocol<Id>> Protocol<ModelPeer> for Host<X> {
         if !self.is_established {
             let Process { seeds, remembered, .. } = self.process.clone();
             let seeds = if self.is_resolving { Vec::new() } else { seeds };
-            self.handle(context, Event::Request(Request::Start { seeds, remembered }));
+            let start = Request::Start { seeds, remembered, unlisted: [].into() };
+            self.handle(context, Event::Request(start));
         }
         if self.is_resolving {
             self.request(context, Request::ExpectSeeds);
@@ -372,6 +379,11 @@ impl<X: Protocol<Id>> Protocol<ModelPeer> for Host<X> {
             _ if self.phase != Phase::Running => return,
             Step::Resolve => _ = self.request(context, Request::Seeds(self.process.seeds.clone())),
             Step::Resume => _ = self.request(context, Request::Resume),
+            Step::Forget(member) if self.list.has(member) => {}
+            Step::Forget(member) => {
+                self.process.remembered.retain(|(id, _)| *id != member);
+                self.request(context, Request::Forget(member));
+            }
             Step::Rename => {
                 self.process.name.push('x');
                 self.request(context, Request::Rename(self.process.name.clone()));

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use rumormill_core::unstable::lifecycle::{List, Request};
+use rumormill_core::unstable::lifecycle::{Absentee, List, Listed, Origin, Request};
 use rumormill_core::{Neighborhood, Peer};
 use rumormill_models::ModelPeer;
 use serde::{Deserialize, Serialize};
@@ -101,8 +101,16 @@ impl MemberList {
     pub(super) fn review(&self) -> Request<Id> {
         let departed = self.members.iter().filter(|(_, it)| it.0 != State::Alive);
         let departed = BTreeSet::from_iter(departed.map(|(id, _)| *id));
-        let members = self.members.iter().map(|(id, (_, name))| (*id, name.clone())).collect();
-        Request::Review { departed, members }
+        Request::Review { departed, members: self.entries() }
+    }
+
+    pub(super) fn entries(&self) -> Vec<Listed<Id>> {
+        let entry = |(id, (state, name)): (&Id, &(State, String))| Listed {
+            id: *id,
+            name: Some(name.clone()),
+            has_left: *state == State::Left,
+        };
+        self.members.iter().map(entry).collect()
     }
 
     pub(super) fn namesakes(&self) -> Request<Id> {
@@ -123,7 +131,11 @@ impl MemberList {
                 return changes;
             }
             changes.extend(self.depart(known, State::Failed));
-            self.members.remove(&known);
+            let (_, former) = self.members.remove(&known).expect("it is listed");
+            if !former.is_empty() && former != name {
+                let origin = Origin::Overwritten { intervals: None };
+                changes.push(Request::Overwritten(Absentee::new(known, former, origin)));
+            }
         }
         self.members.insert(member, (State::Alive, name));
         changes.push(Request::Joined(member));

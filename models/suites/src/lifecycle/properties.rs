@@ -23,6 +23,8 @@ pub(super) const SEPARATE: &str = "no node lists a process of another cluster";
 pub(super) const COUNTED: &str =
     "a remembered member counts until it is back, or the node joins one that has kept running";
 pub(super) const RELEASED: &str = "no member that is back counts as absent";
+pub(super) const DISPLACED: &str =
+    "a remembered member counts until its name is back, whoever has its address";
 pub(super) const FLUSHED: &str =
     "a flush that succeeds has reached every live member that is owed the messages";
 pub(super) const CLOSED: &str = "a node that leaves has stopped";
@@ -69,6 +71,7 @@ pub(super) fn properties<X: Protocol<Id>>(claims: &[&str]) -> Vec<Property<Host<
             let mut hosts = all(at).zip(at.of_each(absent));
             hosts.all(|(host, absent)| absent.iter().all(|id| host.list.at(*id).is_none()))
         }),
+        Property::new(DISPLACED, Always, |at| at.of_each(misses_by_name).all(|it| *it)),
         Property::new(FLUSHED, Always, is_flushed),
         Property::new(CLOSED, AgainIfFair, |at| {
             let is_leaving = |local: &Local<Host<X>, ()>| {
@@ -110,6 +113,15 @@ fn absent<X: Protocol<Id>>(local: &Local<Host<X>, ()>) -> Vec<Id> {
     let (host, machine) = (&local.node.protocol, local.node.protocol.machine());
     let remembered = host.process.remembered.iter().map(|(id, _)| *id);
     remembered.filter(|id| machine.remembered.at(id).is_some()).collect()
+}
+
+/// Whether the machine counts exactly the remembered members whose names are not on the list.
+fn misses_by_name<X: Protocol<Id>>(local: &Local<Host<X>, ()>) -> bool {
+    let (host, list) = (&local.node.protocol, local.node.protocol.list.entries());
+    let is_listed = |name: &String| list.iter().any(|it| it.name.as_ref() == Some(name));
+    let missing = host.process.remembered.iter().filter(|(_, name)| !is_listed(name));
+    let absent = host.machine().remembered.unlisted(&list);
+    !local.alive || absent.iter().map(|it| it.id).eq(missing.map(|(id, _)| *id))
 }
 
 fn is_counted<X: Protocol<Id>>(at: &At<'_, X>) -> bool {

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `e`, then the map's key | the [entry](Entry) |
 //! | `s`, then an [interval](Interval::encode) of seen dots | nothing |
-//! | `m` | the members, as identities and names; one that has left has the epoch 0 |
+//! | `m` | the members, as identities and names; one that has left has the epoch 0. Since 0.1.3, those that were not on the list follow, and the node's own epoch and name. |
 //! | `h` | the header: [`FORMAT`], the cluster's label, the floor, and a checksum |
 //!
 //! The last two are encoded with postcard. The checksum covers the entries, the intervals and the
@@ -16,7 +16,7 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 
 use super::Item;
-use crate::SocketPeer;
+use crate::cluster::lifecycle::StoredMembers;
 use crate::protocols::map::{Entry, Interval, Replica};
 
 /// The version of the format of a stored map.
@@ -30,8 +30,6 @@ const SEEN: u8 = b's';
 /// A key of the store, and its value; `None` removes it.
 pub(super) type Record = (Vec<u8>, Option<Bytes>);
 
-pub(super) type Members = Vec<(SocketPeer, String)>;
-
 type Header = (String, u64, u128);
 
 /// What a node has stored; see [`EndpointBuilder::storage`](crate::cluster::EndpointBuilder::storage).
@@ -39,7 +37,7 @@ type Header = (String, u64, u128);
 #[derive(Clone, Default)]
 pub struct Snapshot {
     pub(super) replica: Replica,
-    pub(crate) members: Members,
+    pub(crate) members: StoredMembers,
     /// `None` if nothing was stored.
     pub(crate) label: Option<String>,
 }
@@ -69,7 +67,7 @@ impl Snapshot {
         records: impl IntoIterator<Item = (K, V)>,
     ) -> Result<Self, LoadError> {
         let (mut entries, mut seen, mut members, mut header) =
-            (Vec::new(), Vec::new(), Vec::new(), None);
+            (Vec::new(), Vec::new(), StoredMembers::default(), None);
         let (mut is_empty, mut is_valid) = (true, true);
         for (key, value) in records {
             let value = value.as_ref();
@@ -79,7 +77,7 @@ impl Snapshot {
                     .filter(|it| it.key() == key)
                     .map(|it| entries.push(it)),
                 [SEEN, interval @ ..] => Interval::decode(interval).map(|it| seen.push(it)),
-                [MEMBERS] => postcard::from_bytes(value).ok().map(|it| members = it),
+                [MEMBERS] => read_members(value).ok().map(|it| members = it),
                 [HEADER] => {
                     header = Some(read_header(value)?);
                     Some(())
@@ -128,8 +126,15 @@ pub(super) fn header(label: &str, replica: &Replica) -> Record {
     encoded(HEADER, &(FORMAT, label, replica.floor(), checksum(replica)))
 }
 
-pub(super) fn members(members: &Members) -> Record {
-    encoded(MEMBERS, members)
+pub(super) fn members(StoredMembers { others, unlisted, own }: &StoredMembers) -> Record {
+    encoded(MEMBERS, &(others, unlisted, own))
+}
+
+fn read_members(bytes: &[u8]) -> postcard::Result<StoredMembers> {
+    let (others, rest) = postcard::take_from_bytes(bytes)?;
+    let (unlisted, own) =
+        if rest.is_empty() { Default::default() } else { postcard::from_bytes(rest)? };
+    Ok(StoredMembers { others, unlisted, own })
 }
 
 pub(super) fn entry(key: &[u8], entry: Option<&Entry>) -> Record {

@@ -9,11 +9,11 @@ use alloc::vec::Vec;
 use core::time::Duration;
 use core::{fmt, mem};
 
-use super::format::{self, Members, Record, Snapshot};
+use super::format::{self, Record, Snapshot};
 use crate::SocketPeer;
 use crate::cluster::Warning;
 use crate::cluster::events::Events;
-use crate::cluster::lifecycle::Standing;
+use crate::cluster::lifecycle::{Standing, StoredMembers};
 use crate::protocols::map::{Interval, Message, Replica, Seen};
 
 /// With this many changed keys, writes and repairs wait for the disk. Our choice: a few megabytes.
@@ -69,7 +69,7 @@ struct State {
     seen: Seen,
     /// `None` before the first commit.
     checksum: Option<u128>,
-    members: Members,
+    members: StoredMembers,
 }
 
 impl Storage {
@@ -114,7 +114,7 @@ impl Storage {
         self.changed.take_if(|keys| keys.insert(key.into()) && keys.len() > most);
     }
 
-    fn begin(&mut self, label: &str, replica: &Replica, members: Members) -> Commit {
+    fn begin(&mut self, label: &str, replica: &Replica, members: StoredMembers) -> Commit {
         let keys = self.changed.replace(BTreeSet::new());
         let replaces_all = keys.is_none();
         let record = |key: &[u8]| format::entry(key, replica.get(key));

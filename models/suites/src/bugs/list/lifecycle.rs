@@ -3,6 +3,7 @@
 use super::Bug;
 
 const LIFECYCLE: &str = "protocols/lifecycle.rs";
+const ABSENTEES: &str = "protocols/lifecycle/absentees.rs";
 const HISTORY: &str = "protocols/lifecycle/history.rs";
 const JOINING: &str = "protocols/lifecycle/joining.rs";
 const LEAVING: &str = "protocols/lifecycle/leaving.rs";
@@ -142,9 +143,30 @@ pub(super) const BUGS: &[Bug] = &[
     Bug {
         name: "awaits_the_same_epoch",
         thought: "a member comes back with its identity",
+        file: ABSENTEES,
+        right: "it.id.answers_for(id)",
+        wrong: "it.id == *id",
+    },
+    Bug {
+        name: "counts_only_the_list",
+        thought: "a node that keeps running lists all members that count",
+        file: ABSENTEES,
+        right: "self.all.len() < capacity",
+        wrong: "new.is_stored() && self.all.len() < capacity",
+    },
+    Bug {
+        name: "forgets_only_stored_members",
+        thought: "the list forgets the members that it has had",
         file: REMEMBERED,
-        right: "(id.to_contact(), name)).unzip()",
-        wrong: "(id, name)).unzip()",
+        right: "it.id != *member",
+        wrong: "it.id != *member || !it.is_stored()",
+    },
+    Bug {
+        name: "matches_a_process_twice",
+        thought: "whoever has the address of a member has replaced it",
+        file: ABSENTEES,
+        right: "if is_known(id, name) => Place::Taken",
+        wrong: "if is_known(id, name) => return false",
     },
     Bug {
         name: "forgets_before_it_has_joined",

@@ -1,0 +1,180 @@
+//! The members that a node knows, and that are not on its list: it has restarted, or the list has given
+//! their addresses to other processes.
+//!
+//! ```text
+//! function Match(list)
+//!   drop each absentee that is on the list, or whose name is     ▷ A process accounts for one stored member
+//!   for each other absentee a that is not displaced, with a later process q at its address do
+//!     if a has a name, and that of q is known from another entry, then a is displaced
+//!     else drop a                                                ▷ A new name replaces it
+//! ```
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use crate::Peer;
+
+/// A member that is not on the list.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub struct Absentee<P: Peer> {
+    /// One that has left has no epoch.
+    pub id: P,
+    /// Possibly empty.
+    pub name: String,
+    /// How the node knows of it.
+    pub origin: Origin,
+    place: Place,
+}
+
+/// How a node knows of an absentee.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub enum Origin {
+    /// It was stored before a restart.
+    Stored {
+        /// Whether the list of the cluster lacked it even then.
+        was_unlisted: bool,
+    },
+    /// Its entry on the list was overwritten.
+    Overwritten {
+        /// The probe intervals for which it would have stayed there, if there is a limit.
+        intervals: Option<u16>,
+    },
+}
+
+/// Who is at the address of an absentee.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+enum Place {
+    Vacant,
+    /// A process whose name has yet to arrive.
+    Undecided,
+    /// Another member, so that only its name identifies the absentee from now on.
+    Taken,
+}
+
+/// An entry of the member list.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub struct Listed<P: Peer> {
+    /// The process.
+    pub id: P,
+    /// `None` until it has arrived.
+    pub name: Option<String>,
+    /// Whether it has left.
+    pub has_left: bool,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub(super) struct Absentees<P: Peer> {
+    pub(super) all: Vec<Absentee<P>>,
+    /// The processes on the list that have accounted for one.
+    matched: BTreeSet<P>,
+}
+
+impl<P: Peer> Absentee<P> {
+    /// One that has yet to be matched with the list.
+    #[must_use]
+    pub fn new(id: P, name: String, origin: Origin) -> Self {
+        Self { id, name, origin, place: Place::Vacant }
+    }
+
+    /// Whether it has left, and so matters only to a key rotation.
+    #[must_use]
+    pub fn has_left(&self) -> bool {
+        self.id.is_contact()
+    }
+
+    /// Whether it is from before a restart.
+    #[must_use]
+    pub fn is_stored(&self) -> bool {
+        matches!(self.origin, Origin::Stored { .. })
+    }
+
+    /// Whether a member that has kept running would list it, if it still counted.
+    #[must_use]
+    pub fn would_be_listed(&self) -> bool {
+        self.origin == Origin::Stored { was_unlisted: false } && self.place == Place::Vacant
+    }
+
+    /// Whether it may be found at its address.
+    pub(super) fn is_sought(&self) -> bool {
+        self.is_stored() && self.place == Place::Vacant
+    }
+}
+
+impl<P: Peer> Absentees<P> {
+    pub(super) fn new(all: Vec<Absentee<P>>) -> Self {
+        Self { all, matched: BTreeSet::new() }
+    }
+
+    /// It takes the place of one with its name, unless only that one counts.
+    pub(super) fn insert(&mut self, new: Absentee<P>, capacity: usize) {
+        match self.all.iter().position(|it| it.name == new.name) {
+            Some(index) if new.has_left() && !self.all[index].has_left() => {}
+            Some(index) => self.all[index] = new,
+            None if self.all.len() < capacity => self.all.push(new),
+            None => {}
+        }
+    }
+
+    /// Drops those that are back, or were replaced.
+    pub(super) fn match_with(&mut self, list: &[Listed<P>]) {
+        let Self { all, matched } = self;
+        let by_address = BTreeMap::from_iter(list.iter().map(|it| (it.id.to_contact(), it)));
+        let at = |id: &P| by_address.get(&id.to_contact()).filter(|it| it.id.answers_for(id));
+        let mut by_name = BTreeMap::<&str, Vec<&Listed<P>>>::new();
+        for member in list {
+            if let Some(name) = member.name.as_deref().filter(|name| !name.is_empty()) {
+                by_name.entry(name).or_default().push(member);
+            }
+        }
+        let named = |name: &str| by_name.get(name).map_or(&[][..], Vec::as_slice);
+        let absent_names = BTreeSet::from_iter(all.iter().map(|it| it.name.clone()));
+        matched.retain(|id| at(id).is_some_and(|it| it.id == *id));
+
+        let mut accounts_for = |it: &Listed<P>, absent: &Absentee<P>| {
+            absent.has_left() || matched.insert(it.id) || !absent.is_stored() || it.id == absent.id
+        };
+        // Of several members with one name, those that have kept their addresses come first.
+        all.retain(|absent| {
+            let is_it =
+                |it: &Listed<P>| it.id == absent.id || it.name.as_ref() == Some(&absent.name);
+            !at(&absent.id).is_some_and(|it| is_it(it) && accounts_for(it, absent))
+        });
+        // A process that has left may be a predecessor, and does not count in its stead.
+        all.retain(|absent| {
+            let mut namesakes = named(&absent.name).iter();
+            !namesakes.any(|it| (absent.has_left() || !it.has_left) && accounts_for(it, absent))
+        });
+        let is_known = |id: &P, name: &str| {
+            !name.is_empty()
+                && (absent_names.contains(name) || named(name).len() > 1 || matched.contains(id))
+        };
+        all.retain_mut(|absent| {
+            absent.place = match at(&absent.id) {
+                _ if absent.place == Place::Taken => Place::Taken,
+                None => Place::Vacant,
+                Some(_) if absent.name.is_empty() => return false,
+                Some(Listed { name: None, has_left: false, .. }) => Place::Undecided,
+                Some(Listed { id, name: Some(name), .. }) if is_known(id, name) => Place::Taken,
+                Some(_) => return false,
+            };
+            true
+        });
+    }
+
+    /// Counts a probe interval.
+    pub(super) fn age(&mut self) {
+        self.all.retain_mut(|absent| {
+            let Origin::Overwritten { intervals: Some(intervals) } = &mut absent.origin else {
+                return true;
+            };
+            *intervals = intervals.saturating_sub(1);
+            *intervals > 0
+        });
+    }
+}
