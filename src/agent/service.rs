@@ -124,6 +124,7 @@ impl Service {
             matches!(
                 problem,
                 NotReady::Mismatch(..)
+                    | NotReady::PartialMismatch(..)
                     | NotReady::SeedNotJoined
                     | NotReady::AddressLost(_)
                     | NotReady::Founding

@@ -32,7 +32,7 @@ pub(super) fn explain(error: JoinError, advice: impl Fn(String) -> String) -> Er
     let JoinError::NotJoined { seeds, reason, .. } = error else { return error.into() };
     let seeds = seeds.join(" or ");
     match reason {
-        NotReady::Mismatch(..) => {
+        NotReady::Mismatch(..) | NotReady::PartialMismatch(..) => {
             anyhow!("cannot join through {seeds}: {reason}; check --via, --label and --key-file")
         }
         NotReady::SeedNotJoined => {

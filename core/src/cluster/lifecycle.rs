@@ -98,7 +98,7 @@ impl Lifecycle {
             transport,
             Request::Seeds(seeds.iter().copied().map(SocketPeer::contact).collect()),
         );
-        self.connectivity.mismatches.retain(|seed, _| self.machine.seeds.contains(seed));
+        self.connectivity.mismatches.retain(|seed, _| self.machine.seeks(seed));
     }
 
     pub(super) fn resume(&mut self, view: &View, transport: &mut Transport, pause: Duration) {
@@ -252,7 +252,7 @@ impl Lifecycle {
     ) {
         let seed = SocketPeer::contact(peer);
         // A peer may only have forwarded a message that exceeds a limit.
-        if self.machine.seeds.contains(&seed) && !matches!(mismatch, Mismatch::Limit { .. }) {
+        if self.machine.seeks(&seed) && !matches!(mismatch, Mismatch::Limit { .. }) {
             self.connectivity.mismatches.insert(seed, mismatch);
         }
         events.warn_about(now, Subject::Setting(peer, mismatch), Warning::Mismatch(peer, mismatch));

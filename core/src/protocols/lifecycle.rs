@@ -165,6 +165,12 @@ impl<P: Peer> Lifecycle<P> {
         self.leaving.flush.messages > 0 && self.is_unjoined(view)
     }
 
+    /// Whether the peer is at the address of a seed, or of a remembered member.
+    #[must_use]
+    pub fn seeks(&self, peer: &P) -> bool {
+        self.seeds.contains(peer) || self.remembered.at(peer).is_some()
+    }
+
     /// Whether [`Request::Continue`] can have an effect.
     #[must_use]
     pub fn is_in_transition(&self) -> bool {
@@ -319,7 +325,7 @@ impl<P: Peer> Lifecycle<P> {
     fn knows_address(&self, view: &Neighborhood<P>, seed: &P) -> bool {
         let is_departed = self.departed.iter().any(|it| it.shares_place_with(seed));
         let is_listed = view.is_oneself(seed) || view.knows(seed) || is_departed;
-        is_listed || self.seeds.contains(seed) || self.remembered.at(seed).is_some()
+        is_listed || self.seeks(seed)
     }
 }
 

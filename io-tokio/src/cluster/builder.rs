@@ -398,7 +398,9 @@ impl ClusterBuilder {
     /// If no seed answers the first client, a second one tries those that the first cannot reach.
     async fn join_in_other_family(&self, first: &Cluster) -> Option<Cluster> {
         sleep(FAMILY_DELAY).await;
-        if !self.may_switch_family || first.readiness() != Err(NotReady::Joining) {
+        let is_seeking =
+            matches!(first.readiness(), Err(NotReady::Joining | NotReady::PartialMismatch(..)));
+        if !self.may_switch_family || !is_seeking {
             return None;
         }
         let mut resolver = self.resolver().ok()?;

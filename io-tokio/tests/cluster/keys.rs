@@ -188,6 +188,23 @@ async fn a_node_that_cannot_rotate_says_why() -> Result {
     Ok(())
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_wrong_key_is_named_while_other_seeds_are_down() -> Result {
+    let (network, down) = (MemoryNetwork::new(8), "127.0.0.1:9");
+    let seed = node(&network).keys(KeyRing::new(key(2))).join().await?;
+    let wrong = keyed(&network).seed(down).seed(seed.address());
+    for builder in [wrong.clone(), wrong.clone().config(config(|it| it.client = true))] {
+        let error = builder.join().await.expect_err("a wrong key").to_string();
+        assert!(error.contains("`key`") && error.contains(&key(1).id().to_string()), "{error}");
+    }
+    let (joined, _late) = tokio::join!(wrong.join(), async {
+        sleep(secs(2)).await;
+        keyed(&network).bind(down).join().await
+    });
+    assert_eq!(joined?.members().len(), 2, "it keeps trying the others");
+    Ok(())
+}
+
 /// A rotation between two bare endpoints. The second one stores its keys, or ignores all events.
 fn rotate_endpoints(both_store: bool) -> Result<std::result::Result<Rotation, RotationError>> {
     let addresses = ["192.0.2.1:7101".parse()?, "192.0.2.2:7101".parse()?];

@@ -89,9 +89,10 @@ pub enum Obstacle {
 impl Obstacle {
     pub fn of(problem: NotReady) -> Option<Self> {
         match problem {
-            NotReady::Joining | NotReady::Mismatch(..) | NotReady::SeedNotJoined => {
-                Some(Self::Joining)
-            }
+            NotReady::Joining
+            | NotReady::Mismatch(..)
+            | NotReady::PartialMismatch(..)
+            | NotReady::SeedNotJoined => Some(Self::Joining),
             NotReady::Isolated => Some(Self::Deserted),
             NotReady::Silence => Some(Self::Silence),
             NotReady::Unlisted | NotReady::AddressLost(_) => Some(Self::Unlisted),

@@ -67,12 +67,16 @@ pub enum NotReady {
         "the node has just started, and members of an earlier run may still find it; the wait usually takes six probe intervals"
     )]
     Founding,
+    /// This seed or remembered member has an incompatible setting, and others have not answered. Unlike after a
+    /// [`Mismatch`](Self::Mismatch), the node may still join through those.
+    #[error("the setting `{}` differs from that of the seeds that answer: {}", .1.setting(), .1.describe(*.0))]
+    PartialMismatch(SocketAddr, Mismatch),
 }
 
 /// What the node has observed of the network.
 #[derive(Default)]
 pub(crate) struct Connectivity {
-    /// The settings that prevent joining through some seeds.
+    /// The settings that prevent joining through some seeds or remembered members.
     pub(super) mismatches: BTreeMap<SocketPeer, Mismatch>,
     pub(super) is_isolated: bool,
     /// Whether a peer has not reached the advertised address, since the latest message arrived.
@@ -151,7 +155,11 @@ impl Standing<'_> {
             Err(match machine.joining.best_stage() {
                 Some(Stage::Stranded | Stage::Waiting) => NotReady::SeedNotJoined,
                 Some(Stage::Founding) if view.config.client => NotReady::SeedJustStarted,
-                _ => NotReady::Joining,
+                Some(_) => NotReady::Joining,
+                None => match connectivity.mismatches.first_key_value() {
+                    Some((seed, mismatch)) => NotReady::PartialMismatch(seed.address(), *mismatch),
+                    None => NotReady::Joining,
+                },
             })
         }
     }
@@ -178,7 +186,7 @@ impl Standing<'_> {
     /// The mismatch for [`NotReady::Mismatch`].
     fn rejection(self) -> Option<NotReady> {
         let (seeds, mismatches) = (&self.machine.seeds, &self.connectivity.mismatches);
-        let mut known = mismatches.iter();
+        let mut known = mismatches.iter().filter(|(seed, _)| seeds.contains(seed));
         let is_final = seeds.others().all(|seed| mismatches.contains_key(&seed));
         let is_adoptable =
             |it: &_| self.view.config.client && matches!(it, Mismatch::MaxDatagram { .. });
