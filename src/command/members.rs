@@ -71,7 +71,7 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
         return Err(unexpected());
     };
     let capabilities = members.iter().flat_map(|it| it.capabilities.clone()).flatten().collect();
-    members.retain(|member| tags.iter().all(|(key, value)| member.tags.get(key) == Some(value)));
+    members.retain(|member| tags.iter().all(|(key, value)| member.tag_or_zone(key) == Some(value)));
     members.sort_by_cached_key(|member| address(member).parse::<SocketAddr>().ok());
     if members.is_empty() {
         let tags: Vec<_> = tags.iter().map(|(key, value)| format!("{key}={value}")).collect();

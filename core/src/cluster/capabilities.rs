@@ -134,6 +134,12 @@ impl Member {
         self.announced(2).filter(|zone| !zone.is_empty())
     }
 
+    /// The [tag](Self::tag) by which it is selected and grouped: its zone stands in for a missing tag `zone`.
+    #[must_use]
+    pub fn tag_or_zone(&self, key: &str) -> Option<&str> {
+        self.tag(key).or_else(|| self.zone().filter(|_| key == "zone"))
+    }
+
     /// Whether it is known to take large batches, and to forward them.
     pub(super) fn relays(&self) -> bool {
         self.capability_bits().is_some_and(|bits| bits & Capability::Relaying.bit() != 0)

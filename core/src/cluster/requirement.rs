@@ -35,7 +35,7 @@ impl Recipients {
         Self { only_live: true, ..Self::default() }
     }
 
-    /// [All](Self::all) members with this tag.
+    /// [All](Self::all) members with this [tag](Member::tag_or_zone).
     pub fn tag(key: impl Into<String>, value: impl Into<String>) -> Self {
         Self::all().with_tag(key, value)
     }
@@ -65,7 +65,7 @@ impl Recipients {
 
     fn matches(&self, member: &Member) -> bool {
         let is_it = |text: &String| member.name() == text || text.parse() == Ok(member.address());
-        self.tags.iter().all(|(key, value)| member.tag(key) == Some(value))
+        self.tags.iter().all(|(key, value)| member.tag_or_zone(key) == Some(value))
             && self.member.as_ref().is_none_or(is_it)
     }
 

@@ -26,3 +26,4 @@ mod storage;
 mod support;
 mod topics;
 mod translation;
+mod zones;

@@ -19,8 +19,9 @@ impl Exchange {
         self.query.finish()?;
         let mut members = self.service.members();
         members.retain(|member| states.is_empty() || states.contains(&member.state));
-        members
-            .retain(|member| tags.iter().all(|(key, value)| member.tags.get(key) == Some(value)));
+        members.retain(|member| {
+            tags.iter().all(|(key, value)| member.tag_or_zone(key) == Some(value))
+        });
         members.sort_by_cached_key(|it| it.peer.split('#').next()?.parse::<SocketAddr>().ok());
         Ok(json(&members))
     }

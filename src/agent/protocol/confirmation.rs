@@ -166,7 +166,8 @@ impl Confirmation {
     /// The live members with the required tags whose release lacks a service.
     fn lacking(&self, cluster: &Cluster, service: Capability) -> Vec<String> {
         let mut members = cluster.members();
-        members.retain(|it| self.tags.iter().all(|(key, value)| it.tag(key) == Some(value)));
+        members
+            .retain(|it| self.tags.iter().all(|(key, value)| it.tag_or_zone(key) == Some(value)));
         members
             .iter()
             .filter(|it| it.is_live() && it.lacks(service))

@@ -161,6 +161,11 @@ impl Member {
             clock_offset_ms: None,
         }
     }
+
+    /// As [`cluster::Member::tag_or_zone`].
+    pub fn tag_or_zone(&self, key: &str) -> Option<&str> {
+        self.tags.get(key).or(self.zone.as_ref().filter(|_| key == "zone")).map(String::as_str)
+    }
 }
 
 /// The state of a member, as this node sees it.

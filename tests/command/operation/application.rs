@@ -115,3 +115,21 @@ async fn the_socket_is_removed_when_the_node_stops() -> Result {
     assert!(!path.exists());
     Ok(())
 }
+
+#[test]
+fn the_subcommands_and_http_select_an_application_by_its_zone() -> Result {
+    let (nodes, runtime) = (Nodes::of("zone-tag"), Runtime::new()?);
+    let (_seed, at_seed) = nodes.node(&["--zone", "b"]);
+    let cluster = runtime.block_on(Cluster::builder().zone("a").seed(&at_seed).join())?;
+    let site = runtime.block_on(agent::serve_http(&cluster, "127.0.0.1:0"))?.address().to_string();
+    let listed = nodes.ask(&["members", "--tag", "zone=a"], "").out;
+    for list in [listed, get(&site, "/members?tag=zone=a").2] {
+        assert!(
+            list.contains(&cluster.address().to_string()) && !list.contains(&at_seed),
+            "{list}"
+        );
+    }
+    let sent = nodes.ask(&["send", "--all", "--tag", "zone=a", "x"], "");
+    assert!(sent.out.starts_with("1 of 1 "), "{sent:?}");
+    Ok(())
+}

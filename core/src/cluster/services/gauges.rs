@@ -201,14 +201,9 @@ impl Service for Monitoring {
     }
 }
 
-/// The zone of a member stands in for a missing tag `zone`.
-fn group<'a>(member: &'a Member, key: &str) -> Option<&'a str> {
-    member.tag(key).or_else(|| member.zone().filter(|_| key == "zone"))
-}
-
 impl Collecting {
     fn new(members: Vec<Member>, by: Option<&str>, started: Duration) -> Self {
-        let label = |member: &Member| by.map(|key| group(member, key).map(String::from));
+        let label = |member: &Member| by.map(|key| member.tag_or_zone(key).map(String::from));
         let mut labels = Vec::from_iter(members.iter().filter_map(label));
         labels.sort_unstable();
         labels.dedup();
