@@ -14,6 +14,7 @@ use serde_json::json;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, Interest};
 use tokio::net::UnixStream;
 use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
+use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 use tokio::time::{error::Elapsed, sleep, timeout};
 
@@ -55,10 +56,7 @@ pub struct ControlSocket {
 /// `$XDG_RUNTIME_DIR/rumormill`, or else in a temporary directory of this user.
 ///
 /// # Errors
-/// If the socket cannot be created, or other users have access to its directory.
-///
-/// # Panics
-/// Outside a tokio runtime.
+/// If the socket cannot be created, or other users have access to its directory; or outside a tokio runtime.
 pub fn serve_control_socket(cluster: &Cluster) -> Result<ControlSocket, SocketError> {
     serve_control_socket_in(cluster, socket::folder())
 }
@@ -66,14 +64,15 @@ pub fn serve_control_socket(cluster: &Cluster) -> Result<ControlSocket, SocketEr
 /// Like [`serve_control_socket`], but in the given directory. Point the command at it with `RUMORMILL_SOCKETS`.
 ///
 /// # Errors
-/// If the socket cannot be created, or other users have access to its directory.
+/// If the socket cannot be created, or other users have access to its directory; or outside a tokio runtime.
 pub fn serve_control_socket_in(
     cluster: &Cluster,
     folder: impl AsRef<Path>,
 ) -> Result<ControlSocket, SocketError> {
+    let runtime = Handle::try_current().map_err(|_| SocketError::NoRuntime)?;
     let socket = Socket::open(folder.as_ref(), cluster.address())?;
     let (path, service) = (socket.path.clone(), Service::new(cluster));
-    let task = tokio::spawn(async move {
+    let task = runtime.spawn(async move {
         let slots = Slots::new(GRACE);
         tokio::select! {
             () = service.cluster.closed() => {}

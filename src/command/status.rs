@@ -20,7 +20,7 @@ use super::numbers::{bytes, count, counted};
 use super::output::{Output, printable};
 use super::signals::exit_on_signal;
 
-/// Print the status of a local node; exits with 1 if it does not reach its cluster
+/// Print the status of a local node; exits with 1 if it does not reach its cluster, or a hosted protocol has panicked
 #[derive(Args)]
 pub(crate) struct Arguments {
     #[command(flatten)]
@@ -132,7 +132,7 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
         }
     }
     output.document(&status)?;
-    Ok(Outcome::of(shown.ready))
+    Ok(Outcome::of(shown.ready && shown.protocols.values().all(|it| it.panic.is_none())))
 }
 
 fn members(members: &[Member]) -> String {

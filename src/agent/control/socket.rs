@@ -36,6 +36,11 @@ pub enum SocketError {
     /// Other users have access to this directory.
     #[error("other users can open {folder}; protect it with `chmod 700 {folder}`", folder = .0.display())]
     Exposed(PathBuf),
+    /// The caller is outside a tokio runtime.
+    #[error(
+        "the control socket needs a tokio runtime; serve it from a task, or after `Runtime::enter`"
+    )]
+    NoRuntime,
 }
 
 type Result<T> = std::result::Result<T, SocketError>;

@@ -4,6 +4,8 @@ use std::error::Error;
 
 use rumormill::agent::{self, HttpOptions, SocketError};
 use rumormill::cluster::{Cluster, Event, MemoryNetwork};
+use rumormill::{Context, Protocol, SocketPeer};
+use serde::{Deserialize, Serialize};
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::timeout;
 
@@ -131,5 +133,53 @@ fn the_subcommands_and_http_select_an_application_by_its_zone() -> Result {
     }
     let sent = nodes.ask(&["send", "--all", "--tag", "zone=a", "x"], "");
     assert!(sent.out.starts_with("1 of 1 "), "{sent:?}");
+    Ok(())
+}
+
+/// Panics at its first request.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+struct Fragile;
+
+impl Protocol<SocketPeer> for Fragile {
+    type Message = Counter<SocketPeer>;
+    type Timer = ();
+    type Request = ();
+    type Notice = ();
+
+    fn on_message(
+        &mut self,
+        _: &mut Context<'_, SocketPeer, Self>,
+        _: SocketPeer,
+        _: Self::Message,
+    ) {
+    }
+
+    fn on_request(&mut self, _: &mut Context<'_, SocketPeer, Self>, (): ()) {
+        panic!("as requested");
+    }
+}
+
+#[test]
+fn the_status_fails_after_a_hosted_protocol_has_panicked() -> Result {
+    let (nodes, runtime) = (Nodes::of("panicked"), Runtime::new()?);
+    let cluster = runtime.block_on(Cluster::builder().protocol("fragile", 1, Fragile).join())?;
+    runtime.block_on(async { agent::serve_control_socket_in(&cluster, &nodes.sockets) })?;
+    assert_eq!(nodes.ask(&["status"], "").code, Some(0));
+    let _stopped = runtime.block_on(cluster.protocol::<Fragile>("fragile")?.request(()));
+    for arguments in [&["status"][..], &["status", "--json"]] {
+        let status = nodes.ask(arguments, "");
+        assert!(status.code == Some(1) && status.out.contains("as requested"), "{status:?}");
+    }
+    Ok(())
+}
+
+#[test]
+fn the_socket_is_refused_outside_a_runtime() -> Result {
+    let (nodes, runtime) = (Nodes::of("no-runtime"), Runtime::new()?);
+    let cluster = runtime.block_on(Cluster::builder().join())?;
+    let serve = || agent::serve_control_socket_in(&cluster, &nodes.sockets);
+    assert!(matches!(serve(), Err(SocketError::NoRuntime)));
+    let _entered = runtime.enter();
+    assert!(serve()?.path().exists());
     Ok(())
 }
