@@ -239,6 +239,10 @@ impl Replication {
                 cx.transport.paths.open(cx.now, from);
                 if digest.is_synchronized() {
                     self.starting.request(cx.view, synchronization::Request::Digest);
+                    if !self.machine().is_synchronized() && self.starting.avoids(cx.standing, from)
+                    {
+                        return;
+                    }
                 }
                 Some(message)
             }

@@ -3,6 +3,7 @@
 //! ```text
 //! from the moment at which the node is ready, until its replica is synchronised:
 //!   compare it with those of a few neighbours, ten times in a probe interval
+//!     during the first interval, only within its zone while one is left to ask there
 //!   if it has all of a synchronised replica, it is synchronised      ▷ The map notices this
 //!   if it has all of every neighbour's replica, it is synchronised   ▷ They have started together
 //!   if no neighbour was synchronised for the stall timeout, so it is ▷ They are many, or have no map
@@ -45,7 +46,7 @@ pub struct Settings {
 }
 
 /// The state of the replica, and of the node around it.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Replica<P: Peer> {
     /// The node from which it pulls differences.
@@ -56,10 +57,12 @@ pub struct Replica<P: Peer> {
     pub sees_the_cluster: bool,
     /// Whether former members may still find the node.
     pub may_be_found: bool,
+    /// The neighbours in the zone of the node, if it has one.
+    pub zone: Option<BTreeSet<P>>,
 }
 
 /// The requests.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Request<P: Peer> {
     /// The node is ready, and an attempt [is due](Synchronization::is_due).
@@ -93,6 +96,8 @@ pub enum Timer {
     Uncertain,
     /// A member has more.
     Behind,
+    /// A neighbour in the same zone may yet serve the copy.
+    Zone,
 }
 
 impl<P: Peer> Synchronization<P> {
@@ -120,6 +125,12 @@ impl<P: Peer> Synchronization<P> {
         self.armed.contains(&Timer::Uncertain) || self.armed.contains(&Timer::Behind)
     }
 
+    /// Whether the replica should not copy one in another zone yet.
+    #[must_use]
+    pub fn prefers_zone(&self) -> bool {
+        self.armed.contains(&Timer::Zone)
+    }
+
     fn attempt(&mut self, context: &mut Context<'_, P, Self>, replica: Replica<P>) {
         let is_first = !mem::replace(&mut self.is_running, true);
         let others = members(context.neighborhood()).filter(|it| !self.agreeing.contains(it));
@@ -132,6 +143,10 @@ impl<P: Peer> Synchronization<P> {
         if is_first || is_pulling || replica.is_full || !replica.sees_the_cluster {
             self.arm(context, Timer::Quiet);
         }
+        let others = match &replica.zone {
+            Some(zone) => self.nearest(context, others, zone, is_first),
+            None => others,
+        };
         if others.is_empty() && replica.sees_the_cluster || !self.armed.contains(&Timer::Quiet) {
             return context.notify(Notice::Synchronized);
         }
@@ -140,12 +155,34 @@ impl<P: Peer> Synchronization<P> {
         }
     }
 
+    /// Those of these neighbours that may be asked now. The stall timeout begins when that is all of them.
+    fn nearest(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        mut others: Vec<P>,
+        zone: &BTreeSet<P>,
+        is_first: bool,
+    ) -> Vec<P> {
+        let is_alone = members(context.neighborhood()).next().is_none();
+        if is_first || is_alone {
+            self.arm(context, Timer::Zone);
+        }
+        if self.prefers_zone() && others.iter().any(|it| zone.contains(it)) {
+            self.arm(context, Timer::Quiet);
+            self.arm(context, Timer::Uncertain);
+            others.retain(|it| zone.contains(it));
+        } else if !is_alone && self.armed.remove(&Timer::Zone) {
+            context.cancel_timer(Timer::Zone);
+        }
+        others
+    }
+
     fn arm(&mut self, context: &mut Context<'_, P, Self>, timer: Timer) {
         let Settings { retry, period, timeout } = self.settings;
         let delay = match timer {
             Timer::Attempt => retry,
             Timer::Quiet => timeout.max(period),
-            Timer::Uncertain => period,
+            Timer::Uncertain | Timer::Zone => period,
             Timer::Behind => timeout,
         };
         self.armed.insert(timer);

@@ -2,7 +2,8 @@
 //!
 //! A replica is the set of nodes whose entries it has; each starts with its own. Only node 0 becomes
 //! ready, and finds the others at any time. A pull takes longer than the stall timeout, and a
-//! neighbour with a map answers before it: messages take no time, and one is lost.
+//! neighbour with a map answers before it: messages take no time, and one is lost. Node 2, if there
+//! is one, shares a zone with node 0.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -50,7 +51,7 @@ pub(super) fn suites() -> Vec<Suite> {
         Suite::new("synchronization-stalled-3", stalled, || case::<Machine>(&[Starting, Missing]))
             .with_bugs(
                 || case::<Seeded>(&[Starting, Missing]),
-                &[("waits_for_every_neighbor", SYNCHRONIZED)],
+                &[("waits_for_every_neighbor", SYNCHRONIZED), ("asks_only_its_zone", SYNCHRONIZED)],
             ),
         Suite::new("synchronization-busy-2", busy, || case::<Machine>(&[Busy]))
             .with_bugs(|| case::<Seeded>(&[Busy]), &[("stalls_despite_digests", COMPLETE)]),
@@ -168,7 +169,9 @@ impl<X: Protocol<ModelPeer>> Host<X> {
         {
             let source = self.pull.as_ref().map(|(source, _)| *source);
             let sees_the_cluster = context.neighborhood().room() == 0;
-            let replica = Replica { source, is_full: false, sees_the_cluster, may_be_found: false };
+            let zone = (context.neighborhood().capacity() > 1).then(|| [ModelPeer(2)].into());
+            let replica =
+                Replica { source, is_full: false, sees_the_cluster, may_be_found: false, zone };
             self.request(context, Request::Attempt(replica));
         }
         if self.map == Map::Synchronized {

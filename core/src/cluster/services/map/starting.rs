@@ -7,6 +7,7 @@ use crate::cluster::config::TICK;
 use crate::cluster::lifecycle::Standing;
 use crate::cluster::view::View;
 use crate::driver::{Host, Input};
+use crate::protocols::fanout::Zone;
 use crate::protocols::lifecycle::Synchronization;
 use crate::protocols::lifecycle::synchronization::{Notice, Replica, Request};
 use crate::protocols::map;
@@ -36,6 +37,12 @@ impl Starting {
         self.machine.is_behind()
     }
 
+    /// Whether the first copy should not come from this member yet, since it is in another zone.
+    pub(super) fn avoids(&self, standing: Standing<'_>, member: SocketPeer) -> bool {
+        (self.machine.prefers_zone() || standing.is_unjoined())
+            && zone(standing.view).is_some_and(|own| standing.view.zone_of(member) != own)
+    }
+
     /// Fires the timers, and makes an attempt if one is due.
     pub(super) fn advance(&mut self, standing: Standing<'_>, map: &super::Machine) {
         let view = standing.view;
@@ -54,6 +61,8 @@ impl Starting {
                 is_full: map.is_full(),
                 sees_the_cluster: has_majority && !standing.machine.may_be_restarting(),
                 may_be_found: standing.machine.awaits_former_members(),
+                zone: zone(view)
+                    .map(|own| view.neighbors().filter(|id| view.zone_of(*id) == own).collect()),
             };
             self.request(view, Request::Attempt(replica));
         }
@@ -72,4 +81,9 @@ impl Starting {
             .step_beside(view.now, &mut self.machine, view.neighborhood(), Input::Event(event))
             .for_each(drop);
     }
+}
+
+/// The zone of this node, if it has one.
+fn zone(view: &View) -> Option<Zone> {
+    (!view.config.zone.is_empty() && !view.is_overlay()).then(|| view.zone_of(view.id()))
 }

@@ -239,6 +239,13 @@ pub(super) const BUGS: &[Bug] = &[
         wrong: "",
     },
     Bug {
+        name: "asks_only_its_zone",
+        thought: "a neighbour in the same zone will answer",
+        file: SYNCHRONIZATION,
+        right: "self.prefers_zone() && others",
+        wrong: "others",
+    },
+    Bug {
         name: "stalls_despite_digests",
         thought: "a synchronised neighbour serves a pull at once",
         file: SYNCHRONIZATION,
