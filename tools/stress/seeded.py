@@ -46,6 +46,12 @@ BUGS = {
         "Counts { live, known: live, expected: 0 }",
     ),
     "a-shrinking-minority-confirms": Bug("cluster/confirm/audience.rs", "*share > 0.5", "false"),
+    "an-address-replaces-a-member": Bug(
+        "protocols/lifecycle/absentees.rs", "is_known(id, name)", "false"
+    ),
+    "a-rotation-reads-only-the-list": Bug(
+        "cluster/lifecycle/absent.rs", "self.unlisted(&members)", "Vec::new()"
+    ),
     "the-source-is-the-sender": Bug(
         "driver/session/envelope.rs", "self.envelope.and_then(|it| it.sender)", "None"
     ),

@@ -24,6 +24,7 @@ mod enumeration;
 mod history;
 pub mod hosted;
 mod isolation;
+mod knowledge;
 mod ledger;
 mod membership;
 mod network;

@@ -78,7 +78,8 @@ impl World<'_> {
     }
 
     pub(super) fn claim(&self, pid: Pid, confirmation: Confirmation) -> Claim {
-        let (known, is_calm) = (self.audiences.of(pid), self.audiences.is_calm(self.now));
+        let (mut known, is_calm) = (self.audiences.of(pid), self.audiences.is_calm(self.now));
+        known.extend(self.missed_by(pid));
         let is_live = |it: &Pid| is_calm && self.audiences.is_established(*it);
         Claim { confirmation, live: known.iter().copied().filter(is_live).collect(), known }
     }
@@ -166,10 +167,11 @@ impl World<'_> {
                     let keys = process.endpoint.key_ring().expect("it has keys").clone();
                     process.endpoint.keys_stored(process.clock.read(self.now), keys.ids());
                     if !process.is_client() {
+                        self.knowledge.store(process.node, &keys);
                         self.nodes[process.node].keys = Some(keys);
                     }
                 }
-                Event::RotationEnded(_, Ok(_)) => self.coverage.count(Counter::Rotated),
+                Event::RotationEnded(_, result) => self.judge_rotation(pid, result)?,
                 Event::Failed(_) => self.coverage.count(Counter::Failed),
                 Event::Recovered(_) => self.coverage.count(Counter::Recovered),
                 Event::Warning(Warning::SlowConsumer) => self.coverage.count(Counter::Backpressure),

@@ -134,7 +134,13 @@ impl Audiences {
     /// A member leaves, is replaced or is forgotten.
     pub(super) fn release(&mut self, member: Pid) {
         self.established.remove(&member);
-        self.of.values_mut().for_each(|audience| _ = audience.remove(&member));
+        self.excuse(member, |_| true);
+    }
+
+    /// Some processes no longer have to count a member.
+    pub(super) fn excuse(&mut self, member: Pid, is_excused: impl Fn(Pid) -> bool) {
+        let excused = self.of.iter_mut().filter(|(process, _)| is_excused(**process));
+        excused.for_each(|(_, audience)| _ = audience.remove(&member));
     }
 
     pub(super) fn unsettle(&mut self, now: Duration, member: Pid) {

@@ -1,6 +1,7 @@
 //! Generates a random scenario. Each has only some kinds of steps (swarm testing: Groce et al.
 //! 2012), since a run with all of them rarely gets far in any one direction.
 
+mod addresses;
 mod hosted;
 mod isolation;
 mod map;
@@ -94,6 +95,9 @@ impl Scenario {
         if !is_overlay && draw.sometimes(2) {
             draw.scenario.zones = draw.number(1..=4);
             draw.scenario.config.map_fanout = draw.one_of(&[1, 2, 3]);
+        }
+        if !is_overlay && (3..=8).contains(&draw.scenario.nodes) && draw.sometimes(6) {
+            draw.permute_addresses();
         }
         draw.scenario.steps.sort_by_key(|step| step.at);
         draw.scenario

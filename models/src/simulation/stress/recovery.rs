@@ -96,6 +96,7 @@ impl World<'_> {
                 .endpoint
                 .replace_keys(process.clock.read(self.now), &keys)
                 .expect("it has keys");
+            self.knowledge.store(process.node, &keys);
         }
     }
 

@@ -62,6 +62,10 @@ pub(super) enum Action {
     Start {
         moves: bool,
     },
+    /// Takes effect when the two start again.
+    SwapAddresses {
+        other: usize,
+    },
     Pause(Duration),
     StopReading(Duration),
     /// From now on, the application takes this time for each message.
@@ -354,6 +358,9 @@ impl fmt::Display for Step {
             Action::Leave => write!(f, "{node} leaves"),
             Action::Start { moves: false } => write!(f, "{node} starts"),
             Action::Start { moves: true } => write!(f, "{node} starts at a new address"),
+            Action::SwapAddresses { other } => {
+                write!(f, "{node} and n{other} swap their addresses")
+            }
             Action::Pause(time) => write!(f, "{node} is paused for {time:?}"),
             Action::StopReading(time) => write!(f, "{node} reads no events for {time:?}"),
             Action::ReadSlowly(time) => write!(f, "{node} takes {time:?} for each message"),

@@ -145,6 +145,7 @@ impl Scenario {
         self.steps.retain_mut(|Step { node, action, .. }| match action {
             Action::SendWhenReady { other, .. }
             | Action::Forget { other }
+            | Action::SwapAddresses { other }
             | Action::ReplaceDisk(Replacement::Clone { other })
             | Action::Network(Fault::Block { other }, _) => keep(other) && keep(node),
             Action::Network(Fault::Partition { others, .. }, _) => {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use rumormill_core::cluster::{Endpoint, EndpointBuilder, NextKey, RotateOptions};
 use rumormill_core::keys::{Key, KeyRing};
 use rumormill_core::rand::RngExt;
-use rumormill_core::{Epoch, SocketPeer};
+use rumormill_core::{Epoch, Peer, SocketPeer};
 
 use super::coverage::Counter;
 use super::ledger::Ledger;
@@ -30,7 +30,7 @@ const FOREVER: Duration = Duration::from_secs(1 << 30);
 const BEGINNING: u64 = 1_767_225_600_000;
 
 /// The initial address of a node.
-fn address(node: usize) -> SocketAddr {
+pub(super) fn address(node: usize) -> SocketAddr {
     ([10, 0, 0, node as u8 + 1], 7101).into()
 }
 
@@ -60,6 +60,7 @@ impl World<'_> {
                 }
             }
             (Action::FailDisk(length), _) => self.nodes[node].disk.fails_until = now + *length,
+            (Action::SwapAddresses { other }, _) => self.swap_addresses(node, *other),
             (Action::BackUp, _) => self.nodes[node].disk.back_up(),
             (Action::ReplaceDisk(replacement), _) => {
                 self.nodes[node].disk.replacement = Some(*replacement)
@@ -168,6 +169,7 @@ impl World<'_> {
         self.stop(pid);
         self.audiences.stop(self.now, pid);
         self.last_churn = self.now;
+        self.knowledge.crashed.insert(pid);
         self.coverage.count(Counter::Crashed);
     }
 
@@ -175,6 +177,11 @@ impl World<'_> {
         let process = &mut self.processes[pid];
         let forgotten = process.endpoint.forget(process.clock.read(self.now), &format!("n{node}"));
         for member in forgotten.unwrap_or_default() {
+            self.knowledge.forget();
+            // One that has left may have no epoch.
+            if member.id().is_contact() {
+                continue;
+            }
             let member = self.pid(member.id())?;
             self.audiences.release(member);
             self.topics.forgotten.insert(member);
@@ -189,7 +196,7 @@ impl World<'_> {
     pub(super) fn start_node(&mut self, node: usize, moves: bool) -> Verdict {
         let lives = &self.nodes[node].lives;
         let (count, previous) = (lives.len(), lives.last().copied());
-        let mut own = address(node);
+        let mut own = self.nodes[node].address;
         if let Some(previous) = previous {
             match self.processes[previous].state {
                 State::Running => return Ok(()),
@@ -197,9 +204,16 @@ impl World<'_> {
                 State::Stopped => {}
             }
             let moves = moves && node >= self.scenario.seeds;
-            own.set_port(self.processes[previous].id().address().port() + u16::from(moves));
+            own.set_port(own.port() + u16::from(moves));
+            self.nodes[node].address = own;
             self.audiences.release(previous);
-            self.coverage.count(if moves { Counter::Moved } else { Counter::Restarted });
+            match self.addresses.get(&own) {
+                None => self.coverage.count(Counter::Moved),
+                Some(&it) if self.processes[it].node == node => {
+                    self.coverage.count(Counter::Restarted)
+                }
+                Some(&other) => self.displace(other),
+            }
         }
         let mut config = self.scenario.config.clone();
         config.name = format!("n{node}");
@@ -220,10 +234,12 @@ impl World<'_> {
         };
         let is_founder = node == 0 && self.scenario.seeds == 1;
         let seeds = match self.scenario.is_chained && node >= self.scenario.seeds {
-            true => vec![self.address_of(node - 1)],
+            true => vec![self.nodes[node - 1].address],
             false => (0..self.scenario.seeds).filter(|_| !is_founder).map(address).collect(),
         };
         let mut builder = Endpoint::builder().config(config).seeds(seeds);
+        let has_its_disk =
+            self.scenario.disk.is_some() && self.nodes[node].disk.replacement.is_none();
         if let Some(snapshot) = self.mount(node)? {
             builder = builder.storage(snapshot);
         }
@@ -256,6 +272,7 @@ impl World<'_> {
         } else {
             self.audiences.start_member(self.now, pid, node < self.scenario.seeds);
         }
+        self.knowledge.start(pid, has_its_disk);
         self.nodes[node].lives.push(pid);
         self.last_churn = self.now;
         self.count_holder(pid, true);
@@ -282,15 +299,11 @@ impl World<'_> {
             && lives.all(|it| !self.processes[*it].was_ready)
     }
 
-    fn address_of(&self, node: usize) -> SocketAddr {
-        self.nodes[node].lives.last().map_or(address(node), |it| self.processes[*it].id().address())
-    }
-
     fn start_client(&mut self, seed: usize, is_behind_nat: bool) -> Pid {
         let mut config = self.scenario.config.clone();
         (config.client, config.expected_size) = (true, None);
         let port = 10_000 + self.processes.len() as u16;
-        let builder = Endpoint::builder().config(config).seeds([self.address_of(seed)]);
+        let builder = Endpoint::builder().config(config).seeds([self.nodes[seed].address]);
         let pid = self.spawn(
             format!("the client of n{seed}"),
             seed,
@@ -322,6 +335,7 @@ impl World<'_> {
         own: SocketAddr,
     ) -> Pid {
         if let Some(keys) = self.keys_for(node) {
+            self.knowledge.store(node, &keys);
             builder = builder.keys(keys);
         }
         self.last_epoch = (BEGINNING + self.now.as_millis() as u64).max(self.last_epoch + 1);

@@ -53,6 +53,8 @@ pub enum Invariant {
     Hosted,
     /// One degraded member delays publications, writes and queries between the others by at most three seconds.
     Isolation,
+    /// A completed key rotation leaves out no member that had to count.
+    Rotation,
 }
 
 /// An invariant that does not hold.
@@ -108,6 +110,7 @@ impl fmt::Display for Invariant {
             Self::Events => "the events of a node add up to its live members",
             Self::Hosted => "the hosted protocol works",
             Self::Isolation => "a degraded member does not hold up the healthy ones",
+            Self::Rotation => "a key rotation locks no member out",
             Self::NoPanic => "the node does not panic",
         })
     }

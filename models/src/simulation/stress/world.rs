@@ -17,12 +17,14 @@ use super::disk::Disk;
 use super::history::History;
 use super::hosted::Monitor;
 use super::isolation::{MAX_DELAY, Offered, ROUND, WARM_UP};
+use super::knowledge::Knowledge;
 use super::ledger::Ledger;
 use super::network::Network;
 use super::process::{Pid, Process, State};
 use super::queries::Queries;
 use super::scenario::Action;
 use super::searches::Searches;
+use super::steps::address;
 use super::topics::Topics;
 use super::violation::{Failure, Verdict, ensure};
 use super::writing::Confirmations;
@@ -71,6 +73,7 @@ pub(super) struct World<'a> {
     pub(super) monitor: Option<Monitor<'a>>,
     pub(super) has_small_node: bool,
     pub(super) audiences: Audiences,
+    pub(super) knowledge: Knowledge,
     pub(super) settling: Duration,
     /// When a member last started or stopped.
     pub(super) last_churn: Duration,
@@ -85,6 +88,7 @@ pub(super) struct World<'a> {
 
 /// The state of a node that survives restarts.
 pub(super) struct Node {
+    pub(super) address: SocketAddr,
     pub(super) lives: Vec<Pid>,
     pub(super) keys: Option<KeyRing>,
     pub(super) disk: Disk,
@@ -107,7 +111,12 @@ impl<'a> World<'a> {
     pub(super) fn new(scenario: &'a Scenario) -> Self {
         let mut seeds = seeded(!scenario.seed);
         let keys = scenario.is_encrypted.then(|| KeyRing::new(Key::from_bytes([1; 32])));
-        let node = |_| Node { lives: Vec::new(), keys: keys.clone(), disk: Disk::default() };
+        let node = |it| Node {
+            address: address(it),
+            lives: Vec::new(),
+            keys: keys.clone(),
+            disk: Disk::default(),
+        };
         let settling = scenario.config.probe_interval() * SETTLING;
         Self {
             scenario,
@@ -133,6 +142,7 @@ impl<'a> World<'a> {
             monitor: None,
             has_small_node: scenario.has_small_node,
             audiences: Audiences::new(settling, scenario.config.overlay.is_some()),
+            knowledge: Knowledge::default(),
             settling,
             last_churn: Duration::ZERO,
             unreachable_until: Duration::ZERO,
@@ -407,6 +417,7 @@ impl<'a> World<'a> {
             self.audiences.postpone(self.now);
         }
         self.audiences.settle(self.now, &members);
+        self.review_knowledge(&members);
         Ok(())
     }
 }
