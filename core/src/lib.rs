@@ -123,6 +123,9 @@ pub mod unstable {
     pub mod fanout {
         pub use crate::protocols::fanout::*;
     }
+    pub mod hosting {
+        pub use crate::node::run_hosted;
+    }
     pub mod lifecycle {
         pub use crate::protocols::lifecycle::*;
     }

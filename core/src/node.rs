@@ -113,15 +113,36 @@ impl<X: Protocol<SocketPeer>> Input<X> {
         random: &mut dyn Randomness,
         effects: &mut Effects<SocketPeer, X>,
     ) {
-        effects.clear();
-        let (neighborhood, changes, requests) =
-            (Access::Shared(view), &mut Changes::new(), &Cell::new(0));
-        let context = &mut Context { neighborhood, changes, requests, random, out: effects };
-        match self {
+        beside(view, random, effects, |context| match self {
             Self::Event(event) => event.dispatch(machine, context),
             Self::Change(change) => machine.on_neighbor(context, change),
-        }
+        });
     }
+}
+
+/// Runs a handler with a view that it cannot change.
+#[inline]
+fn beside<P: Peer, X: Protocol<P>>(
+    view: &Neighborhood<P>,
+    random: &mut dyn Randomness,
+    effects: &mut Effects<P, X>,
+    handler: impl FnOnce(&mut Context<'_, P, X>),
+) {
+    effects.clear();
+    let (neighborhood, changes, requests) =
+        (Access::Shared(view), &mut Changes::new(), &Cell::new(0));
+    handler(&mut Context { neighborhood, changes, requests, random, out: effects });
+}
+
+/// Runs a handler as a node runs those of a hosted protocol, with the draws of a model of that node.
+pub fn run_hosted<P: Peer, X: Protocol<P>>(
+    host: &mut Context<'_, P, impl Protocol<P>>,
+    view: &Neighborhood<P>,
+    handler: impl FnOnce(&mut Context<'_, P, X>),
+) -> Effects<P, X> {
+    let mut effects = Effects::new();
+    beside(view, host.random, &mut effects, handler);
+    effects
 }
 
 /// How many changes, from number `reactions` on, undo an earlier one. A peer can only come and go

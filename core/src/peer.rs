@@ -57,7 +57,8 @@ pub trait Peer:
     }
 
     /// The contact for this peer's address; a message to it reaches any epoch there. For identities
-    /// without an address it is the peer itself.
+    /// without an address it is the peer itself. A [hosted](crate::cluster::hosting) protocol cannot
+    /// send to a contact.
     #[must_use]
     fn to_contact(&self) -> Self {
         #[expect(deprecated, reason = "released implementations define the old name")]

@@ -29,7 +29,7 @@ pub trait Protocol<P: Peer>:
     /// What the protocol reports to the layer above, or to the application.
     type Notice: Clone + Eq + Hash + Debug + Serialize + DeserializeOwned + Send + Sync + 'static;
 
-    /// The node starts; its first neighbours are in the view.
+    /// The node starts; its first neighbours are in the view, and cause no [`on_neighbor`](Self::on_neighbor).
     ///
     /// The driver adds jitter, so that nodes that start together do not stay synchronised: a timer
     /// that is set here fires after a uniformly random fraction of its delay. So do not rely on the
@@ -316,10 +316,20 @@ impl<P: Peer, X: Protocol<P>> Context<'_, P, X> {
         }
     }
 
-    /// `send(msg) to GetNeighbors(nb)`, without copying the list of neighbours.
+    /// `send(msg) to GetNeighbors(nb)`, without copying the list of neighbours. It reaches at most
+    /// [`MAX_FANOUT`] (32) of them, whatever `nb` is; [`send_to_all`](Self::send_to_all) has no limit.
     pub fn send_to_neighbors(&mut self, message: X::Message, nb: usize) {
         if nb > 0 && !self.neighborhood.peers().is_empty() {
             choose(self.neighborhood.peers(), nb, self.random, self.out.destinations());
+            self.out.send(message);
+        }
+    }
+
+    /// Sends one message to every neighbour, without a draw.
+    #[doc(alias = "broadcast")]
+    pub fn send_to_all(&mut self, message: X::Message) {
+        if !self.neighborhood.peers().is_empty() {
+            self.out.destinations().extend_from_slice(self.neighborhood.peers());
             self.out.send(message);
         }
     }

@@ -96,7 +96,7 @@ impl Protocol<SocketPeer> for Puppet {
 
     fn on_request(&mut self, context: &mut Context<'_, SocketPeer, Self>, order: Order) {
         match order {
-            Order::Send(it) => context.send_to_neighbors(it, 32),
+            Order::Send(it) => context.send_to_all(it),
             Order::SendTo(peer) => context.send(blob(20_000), &[peer]),
             Order::Repeat(period, order) => {
                 self.repeated = Some((period, order));
@@ -175,6 +175,25 @@ async fn the_neighbours_are_the_live_members_with_the_same_name_and_version() ->
     network.heal();
     until(|| puppet(&a).read(|it| it.changes[1..] == [Change::Down(b.id()), Change::Up(b.id())]))
         .await;
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_send_to_all_reaches_more_neighbours_than_a_draw_can() -> Result {
+    let [sender, others @ ..] = join::<34>(&host(&MemoryNetwork::new(1))).await?;
+    until(|| puppet(&sender).status().neighbors.len() == others.len()).await;
+    puppet(&sender).request(Order::Send(blob(1))).await?;
+    until(|| others.iter().all(|node| puppet(node).read(|it| it.received == 1))).await;
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_message_to_a_contact_is_dropped_with_a_warning() -> Result {
+    let [a, b] = join(&host(&MemoryNetwork::new(1))).await?;
+    puppet(&a).request(Order::SendTo(SocketPeer::contact(b.address()))).await?;
+    sleep(secs(1)).await;
+    assert_eq!(problems(&a), [Problem::Contact(b.address())]);
+    assert_eq!(puppet(&b).read(|it| it.received), 0);
     Ok(())
 }
 

@@ -7,7 +7,8 @@
 //! - **It starts** when the node has joined, and each live member has named its protocols or has been silent
 //!   for the [stall timeout](crate::cluster::Config::stall_timeout). Later neighbours arrive in `on_neighbor`.
 //! - **Messages** are retransmitted, but are lost if a peer stops answering, or beyond the quota. The
-//!   protocol is not told.
+//!   protocol is not told. They can come from a peer that is no neighbour, and never change the view.
+//!   One to a [contact](crate::Peer::to_contact) is dropped with a warning.
 //! - **It ends** when the node leaves, as soon as it [is flushed](Protocol::is_flushed), and has no timer
 //!   within a probe interval of its latest request. The node then waits for the messages that are on their way. The state is not stored.
 //!

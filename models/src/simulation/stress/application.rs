@@ -149,6 +149,7 @@ impl World<'_> {
                     _ = self.topics.warned.insert(pid)
                 }
                 Event::Warning(Warning::LargeDatagramsLost { .. }) => self.judge_black_hole(pid)?,
+                Event::Warning(Warning::Protocol { problem: Problem::Contact(_), .. }) => {}
                 Event::Warning(Warning::Protocol { problem, .. }) => {
                     // A fault can cause these two.
                     let is_excused = matches!(problem, Problem::OverQuota | Problem::Unflushed);

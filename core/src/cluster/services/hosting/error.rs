@@ -1,6 +1,7 @@
 //! The errors and the warnings of hosted protocols.
 
 use alloc::string::String;
+use core::net::SocketAddr;
 
 use crate::MAX_REQUESTS;
 use crate::cluster::Member;
@@ -94,4 +95,10 @@ pub enum Problem {
     /// The node has left before it was [flushed](crate::Protocol::is_flushed), or its messages had arrived.
     #[error("was not flushed when the node left, so its latest requests may be lost")]
     Unflushed,
+    /// A message to the [contact](crate::Peer::to_contact) for this address was dropped.
+    #[error(
+        "has sent a message to the contact {0}, which was dropped; send to a neighbour, or to the \
+         sender of a message"
+    )]
+    Contact(SocketAddr),
 }

@@ -8,7 +8,6 @@ use bytes::Bytes;
 use super::queue::Queue;
 use super::quota::Quota;
 use super::{Problem, Traffic, is_reachable};
-use crate::SocketPeer;
 use crate::budget::MemoryBudget;
 use crate::cluster::Warning;
 use crate::cluster::context::Cx;
@@ -17,6 +16,7 @@ use crate::protocols::negotiation::ProtocolId;
 use crate::transport::frame::{Frame, MAX_HOSTED};
 use crate::transport::path::{Bulk, Lane};
 use crate::wire::{Malformed, encode_message};
+use crate::{Peer, SocketPeer};
 
 pub(super) struct Mailbox {
     pub(super) id: ProtocolId,
@@ -75,6 +75,9 @@ impl Mailbox {
                 cx.transport.send_in_lane(cx.now, peer, self.lane, &frame)
             } else {
                 self.traffic.unreachable += 1;
+                if peer.is_contact() {
+                    self.warn(cx, Problem::Contact(peer.address()));
+                }
                 continue;
             };
             if is_queued {
