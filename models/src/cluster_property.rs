@@ -1,35 +1,37 @@
 //! Properties of the running nodes, for any type of peer.
 
+use std::sync::Arc;
+
 use rumormill_core::{Peer, Protocol};
 
 use crate::ModelPeer;
-use crate::property::{Property, PropertyKind};
-use crate::world::Application;
+use crate::property::{Property, PropertyKind, title};
+use crate::world::{Application, Snapshot};
 
 /// A property that is written once for the model checker, for random runs and for the stress test.
 ///
-/// Create it in a function that is generic over the peers. The first two take it through
-/// [`Property::from`].
+/// Create it in a function that is generic over the peers. A [`ClusterCheck`](crate::ClusterCheck)
+/// takes it as it is, and a [`World`](crate::world::World) through [`Property::from`].
 ///
 /// ```
 /// # mod rumormill { pub use rumormill_core::*; pub use rumormill_models as models; }
 /// use rumormill::models::ClusterProperty;
-/// use rumormill::models::explore::PropertyKind;
 /// use rumormill::{Peer, Protocol};
 ///
 /// fn convergence<P: Peer, X: Protocol<P>>() -> ClusterProperty<P, X> {
-///     ClusterProperty::new("all states are equal", PropertyKind::AgainIfFair, |cluster| {
-///         cluster.states().zip(cluster.states().skip(1)).all(|(one, next)| one == next)
-///     })
+///     ClusterProperty::eventually_always("all states are equal", |cluster| cluster.agree_on(|it| it))
 /// }
 /// ```
+#[derive(Clone)]
 pub struct ClusterProperty<P: Peer, X: Protocol<P>> {
     pub(crate) name: &'static str,
     pub(crate) kind: PropertyKind,
+    /// Whether a predicate that must recur must even stay true.
+    pub(crate) must_last: bool,
     pub(crate) holds: Predicate<P, X>,
 }
 
-type Predicate<P, X> = Box<dyn Fn(&ClusterState<'_, P, X>) -> bool + Send + Sync>;
+type Predicate<P, X> = Arc<dyn Fn(&ClusterState<'_, P, X>) -> bool + Send + Sync>;
 
 impl<P: Peer, X: Protocol<P>> ClusterProperty<P, X> {
     /// Creates a property of the given kind.
@@ -38,17 +40,48 @@ impl<P: Peer, X: Protocol<P>> ClusterProperty<P, X> {
         kind: PropertyKind,
         holds: impl Fn(&ClusterState<'_, P, X>) -> bool + Send + Sync + 'static,
     ) -> Self {
-        Self { name, kind, holds: Box::new(holds) }
+        Self { name, kind, must_last: false, holds: Arc::new(holds) }
+    }
+
+    /// Convergence: under fairness, the predicate becomes true and stays true, with probability 1.
+    ///
+    /// [`AgainIfFair`](PropertyKind::AgainIfFair) also accepts a predicate that comes and goes for ever.
+    /// [Random runs](crate::random) check only that, and a [`Verdict`](crate::explore::Verdict) has it as its kind.
+    #[doc(alias("convergence", "persistence"))]
+    pub fn eventually_always(
+        name: &'static str,
+        holds: impl Fn(&ClusterState<'_, P, X>) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        Self { must_last: true, ..Self::new(name, PropertyKind::AgainIfFair, holds) }
+    }
+
+    pub(crate) fn title(&self) -> String {
+        title(self.name, self.kind, self.must_last)
+    }
+}
+
+impl<X: Protocol<ModelPeer>> ClusterProperty<ModelPeer, X> {
+    /// The property of a world in whose states `cluster` finds the protocol.
+    pub(crate) fn into_property<Y: Protocol<ModelPeer>, A: Application<Y>>(
+        self,
+        cluster: for<'a> fn(&'a Snapshot<'_, Y, A>) -> ClusterState<'a, ModelPeer, X>,
+    ) -> Property<Y, A> {
+        Property::new(self.name, self.kind, move |at| {
+            if self.must_last {
+                at.ask_to_last();
+            }
+            (self.holds)(&cluster(at))
+        })
     }
 }
 
 impl<X: Protocol<ModelPeer>, A: Application<X>> From<ClusterProperty<ModelPeer, X>>
     for Property<X, A>
 {
-    fn from(ClusterProperty { name, kind, holds }: ClusterProperty<ModelPeer, X>) -> Self {
-        Self::new(name, kind, move |at| {
+    fn from(property: ClusterProperty<ModelPeer, X>) -> Self {
+        property.into_property::<X, A>(|at| {
             let nodes = at.alive().map(|local| (local.node.me(), &local.node.protocol)).collect();
-            holds(&ClusterState { nodes, requests: at.requests().collect() })
+            ClusterState { nodes, requests: at.requests().collect() }
         })
     }
 }
@@ -68,6 +101,12 @@ impl<'a, P: Peer, X: Protocol<P>> ClusterState<'a, P, X> {
     /// The state of each running node.
     pub fn states(&self) -> impl Iterator<Item = &'a X> + Clone {
         self.nodes().map(|(_, state)| state)
+    }
+
+    /// Whether this part of the state is equal on all running nodes.
+    pub fn agree_on<T: PartialEq>(&self, part: impl FnMut(&'a X) -> T) -> bool {
+        let mut parts = self.states().map(part);
+        parts.next().is_none_or(|first| parts.all(|other| other == first))
     }
 
     /// Those of the listed requests that have been made, also to nodes that have since stopped, in

@@ -1,5 +1,7 @@
 //! The model checker and the simulator of rumormill.
 //!
+//! To check a protocol that a cluster hosts, start with [`ClusterCheck`]. It is built on the rest.
+//!
 //! A [`World`](world::World) is the model: a cluster of nodes, the network between them, the faults
 //! and the application. One step is one event of one [`Node`](rumormill_core::Node), the same state
 //! machine that runs on sockets.
@@ -16,6 +18,7 @@
 #![forbid(unsafe_code)]
 
 mod adjacency;
+pub mod check;
 mod cluster_property;
 mod exploration;
 mod markup;
@@ -23,6 +26,7 @@ mod simulation;
 
 use exploration::{graph, intern, lists, peer, progress, property, renaming};
 
+pub use check::ClusterCheck;
 pub use cluster_property::{ClusterProperty, ClusterState};
 pub use exploration::{diagram, draws, exact, explore, posed, random, space, stateright, world};
 pub use peer::ModelPeer;
@@ -42,3 +46,7 @@ pub mod story {
 
 /// An exact probability. Print it with `{}`: `2/3`.
 pub type Weight = num_rational::Ratio<u128>;
+
+fn panic_message(cause: &dyn std::any::Any) -> Option<&str> {
+    cause.downcast_ref::<String>().map(String::as_str).or(cause.downcast_ref::<&str>().copied())
+}

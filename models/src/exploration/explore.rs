@@ -79,6 +79,8 @@ pub struct Exploration {
     /// [`Limits::first_refutation`], or if a limit is hit after an
     /// [invariant](PropertyKind::Always) was violated.
     pub verdicts: Vec<Verdict>,
+    /// The indices of the verdicts on "eventually always".
+    lasting: Vec<usize>,
     /// The world that was explored. It is only read, so a panic leaves it intact.
     engine: AssertUnwindSafe<Arc<Engine>>,
 }
@@ -94,7 +96,7 @@ impl Exploration {
             return None;
         }
         let name = self.verdicts.get(property)?.property;
-        liveness::judge_one(Fairness::of(&self.graph, &self.engine), property, name, notion)
+        liveness::judge_one(Fairness::of(&self.graph, &self.engine), property, name, notion, false)
     }
 
     /// The counterexample or witness of a verdict; `None` if no single run can show it. To print it,
@@ -193,7 +195,8 @@ pub fn explore_watched<X: Protocol<ModelPeer>, A: Application<X>>(
     let marks =
         |state: &[u8]| world.judge(state, properties.iter().map(|property| &property.holds));
     let (engine, claims) = (world.engine(), &PropertyInfo::by(properties)[..]);
-    let query = Query { engine, claims, marks: &marks, may_end_early: true };
+    let holds = &|state: &[u8], place: usize| world.look(state, &properties[place].holds);
+    let query = Query { engine, claims, marks: &marks, holds, may_end_early: true };
     search(&query, limits, watch)
 }
 
@@ -203,6 +206,8 @@ pub(crate) struct Query<'a> {
     pub(crate) claims: &'a [PropertyInfo],
     /// Evaluates the predicates in an encoded state: one bit for each.
     pub(crate) marks: &'a dyn Fn(&[u8]) -> u64,
+    /// Evaluates the one with this index.
+    pub(crate) holds: &'a dyn Fn(&[u8], usize) -> bool,
     /// Whether to report a violated invariant instead of an error when a limit is hit.
     pub(crate) may_end_early: bool,
 }
@@ -211,7 +216,13 @@ impl Query<'_> {
     fn judge(&self, graph: &Graph, place: usize) -> Result<Verdict, ExploreError> {
         let PropertyInfo { name, notion } = self.claims[place];
         let fairness = Fairness::of(graph, self.engine);
-        liveness::judge_one(fairness, place, name, notion).ok_or(ExploreError::Undecided(name))
+        liveness::judge_one(fairness, place, name, notion, self.must_last(graph, place))
+            .ok_or(ExploreError::Undecided(name))
+    }
+
+    fn must_last(&self, graph: &Graph, place: usize) -> bool {
+        self.claims[place].notion == PropertyKind::AgainIfFair
+            && self.engine.must_last(|| (self.holds)(graph.state(0), place))
     }
 }
 
@@ -320,6 +331,7 @@ impl<'a> Search<'a> {
         } else {
             self.add_successors(&successors)?;
         }
+        self.graph.mark_mistakes(successors.mistakes);
         self.graph.end_state();
         self.successors = successors;
         self.current += 1;
@@ -388,7 +400,8 @@ impl<'a> Search<'a> {
     fn refutation(self, place: usize) -> Result<Exploration, ExploreError> {
         let graph = self.graph.finish(self.states);
         let verdicts = vec![self.query.judge(&graph, place)?];
-        Ok(Exploration { graph, verdicts, engine: AssertUnwindSafe(self.query.engine.clone()) })
+        let engine = AssertUnwindSafe(self.query.engine.clone());
+        Ok(Exploration { graph, verdicts, lasting: Vec::new(), engine })
     }
 
     fn finish(self) -> Result<Exploration, ExploreError> {
@@ -398,6 +411,8 @@ impl<'a> Search<'a> {
         }
         let verdicts = (0..self.query.claims.len()).map(|place| self.query.judge(&graph, place));
         let verdicts = verdicts.collect::<Result<_, _>>()?;
-        Ok(Exploration { graph, verdicts, engine: AssertUnwindSafe(self.query.engine.clone()) })
+        let lasting = (0..self.query.claims.len()).filter(|&it| self.query.must_last(&graph, it));
+        let engine = AssertUnwindSafe(self.query.engine.clone());
+        Ok(Exploration { lasting: lasting.collect(), graph, verdicts, engine })
     }
 }

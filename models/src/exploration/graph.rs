@@ -34,7 +34,7 @@ pub struct Graph {
     outcome_ends: Vec<u32>,
     /// The label of each choice, as an index into `label_values`.
     labels: Vec<u32>,
-    /// The number of the [`FairnessConstraint`] that each choice takes, or [`NO_CLAIM`].
+    /// The number of the [`FairnessConstraint`] that each choice takes, [`NO_CLAIM`] or [`MISTAKE`].
     claims: Vec<u32>,
     /// The number of each fairness constraint, by its key.
     claim_numbers: HashMap<u64, u32>,
@@ -50,6 +50,7 @@ struct Label {
 }
 
 const NO_CLAIM: u32 = u32::MAX;
+const MISTAKE: u32 = NO_CLAIM - 1;
 
 impl Label {
     /// Whether it has this cost and these weights. Fractions are reduced, so their parts are
@@ -141,7 +142,12 @@ impl Graph {
     /// The number of the [`FairnessConstraint`] that the choice takes, if any.
     #[must_use]
     pub fn claim_of(&self, choice: usize) -> Option<u32> {
-        Some(self.claims[choice]).filter(|&claim| claim != NO_CLAIM)
+        Some(self.claims[choice]).filter(|&claim| claim < MISTAKE)
+    }
+
+    /// Whether a fair run can take the choice for ever: it is no mistake of a failure detector.
+    pub(crate) fn can_recur(&self, choice: usize) -> bool {
+        self.claims[choice] != MISTAKE
     }
 
     /// The number of a constraint, if any choice takes it.
@@ -263,6 +269,11 @@ impl Builder {
         self.weights.clear();
         self.graph.labels.push(label);
         self.graph.outcome_ends.push(self.graph.targets.len() as u32);
+    }
+
+    /// This number of the latest choices are mistakes of a failure detector.
+    pub(crate) fn mark_mistakes(&mut self, count: usize) {
+        self.graph.claims.iter_mut().rev().take(count).for_each(|claim| *claim = MISTAKE);
     }
 
     /// The current state is complete.

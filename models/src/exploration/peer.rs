@@ -31,6 +31,11 @@ impl Peer for ModelPeer {
     fn supersedes(&self, earlier: &Self) -> bool {
         self.place() == earlier.place() && self.life() > earlier.life()
     }
+
+    fn to_contact(&self) -> Self {
+        crate::world::hosted::note_contact();
+        *self
+    }
 }
 
 impl ModelPeer {

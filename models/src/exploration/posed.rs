@@ -99,7 +99,8 @@ impl ErasedModel {
     ) -> Result<Exploration, ExploreError> {
         let marks = |state: &[u8]| self.engine.marks(state, &self.tests);
         let (engine, claims) = (&self.engine, &self.claims[..]);
-        let query = Query { engine, claims, marks: &marks, may_end_early: false };
+        let holds = &|state: &[u8], place| self.engine.passes(state, &self.tests, place);
+        let query = Query { engine, claims, marks: &marks, holds, may_end_early: false };
         search(&query, limits, watch)
     }
 

@@ -79,6 +79,11 @@ impl fmt::Display for PropertyKind {
     }
 }
 
+/// The kind and the name of a property, as reports print them.
+pub(crate) fn title(name: &str, kind: PropertyKind, must_last: bool) -> String {
+    if must_last { format!("eventually always: {name}") } else { format!("{kind}: {name}") }
+}
+
 /// A named property of a world.
 pub struct Property<X: Protocol<ModelPeer>, A: Application<X>> {
     /// Its name, as it is printed.

@@ -27,6 +27,7 @@ mod execution;
 mod execution_step;
 mod expand;
 mod explain;
+pub(crate) mod hosted;
 mod listing;
 mod local;
 mod lockstep;
@@ -377,6 +378,12 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Snapshot<'_, X, A> {
         let message = |number| self.typed.messages.value(number);
         let flights = self.state.flights.iter().chain(&self.state.torn);
         flights.map(move |flight| (flight.to, flight.sender(), message(flight.message)))
+    }
+
+    /// Declares that the predicate that is being evaluated must stay true. Neither [`Property`] nor
+    /// [`PropertyKind`] can say so, since both are exhaustive.
+    pub(crate) fn ask_to_last(&self) {
+        self.typed.asked_to_last.set(true);
     }
 
     /// The requests of the setting that have been made.

@@ -76,9 +76,7 @@ impl world::World<'_> {
     /// A panic is a violation, too.
     fn run_to_end(&mut self) -> Run {
         let result = panic::catch_unwind(AssertUnwindSafe(|| self.run())).unwrap_or_else(|cause| {
-            let text = cause.downcast_ref::<String>().map(String::as_str);
-            let text = text.or(cause.downcast_ref::<&str>().copied()).unwrap_or_default();
-            Err((Invariant::NoPanic, text.into()))
+            Err((Invariant::NoPanic, crate::panic_message(&*cause).unwrap_or_default().into()))
         });
         let violation =
             result.err().map(|(invariant, detail)| Violation { invariant, at: self.now, detail });

@@ -1,6 +1,7 @@
 //! The models as a whole: exploration, exact answers, simulation, and each against the others.
 
 mod chains;
+mod check;
 mod common;
 mod durable;
 mod exact;

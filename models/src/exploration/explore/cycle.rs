@@ -46,6 +46,14 @@ pub(super) fn go_round_fairly(fairness: Fairness<'_>, mut run: Run, component: &
     run
 }
 
+/// Like [`go_round_fairly`], by a cycle through the state in which the run has arrived.
+pub(super) fn return_fairly(fairness: Fairness<'_>, mut run: Run, component: &[u32]) -> Run {
+    let Some(arrived) = run.states.pop() else { return run };
+    run.back_to = Some(run.states.len());
+    run.states.extend(Component::new(fairness, component).cycle_from(arrived));
+    run
+}
+
 /// An end component.
 struct Component<'a> {
     graph: &'a Graph,
@@ -74,7 +82,7 @@ impl<'a> Component<'a> {
     fn choices_of(&self, state: u32) -> impl Iterator<Item = usize> {
         let is_inside = |target: &u32| self.members.contains(target);
         let stays = move |&choice: &usize| self.graph.targets_of(choice).iter().all(is_inside);
-        self.graph.choices_of(state).filter(stays)
+        self.graph.choices_of(state).filter(|&choice| self.graph.can_recur(choice)).filter(stays)
     }
 
     /// The states that these choices lead to.

@@ -17,6 +17,7 @@
 //!
 //! A scheduler can obey them from every state, so no property holds for lack of a fair run.
 
+use std::cmp::Reverse;
 use std::collections::{HashSet, VecDeque};
 
 use super::Graph;
@@ -42,14 +43,34 @@ impl<'a> Fairness<'a> {
         Self { graph, fair_world: Some(world) }
     }
 
-    /// An end component within the given states in which a fair scheduler can stay forever.
-    pub(super) fn component(self, mut within: Vec<u32>) -> Option<Vec<u32>> {
-        if let Some(world) = self.fair_world {
-            within.retain(|&state| !world.has_open_request(self.graph.state(state)));
+    /// Whether a fair run can end in the state. In a hosted world, faults remain possible there.
+    pub(super) fn can_end(self, state: u32) -> bool {
+        match self.fair_world.filter(|world| world.is_hosted()) {
+            None => self.graph.choices_of(state).is_empty(),
+            Some(world) => {
+                self.enabled(state).next().is_none()
+                    && self.awaited(state).is_empty()
+                    && !world.is_unsettled(self.graph.state(state))
+            }
         }
-        let mut components = EndComponents::new(self.graph, |_| true);
+    }
+
+    /// An end component within the given states in which a fair scheduler can stay forever, and
+    /// which has a state outside the goal.
+    pub(super) fn component(self, mut within: Vec<u32>, goal: &[bool]) -> Option<Vec<u32>> {
+        if let Some(world) = self.fair_world {
+            within.retain(|&state| !world.is_unsettled(self.graph.state(state)));
+        }
+        let mut components = EndComponents::new(self.graph, |it| self.graph.can_recur(it));
         let mut pending = components.within(within);
+        if self.fair_world.is_some_and(Engine::is_hosted) {
+            // The nearest is tried first, since the others lie behind faults that play no part.
+            pending.sort_by_cached_key(|component| Reverse(component.iter().copied().min()));
+        }
         while let Some(component) = pending.pop() {
+            if component.iter().all(|&state| goal[state as usize]) {
+                continue;
+            }
             let served = self.served(&component);
             let is_served = |&state: &u32| self.enabled(state).all(|it| served.contains(&it));
             let rest: Vec<_> = component.iter().copied().filter(is_served).collect();

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use rumormill_core::Bias;
 
-use super::cycle::go_round_fairly;
+use super::cycle::{go_round_fairly, return_fairly};
 use super::fairness::Fairness;
 use super::runs::{go_on_within, go_round, run_through, run_to};
 use super::{Graph, PropertyKind, Run, Verdict};
@@ -19,6 +19,7 @@ pub(super) fn judge_one(
     place: usize,
     property: &'static str,
     notion: PropertyKind,
+    must_last: bool,
 ) -> Option<Verdict> {
     let graph = fairness.graph;
     let (holds, evidence) = match notion {
@@ -28,6 +29,7 @@ pub(super) fn judge_one(
         PropertyKind::Surely => refuted(avoided(graph, place)),
         PropertyKind::AlmostSurely => refuted(avoided_by_chance(graph, place)),
         PropertyKind::AlmostSurelyIfFair => refuted(avoided_fairly(fairness, place, Since::Start)),
+        PropertyKind::AgainIfFair if must_last => refuted(left_fairly(fairness, place)),
         PropertyKind::AgainIfFair => refuted(avoided_fairly(fairness, place, Since::Ever)),
         PropertyKind::AtLeast(bias) => (is_as_likely(graph, place, bias)?, None),
     };
@@ -119,13 +121,25 @@ fn avoided_fairly(fairness: Fairness<'_>, property: usize, since: Since) -> Opti
         Since::Ever => (0..graph.states()).filter(|&state| !goal[state as usize]).collect(),
     };
     let may_pass = |state| since == Since::Ever || !goal[state as usize];
-    let ends = |&state: &u32| graph.choices_of(state).is_empty();
+    let ends = |&state: &u32| fairness.can_end(state);
     let to = |target: &dyn Fn(u32) -> bool| run_through(graph, may_pass, target);
     if let Some(end) = reachable.iter().copied().find(ends) {
         return to(&|state| state == end);
     }
-    let component = fairness.component(reachable)?;
+    let component = fairness.component(reachable, &goal)?;
     let members: HashSet<u32> = component.iter().copied().collect();
     let run = to(&|state| members.contains(&state))?;
     Some(go_round_fairly(fairness, run, &component))
+}
+
+/// A fair run in which the property does not stay true: it ends without it, or lacks it again and again.
+fn left_fairly(fairness: Fairness<'_>, property: usize) -> Option<Run> {
+    let (graph, goal) = (fairness.graph, fairness.graph.where_holds(property));
+    let lacks = |state: &u32| !goal[*state as usize];
+    if let Some(end) = (0..graph.states()).filter(lacks).find(|&state| fairness.can_end(state)) {
+        return Some(run_to(graph, end));
+    }
+    let component = fairness.component((0..graph.states()).collect(), &goal)?;
+    let nearest = component.iter().copied().filter(lacks).min()?;
+    Some(return_fairly(fairness, run_to(graph, nearest), &component))
 }

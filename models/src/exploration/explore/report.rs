@@ -8,6 +8,7 @@ use super::fairness::Fairness;
 use super::liveness::judge_one;
 use super::{Exploration, Verdict};
 use crate::ModelPeer;
+use crate::property::title;
 use crate::world::{Application, Engine, Evidence, ExecutionError, Listing, World};
 
 /// A verdict with its counterexample or witness, which ends with the states of the nodes.
@@ -16,6 +17,7 @@ use crate::world::{Application, Engine, Evidence, ExecutionError, Listing, World
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Report {
     verdict: Verdict,
+    must_last: bool,
     listing: Listing,
 }
 
@@ -51,7 +53,11 @@ impl Exploration {
                 None => list(&verdict, Evidence::Counterexample),
             }
         }?;
-        Ok(Report { verdict, listing })
+        Ok(Report { must_last: self.must_last(&verdict), verdict, listing })
+    }
+
+    fn must_last(&self, verdict: &Verdict) -> bool {
+        self.lasting.iter().any(|&place| self.verdicts[place] == *verdict)
     }
 
     /// The verdict that the fair world has; `None` if the property assumes no fairness.
@@ -65,14 +71,14 @@ impl Exploration {
         let by_name = || self.verdicts.iter().position(|it| it.property == verdict.property);
         let place = self.verdicts.iter().position(|it| it == verdict).or_else(by_name)?;
         let fairness = Fairness::without_starvation(&self.graph, &self.engine);
-        judge_one(fairness, place, verdict.property, verdict.notion)
+        judge_one(fairness, place, verdict.property, verdict.notion, self.must_last(verdict))
     }
 }
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Verdict { property, notion, holds, .. } = self.verdict;
-        write!(f, "{} {notion}: {property}", if holds { "✓" } else { "✗" })?;
+        write!(f, "{} {}", if holds { "✓" } else { "✗" }, title(property, notion, self.must_last))?;
         self.listing.fmt(f)
     }
 }

@@ -5,10 +5,11 @@ use std::sync::{Arc, Mutex};
 
 use rumormill_core::Protocol;
 
+use super::hosted::Hosting;
 use super::rules::Rules;
 use super::steps::Steps;
 use super::symmetry::Symmetry;
-use super::typed::{Recover, TypedMachines};
+use super::typed::{HostAccess, Recover, TypedMachines};
 use super::{Application, Engine, Setting, World, WorldError, later_life};
 use crate::ModelPeer;
 use crate::intern::Interner;
@@ -22,11 +23,16 @@ pub struct WorldBuilder<X: Protocol<ModelPeer>, A: Application<X>> {
     is_fair: bool,
     partitions: u8,
     recover: Option<Recover<X>>,
+    hosted: Option<(Hosting, HostAccess<X>)>,
 }
 
 impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
     pub(super) fn new(setting: Setting<X, A>) -> Self {
-        Self { setting, is_fair: false, partitions: 0, recover: None }
+        Self { setting, is_fair: false, partitions: 0, recover: None, hosted: None }
+    }
+
+    pub(super) fn hosted(self, rules: Hosting, host: HostAccess<X>, recover: Recover<X>) -> Self {
+        Self { hosted: Some((rules, host)), recover: Some(recover), ..self.fair() }
     }
 
     /// Rules out starvation, for properties of the kinds
@@ -82,10 +88,12 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
     /// # Errors
     /// When the setting is inconsistent or exceeds a limit.
     pub fn build(self) -> Result<World<X, A>, WorldError> {
-        let Self { setting, is_fair, partitions, recover } = self;
+        let Self { setting, is_fair, partitions, recover, hosted } = self;
+        let (hosting, host) = hosted.unzip();
         let mut messages = Interner::default();
         let is_durable = recover.is_some();
-        let mut rules = Rules { is_fair, partitions, is_durable, ..setting.rules(&mut messages) };
+        let mut rules =
+            Rules { is_fair, partitions, is_durable, hosting, ..setting.rules(&mut messages) };
         rules.check(setting.symmetric)?;
         if setting.symmetric {
             let machines = setting.nodes.len();
@@ -96,8 +104,15 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> WorldBuilder<X, A> {
         let lives: Arc<[_]> = nodes.into();
         let request = |(_, request)| request;
         let asked = [mapped(setting.first_requests, request), mapped(setting.requests, request)];
-        let typed =
-            TypedMachines::new(lives.clone(), recover, application, scheduler, asked, messages);
+        let typed = TypedMachines::new(
+            lives.clone(),
+            recover,
+            host,
+            application,
+            scheduler,
+            asked,
+            messages,
+        );
         let steps: Box<Mutex<Steps>> = Box::new(Mutex::new(Steps::new(typed)));
         let engine = Arc::new(Engine::new(rules, stop.map(World::test), steps));
         Ok(World { engine, lives, application: PhantomData })

@@ -167,6 +167,9 @@ impl Engine {
         to: &[u8],
         idle: IdleTimers,
     ) -> Result<Option<Vec<InternedStep>>, WorldError> {
+        if let Some(hosting) = &self.rules.hosting {
+            return hosting.explain(&self.rules, &mut self.steps(), &self.decoded(from), to);
+        }
         let mut successors = Successors::default();
         self.expand(from, &mut successors)?;
         let (steps, state) = (&mut self.steps(), &self.decoded(from));
@@ -195,6 +198,13 @@ impl Engine {
     pub(crate) fn passes(&self, state: &[u8], tests: &Tests, place: usize) -> bool {
         let test = tests.0.get(place);
         test.is_some_and(|test| test(&self.steps().machines, &self.decoded(state)))
+    }
+
+    /// Whether the predicate that this evaluates [must stay true](super::Snapshot::ask_to_last).
+    pub(crate) fn must_last(&self, evaluate: impl FnOnce() -> bool) -> bool {
+        self.steps().machines.asked_to_last().set(false);
+        evaluate();
+        self.steps().machines.asked_to_last().get()
     }
 
     /// Renders the steps.

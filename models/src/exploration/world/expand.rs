@@ -165,6 +165,9 @@ impl Rules {
         if self.scheduler == Scheduler::Lockstep {
             return self.round(steps, state, out);
         }
+        if let Some(hosting) = &self.hosting {
+            return hosting.expand(self, steps, state, out);
+        }
         let mut expansion = Expansion { rules: self, steps, state, out };
         if !state.torn.is_empty() {
             return expansion.leaving();

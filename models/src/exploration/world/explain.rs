@@ -1,6 +1,7 @@
 //! Recovers the steps of a transition from its two states.
 
 use super::actions::{Action, Kind, MessageHandle};
+use super::hosted::View;
 use super::lockstep::RoundEvent;
 use super::state::Flight;
 use super::steps::{Outcome, Steps};
@@ -32,6 +33,8 @@ pub(super) struct Acted {
     pub(super) local: u32,
     /// The event that it handled. A message has a real sender even if senders are anonymous.
     pub(super) stimulus: Stimulus,
+    /// The view that a hosted node got for this step.
+    pub(super) view: Option<View>,
     pub(super) outcome: Outcome,
     /// The seed of its draws in a random run. Elsewhere the draws are found by their outcome.
     pub(super) seed: Option<u64>,
@@ -297,6 +300,6 @@ impl Rules {
         let node = steps.summary(local).me;
         let (stimulus, outcome) = (self.with_sender(node, stimulus), outcome.clone());
         let (copied, torn, forged) = (false, false, false);
-        Acted { node, from, local, stimulus, outcome, seed: None, copied, torn, forged }
+        Acted { node, from, local, stimulus, view: None, outcome, seed: None, copied, torn, forged }
     }
 }

@@ -38,6 +38,7 @@ const HOLDS_IF_FAIR: &str = "  help: the property fails only if a message, a tim
 const RAISE_BOUND: &str = "  help: this may be no bug of the protocol; raise `in_flight`";
 const NEVER_QUIET: &str = "  help: timers wait for messages that never cease; if that is intended, \
     use `Scheduler::Asynchronous`";
+const AT_REST: &str = "  note: the run can end here: all views are right, and no timer is armed";
 
 impl Engine {
     /// Lists a run through these classes, with its caveats.
@@ -48,7 +49,13 @@ impl Engine {
         evidence: Evidence,
     ) -> Result<Listing, ExecutionError> {
         let execution = self.execution_through(classes, back_to, IdleTimers::All)?;
-        let notes = self.caveats(&execution, evidence)?;
+        let mut notes = self.caveats(&execution, evidence)?;
+        if self.is_hosted() {
+            notes.extend(self.moved_nodes(&execution.end));
+            if evidence == Evidence::FairCounterexample && back_to.is_none() {
+                notes.push(AT_REST.into());
+            }
+        }
         Ok(Listing { notes, ..self.listing(&execution)? })
     }
 
@@ -68,7 +75,9 @@ impl Engine {
         evidence: Evidence,
     ) -> Result<Vec<String>, WorldError> {
         let steps = self.words(&execution.happened)?;
-        let starved = execution.back_to.map_or(Vec::new(), |place| starved_timers(&steps, place));
+        // No timer of a hosted world waits for messages.
+        let cycle = execution.back_to.filter(|_| !self.is_hosted());
+        let starved = cycle.map_or(Vec::new(), |place| starved_timers(&steps, place));
         // Where any message may be lost, a drop is one more loss.
         let may_lose = self.rules.faults.loss == Fault::Unlimited;
         let dropped =
@@ -108,7 +117,11 @@ impl Engine {
             let (summary, parts) = (steps.summary(local), steps.machines.parts(local));
             let mut text = format!("{:?}", parts.protocol);
             let knows_all = peers.iter().all(|it| *it == summary.me || parts.view.contains(it));
-            if !knows_all || parts.view.len() >= peers.len() {
+            let shows_view = match self.rules.hosting {
+                Some(hosting) => summary.alive && !hosting.lazy_views,
+                None => !knows_all || parts.view.len() >= peers.len(),
+            };
+            if shows_view {
                 text += &format!("; view {:?}", parts.view);
             }
             if size_of_val(parts.application) > 0 {

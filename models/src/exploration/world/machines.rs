@@ -2,6 +2,7 @@
 //! equal values have equal numbers.
 
 use std::any::Any;
+use std::cell::Cell;
 use std::cmp::Ordering;
 use std::fmt::Debug;
 
@@ -45,6 +46,12 @@ pub(super) trait Machines: Any + Send {
         random: &mut dyn Randomness,
         tally: &mut Tally,
     ) -> Outcome;
+
+    /// Whether a node in this state has room for the request with this index.
+    fn has_room(&self, local: u32, request: usize) -> bool;
+
+    /// See [`Snapshot::ask_to_last`](super::Snapshot::ask_to_last).
+    fn asked_to_last(&self) -> &Cell<bool>;
 
     /// The order of two messages.
     fn compare(&self, message: u32, other: u32) -> Ordering;

@@ -13,7 +13,13 @@ impl Engine {
     /// The deliveries of which the full network is about to drop one.
     pub(crate) fn crowded(&self, state: &[u8]) -> Vec<FairnessConstraint> {
         let state = self.decoded(state);
+        // In a hosted world, a message waits for a life that may never start.
+        let can_arrive = |to| {
+            let steps = self.steps();
+            state.locals.iter().map(|&it| steps.summary(it)).any(|it| it.alive && it.me == to)
+        };
         let flights = distinct(&state.flights).filter(|_| self.rules.is_overfull(&state));
+        let flights = flights.filter(|flight| !self.is_hosted() || can_arrive(flight.to));
         flights.map(MessageHandle).map(FairnessConstraint::Message).collect()
     }
 
@@ -31,9 +37,13 @@ impl Engine {
         awaited
     }
 
-    /// Whether a request to a running node is still to be made.
-    pub(crate) fn has_open_request(&self, state: &[u8]) -> bool {
+    /// Whether a request to a running node is still to be made; in a hosted world, also a start or the
+    /// correction of a view.
+    pub(crate) fn is_unsettled(&self, state: &[u8]) -> bool {
         let (state, steps) = (self.decoded(state), self.steps());
+        if let Some(hosting) = &self.rules.hosting {
+            return !hosting.is_settled(&self.rules, &steps, &state);
+        }
         self.rules.requests.iter().enumerate().any(|(place, node)| {
             state.issued >> place & 1 == 0 && steps.summary(state.locals[node.index()]).alive
         })

@@ -3,10 +3,11 @@
 
 use std::fmt::{Debug, Write as _};
 
-use rumormill_core::{Draw, Effect, Event, Protocol, Ticks};
+use rumormill_core::{Change, Draw, Effect, Event, Protocol, Ticks};
 
 use super::explain::InternedStep;
-use super::{Envelope, ExecutionStep, Handled, Partition};
+use super::hosted::View;
+use super::{Envelope, ExecutionStep, Handled, Partition, Stimulus};
 use crate::ModelPeer;
 use crate::lists::mapped;
 
@@ -37,6 +38,8 @@ pub(crate) struct Acted {
 /// An event that was handled.
 pub(crate) struct Step {
     pub(crate) cause: Cause,
+    /// The view that a hosted node got for it.
+    view: Option<View>,
     draws: Vec<Draw>,
     pub(crate) effects: Vec<RenderedEffect>,
 }
@@ -46,6 +49,7 @@ pub(crate) enum Cause {
     Message(String),
     Timer(String),
     Request(String),
+    Change(Change<ModelPeer>),
 }
 
 pub(crate) enum RenderedEffect {
@@ -74,11 +78,22 @@ impl RenderedStep {
         }
     }
 
-    /// Adds the partition that caused a loss, which an [`ExecutionStep`] does not record.
+    /// Adds what an [`ExecutionStep`] does not record: the partition that caused a loss, and which requests
+    /// stand for the view of a hosted node.
     pub(super) fn knowing(self, happened: &InternedStep) -> Self {
         match (self, happened) {
             (Self::Lost(letter), &InternedStep::CutOff(_, partition)) => {
                 Self::CutOff(letter, partition)
+            }
+            (Self::Acted(mut acted), InternedStep::Acted(known)) => {
+                if known.view.is_some() {
+                    acted.steps.remove(0);
+                    acted.steps[0].view = known.view;
+                }
+                if let Stimulus::Change(change) = known.stimulus {
+                    acted.steps[0].cause = Cause::Change(change);
+                }
+                Self::Acted(acted)
             }
             (plain, _) => plain,
         }
@@ -145,6 +160,7 @@ impl Cause {
             Self::Message(message) => format!("{node} receives{} {message}", sender(from)),
             Self::Timer(timer) => format!("{node}'s timer {timer} fires"),
             Self::Request(request) => format!("{node} gets request {request}"),
+            Self::Change(change) => format!("{node} sees {change:?}"),
         }
     }
 }
@@ -159,7 +175,7 @@ fn step<X: Protocol<ModelPeer>>(handled: &Handled<X>) -> Step {
         Effect::Notify(notice) => RenderedEffect::Notify(words(notice)),
     };
     let effects = mapped(&handled.effects, effect);
-    Step { cause: Cause::of(&handled.event), draws: handled.draws.clone(), effects }
+    Step { cause: Cause::of(&handled.event), view: None, draws: handled.draws.clone(), effects }
 }
 
 fn describe_message(letter: &Envelope<String>, fate: &str) -> String {
@@ -187,8 +203,11 @@ impl Acted {
         line
     }
 
-    fn tell_step(&self, Step { cause, draws, effects }: &Step) -> String {
+    fn tell_step(&self, Step { cause, view, draws, effects }: &Step) -> String {
         let mut line = cause.tell(self.node, self.from);
+        if let Some(view) = view {
+            let _ = write!(line, ", with the view {:?}", &view[..]);
+        }
         if !draws.is_empty() {
             let draws: Vec<_> = draws.iter().map(describe_draw).collect();
             let _ = write!(line, "; it draws {}", draws.join(", then "));

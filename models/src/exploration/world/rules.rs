@@ -1,6 +1,7 @@
 //! The type-independent part of a setting: the peers, the scheduler, the faults and the receivers
 //! of requests.
 
+use super::hosted::Hosting;
 use super::state::{ANONYMOUS, Flight};
 use super::steps::Stimulus;
 use super::symmetry::Symmetry;
@@ -22,6 +23,8 @@ pub(super) struct Rules {
     pub(super) scheduler: Scheduler,
     /// Whether fairness rules out starvation.
     pub(super) is_fair: bool,
+    /// Present in a hosted world, which has transition rules of its own.
+    pub(super) hosting: Option<Hosting>,
     pub(super) faults: Faults,
     /// The receivers of the first requests.
     pub(super) first_requests: Vec<ModelPeer>,

@@ -240,6 +240,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Setting<X, A> {
             restarts: self.restarts,
             is_durable: false,
             is_fair: false,
+            hosting: None,
             partitions: 0,
             scheduler: self.scheduler,
             faults: self.faults,

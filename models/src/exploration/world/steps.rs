@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use hashbrown::HashMap;
 use num_traits::CheckedAdd;
-use rumormill_core::Randomness;
+use rumormill_core::{Change, Randomness};
 
 use super::cost::Cost;
 use super::difference::{Results, results};
+use super::hosted::{Variants, View};
 use super::machines::{LocalSummary, Machines};
 use super::state::ANONYMOUS;
 use super::symmetry::Renamed;
@@ -35,6 +36,12 @@ pub(crate) enum Stimulus {
     Crash,
     /// It has crashed, and its next life recovers its durable state.
     Recover,
+    /// A hosted node crashes, and becomes this life before its start.
+    Restart(ModelPeer),
+    /// A hosted node gets this view for its next step.
+    View(View),
+    /// The view of a hosted node changes.
+    Change(Change<ModelPeer>),
 }
 
 /// One outcome, with its probability.
@@ -103,6 +110,7 @@ pub(super) struct Steps<M: ?Sized = dyn Machines> {
     memory: HashMap<(u32, Stimulus), u32>,
     known: Vec<Arc<Outcomes>>,
     pub(super) renamed: Renamed,
+    pub(super) variants: Variants,
     pub(super) tally: Tally,
     /// How often a partition began.
     pub(super) partitions: u64,
@@ -111,8 +119,8 @@ pub(super) struct Steps<M: ?Sized = dyn Machines> {
 
 impl<M> Steps<M> {
     pub(super) fn new(machines: M) -> Self {
-        let (renamed, tally) = (Renamed::default(), Tally::default());
-        Self { memory: HashMap::new(), known: Vec::new(), renamed, tally, partitions: 0, machines }
+        let (memory, known, renamed, variants, tally) = Default::default();
+        Self { memory, known, renamed, variants, tally, partitions: 0, machines }
     }
 }
 

@@ -27,6 +27,8 @@ pub struct Successors {
     bytes: Vec<u8>,
     /// The cost of the current action so far.
     price: Cost,
+    /// How many of the last choices are steps with a wrong view, which do not go on for ever.
+    pub(crate) mistakes: usize,
     /// Reused buffers for states under construction.
     pub(super) scratch: Scratch,
 }
@@ -59,6 +61,7 @@ impl Successors {
         self.choices.clear();
         self.outcomes.clear();
         self.bytes.clear();
+        self.mistakes = 0;
         self.price = Cost::NOTHING;
     }
 

@@ -1,11 +1,12 @@
 //! The typed side of a world: the values behind the interned numbers.
 
+use std::cell::Cell;
 use std::cmp::Ordering;
 use std::sync::Arc;
 
 use num_traits::One;
 use rumormill_core::trace::{ReplayError, Replayed, Title, replay};
-use rumormill_core::{Event, Node, Protocol, Randomness};
+use rumormill_core::{Change, Event, Neighborhood, Node, Protocol, Randomness};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -31,11 +32,19 @@ use crate::{ModelPeer, Weight};
 /// Derives a node's state after a restart from its state at the crash.
 pub(super) type Recover<X> = Box<dyn Fn(&X) -> X + Send>;
 
+/// How a hosted world reads and changes the view that a machine keeps.
+pub(super) struct HostAccess<X: Protocol<ModelPeer>> {
+    pub(super) view: fn(&X) -> &[ModelPeer],
+    pub(super) set_view: fn(Vec<ModelPeer>) -> X::Request,
+    pub(super) change: fn(Change<ModelPeer>) -> X::Request,
+}
+
 /// The nodes of a world and its application, with the interners of all values.
 pub(super) struct TypedMachines<X: Protocol<ModelPeer>, A: Application<X>> {
     /// The nodes before their start: first lives, then later ones.
     lives: Arc<[Node<ModelPeer, X>]>,
     recover: Option<Recover<X>>,
+    host: Option<HostAccess<X>>,
     application: A,
     scheduler: Scheduler,
     pub(super) first_requests: Vec<X::Request>,
@@ -46,6 +55,7 @@ pub(super) struct TypedMachines<X: Protocol<ModelPeer>, A: Application<X>> {
     pub(super) messages: Interner<X::Message>,
     timers: Interner<X::Timer>,
     pub(super) views: Views,
+    pub(super) asked_to_last: Cell<bool>,
 }
 
 /// An outcome with the events that led to it.
@@ -58,6 +68,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
     pub(super) fn new(
         lives: Arc<[Node<ModelPeer, X>]>,
         recover: Option<Recover<X>>,
+        host: Option<HostAccess<X>>,
         application: A,
         scheduler: Scheduler,
         [first_requests, requests]: [Vec<X::Request>; 2],
@@ -66,6 +77,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
         Self {
             lives,
             recover,
+            host,
             application,
             scheduler,
             first_requests,
@@ -75,13 +87,19 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
             messages,
             timers: Interner::default(),
             views: Views::default(),
+            asked_to_last: Cell::new(false),
         }
     }
 
     /// The events of the step, with their draws and effects.
     pub(super) fn handled(&mut self, acted: &Acted) -> Result<Vec<Handled<X>>, WorldError> {
-        let &Acted { local, stimulus, ref outcome, seed, .. } = acted;
+        let &Acted { mut local, stimulus, view, ref outcome, seed, .. } = acted;
         let (node, tally) = (acted.node.place(), &mut Tally::default());
+        let mut earlier = Vec::new();
+        if let Some(view) = view {
+            let given = self.way(local, Stimulus::View(view), &mut seeded(0), tally);
+            (local, earlier) = (given.outcome.local, given.handled);
+        }
         let ways = match seed {
             Some(seed) => Ok(vec![self.way(local, stimulus, &mut seeded(seed), tally)]),
             None => self.ways(local, stimulus, tally),
@@ -89,7 +107,8 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
         let ways = ways.map_err(|error| WorldError::Draws { node, error })?;
         let led_there = ways.into_iter().find(|explained| explained.outcome.is_alike(outcome));
         let impure = WorldError::Draws { node, error: DrawError::Impure };
-        led_there.map(|explained| explained.handled).ok_or(impure)
+        earlier.append(&mut led_there.ok_or(impure)?.handled);
+        Ok(earlier)
     }
 
     /// The outcome of the step for these draws, with its events.
@@ -149,6 +168,13 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
                 *local = Local::unstarted(Node::new(view, protocol));
                 return None;
             }
+            Stimulus::Restart(next) => {
+                let protocol = self.recover.as_ref()?(&local.node.protocol);
+                *local = Local::unstarted(Node::new(Neighborhood::new(next, 0), protocol));
+                return None;
+            }
+            Stimulus::View(view) => Event::Request((self.host.as_ref()?.set_view)(view.to_vec())),
+            Stimulus::Change(change) => Event::Request((self.host.as_ref()?.change)(change)),
             Stimulus::Start => {
                 (local.alive, local.started) = (true, true);
                 Event::Start
@@ -227,6 +253,14 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Machines for TypedMachines<X, A>
         self.way(local, stimulus, random, tally).outcome
     }
 
+    fn has_room(&self, local: u32, request: usize) -> bool {
+        self.locals.value(local).node.has_room(&self.requests[request])
+    }
+
+    fn asked_to_last(&self) -> &Cell<bool> {
+        &self.asked_to_last
+    }
+
     fn compare(&self, message: u32, other: u32) -> Ordering {
         self.messages.value(message).cmp(self.messages.value(other))
     }
@@ -281,7 +315,9 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Machines for TypedMachines<X, A>
 
     fn parts(&self, local: u32) -> LocalParts<'_> {
         let Local { node, application, .. } = self.locals.value(local);
-        LocalParts { protocol: &node.protocol, view: node.neighborhood.peers(), application }
+        let hosted = self.host.as_ref().map(|host| (host.view)(&node.protocol));
+        let view = hosted.unwrap_or(node.neighborhood.peers());
+        LocalParts { protocol: &node.protocol, view, application }
     }
 
     fn difference(&self, one: Value, other: Value) -> Option<Difference> {
@@ -299,14 +335,17 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Machines for TypedMachines<X, A>
     fn event(&self, local: u32, stimulus: Stimulus) -> String {
         let mut before = self.locals.value(local).clone();
         let node = before.node.me();
+        if let Stimulus::Change(change) = stimulus {
+            return Cause::Change(change).tell(node, None);
+        }
         match self.arrive(&mut before, stimulus) {
             Some(event) => {
                 let from = if let Event::Message { from, .. } = event { Some(from) } else { None };
                 Cause::of(&event).tell(node, from.filter(|&from| from != ANONYMOUS))
             }
             None if stimulus == Stimulus::Crash => format!("{node} crashes"),
-            None if stimulus == Stimulus::Recover => format!("{node} recovers its durable state"),
-            None => format!("time passes for {node}"),
+            None if stimulus == Stimulus::Time => format!("time passes for {node}"),
+            None => format!("{node} recovers its durable state"),
         }
     }
 

@@ -149,7 +149,8 @@ impl World<'_> {
                     _ = self.topics.warned.insert(pid)
                 }
                 Event::Warning(Warning::LargeDatagramsLost { .. }) => self.judge_black_hole(pid)?,
-                Event::Warning(Warning::Protocol { problem: Problem::Contact(_), .. }) => {}
+                Event::Warning(Warning::Protocol { problem: Problem::Contact(_), .. })
+                    if self.monitor.as_ref().is_some_and(|it| it.allows_contacts()) => {}
                 Event::Warning(Warning::Protocol { problem, .. }) => {
                     // A fault can cause these two.
                     let is_excused = matches!(problem, Problem::OverQuota | Problem::Unflushed);

@@ -128,6 +128,12 @@ impl Coverage {
         faults.filter(|(name, _)| *name != NAMES[Counter::Nat as usize])
     }
 
+    /// Whether a fault has occurred; a mapped port and a drifting clock are too mild to count.
+    pub(crate) fn has_fault(&self) -> bool {
+        let mild = [Counter::Mapped, Counter::Drifted].map(|it| NAMES[it as usize]);
+        self.faults().any(|(name, times)| times > 0 && !mild.contains(&name))
+    }
+
     pub(super) fn add(&mut self, counter: Counter, count: u64) {
         self.0[counter as usize] += count;
     }

@@ -9,6 +9,7 @@
 //! | `Sometimes` | is true at no time in any run |
 //! | `Surely`, `AlmostSurely`, `AlmostSurelyIfFair` | is true at no time at which all nodes of a run are running |
 //! | `PossibleFromEverywhere`, `AgainIfFair` | is true at no time after the recovery and the last request |
+//! | [eventually always](ClusterProperty::eventually_always) | does not then stay true while the run is [observed](StressCheck::observe_for) |
 //!
 //! A run also fails if the protocol panics, never has room for a request, tries to change its neighbours, or sends
 //! a message that is too long or does not decode; and if the node violates an [`Invariant`](super::Invariant) of
@@ -17,6 +18,7 @@
 mod monitor;
 mod report;
 mod subject;
+mod timeline;
 
 use std::ops::{Range, RangeInclusive};
 use std::time::Duration;
@@ -26,23 +28,32 @@ use rumormill_core::{Protocol, SocketPeer};
 
 pub(super) use monitor::Monitor;
 pub use report::{Counterexample, Failure, Summary};
+pub(crate) use subject::Typed;
 
+use super::scenario::Action;
 use super::world::World;
 use super::{Run, Scenario};
 use crate::ClusterProperty;
-use crate::property::{PropertyInfo, PropertyKind};
-use subject::{Subject, Typed};
+use crate::property::PropertyKind;
+use subject::{Claim, Subject};
 
-const NODES: RangeInclusive<u8> = 2..=100;
+pub(crate) const NODES: RangeInclusive<u8> = 2..=100;
+pub(crate) const MINUTE: Duration = Duration::from_secs(60);
 
 /// A stress test of a hosted protocol: the number of runs, their cluster size and their faults.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[must_use]
 pub struct StressCheck {
-    nodes: u8,
+    pub(super) nodes: u8,
+    pub(super) fixed_size: bool,
     seeds: Range<u64>,
-    restarts: bool,
+    pub(super) restarts: bool,
+    pub(crate) new_addresses: bool,
+    pub(super) requests_in_order: bool,
+    /// Whether a message to a contact is only dropped, and no failure.
+    pub(crate) allows_contacts: bool,
     settle_within: Duration,
+    observe_for: Option<Duration>,
 }
 
 /// A run that is over.
@@ -53,12 +64,34 @@ struct Finished {
     /// For each property, whether it has held.
     held: Vec<bool>,
     states: Vec<String>,
+    /// The scenario as it has happened.
+    timeline: Scenario,
 }
 
 impl StressCheck {
     /// A check of clusters with two to this number of nodes, which is at most 100.
     pub fn new(nodes: u8) -> Self {
-        Self { nodes, seeds: 0..100, restarts: true, settle_within: Duration::from_secs(60) }
+        Self {
+            nodes,
+            fixed_size: false,
+            seeds: 0..100,
+            restarts: true,
+            new_addresses: true,
+            requests_in_order: false,
+            allows_contacts: true,
+            settle_within: MINUTE,
+            observe_for: None,
+        }
+    }
+
+    /// Whether each cluster has exactly that number of nodes, also after shrinking; `false` by default.
+    pub fn fixed_size(self, fixed_size: bool) -> Self {
+        Self { fixed_size, ..self }
+    }
+
+    /// Whether requests with the same number are made in their order; `false` by default.
+    pub fn requests_in_order(self, requests_in_order: bool) -> Self {
+        Self { requests_in_order, ..self }
     }
 
     /// One run for each of these seeds; `0..100` by default. `seed..seed + 1` repeats a failure.
@@ -77,9 +110,15 @@ impl StressCheck {
         Self { settle_within, ..self }
     }
 
+    /// The simulated time for which a run goes on after all liveness properties have held. The default is a
+    /// minute if one of them is [eventually always](ClusterProperty::eventually_always), and otherwise zero.
+    pub fn observe_for(self, time: Duration) -> Self {
+        Self { observe_for: Some(time), ..self }
+    }
+
     /// Checks the properties on nodes that each start with a copy of the protocol.
     ///
-    /// Each request is made once, in any order, and waits while its node is down. Those with the same
+    /// Each request is made once, at a random time, and waits while its node is down. Those with the same
     /// number go to the same node; different numbers may share one in a small cluster.
     ///
     /// # Errors
@@ -91,17 +130,17 @@ impl StressCheck {
         properties: impl IntoIterator<Item = ClusterProperty<SocketPeer, X>>,
     ) -> Result<Summary, Failure> {
         let (requests, properties) = (Vec::from_iter(requests), Vec::from_iter(properties));
-        self.judge(&Typed { protocol, requests, properties })
+        self.judge(&Typed { protocol, requests, properties, recover: None })
     }
 
-    fn judge(&self, subject: &dyn Subject) -> Result<Summary, Failure> {
+    pub(crate) fn judge(&self, subject: &dyn Subject) -> Result<Summary, Failure> {
         let (properties, requests) = (subject.properties(), subject.requests());
         self.validate(&properties)?;
         let mut unseen = Vec::from_iter(properties.iter().enumerate());
-        unseen.retain(|(_, property)| property.notion == PropertyKind::Sometimes);
+        unseen.retain(|(_, property)| property.kind == PropertyKind::Sometimes);
         let mut summary = Summary::default();
         for seed in self.seeds.clone() {
-            let scenario = Scenario::draw_hosted(seed, self.nodes.into(), self.restarts, &requests);
+            let scenario = Scenario::draw_hosted(seed, self, &requests);
             let finished = self.play(subject, &scenario);
             if finished.run.violation.is_some() {
                 return Err(Failure::Violated(self.shrink(subject, &scenario, &finished)?.into()));
@@ -113,7 +152,7 @@ impl StressCheck {
         unseen.first().map_or(Ok(summary), |(_, property)| Err(Failure::NeverHeld(property.name)))
     }
 
-    fn validate(&self, properties: &[PropertyInfo]) -> Result<(), Failure> {
+    fn validate(&self, properties: &[Claim]) -> Result<(), Failure> {
         if !NODES.contains(&self.nodes) {
             return Err(Failure::Nodes(self.nodes));
         } else if self.seeds.is_empty() {
@@ -121,13 +160,13 @@ impl StressCheck {
         } else if properties.is_empty() {
             return Err(Failure::NoProperties);
         }
-        let bounded = properties.iter().find(|it| matches!(it.notion, PropertyKind::AtLeast(_)));
+        let bounded = properties.iter().find(|it| matches!(it.kind, PropertyKind::AtLeast(_)));
         bounded.map_or(Ok(()), |property| Err(Failure::Probability(property.name)))
     }
 
     fn play(&self, subject: &dyn Subject, scenario: &Scenario) -> Finished {
         let mut world = World::new(scenario);
-        world.monitor = Some(Monitor::new(subject, scenario.nodes, self.settle_within));
+        world.monitor = Some(Monitor::new(subject, scenario, self));
         let run = world.run_to_end();
         world.monitor.expect("it was set above").finish(run, &world.processes)
     }
@@ -142,14 +181,32 @@ impl StressCheck {
         let fails = |scenario: &Scenario| cause(&self.play(subject, scenario)) == cause(failure);
         // A goal such as "all read 2" would also fail for lack of a request.
         let (seed, properties) = (found.seed, subject.properties());
-        let needs_requests = failure.violated.is_some_and(|it| !properties[it].notion.is_safety())
+        let needs_requests = failure.violated.is_some_and(|it| !properties[it].kind.is_safety())
             && fails(&Scenario { steps: Vec::new(), ..found.clone() });
+        let requests = subject.requests();
         let scenario = found.shrink_while(&|it| {
-            (!needs_requests || it.requests() == found.requests()) && fails(it)
+            (!needs_requests || it.requests() == found.requests())
+                && (!self.fixed_size || it.nodes == found.nodes)
+                && !(self.requests_in_order && skips_request(it, &requests))
+                && fails(it)
         });
-        let Finished { run, violated, states, .. } = self.play(subject, &scenario);
+        let Finished { run, violated, states, timeline: scenario, .. } =
+            self.play(subject, &scenario);
         let violation = run.violation.ok_or(Failure::NotReproducible { seed })?;
         let property = violated.map(|index| properties[index]);
         Ok(Counterexample { seed, violation, property, found: found.clone(), scenario, states })
     }
+}
+
+/// Whether a scenario has a request without an earlier one to the same node.
+fn skips_request(scenario: &Scenario, requests: &[(u8, String)]) -> bool {
+    let mut is_kept = vec![false; requests.len()];
+    for step in &scenario.steps {
+        if let Action::Request { index, .. } = step.action {
+            is_kept[index] = true;
+        }
+    }
+    let skips =
+        |it: usize| (0..it).any(|other| requests[other].0 == requests[it].0 && !is_kept[other]);
+    (0..requests.len()).any(|it| is_kept[it] && skips(it))
 }

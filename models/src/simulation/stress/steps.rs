@@ -244,7 +244,7 @@ impl World<'_> {
             builder = builder.storage(snapshot);
         }
         if let Some(monitor) = &self.monitor {
-            builder = monitor.host(builder);
+            builder = monitor.host(builder, previous.map(|it| &self.processes[it].endpoint));
         }
         let pid = self.spawn(name, node, builder, own);
         if self.scenario.is_mapped(node, count) {

@@ -153,6 +153,9 @@ impl Steps {
             | Stimulus::Time
             | Stimulus::Crash
             | Stimulus::Recover => stimulus,
+            Stimulus::Restart(_) | Stimulus::View(_) | Stimulus::Change(_) => {
+                unreachable!("a hosted world has no symmetry reduction")
+            }
         };
         Ok(Some((other, stimulus)))
     }

@@ -6,18 +6,24 @@ use rumormill_core::cluster::Limits;
 
 use super::{Draw, KINDS};
 use crate::simulate::seeded;
-use crate::simulation::stress::scenario::{Action, Scenario};
+use crate::simulation::stress::hosted::StressCheck;
+use crate::simulation::stress::scenario::{Action, Scenario, Step};
 
 impl Scenario {
     /// Each request has the number of its node, and its text.
     pub(in crate::simulation::stress) fn draw_hosted(
         seed: u64,
-        most_nodes: usize,
-        restarts: bool,
+        check: &StressCheck,
         requests: &[(u8, String)],
     ) -> Self {
         let mut draw = Draw { source: seeded(seed), scenario: Self::idle(seed, 2) };
-        draw.settings(most_nodes);
+        let restarts = check.restarts;
+        draw.settings(check.nodes.into());
+        if check.fixed_size {
+            let Self { nodes, config, .. } = &mut draw.scenario;
+            *nodes = check.nodes.into();
+            config.expected_size = config.expected_size.and(Some(check.nodes.into()));
+        }
         // They concern only the built-in services.
         draw.scenario.config.limits = Limits::default();
         draw.scenario.has_port_mapping = draw.sometimes(8);
@@ -38,9 +44,28 @@ impl Scenario {
                 _ => false,
             });
         }
+        for step in &mut draw.scenario.steps {
+            if let Action::Start { moves } = &mut step.action {
+                *moves &= check.new_addresses;
+            }
+        }
+        let faults = draw.scenario.steps.len();
         draw.requests(requests, span);
+        if check.requests_in_order {
+            put_in_order(&mut draw.scenario.steps[faults..]);
+        }
         draw.scenario.steps.sort_by_key(|step| step.at);
         draw.scenario
+    }
+}
+
+/// Exchanges the times of each node's requests, so that they ascend.
+fn put_in_order(requests: &mut [Step]) {
+    requests.sort_by_key(|step| step.node);
+    for steps in requests.chunk_by_mut(|one, next| one.node == next.node) {
+        let mut times = Vec::from_iter(steps.iter().map(|step| step.at));
+        times.sort_unstable();
+        steps.iter_mut().zip(times).for_each(|(step, at)| step.at = at);
     }
 }
 

@@ -3,7 +3,8 @@
 use std::fmt;
 
 use super::NODES;
-use crate::property::PropertyInfo;
+use super::subject::Claim;
+use crate::property::title;
 use crate::random::count;
 use crate::stress::{Coverage, Scenario, Violation};
 
@@ -31,7 +32,7 @@ pub struct Counterexample {
     pub seed: u64,
     /// When and how the shrunk run ends.
     pub violation: Violation,
-    pub(super) property: Option<PropertyInfo>,
+    pub(super) property: Option<Claim>,
     pub(super) found: Scenario,
     pub(super) scenario: Scenario,
     pub(super) states: Vec<String>,
@@ -49,7 +50,7 @@ impl fmt::Display for Counterexample {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { seed, violation, property, found, scenario, states } = self;
         match property {
-            Some(PropertyInfo { name, notion }) => writeln!(f, "✗ {notion}: {name}")?,
+            Some(it) => writeln!(f, "✗ {}", title(it.name, it.kind, it.must_last))?,
             None => writeln!(f, "✗ {}", violation.invariant)?,
         }
         let (nodes, steps) = (found.nodes, count(found.steps.len() as u64, "step"));

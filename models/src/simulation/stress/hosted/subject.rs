@@ -8,20 +8,29 @@ use rumormill_core::cluster::{Endpoint, EndpointBuilder};
 use rumormill_core::wire::Wire;
 use rumormill_core::{Protocol, SocketPeer};
 
-use crate::property::PropertyInfo;
+use crate::check::Recover;
+use crate::property::PropertyKind;
 use crate::{ClusterProperty, ClusterState};
 
 const NAME: &str = "stressed";
 
 /// A copy of a node's state.
-pub(super) type Seen = Option<Box<dyn Any>>;
+pub(crate) type Seen = Option<Box<dyn Any>>;
+
+/// A property without its predicate.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub(crate) struct Claim {
+    pub(super) name: &'static str,
+    pub(super) kind: PropertyKind,
+    pub(super) must_last: bool,
+}
 
 /// A protocol with its requests and properties, which are known by their indices.
-pub(super) trait Subject {
-    fn properties(&self) -> Vec<PropertyInfo>;
+pub(crate) trait Subject {
+    fn properties(&self) -> Vec<Claim>;
     /// The node and the text of each request.
     fn requests(&self) -> Vec<(u8, String)>;
-    fn host(&self, builder: EndpointBuilder) -> EndpointBuilder;
+    fn host(&self, builder: EndpointBuilder, previous: Option<&Endpoint>) -> EndpointBuilder;
     fn request(
         &self,
         node: &mut Endpoint,
@@ -36,10 +45,11 @@ pub(super) trait Subject {
     fn show(&self, node: &Endpoint) -> String;
 }
 
-pub(super) struct Typed<X: Protocol<SocketPeer>> {
-    pub(super) protocol: X,
-    pub(super) requests: Vec<(u8, X::Request)>,
-    pub(super) properties: Vec<ClusterProperty<SocketPeer, X>>,
+pub(crate) struct Typed<X: Protocol<SocketPeer>> {
+    pub(crate) protocol: X,
+    pub(crate) requests: Vec<(u8, X::Request)>,
+    pub(crate) properties: Vec<ClusterProperty<SocketPeer, X>>,
+    pub(crate) recover: Option<Recover<X>>,
 }
 
 impl<X: Protocol<SocketPeer>> Typed<X> {
@@ -49,16 +59,23 @@ impl<X: Protocol<SocketPeer>> Typed<X> {
 }
 
 impl<X: Protocol<SocketPeer, Message: Wire>> Subject for Typed<X> {
-    fn properties(&self) -> Vec<PropertyInfo> {
-        self.properties.iter().map(|it| PropertyInfo { name: it.name, notion: it.kind }).collect()
+    fn properties(&self) -> Vec<Claim> {
+        self.properties
+            .iter()
+            .map(|it| Claim { name: it.name, kind: it.kind, must_last: it.must_last })
+            .collect()
     }
 
     fn requests(&self) -> Vec<(u8, String)> {
         self.requests.iter().map(|(node, request)| (*node, format!("{request:?}"))).collect()
     }
 
-    fn host(&self, builder: EndpointBuilder) -> EndpointBuilder {
-        builder.protocol(NAME, 1, self.protocol.clone())
+    fn host(&self, builder: EndpointBuilder, previous: Option<&Endpoint>) -> EndpointBuilder {
+        let state = match (&self.recover, previous) {
+            (Some(recover), Some(previous)) => recover(Self::state(previous)),
+            _ => self.protocol.clone(),
+        };
+        builder.protocol(NAME, 1, state)
     }
 
     fn request(

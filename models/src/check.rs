@@ -1,0 +1,276 @@
+//! Checks a protocol as a cluster [hosts](rumormill_core::cluster::hosting) it. Start with [`ClusterCheck`].
+
+mod exhaustive;
+mod report;
+#[cfg(feature = "stress")]
+mod stress;
+
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+#[cfg(feature = "stress")]
+use std::time::Duration;
+
+use rumormill_core::{Peer, Protocol};
+
+pub use report::{CheckError, Counterexample, Summary};
+
+use crate::explore::{Limits, PropertyKind};
+use crate::world::hosted::Hosting;
+use crate::{ClusterProperty, ClusterState};
+
+/// Derives a node's state after a restart from its state when it stopped.
+pub(crate) type Recover<X> = Arc<dyn Fn(&X) -> X + Send + Sync>;
+
+/// A protocol with its requests, its properties and the faults that it must survive.
+///
+/// [`explore`](Self::explore) checks every state of a few nodes. With the feature `stress`, `stress` checks
+/// random runs of complete nodes. To use both, create the check in a function that is generic over the peers.
+///
+/// ```
+/// # mod rumormill { pub use rumormill_core::*; pub use rumormill_models as models; }
+/// use rumormill::models::ClusterCheck;
+/// use rumormill::{Context, Never, Peer, Protocol};
+///
+/// /// Announces a number once, which does not survive a loss.
+/// #[derive(Clone, PartialEq, Eq, Hash, Debug, serde::Serialize, serde::Deserialize)]
+/// struct Announce(u8);
+///
+/// impl<P: Peer> Protocol<P> for Announce {
+///     type Message = u8;
+///     type Timer = Never;
+///     type Request = u8;
+///     type Notice = Never;
+///
+///     fn on_request(&mut self, context: &mut Context<'_, P, Self>, number: u8) {
+///         self.0 = number;
+///         context.send_to_all(number);
+///     }
+///
+///     fn on_message(&mut self, _: &mut Context<'_, P, Self>, _: P, number: u8) {
+///         self.0 = number;
+///     }
+/// }
+///
+/// let result = ClusterCheck::new(Announce(0))
+///     .request(0, 7)
+///     .eventually_always("all agree", |cluster| cluster.agree_on(|state| state.0))
+///     .explore();
+/// assert_eq!(result.unwrap_err().property(), Some("all agree"));
+/// ```
+#[derive(Clone)]
+#[must_use = "call `explore` or `stress`"]
+pub struct ClusterCheck<P: Peer, X: Protocol<P>> {
+    protocol: X,
+    requests: Vec<(u8, X::Request)>,
+    properties: Vec<ClusterProperty<P, X>>,
+    recover: Option<Recover<X>>,
+    hosting: Hosting,
+    limits: Limits,
+    #[cfg(feature = "stress")]
+    settle_within: Duration,
+    #[cfg(feature = "stress")]
+    observe_for: Duration,
+}
+
+impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
+    /// A check of three nodes that each start with a copy of the protocol. It has a cold start, false suspicions,
+    /// unlimited loss, one duplicate, one restart, and two messages in flight.
+    pub fn new(protocol: X) -> Self {
+        Self {
+            protocol,
+            requests: Vec::new(),
+            properties: Vec::new(),
+            recover: None,
+            hosting: Hosting {
+                nodes: 3,
+                in_flight: 2,
+                cold_start: true,
+                false_suspicions: true,
+                loss: true,
+                duplicates: 1,
+                restarts: 1,
+                new_addresses: false,
+                requests_in_order: false,
+                lazy_views: false,
+            },
+            limits: Limits::default(),
+            #[cfg(feature = "stress")]
+            settle_within: crate::stress::hosted::MINUTE,
+            #[cfg(feature = "stress")]
+            observe_for: crate::stress::hosted::MINUTE,
+        }
+    }
+
+    /// Adds a request to the node with this number, from 0. It is made once, at any time at which the node runs
+    /// and [has room](Protocol::has_room).
+    pub fn request(mut self, node: u8, request: X::Request) -> Self {
+        self.requests.push((node, request));
+        self
+    }
+
+    /// Adds several [requests](Self::request).
+    pub fn requests(mut self, requests: impl IntoIterator<Item = (u8, X::Request)>) -> Self {
+        self.requests.extend(requests);
+        self
+    }
+
+    /// Whether each node gets its requests in the order in which they were added; `false` by default.
+    pub fn requests_in_order(mut self, in_order: bool) -> Self {
+        self.hosting.requests_in_order = in_order;
+        self
+    }
+
+    /// Adds an invariant: the predicate holds whenever a node runs.
+    pub fn always(
+        self,
+        name: &'static str,
+        holds: impl Fn(&ClusterState<'_, P, X>) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.properties([ClusterProperty::new(name, PropertyKind::Always, holds)])
+    }
+
+    /// Adds a predicate that holds in some run, while all nodes are running. It shows that the other properties
+    /// do not hold merely because nothing happens.
+    pub fn sometimes(
+        self,
+        name: &'static str,
+        holds: impl Fn(&ClusterState<'_, P, X>) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.properties([ClusterProperty::new(name, PropertyKind::Sometimes, holds)])
+    }
+
+    /// Adds a predicate that [becomes true and stays true](ClusterProperty::eventually_always).
+    #[doc(alias("convergence", "liveness"))]
+    pub fn eventually_always(
+        self,
+        name: &'static str,
+        holds: impl Fn(&ClusterState<'_, P, X>) -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.properties([ClusterProperty::eventually_always(name, holds)])
+    }
+
+    /// Adds properties of the three kinds above, or of the kind [`AgainIfFair`](PropertyKind::AgainIfFair).
+    pub fn properties(mut self, all: impl IntoIterator<Item = ClusterProperty<P, X>>) -> Self {
+        self.properties.extend(all);
+        self
+    }
+
+    /// The number of nodes: 2 to 5 for `explore`, and up to 100 for `stress`.
+    pub fn nodes(mut self, nodes: u8) -> Self {
+        self.hosting.nodes = nodes;
+        self
+    }
+
+    /// The most crashes in a run, up to 2. The node returns as a new peer, or stays down. For `stress`, any
+    /// number but 0 allows many, and each node returns.
+    pub fn restarts(mut self, at_most: u8) -> Self {
+        self.hosting.restarts = at_most;
+        self
+    }
+
+    /// Whether a node can restart at a new address; `false` by default.
+    pub fn new_addresses(mut self, allowed: bool) -> Self {
+        self.hosting.new_addresses = allowed;
+        self
+    }
+
+    /// A node restarts with the state that this derives from its last one, instead of the initial state.
+    ///
+    /// That assumes storage which is written before the messages of a step leave. A hosting node provides none.
+    pub fn recover(mut self, recover: impl Fn(&X) -> X + Send + Sync + 'static) -> Self {
+        self.recover = Some(Arc::new(recover));
+        self
+    }
+
+    /// For `explore`: whether nodes start one by one, with any view. Otherwise they start together, and know
+    /// each other.
+    pub fn cold_start(mut self, allowed: bool) -> Self {
+        self.hosting.cold_start = allowed;
+        self
+    }
+
+    /// For `explore`: whether running peers go `Down`, and others come `Up`. Otherwise views only lag.
+    pub fn false_suspicions(mut self, allowed: bool) -> Self {
+        self.hosting.false_suspicions = allowed;
+        self
+    }
+
+    /// For `explore`: whether any message can be lost. Otherwise only crashes and [`in_flight`](Self::in_flight)
+    /// lose messages.
+    pub fn loss(mut self, allowed: bool) -> Self {
+        self.hosting.loss = allowed;
+        self
+    }
+
+    /// For `explore`: the most duplicates in a run, up to 15.
+    pub fn duplicates(mut self, at_most: u8) -> Self {
+        self.hosting.duplicates = at_most;
+        self
+    }
+
+    /// For `explore`: the most messages in flight in the whole cluster. Beyond that, any of them is dropped.
+    pub fn in_flight(mut self, at_most: usize) -> Self {
+        self.hosting.in_flight = at_most;
+        self
+    }
+
+    /// For `explore`: the most states and memory. It always stops at the first violated invariant.
+    pub fn limits(mut self, limits: Limits) -> Self {
+        self.limits = limits;
+        self
+    }
+
+    fn validate(&self, most_nodes: u8) -> Result<(), CheckError> {
+        let Hosting { nodes, restarts, new_addresses, .. } = self.hosting;
+        within("`nodes`", nodes, 2..=most_nodes)?;
+        for (node, _) in &self.requests {
+            within("the node of a request", *node, 0..=nodes - 1)?;
+        }
+        if new_addresses && restarts == 0 {
+            return Err(CheckError::NoRestarts);
+        } else if self.properties.is_empty() {
+            return Err(CheckError::NoProperties);
+        }
+        let is_supported =
+            |kind: PropertyKind| kind.is_safety() || kind == PropertyKind::AgainIfFair;
+        let unsupported = self.properties.iter().find(|it| !is_supported(it.kind));
+        unsupported.map_or(Ok(()), |it| Err(CheckError::UnsupportedKind(it.name)))
+    }
+
+    /// The properties, without the states in which they say nothing: a claim about all running nodes is too easy
+    /// to reach while some are missing, and no claim concerns a cluster without nodes.
+    fn guarded_properties(&self) -> impl Iterator<Item = ClusterProperty<P, X>> {
+        let nodes = usize::from(self.hosting.nodes);
+        self.properties.iter().map(move |property| {
+            let ClusterProperty { kind, holds, .. } = property.clone();
+            let holds = Arc::new(move |cluster: &ClusterState<'_, P, X>| match kind {
+                PropertyKind::Sometimes => cluster.nodes.len() == nodes && holds(cluster),
+                _ => cluster.nodes.is_empty() || holds(cluster),
+            });
+            ClusterProperty { holds, ..*property }
+        })
+    }
+
+    fn summary(&self, covered: report::Covered) -> Summary {
+        Summary {
+            properties: self.properties.iter().map(ClusterProperty::title).collect(),
+            requests: self.requests.len(),
+            recovers: self.recover.is_some(),
+            hosting: self.hosting,
+            covered,
+        }
+    }
+}
+
+fn within<T: Into<usize>>(
+    setting: &'static str,
+    value: T,
+    allowed: RangeInclusive<T>,
+) -> Result<(), CheckError> {
+    let (least, most) = allowed.into_inner();
+    let [value, least, most] = [value, least, most].map(T::into);
+    match (least..=most).contains(&value) {
+        true => Ok(()),
+        false => Err(CheckError::OutOfRange { setting, value, least, most }),
+    }
+}

@@ -1,0 +1,66 @@
+//! The check on complete nodes.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use rumormill_core::wire::Wire;
+use rumormill_core::{Protocol, SocketPeer};
+
+use super::report::Covered;
+use super::{CheckError, ClusterCheck, Summary};
+use crate::stress::hosted::{self, Failure, NODES, StressCheck, Typed};
+
+impl<X: Protocol<SocketPeer, Message: Wire>> ClusterCheck<SocketPeer, X> {
+    /// For `stress`: the simulated time after the recovery of the cluster within which each liveness property
+    /// must hold; a minute by default.
+    pub fn settle_within(self, settle_within: Duration) -> Self {
+        Self { settle_within, ..self }
+    }
+
+    /// For `stress`: the simulated time for which a run goes on after that; a minute by default. Make it longer
+    /// than the protocol's longest timer.
+    pub fn observe_for(self, observe_for: Duration) -> Self {
+        Self { observe_for, ..self }
+    }
+
+    /// Hosts the protocol on complete nodes, in one run with [random faults](hosted) for each seed.
+    /// `seed..seed + 1` repeats a failure.
+    ///
+    /// # Errors
+    /// When a run fails, which is then shrunk; when several runs had no fault; when a setting is invalid.
+    pub fn stress(&self, seeds: Range<u64>) -> Result<Summary, CheckError> {
+        self.validate(*NODES.end())?;
+        let mut check = StressCheck::new(self.hosting.nodes)
+            .fixed_size(true)
+            .seeds(seeds)
+            .restarts(self.hosting.restarts > 0)
+            .requests_in_order(self.hosting.requests_in_order)
+            .settle_within(self.settle_within)
+            .observe_for(self.observe_for);
+        (check.new_addresses, check.allows_contacts) = (self.hosting.new_addresses, false);
+        let runs = accept(check.judge(&Typed {
+            protocol: self.protocol.clone(),
+            requests: self.requests.clone(),
+            properties: self.guarded_properties().collect(),
+            recover: self.recover.clone(),
+        }))?;
+        Ok(self.summary(Covered::Runs { runs: runs.into(), observed: self.observe_for }))
+    }
+}
+
+/// A single run may lack faults, since it repeats one of many.
+fn accept(result: Result<hosted::Summary, Failure>) -> Result<hosted::Summary, CheckError> {
+    match result {
+        Ok(summary) if summary.runs > 1 && !summary.coverage.has_fault() => {
+            Err(CheckError::NoFaults)
+        }
+        Err(Failure::NeverHeld(name)) => Err(CheckError::NeverHeld(name)),
+        result => Ok(result?),
+    }
+}
+
+#[test]
+fn several_runs_without_a_fault_are_an_error() {
+    let faultless = |runs| accept(Ok(hosted::Summary { runs, ..Default::default() })).err();
+    assert_eq!([1, 2].map(faultless), [None, Some(CheckError::NoFaults)]);
+}

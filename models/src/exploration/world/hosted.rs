@@ -1,0 +1,121 @@
+//! The hosted world: it does to a protocol at least what a node that [hosts](rumormill_core::cluster::hosting) it can.
+//!
+//! - A protocol starts with any view. Earlier messages and requests wait.
+//! - Only the [failure detector](detector) changes a view: at any time, rightly or by mistake.
+//! - Messages are lost, duplicated and reordered, and arrive whether or not their sender is a neighbour.
+//! - A request waits for `has_room`.
+//! - A crash drops the view, the timers and the incoming messages. The next life starts at any time, or never.
+//!   A crash within a step is that step, a crash, and losses.
+//!
+//! Liveness is judged on [settled](Hosting::is_settled) states, and on choices that are no mistakes. So
+//! the detector is eventually right, while losses go on.
+
+pub(crate) mod detector;
+mod host;
+mod moves;
+mod variants;
+
+use rumormill_core::{Neighborhood, Node, Protocol};
+
+pub(super) use detector::View;
+pub(crate) use host::{Host, Input, note_contact};
+pub(super) use variants::Variants;
+
+use super::steps::Steps;
+use super::{Engine, Fault, Faults, Rules, Scheduler, Setting, State, World, WorldError};
+use crate::ModelPeer;
+use detector::Truth;
+
+/// The most nodes of a hosted world.
+pub(crate) const MAX_NODES: u8 = 5;
+/// The most restarts in a hosted world.
+pub(crate) const MAX_RESTARTS: u8 = 2;
+
+/// The bounds and the faults of a hosted world; see [`ClusterCheck`](crate::ClusterCheck).
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct Hosting {
+    pub(crate) nodes: u8,
+    pub(crate) in_flight: usize,
+    pub(crate) cold_start: bool,
+    pub(crate) false_suspicions: bool,
+    pub(crate) loss: bool,
+    pub(crate) duplicates: u8,
+    pub(crate) restarts: u8,
+    pub(crate) new_addresses: bool,
+    pub(crate) requests_in_order: bool,
+    /// Whether each step chooses its view, which is then no part of the state. The exploration ends with
+    /// [`WorldError::OrderMatters`] if the protocol can tell how a view came about.
+    pub(crate) lazy_views: bool,
+}
+
+impl Hosting {
+    pub(crate) fn world<X: Protocol<ModelPeer>>(
+        self,
+        protocol: &X,
+        requests: &[(u8, X::Request)],
+        recover: impl Fn(&X) -> X + Send + 'static,
+    ) -> Result<World<Host<X>, ()>, WorldError> {
+        let peers = || (0..self.nodes).map(ModelPeer);
+        let node = |me| {
+            let view = peers().filter(|it| *it != me && !self.cold_start).collect();
+            Node::new(Neighborhood::new(me, 0), Host::new(protocol.clone(), view, self.lazy_views))
+        };
+        let request =
+            |(node, it): &(u8, X::Request)| (ModelPeer(*node), Input::Request(it.clone()));
+        let scheduler = Scheduler::Asynchronous { in_flight: self.in_flight };
+        let setting = Setting {
+            latecomers: peers().filter(|_| self.cold_start).collect(),
+            requests: requests.iter().map(request).collect(),
+            faults: Faults {
+                loss: if self.loss { Fault::Unlimited } else { Fault::Never },
+                duplication: Fault::AtMost(self.duplicates),
+                crash: Fault::AtMost(self.restarts),
+            },
+            ..Setting::new(peers().map(node).collect(), (), scheduler)
+        };
+        let recover =
+            move |it: &Host<X>| Host::new(recover(&it.protocol), Vec::new(), self.lazy_views);
+        World::builder(setting).hosted(self, Host::access(), Box::new(recover)).build()
+    }
+
+    /// The indices of the requests that can be made now.
+    fn open_requests(&self, rules: &Rules, steps: &Steps, state: &State) -> Vec<u8> {
+        let is_made = |index: usize| state.issued >> index & 1 == 1;
+        let is_open = |&index: &usize| {
+            let node = rules.requests[index];
+            let local = state.locals[node.index()];
+            let is_next = || (0..index).all(|it| is_made(it) || rules.requests[it] != node);
+            !is_made(index)
+                && steps.summary(local).alive
+                && (!self.requests_in_order || is_next())
+                && steps.machines.has_room(local, index)
+        };
+        (0..rules.requests.len()).filter(is_open).map(|index| index as u8).collect()
+    }
+
+    /// Whether each node has started once, each view is right, and no request can be made.
+    pub(super) fn is_settled(&self, rules: &Rules, steps: &Steps, state: &State) -> bool {
+        let truth = Truth::of(steps, state);
+        let is_settled = |&local: &u32| match steps.summary(local) {
+            it if !it.alive => it.me.life() > 0,
+            it => {
+                self.lazy_views || truth.view_of(it.me).has_peers(steps.machines.parts(local).view)
+            }
+        };
+        state.locals.iter().all(is_settled) && self.open_requests(rules, steps, state).is_empty()
+    }
+}
+
+impl Engine {
+    pub(crate) fn is_hosted(&self) -> bool {
+        self.rules.hosting.is_some()
+    }
+
+    /// A note for each peer that is a node at a new address.
+    pub(super) fn moved_nodes(&self, state: &State) -> Vec<String> {
+        let truth = Truth::of(&self.steps(), state);
+        let moved = truth.lives().filter(|it| it.place() >= self.size());
+        let note = |it| format!("  note: {it} is node {} at a new address", truth.node_of(it));
+        moved.map(note).collect()
+    }
+}

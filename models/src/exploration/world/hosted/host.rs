@@ -1,0 +1,143 @@
+//! A protocol in its host, as one machine, so that its steps are memoised, traced and replayed like any other.
+
+use std::cell::Cell;
+use std::fmt;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+
+use rumormill_core::cluster::MAX_MEMBERS;
+use rumormill_core::cluster::hosting::Problem;
+use rumormill_core::unstable::hosting::run_hosted;
+use rumormill_core::{Change, Context, Effect, Neighborhood, Protocol};
+use serde::{Deserialize, Serialize};
+
+use super::detector::apply;
+use crate::world::typed::HostAccess;
+use crate::{ModelPeer, panic_message};
+
+thread_local! {
+    /// Whether the current handler has asked for a contact, which a `ModelPeer` cannot express.
+    static USES_CONTACT: Cell<bool> = const { Cell::new(false) };
+}
+
+pub(crate) fn note_contact() {
+    USES_CONTACT.set(true);
+}
+
+const CONTACT: &str = "has called `to_contact`, but a node drops messages to contacts, and the model has \
+    none; send to the peer itself, and compare addresses with `shares_place_with`";
+
+/// It prints as its protocol. The view of its `Node` stays empty, since that would follow the epochs of senders.
+#[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) struct Host<X> {
+    pub(crate) protocol: X,
+    /// How the protocol has broken the rules of hosting.
+    pub(crate) offence: Option<String>,
+    view: Vec<ModelPeer>,
+    /// Whether a view lasts for one step.
+    is_lazy: bool,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) enum Input<R> {
+    Request(R),
+    /// Replaces the view without a step of the protocol.
+    View(Vec<ModelPeer>),
+    Change(Change<ModelPeer>),
+}
+
+type Cx<'a, X> = Context<'a, ModelPeer, X>;
+
+impl<X: Protocol<ModelPeer>> Host<X> {
+    pub(super) fn new(protocol: X, view: Vec<ModelPeer>, is_lazy: bool) -> Self {
+        Self { protocol, offence: None, view, is_lazy }
+    }
+
+    pub(super) fn access() -> HostAccess<Self> {
+        HostAccess { view: |host| &host.view, set_view: Input::View, change: Input::Change }
+    }
+
+    fn step(&mut self, context: &mut Cx<'_, Self>, handler: impl FnOnce(&mut X, &mut Cx<'_, X>)) {
+        let mut view = Neighborhood::new(context.me(), MAX_MEMBERS);
+        for &peer in &self.view {
+            let _the_detector_gives_valid_views = view.add(peer);
+        }
+        if self.is_lazy {
+            self.view.clear();
+        }
+        USES_CONTACT.set(false);
+        let run = || run_hosted(context, &view, |context| handler(&mut self.protocol, context));
+        match catch_unwind(AssertUnwindSafe(run)) {
+            Ok(_) if USES_CONTACT.get() => self.offence = Some(CONTACT.into()),
+            Ok(effects) if effects.overflow() > 0 => {
+                self.offence = Some(Problem::Refused.to_string());
+            }
+            Ok(mut effects) => effects.drain().for_each(|effect| match effect {
+                Effect::Send { to, message } => context.send(message, &to),
+                Effect::Arm { timer, after } => context.set_timer(after, timer),
+                Effect::Disarm { timer } => context.cancel_timer(timer),
+                Effect::Notify(notice) => context.notify(notice),
+            }),
+            Err(cause) => match panic_message(&*cause) {
+                Some(message) => self.offence = Some(format!("has panicked: {message}")),
+                // The checker ends endless draws like this.
+                None => resume_unwind(cause),
+            },
+        }
+    }
+}
+
+impl<X: Protocol<ModelPeer>> Protocol<ModelPeer> for Host<X> {
+    type Message = X::Message;
+    type Timer = X::Timer;
+    type Request = Input<X::Request>;
+    type Notice = X::Notice;
+
+    fn on_start(&mut self, context: &mut Cx<'_, Self>) {
+        self.step(context, X::on_start);
+    }
+
+    fn on_message(&mut self, context: &mut Cx<'_, Self>, from: ModelPeer, message: X::Message) {
+        self.step(context, |it, context| it.on_message(context, from, message));
+    }
+
+    fn on_timer(&mut self, context: &mut Cx<'_, Self>, timer: X::Timer) {
+        self.step(context, |it, context| it.on_timer(context, timer));
+    }
+
+    /// A panic lets the request through, and recurs in its step.
+    fn has_room(&self, input: &Self::Request) -> bool {
+        let Input::Request(request) = input else { return true };
+        catch_unwind(AssertUnwindSafe(|| self.protocol.has_room(request))).unwrap_or(true)
+    }
+
+    fn on_request(&mut self, context: &mut Cx<'_, Self>, input: Self::Request) {
+        match input {
+            Input::Request(request) => self.step(context, |it, context| {
+                if it.has_room(&request) {
+                    it.on_request(context, request);
+                }
+            }),
+            Input::View(view) => self.view = view,
+            Input::Change(change) => {
+                apply(&mut self.view, change);
+                self.step(context, |it, context| it.on_neighbor(context, change));
+            }
+        }
+    }
+}
+
+impl<X: fmt::Debug> fmt::Debug for Host<X> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.protocol.fmt(f)
+    }
+}
+
+impl<R: fmt::Debug> fmt::Debug for Input<R> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Request(request) => request.fmt(f),
+            Self::View(view) => view.fmt(f),
+            Self::Change(change) => change.fmt(f),
+        }
+    }
+}

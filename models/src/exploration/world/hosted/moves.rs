@@ -1,0 +1,243 @@
+//! The enabled actions of a state of the hosted world, and their outcomes.
+
+use super::Hosting;
+use super::detector::Truth;
+use super::variants::Variant;
+use crate::world::expand::distinct;
+use crate::world::explain::{Acted, InternedStep, ResolvedAction};
+use crate::world::state::Flight;
+use crate::world::steps::{Outcome, Steps};
+use crate::world::{
+    Action, Kind, MessageHandle, Partition, Rules, State, Stimulus, Successors, WorldError,
+};
+use crate::{ModelPeer, Weight};
+
+/// Like a forgery, a change of a view comes from outside, and is no fairness constraint.
+const CHANGE: Kind = Kind::Forge(0);
+
+struct Move {
+    kind: Kind,
+    is_mistake: bool,
+    result: Consequence,
+}
+
+enum Consequence {
+    Step {
+        node: u8,
+        stimulus: Stimulus,
+        variant: Variant,
+    },
+    /// The state after a fault.
+    State(State),
+}
+
+/// The moves of one state, the mistakes last.
+pub(super) struct Moves<'a> {
+    pub(super) hosting: &'a Hosting,
+    pub(super) rules: &'a Rules,
+    pub(super) truth: Truth,
+    state: &'a State,
+    list: Vec<Move>,
+}
+
+impl Hosting {
+    /// Writes all enabled actions of a state into `out`, which is empty.
+    pub(in crate::exploration::world) fn expand(
+        &self,
+        rules: &Rules,
+        steps: &mut Steps,
+        state: &State,
+        out: &mut Successors,
+    ) -> Result<(), WorldError> {
+        let moves = Moves::of(self, rules, steps, state)?;
+        for Move { kind, is_mistake, result } in &moves.list {
+            let start = out.len();
+            match result {
+                Consequence::State(after) => out.emit(Weight::ONE, after),
+                Consequence::Step { node, variant, .. } => {
+                    let base = rules.before_step(steps, state, *kind)?;
+                    for it in variant.outcomes.iter() {
+                        out.emit_with(it.weight, |bytes| moves.encode(&base, *node, it, bytes));
+                    }
+                }
+            }
+            out.close(Action::whole(*kind), start)?;
+            out.mistakes += usize::from(*is_mistake);
+        }
+        Ok(())
+    }
+
+    /// The first step that leads from a state to a successor. If that is the state itself, all timers that do, so
+    /// that none seems to be starved.
+    pub(in crate::exploration::world) fn explain(
+        &self,
+        rules: &Rules,
+        steps: &mut Steps,
+        state: &State,
+        goal: &[u8],
+    ) -> Result<Option<Vec<InternedStep>>, WorldError> {
+        let (moves, mut happened) = (Moves::of(self, rules, steps, state)?, Vec::new());
+        let stays = state.encoded() == goal;
+        for it in &moves.list {
+            let is_idle_timer = stays && matches!(it.kind, Kind::Timer { .. }) && !it.is_mistake;
+            if happened.is_empty() || is_idle_timer {
+                happened.extend(moves.explain(steps, it, goal)?);
+            }
+        }
+        Ok(Some(happened).filter(|it| !it.is_empty()))
+    }
+}
+
+impl<'a> Moves<'a> {
+    fn of(
+        hosting: &'a Hosting,
+        rules: &'a Rules,
+        steps: &mut Steps,
+        state: &'a State,
+    ) -> Result<Self, WorldError> {
+        let (truth, list) = (Truth::of(steps, state), Vec::with_capacity(32));
+        let mut moves = Self { hosting, rules, truth, state, list };
+        if rules.is_overfull(state) {
+            distinct(&state.flights).for_each(|flight| moves.lose(Kind::CrowdOut, flight));
+            return Ok(moves);
+        }
+        for index in hosting.open_requests(rules, steps, state) {
+            let node = rules.requests[usize::from(index)].place();
+            moves.step(steps, Kind::Request(index), node, Stimulus::Request(index))?;
+        }
+        for (node, me) in (0..).zip(truth.current.iter()) {
+            if truth.running.contains(me) {
+                moves.timers(steps, node)?;
+                moves.changes(steps, node)?;
+                moves.crashes(steps, node)?;
+            } else {
+                moves.step(steps, Kind::Start { node }, node, Stimulus::Start)?;
+            }
+        }
+        distinct(&state.flights).try_for_each(|flight| moves.deliveries(steps, flight))?;
+        moves.list.sort_by_key(|it| it.is_mistake);
+        Ok(moves)
+    }
+
+    fn local(&self, node: u8) -> u32 {
+        self.state.locals[usize::from(node)]
+    }
+
+    fn me(&self, node: u8) -> ModelPeer {
+        self.truth.current[usize::from(node)]
+    }
+
+    fn timers(&mut self, steps: &mut Steps, node: u8) -> Result<(), WorldError> {
+        for place in 0..steps.summary(self.local(node)).timers.len() as u8 {
+            let timer = steps.summary(self.local(node)).timers[usize::from(place)].timer;
+            self.step(steps, Kind::Timer { node, place, timer }, node, Stimulus::Timer(place))?;
+        }
+        Ok(())
+    }
+
+    fn changes(&mut self, steps: &mut Steps, node: u8) -> Result<(), WorldError> {
+        if self.hosting.lazy_views {
+            return self.verify_indifference(steps, self.local(node));
+        }
+        for change in self.truth.changes(self.me(node), steps.machines.parts(self.local(node)).view)
+        {
+            // A mistaken change needs no mark: it leaves the settled states.
+            if self.hosting.false_suspicions || !self.truth.is_mistake(change) {
+                self.step(steps, CHANGE, node, Stimulus::Change(change))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn crashes(&mut self, steps: &mut Steps, node: u8) -> Result<(), WorldError> {
+        for moves in [false, true] {
+            if self.state.left.crashes > 0 && (self.hosting.new_addresses || !moves) {
+                let restart = Stimulus::Restart(self.truth.next_life(self.me(node), moves));
+                let mut after = self.state.clone();
+                after.left.crashes -= 1;
+                after.flights.retain(|flight| flight.to != self.me(node));
+                after.locals[usize::from(node)] =
+                    steps.outcomes(self.rules, self.local(node), restart)?[0].local;
+                self.fault(Kind::Crash { node }, after);
+            }
+        }
+        Ok(())
+    }
+
+    fn deliveries(&mut self, steps: &mut Steps, flight: Flight) -> Result<(), WorldError> {
+        if self.truth.running.contains(&flight.to) {
+            let (node, handle) = (self.truth.node_of(flight.to), MessageHandle(flight));
+            self.step(steps, Kind::Deliver(handle), node, flight.stimulus())?;
+            if self.state.left.duplications > 0 {
+                self.step(steps, Kind::DeliverCopy(handle), node, flight.stimulus())?;
+            }
+        }
+        if self.hosting.loss || !self.truth.running.contains(&flight.from) {
+            self.lose(Kind::Lose, flight);
+        }
+        Ok(())
+    }
+
+    fn lose(&mut self, kind: fn(MessageHandle) -> Kind, flight: Flight) {
+        let mut after = self.state.clone();
+        after.remove(flight);
+        self.fault(kind(MessageHandle(flight)), after);
+    }
+
+    fn fault(&mut self, kind: Kind, after: State) {
+        self.list.push(Move { kind, is_mistake: false, result: Consequence::State(after) });
+    }
+
+    fn step(
+        &mut self,
+        steps: &mut Steps,
+        kind: Kind,
+        node: u8,
+        stimulus: Stimulus,
+    ) -> Result<(), WorldError> {
+        for (index, it) in self.variants(steps, self.local(node), stimulus)?.iter().enumerate() {
+            let result = Consequence::Step { node, stimulus, variant: it.clone() };
+            self.list.push(Move { kind, is_mistake: index > 0, result });
+        }
+        Ok(())
+    }
+
+    /// Appends the state after a step. A message to a life that is over is dropped at once.
+    fn encode(&self, base: &State, node: u8, outcome: &Outcome, bytes: &mut Vec<u8>) {
+        let sends = outcome.sends.iter().filter(|(to, _)| self.truth.current.contains(to));
+        let sent =
+            sends.map(|&(to, message)| Flight { to, from: self.me(node), message, ticks: 0 });
+        base.encode_after((node, outcome.local), None, sent, bytes);
+    }
+
+    /// The step of a move, if that can lead to the goal.
+    fn explain(
+        &self,
+        steps: &mut Steps,
+        &Move { kind, ref result, .. }: &Move,
+        goal: &[u8],
+    ) -> Result<Option<InternedStep>, WorldError> {
+        let Self { rules, state, .. } = *self;
+        match *result {
+            Consequence::State(ref after) => {
+                Ok(match rules.resolve(steps, state, kind, Partition::NONE) {
+                    ResolvedAction::Other(mut fault) if after.encoded() == goal => fault.pop(),
+                    _ => None,
+                })
+            }
+            Consequence::Step { node, stimulus, variant: Variant { view, ref outcomes } } => {
+                let base = rules.before_step(steps, state, kind)?;
+                let outcome = outcomes.iter().find(|outcome| {
+                    let mut after = Vec::new();
+                    self.encode(&base, node, outcome, &mut after);
+                    after == goal
+                });
+                let from =
+                    if let Stimulus::Message { from, .. } = stimulus { Some(from) } else { None };
+                let copied = matches!(kind, Kind::DeliverCopy(_));
+                let acted = |it| rules.acted(steps, (self.local(node), from), stimulus, it);
+                Ok(outcome.map(|it| InternedStep::Acted(Acted { view, copied, ..acted(it) })))
+            }
+        }
+    }
+}

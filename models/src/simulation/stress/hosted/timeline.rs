@@ -1,0 +1,43 @@
+//! What has happened in a run, as opposed to what was planned.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::stress::Scenario;
+use crate::stress::process::Process;
+use crate::stress::scenario::{Action, Step};
+
+/// The scenario up to the end, with the times at which requests were made, and with the starts of the recovery.
+pub(super) fn timeline(
+    planned: &Scenario,
+    processes: &[Process],
+    made_at: &BTreeMap<usize, Duration>,
+    end: Duration,
+) -> Scenario {
+    let initial = (0..planned.nodes).filter(|node| !planned.late.contains(node)).count();
+    let start = |(pid, process): (usize, &Process)| {
+        let previous = processes[..pid].iter().rfind(|it| it.node == process.node);
+        let moves = previous.is_some_and(|it| it.id().address() != process.id().address());
+        Step { at: process.clock.started, node: process.node, action: Action::Start { moves } }
+    };
+    let mut starts = processes.iter().enumerate().skip(initial).map(start).peekable();
+    let (mut steps, mut requests) = (Vec::new(), Vec::new());
+    for mut step in planned.steps.iter().filter(|step| step.at <= end).cloned() {
+        match &mut step.action {
+            Action::Start { .. } => {
+                steps.extend(starts.next_if(|it| (it.at, it.node) == (step.at, step.node)));
+            }
+            Action::Request { index, text } => {
+                match made_at.get(index) {
+                    Some(at) => step.at = *at,
+                    None => *text += ", which waits",
+                }
+                requests.push(step);
+            }
+            _ => steps.push(step),
+        }
+    }
+    steps.extend(starts.chain(requests));
+    steps.sort_by_key(|step| step.at);
+    Scenario { steps, ..planned.clone() }
+}
