@@ -163,6 +163,19 @@ BUGS = {
     ),
 }
 
+# The node departs from the model of hosting, which the conformance tests must notice.
+HOST_BUGS = {
+    "a-down-goes-unreported": Bug(
+        "cluster/services/hosting/runner.rs", "self.step(cx, Cause::Change(Change::Down(id)))", "()"
+    ),
+    "a-failed-neighbour-stays": Bug(
+        "cluster/services/hosting/runner.rs", "self.view.remove(&id)", "false"
+    ),
+    "a-request-does-not-wait": Bug(
+        "cluster/services/hosting/runner.rs", "it.instance.has_room(request)", "true"
+    ),
+}
+
 # For the soak, since `stress` does not measure the heap: 200 bytes with each delivered message.
 LEAK = Bug(
     "cluster/services/broadcast.rs",
@@ -190,7 +203,7 @@ def seed() -> None:
     (COPY / link).symlink_to((ROOT / link).resolve())
     safeguards = [(name, bug.also) for name, bug in BUGS.items() if bug.also]
     outdated = []
-    for name, bug in [*BUGS.items(), *safeguards, ("leak", LEAK)]:
+    for name, bug in [*BUGS.items(), *HOST_BUGS.items(), *safeguards, ("leak", LEAK)]:
         path = COPY / "core/src" / bug.file
         text = path.read_text() if path.exists() else ""
         if text.count(bug.right) != 1:
@@ -217,13 +230,25 @@ def is_found(name: str) -> bool:
     return 0 < len(report["counterexample"]) <= LINES
 
 
+def breaks_conformance(name: str) -> bool:
+    """Runs the conformance tests with one bug."""
+    command = ["cargo", "test", "--locked", "--target-dir", str(COPY.parent)]
+    command += ["--package=rumormill-models", "--features=stress", "--lib", "conformance"]
+    environment = os.environ | {"RUSTFLAGS": "-Awarnings", "SEEDED_BUG": name}
+    done = subprocess.run(command, cwd=COPY, env=environment, capture_output=True, timeout=TIMEOUT)
+    has_failed = b"test result: FAILED" in done.stdout
+    print(f"\n== {name}: {'found' if has_failed else 'not found'} by the conformance tests")
+    return has_failed
+
+
 def main() -> int:
     """Tries the given bugs, or all."""
     seed()
     build = ["cargo", "build", "--locked", "--quiet", "--target-dir", str(COPY.parent)]
     build += ["--no-default-features", "--features", "cli,stress"]
     subprocess.run(build, cwd=COPY, env=os.environ | {"RUSTFLAGS": "-Awarnings"}, check=True)
-    found = [is_found(name) for name in sys.argv[1:] or BUGS]
+    names = sys.argv[1:] or [*BUGS, *HOST_BUGS]
+    found = [breaks_conformance(name) if name in HOST_BUGS else is_found(name) for name in names]
     return int(not all(found))
 
 

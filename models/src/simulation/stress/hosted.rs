@@ -15,6 +15,8 @@
 //! a message that is too long or does not decode; and if the node violates an [`Invariant`](super::Invariant) of
 //! its own.
 
+#[cfg(test)]
+mod conformance;
 mod monitor;
 mod report;
 mod subject;
