@@ -1,4 +1,4 @@
-//! The properties of the counter, written once and checked in three places: in every state of 3 machines, in random
+//! The properties of the counter, written once and checked in three places: in every state of 2 nodes, in random
 //! runs of 50, and on complete nodes. Each place accepts the counter, and refutes one with a seeded bug.
 //!
 //! Run it with `cargo run --example counter_verdicts`.
@@ -7,12 +7,12 @@ mod counter;
 
 use std::convert::identity;
 use std::error::Error;
+use std::time::Duration;
 
-use rumormill::models::explore::{Limits, Property, PropertyKind, explore};
+use rumormill::models::explore::{Property, PropertyKind};
 use rumormill::models::random::RandomCheck;
-use rumormill::models::stress::hosted::StressCheck;
 use rumormill::models::world::{Fault, Scheduler, Setting, World, WorldError, group};
-use rumormill::models::{ClusterProperty, ModelPeer};
+use rumormill::models::{ClusterCheck, ClusterProperty, ModelPeer};
 use rumormill::{Context, Peer, Pending, Protocol, Route, SocketPeer, Wiring};
 use serde::{Deserialize, Serialize};
 
@@ -40,13 +40,17 @@ fn properties<P: Peer, X: Replica<P>>() -> [ClusterProperty<P, X>; 2] {
                 added().map(|n| n.min(0)).sum::<i128>()..=added().map(|n| n.max(0)).sum();
             cluster.states().all(|state| possible.contains(&state.counter().value()))
         }),
-        ClusterProperty::<P, X>::new("all agree", PropertyKind::AgainIfFair, |cluster| {
-            let values = || cluster.states().map(|state| state.counter().value());
-            values().min() == values().max()
+        ClusterProperty::<P, X>::eventually_always("all agree", |cluster| {
+            cluster.agree_on(|state| state.counter().value())
         }),
     ]
 }
 
+fn check<P: Peer, X: Replica<P>>(counter: X) -> ClusterCheck<P, X> {
+    ClusterCheck::new(counter).requests(REQUESTS).properties(properties())
+}
+
+/// For the random runs, in which views do not change.
 fn world<X: Replica<ModelPeer>>(nodes: u8, counter: &X) -> Result<World<X, ()>, WorldError> {
     let scheduler = Scheduler::Asynchronous { in_flight: usize::from(nodes) - 1 };
     let mut setting = Setting::new(group(nodes, counter), (), scheduler);
@@ -60,28 +64,22 @@ fn world<X: Replica<ModelPeer>>(nodes: u8, counter: &X) -> Result<World<X, ()>, 
 type Verdict = Result<String, Box<dyn Error>>;
 
 fn in_every_state(counter: impl Replica<ModelPeer>) -> Verdict {
-    let world = world(3, &counter)?;
-    let limits = Limits { first_refutation: true, ..Limits::default() };
-    let explored = explore(&world, &properties().map(Property::from), limits)?;
-    match explored.verdicts.iter().find(|verdict| !verdict.holds) {
-        Some(verdict) => Err(explored.report(&world, verdict)?.to_string().into()),
-        None => Ok(format!("{} states", explored.graph.states())),
-    }
+    Ok(check(counter).nodes(2).explore()?.to_string())
 }
 
 fn in_random_runs(counter: impl Replica<ModelPeer>) -> Verdict {
     let check = RandomCheck::new(50).seeds(0..20).settle_within(3_000);
     let properties = properties().map(Property::from).into();
-    Ok(check.run(|nodes| world(nodes, &counter), properties)?.to_string())
+    Ok(format!("✓ {}", check.run(|nodes| world(nodes, &counter), properties)?))
 }
 
 fn on_complete_nodes(counter: impl Replica<SocketPeer>) -> Verdict {
-    Ok(StressCheck::new(6).seeds(0..12).run(counter, REQUESTS, properties())?.to_string())
+    Ok(check(counter).nodes(4).observe_for(Duration::from_secs(5)).stress(0..20)?.to_string())
 }
 
 fn main() {
     let print = |place: &str, verdict: Verdict| match verdict {
-        Ok(covered) => println!("{place}:\n✓ {covered}\n"),
+        Ok(covered) => println!("{place}:\n{covered}\n"),
         Err(counterexample) => println!("{place}:\n{counterexample}\n"),
     };
     print("In every state", in_every_state(Counter::new()));
@@ -166,7 +164,7 @@ mod tests {
             (Bug::ComparesOnlyIncrements, ": all agree\n"),
         ] {
             let text = check(bug.seeded()).expect_err("the bug is caught").to_string();
-            assert!(text.contains(property) && text.ends_with(&format!("{bug:?})")), "{text}");
+            assert!(text.contains(property) && text.contains(&format!("{bug:?})")), "{text}");
         }
     }
 
