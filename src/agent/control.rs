@@ -20,7 +20,7 @@ use tokio::time::{error::Elapsed, sleep, timeout};
 
 use super::protocol::Answer;
 use super::protocol::events::{Encoder, Record};
-use super::protocol::map::{Delete, Import, Prefix, Put};
+use super::protocol::map::{Delete, Import, Prefix};
 use super::protocol::request::{LONGEST, Request, Rotate};
 use super::protocol::status::{Member, Status};
 use super::service::accept::back_off;
@@ -303,9 +303,7 @@ async fn answer(service: &Service, request: Request) -> Result<Reply> {
             Answer::Forgotten(members.iter().map(|member| Member::new(member, None)).collect())
         }
         Request::Get(request) => Answer::Value(service.get(&request.key).await),
-        Request::Put(Put { entry, ephemeral, wanted }) => {
-            Answer::Written(service.put(&entry, ephemeral, wanted.as_ref()).await?)
-        }
+        Request::Put(request) => Answer::Written(service.put(request).await?),
         Request::Delete(Delete { key, wanted }) => {
             Answer::Written(service.delete(&key, wanted.as_ref()).await?)
         }

@@ -36,6 +36,8 @@
 //! - **Bulk writes** of a cluster node travel down a tree of relays, which enters each zone once.
 //! - **The floor** makes a write outrank the tombstones that its node has purged. It is shared, so
 //!   all replicas purge the same tombstones without a pass.
+//! - **A writer retracts its value** by a tombstone with the same stamp. No write of another node
+//!   ranks between the two, so unlike a delete it beats nothing that the value has not beaten.
 //! - **Restarts, restored backups and cloned disks** are one case, because a writer is never stored.
 //!   A [`Replica`] must be stored atomically: an entry that is missing while its dot is seen would
 //!   be deleted everywhere.
@@ -45,6 +47,7 @@
 //!   times out, keeping the entries that it has merged. Messages can be larger than a datagram, so
 //!   the driver needs a transport with fragments.
 
+use alloc::string::String;
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
@@ -185,8 +188,25 @@ impl<P: Peer> Map<P> {
         if let Err(why) = self.check(write) {
             return context.notify(Notice::Refused(why));
         }
+        self.issue(context, write, self.stamp(write));
+    }
+
+    fn retract(&mut self, context: &mut Context<'_, P, Self>, key: String) {
+        if let Some(stamp) = self.own_value(&key).map(Entry::stamp) {
+            self.issue(context, &Write::new(key, None, stamp), stamp);
+        }
+    }
+
+    /// The entry of a key, if it is a value that this run of the node has written.
+    pub(crate) fn own_value(&self, key: &str) -> Option<&Entry> {
+        let held = self.replica.get(key.as_bytes());
+        held.filter(|held| !held.is_tombstone() && held.dot().writer == self.next.writer)
+    }
+
+    /// Line 3.
+    fn issue(&mut self, context: &mut Context<'_, P, Self>, write: &Write, stamp: u64) {
         let replaces = self.replica.get(write.key.as_bytes()).map(Entry::dot);
-        let entry = Entry::new(write, self.stamp(write), self.next, replaces);
+        let entry = Entry::new(write, stamp, self.next, replaces);
         self.next.counter += 1;
         self.receive(context, &entry);
         self.spread(context, entry);
@@ -367,6 +387,7 @@ impl<P: Peer> Protocol<P> for Map<P> {
     fn on_request(&mut self, context: &mut Context<'_, P, Self>, request: Request<P>) {
         match request {
             Request::Write(write) => self.write(context, &write),
+            Request::Retract(key) => self.retract(context, key),
             Request::Expire(key) => {
                 if let Some(entry) = self.replica.get(key.as_bytes()).cloned() {
                     self.purge(context, &entry);

@@ -10,7 +10,9 @@ use rumormill_core::cluster::queries::Query;
 
 use super::waiters::BoxFuture;
 
-pub(super) type Handler = Arc<dyn Fn(Query) -> BoxFuture<Result<Bytes, String>> + Send + Sync>;
+pub(super) type Callback = dyn Fn(Query) -> BoxFuture<Result<Bytes, String>> + Send + Sync;
+
+pub(super) type Handler = Arc<Callback>;
 
 /// A handler may own handles of the node, which take the lock when they are dropped. So none is dropped under the lock.
 pub(super) type Handlers = BTreeMap<String, Handler>;

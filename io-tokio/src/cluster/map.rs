@@ -78,8 +78,17 @@ impl Map {
     ///
     /// The iterator reads as it goes, and blocks no write. It yields each key at most once, and all that exist throughout.
     pub fn list(&self, prefix: &str) -> impl Iterator<Item = Item> + Send + use<> {
+        self.list_after(prefix, "")
+    }
+
+    /// Continues a [list](Self::list) with the keys that are greater than `after`.
+    pub fn list_after(
+        &self,
+        prefix: &str,
+        after: &str,
+    ) -> impl Iterator<Item = Item> + Send + use<> {
         let (cluster, prefix) = (self.cluster.weak_clone(), prefix.to_owned());
-        let (mut page, mut after) = (vec::IntoIter::default(), String::new());
+        let (mut page, mut after) = (vec::IntoIter::default(), after.to_owned());
         iter::from_fn(move || {
             if page.len() == 0 {
                 let items: Vec<_> =

@@ -23,7 +23,7 @@
 //! ```
 
 use std::error::Error;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
@@ -31,7 +31,7 @@ use bytes::Bytes;
 pub use rumormill_core::cluster::queries::*;
 use tokio::time::timeout;
 
-use super::handlers::Handler;
+use super::handlers::{Callback, Handler};
 use super::shared::{Shared, TIMEOUT};
 use super::stream::impl_stream;
 use super::waiters::BoxFuture;
@@ -61,6 +61,14 @@ pub struct Replies {
     id: QueryId,
 }
 
+/// Removes a handler when it is dropped, unless that has been replaced.
+#[doc(hidden)]
+pub struct Responding {
+    shared: Arc<Shared>,
+    name: String,
+    handler: Weak<Callback>,
+}
+
 impl Cluster {
     /// Asks members to run their handler of this name on a payload of up to 1 MiB. By default it asks
     /// [all](Recipients::all), including this node, and waits for ten seconds.
@@ -86,16 +94,35 @@ impl Cluster {
         F: Future<Output = Result<T, HandlerError>> + Send + 'static,
         T: Into<Bytes>,
     {
-        let handler: Handler = Arc::new(move |query| {
-            let handling = handler(query);
-            Box::pin(async { handling.await.map(T::into).map_err(|error| error.to_string()) })
-        });
+        let handler = boxed(handler);
         let mut state = self.shared.lock();
         let added = state.endpoint.add_handler(name);
         let _former = added.map(|()| state.handlers.insert(name.into(), Arc::clone(&handler)));
         // Before the handlers are dropped.
         drop(state);
         added
+    }
+
+    /// As [`respond`](Self::respond), while the result lives. `None` if the name has a handler. For the agent; not part of
+    /// the public API.
+    #[doc(hidden)]
+    pub fn try_respond<F>(
+        &self,
+        name: &str,
+        handler: impl Fn(Query) -> F + Send + Sync + 'static,
+    ) -> Result<Option<Responding>, ServiceError>
+    where
+        F: Future<Output = Result<Bytes, HandlerError>> + Send + 'static,
+    {
+        let handler = boxed(handler);
+        let mut state = self.shared.lock();
+        if state.handlers.contains_key(name) {
+            return Ok(None);
+        }
+        state.endpoint.add_handler(name)?;
+        state.handlers.insert(name.into(), Arc::clone(&handler));
+        let (shared, handler) = (Arc::clone(&self.shared), Arc::downgrade(&handler));
+        Ok(Some(Responding { shared, name: name.into(), handler }))
     }
 
     /// Removes the handler of this name. Later queries get [`Answer::NoHandler`].
@@ -105,6 +132,27 @@ impl Cluster {
             state.handlers.remove(name)
         });
     }
+}
+
+impl Drop for Responding {
+    fn drop(&mut self) {
+        let _former = self.shared.update(|state, _| {
+            state.handlers.get(&self.name).filter(|it| Arc::downgrade(it).ptr_eq(&self.handler))?;
+            state.endpoint.remove_handler(&self.name);
+            state.handlers.remove(&self.name)
+        });
+    }
+}
+
+fn boxed<F, T>(handler: impl Fn(Query) -> F + Send + Sync + 'static) -> Handler
+where
+    F: Future<Output = Result<T, HandlerError>> + Send + 'static,
+    T: Into<Bytes>,
+{
+    Arc::new(move |query| {
+        let handling = handler(query);
+        Box::pin(async { handling.await.map(T::into).map_err(|error| error.to_string()) })
+    })
 }
 
 /// Runs a handler, and answers with its result.

@@ -249,6 +249,77 @@ async fn an_ephemeral_entry_expires_and_an_owner_that_returns_puts_it_again() ->
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_ttl_is_renewed_without_a_write_and_expires_everywhere_at_once() -> Result {
+    let [a, b, c] = cluster(&MemoryNetwork::new(31)).await?;
+    let mut watch = b.map().watch("");
+    for value in ["1", "1", "1", "2", "2"] {
+        a.map().put("k", value).ttl(secs(3)).await?;
+        sleep(secs(2)).await;
+        assert_eq!(c.map().get("k"), Some(value.into()));
+    }
+    assert_eq!((a.map().status().writes, &changes(&mut watch)[..]), (2, "+k=2 |"));
+    assert_eq!(b.map().item("k").and_then(|item| item.owner()), Some(a.id()));
+    sleep(secs(1) + secs(1) / 20).await;
+    assert_eq!((&changes(&mut watch)[..], c.map().get("k")), ("-k", None));
+    let _ = a.map().put("k", "2").ttl(secs(3)).confirmed_by(All).await?;
+    assert_eq!(changes(&mut watch), "+k=2");
+    until_all_have(&[&a, &b, &c], &[]).await;
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_later_write_ends_a_ttl() -> Result {
+    let [a, b] = cluster(&MemoryNetwork::new(32)).await?;
+    for key in ["ephemeral", "longer", "permanent", "taken"] {
+        let _ = a.map().put(key, "1").ttl(secs(3)).confirmed_by(All).await?;
+    }
+    a.map().put("ephemeral", "1").ephemeral().await?;
+    a.map().put("longer", "1").ttl(secs(u64::MAX)).await?;
+    a.map().put("permanent", "1").await?;
+    b.map().put("taken", "1").await?;
+    sleep(secs(10)).await;
+    assert_eq!([&a, &b].map(|node| node.map().status().keys), [4, 4]);
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_expiry_in_a_partition_spares_the_write_that_a_delete_beats() -> Result {
+    let network = MemoryNetwork::new(33);
+    let [a, b, c] = cluster(&network).await?;
+    for key in ["deleted", "expired", "taken"] {
+        let _ = c.map().put(key, "c").ttl(secs(5)).confirmed_by(All).await?;
+    }
+    network.partition([c.address()], [a.address(), b.address()]);
+    a.map().put("deleted", "a").await?;
+    a.map().put("taken", "a").await?;
+    sleep(secs(1)).await;
+    c.map().delete("deleted").await?;
+    c.map().put("taken", "c").ttl(secs(5)).await?;
+    until_all_have(&[&c], &[]).await;
+    network.heal();
+    sleep(secs(60)).await;
+    until_all_have(&[&a, &b, &c], &[("taken", "a")]).await;
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_entry_that_is_put_again_after_a_long_partition_keeps_its_ttl() -> Result {
+    let network = MemoryNetwork::new(34);
+    let short = || node(&network).config(config(|it| it.limits.retention = secs(20)));
+    let a = short().join().await?;
+    let (b, c) = (short().seed(a.address()).join().await?, short().seed(a.address()).join().await?);
+    let _ = c.map().put("c", "up").ttl(secs(150)).confirmed_by(All).await?;
+    network.partition([c.address()], [a.address(), b.address()]);
+    sleep(secs(60)).await;
+    network.heal();
+    sleep(secs(89)).await;
+    assert_eq!((a.map().get("c"), c.map().status().writes), (Some("up".into()), 2));
+    sleep(secs(2)).await;
+    assert_eq!(a.map().get("c"), None);
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
 async fn limits_are_refused_at_the_writer() -> Result {
     let network = MemoryNetwork::new(12);
     let a = node(&network).config(config(|it| it.map_capacity = 1000)).join().await?;

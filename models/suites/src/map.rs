@@ -44,6 +44,8 @@ pub(super) fn suites() -> Vec<Suite> {
                           time that one has exceeded its memory; in rounds";
     let expired_about =
         "the map: one of two nodes drops a key or two without a tombstone, in rounds";
+    let retracted_about = "the map: one of two nodes puts a key and retracts it, and the other one puts \
+                           it, at any time; one message is lost";
     let restart_about =
         |disk| format!("the map: one of two nodes crashes at any time, and restarts on {disk}");
     let cloned_about = "the map: three nodes have copies of a disk, and one has deleted its key; \
@@ -102,6 +104,8 @@ pub(super) fn suites() -> Vec<Suite> {
         Suite::new("map-overflow-2", overflow_about, overflow),
         Suite::new("map-expired-2", expired_about, expired::<Machine>)
             .with_bugs(expired::<Seeded>, &[("never_asks_a_stale_peer_to_pull", CONVERGED)]),
+        Suite::new("map-retracted-2", retracted_about, retracted::<Machine>)
+            .with_bugs(retracted::<Seeded>, &[("retracts_by_a_delete", KEPT)]),
         Suite::new("map-wiped-2", restart_about("an empty disk"), wiped::<Machine>)
             .with_bugs(wiped::<Seeded>, &[("resumes_a_pass_after_a_restart", KEPT)]),
         Suite::new("map-restart-2", restart_about("its disk"), || restart(None)),
@@ -240,6 +244,15 @@ fn expired<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
     case.setting.scheduler = Scheduler::Rounds;
     case.setting.requests = ["a", "b"].map(|it| (ModelPeer(0), Request::Expire(it.into()))).into();
     stop_after(8, &mut case);
+    case
+}
+
+fn retracted<X: Protocol<ModelPeer>>() -> Case<Host<X>, ()> {
+    let mut case = case(&[Disk::blank(), Disk::blank()], &settings(), ALL);
+    case.setting.first_requests = requests([(0, put("a"))]);
+    case.setting.requests = requests([(1, put("a"))]);
+    case.setting.requests.push((ModelPeer(0), Request::Retract("a".into())));
+    case.setting.faults.loss = Fault::AtMost(1);
     case
 }
 

@@ -3,6 +3,7 @@
 mod entry;
 pub mod import;
 
+use std::num::NonZeroU64;
 use std::ops::Not;
 
 use serde::{Deserialize, Serialize};
@@ -34,6 +35,9 @@ pub struct Put {
     /// Whether the value is bound to the life of the node.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub ephemeral: bool,
+    /// The time to live, which implies `ephemeral`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ttl_ms: Option<NonZeroU64>,
     /// Without a requirement, the node answers when it has applied the write.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wanted: Option<Confirmation>,

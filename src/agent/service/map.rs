@@ -10,7 +10,7 @@ use tokio::time::timeout;
 use super::{SENDERS, Service};
 use crate::agent::protocol::confirmation::{Confirmation, Proof};
 use crate::agent::protocol::map::import::{ImportError, plan};
-use crate::agent::protocol::map::{Entry, Lookup, Written};
+use crate::agent::protocol::map::{Entry, Lookup, Put, Written};
 use crate::cluster::map::{Write, WriteError};
 
 /// How long a read waits for the first synchronisation.
@@ -51,14 +51,14 @@ impl Service {
         Lookup { item: self.cluster.map().item(key).map(Into::into), synchronized }
     }
 
-    pub(in crate::agent) async fn put(
-        &self,
-        entry: &Entry,
-        is_ephemeral: bool,
-        wanted: Option<&Confirmation>,
-    ) -> Result<Written, Unwritten> {
-        let write = if is_ephemeral { entry.write().ephemeral() } else { entry.write() };
-        self.write([write].into_iter(), wanted).await
+    pub(in crate::agent) async fn put(&self, request: Put) -> Result<Written, Unwritten> {
+        let Put { entry, ephemeral, ttl_ms, wanted } = request;
+        let write = match ttl_ms {
+            Some(ttl) => entry.write().ttl(Duration::from_millis(ttl.get())),
+            None if ephemeral => entry.write().ephemeral(),
+            None => entry.write(),
+        };
+        self.write([write].into_iter(), wanted.as_ref()).await
     }
 
     pub(in crate::agent) async fn delete(

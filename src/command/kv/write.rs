@@ -1,6 +1,7 @@
 //! `rumormill kv put`, and what all writes share.
 
 use std::ffi::OsString;
+use std::num::NonZeroU64;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -18,7 +19,7 @@ use crate::command::local::{Connection, Target, unexpected};
 use crate::command::numbers::counted;
 use crate::command::output::{Output, log_info};
 use crate::command::requirement::{Requirement, outcome};
-use crate::command::{Outcome, payload};
+use crate::command::{Outcome, parse, payload};
 
 /// How long the writes of a request may wait out backpressure.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -36,6 +37,9 @@ pub(super) struct Put {
     /// Bind the value to the life of the node: members hide it when the node fails, leaves or restarts
     #[arg(long)]
     ephemeral: bool,
+    /// Remove the value unless it is put again within this time, such as 10s; implies --ephemeral
+    #[arg(long, value_name = "TIME", value_parser = parse::duration)]
+    ttl: Option<Duration>,
     #[command(flatten)]
     confirming: Confirming,
 }
@@ -68,10 +72,12 @@ impl Confirming {
 }
 
 pub(super) async fn put(target: &Target, put: &Put, output: Output) -> Result<Outcome> {
-    let Put { key, value, file, ephemeral, confirming } = put;
+    let Put { key, value, file, ephemeral, ttl, confirming } = put;
     let wanted = confirming.wanted()?;
     let value = payload::read(value.as_deref(), file.as_deref(), MAX_VALUE)?;
-    let put = map::Put { entry: Entry::new(key, value)?, ephemeral: *ephemeral, wanted };
+    let ttl_ms =
+        ttl.and_then(|ttl| NonZeroU64::new(ttl.as_millis().try_into().unwrap_or(u64::MAX)));
+    let put = map::Put { entry: Entry::new(key, value)?, ephemeral: *ephemeral, ttl_ms, wanted };
     let written = confirming.send(&mut target.connect().await?, &Request::Put(put)).await?;
     report(&written, "written", output)
 }

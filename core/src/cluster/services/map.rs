@@ -26,6 +26,7 @@ mod acknowledging;
 mod clocks;
 mod confirming;
 mod format;
+mod leases;
 mod owners;
 mod reading;
 mod returning;
@@ -48,6 +49,7 @@ pub use writing::{Write, WriteError, WriteId};
 use self::acknowledging::{Askers, acknowledgement};
 use self::clocks::{Clocks, NO_WRITER};
 use self::confirming::Confirmations;
+use self::leases::Leases;
 use self::owners::Owners;
 use self::reading::Reader;
 use self::returning::Returning;
@@ -78,6 +80,7 @@ pub(crate) struct Replication {
     returning: Returning,
     routing: Routing,
     owners: Owners,
+    leases: Leases,
     pub(crate) watches: Watches,
     confirmations: Confirmations,
     askers: Askers,
@@ -107,6 +110,7 @@ impl Replication {
             starting: Starting::new(config, seed.rotate_left(4)),
             returning: Returning::default(),
             routing: Routing::new(seed.rotate_left(12)),
+            leases: Leases::default(),
             watches: Watches::default(),
             confirmations: Confirmations::new(writer),
             askers: Askers::default(),
@@ -140,8 +144,11 @@ impl Replication {
     }
 
     pub(crate) fn write(&mut self, cx: &mut Cx<'_>, write: &Write) -> Result<(), WriteError> {
-        let write = self.admit(cx, write)?;
-        self.request(cx, Request::Write(write));
+        if !write.is_renewal(self.machine()) || cx.standing.is_leaving() {
+            let stamped = self.admit(cx, write)?;
+            self.request(cx, Request::Write(stamped));
+        }
+        self.leases.set(&write.key, cx.now, write.ttl);
         Ok(())
     }
 
@@ -151,15 +158,16 @@ impl Replication {
         write: &Write,
         requirement: &Requirement,
     ) -> Result<WriteId, WriteError> {
-        let (is_stored, write) = (write.is_stored, self.admit(cx, write)?);
+        let stamped = self.admit(cx, write)?;
         let audience = self.confirmations.audience(cx.standing, requirement)?;
         let id = WriteId(self.writes());
-        self.request(cx, Request::Write(write));
+        self.request(cx, Request::Write(stamped));
+        self.leases.set(&write.key, cx.now, write.ttl);
         self.confirmations.start(
             cx,
             Some(id),
             self.writes(),
-            is_stored,
+            write.is_stored,
             audience,
             requirement.timeout,
         );
@@ -328,7 +336,7 @@ impl Replication {
     }
 
     fn request(&mut self, cx: &mut Cx<'_>, request: Request<SocketPeer>) {
-        if let Request::Write(_) = request
+        if let Request::Write(_) | Request::Retract(_) = request
             && let Some(route) = self.routing.poll(cx.view)
         {
             self.step(cx, Event::Request(Request::Route(route)));
@@ -376,6 +384,9 @@ impl Replication {
         let Some(key) = old.or(new).map(reading::key) else { return };
         let was_visible = old.is_some_and(|old| self.owners.is_visible(old));
         self.owners.track(view, old, new);
+        if new.is_some_and(|new| new.owner() != Some(view.id())) {
+            self.leases.remove(key);
+        }
         let is_visible = new.is_some_and(|new| self.owners.is_visible(new));
         self.changes += u64::from(was_visible || is_visible);
         self.watches.on_change(key, was_visible, is_visible);
@@ -401,6 +412,7 @@ impl Service for Replication {
         let deadlines = [
             self.hosted.host.deadline(),
             self.starting.deadline(),
+            self.leases.deadline(),
             self.confirmations.deadline(),
             self.askers.deadline(view.now),
             self.storage.as_ref().and_then(|storage| storage.deadline(view.now)),
@@ -419,6 +431,10 @@ impl Service for Replication {
         if let Some((from, message)) = self.storage.as_mut().and_then(|it| it.pop_deferred(cx.now))
         {
             self.step(cx, Event::Message { from, message });
+        }
+        while let Some(key) = self.leases.pop_expired(cx.now) {
+            self.owners.abandon(&key);
+            self.request(cx, Request::Retract(key));
         }
         self.synchronize(cx);
         self.confirmations.on_timeout(cx);

@@ -124,6 +124,9 @@ pub enum Request<P: Peer> {
     /// Names the members that relay the bulk writes of this node. The others get direct mail.
     #[doc(hidden)]
     Route(Route<P>),
+    /// Deletes the value of a key if this run of the node has written it. Every write that wins over
+    /// that value survives.
+    Retract(String),
 }
 
 /// What the map reports to the application.

@@ -1,5 +1,7 @@
 //! Writes that wait for capacity, and for their confirmation.
 
+use std::time::Duration;
+
 use rumormill_core::SocketPeer;
 use rumormill_core::cluster::map::{Write, WriteError};
 use rumormill_core::cluster::{Recipients, Requirement};
@@ -41,6 +43,12 @@ impl PendingWrite {
     /// failed or left, and drops it after an hour of that. A restarted node is a new one, and must put it again.
     pub fn ephemeral(self) -> Self {
         Self { write: self.write.map(Write::ephemeral), ..self }
+    }
+
+    /// Makes the value [ephemeral](Self::ephemeral), and removes it after this time unless it is put again; see
+    /// [`Write::ttl`].
+    pub fn ttl(self, ttl: Duration) -> Self {
+        Self { write: self.write.map(|write| write.ttl(ttl)), ..self }
     }
 
     /// Waits until these members have the write, for ten seconds by default.

@@ -163,17 +163,23 @@ impl<X: Protocol<ModelPeer>> Protocol<ModelPeer> for Host<X> {
     fn on_request(&mut self, context: &mut Context<'_, ModelPeer, Self>, request: Self::Request) {
         let before = self.map();
         let notices = self.step(context, |map, context| map.on_request(context, recast(&request)));
-        if let Request::Write(write) = request
-            && before.check(&write).is_ok()
-        {
-            let (dot, replica) = (before.next_dot(), before.replica());
-            let stamp = match notices.first() {
-                Some(Notice::Changed { new: Some(entry), .. }) => entry.stamp(),
-                _ => 0,
-            };
-            let after = (replica.seen().clone(), replica.get(write.key.as_bytes()).map(Entry::dot));
-            let (key, is_delete) = (write.key, write.value.is_none());
-            self.writes.push(Version { key, is_delete, stamp, dot, after });
-        }
+        let (dot, replica) = (before.next_dot(), before.replica());
+        let (key, is_delete, stamp) = match request {
+            Request::Write(write) if before.check(&write).is_ok() => {
+                let stamp = match notices.first() {
+                    Some(Notice::Changed { new: Some(entry), .. }) => entry.stamp(),
+                    _ => 0,
+                };
+                (write.key, write.value.is_none(), stamp)
+            }
+            // Whatever its tombstone says, it may take with it only what the node's own write has beaten.
+            Request::Retract(key) if self.map().next_dot() != dot => {
+                let stamp = self.writes.iter().rfind(|it| it.key == key).map_or(0, |it| it.stamp);
+                (key, true, stamp)
+            }
+            _ => return,
+        };
+        let after = (replica.seen().clone(), replica.get(key.as_bytes()).map(Entry::dot));
+        self.writes.push(Version { key, is_delete, stamp, dot, after });
     }
 }

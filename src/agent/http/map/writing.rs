@@ -8,7 +8,7 @@ use crate::agent::http::exchange::{Exchange, Failure, Upload, read};
 use crate::agent::http::response::{Response, json};
 use crate::agent::protocol::confirmation::Kind;
 use crate::agent::protocol::map::import::{self, ImportError};
-use crate::agent::protocol::map::{Entry, Written};
+use crate::agent::protocol::map::{Entry, Put, Written};
 use crate::agent::service::map::Unwritten;
 use crate::cluster::map::{InvalidEntry, MAX_VALUE, Refusal, WriteError};
 
@@ -34,10 +34,10 @@ impl Exchange {
         key: String,
         body: Upload,
     ) -> Result<Response, Failure> {
-        let is_ephemeral = self.query.flag("ephemeral")?;
+        let (ephemeral, ttl_ms) = (self.query.flag("ephemeral")?, self.query.take("ttl_ms")?);
         let wanted = self.query.into_requirement()?;
         let entry = Entry::new(key, read(body, MAX_VALUE).await?)?;
-        Ok(outcome(self.service.put(&entry, is_ephemeral, wanted.as_ref()).await?, Vec::new()))
+        Ok(outcome(self.service.put(Put { entry, ephemeral, ttl_ms, wanted }).await?, Vec::new()))
     }
 
     pub(in crate::agent::http) async fn delete(self, key: &str) -> Result<Response, Failure> {

@@ -90,7 +90,12 @@ mod tests {
     fn every_entry_survives_and_fits_into_the_longest_request() -> Result<()> {
         for byte in [0, b'"', 0xff] {
             let entry = Entry::new("\\".repeat(MAX_KEY), vec![byte; MAX_VALUE])?;
-            let put = Request::Put(Put { entry: entry.clone(), ephemeral: true, wanted: None });
+            let put = Request::Put(Put {
+                entry: entry.clone(),
+                ephemeral: true,
+                ttl_ms: None,
+                wanted: None,
+            });
             let line = serde_json::to_string(&put)?;
             assert!(line.len() <= LONGEST);
             assert!(matches!(serde_json::from_str(&line)?, Request::Put(it) if it.entry == entry));

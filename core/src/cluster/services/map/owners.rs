@@ -85,6 +85,11 @@ impl Owners {
         Some(Write::put(key, value).ephemeral())
     }
 
+    /// Gives up restoring an entry of this node.
+    pub(super) fn abandon(&mut self, key: &str) {
+        self.postponed.remove(key);
+    }
+
     pub(super) fn retry_postponed(&mut self) {
         self.lost.append(&mut self.postponed);
     }

@@ -1,9 +1,11 @@
 //! Puts and deletes.
 
 use alloc::string::String;
+use core::time::Duration;
 
 use bytes::Bytes;
 
+use super::Machine;
 use crate::cluster::SendError;
 use crate::cluster::view::View;
 use crate::protocols::map::{self, Entry, InvalidEntry, Refusal};
@@ -12,10 +14,11 @@ use crate::protocols::map::{self, Entry, InvalidEntry, Refusal};
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[must_use]
 pub struct Write {
-    key: String,
+    pub(super) key: String,
     value: Option<Bytes>,
     pub(super) is_ephemeral: bool,
     pub(super) is_stored: bool,
+    pub(super) ttl: Option<Duration>,
 }
 
 impl Write {
@@ -26,13 +29,20 @@ impl Write {
 
     /// Deletes a key, whether this node has it or not.
     pub fn delete(key: impl Into<String>) -> Self {
-        Self { key: key.into(), value: None, is_ephemeral: false, is_stored: false }
+        Self { key: key.into(), value: None, is_ephemeral: false, is_stored: false, ttl: None }
     }
 
     /// Binds the value to the life of this node. A member hides it while it lists this node as
     /// failed or left, and drops it after an hour of that. A restarted node is a new one.
     pub fn ephemeral(self) -> Self {
         Self { is_ephemeral: self.value.is_some(), ..self }
+    }
+
+    /// Makes the value [ephemeral](Self::ephemeral), and removes it after this time unless it is put again. An
+    /// unconfirmed renewal with the same value sends nothing. Unlike a delete, the expiry spares every write that wins
+    /// over the value, even one that has not arrived yet.
+    pub fn ttl(self, ttl: Duration) -> Self {
+        Self { ttl: self.value.is_some().then_some(ttl), ..self.ephemeral() }
     }
 
     /// Lets a [confirmation](crate::cluster::Endpoint::map_write_confirmed) count a member, this one too, only when
@@ -49,6 +59,13 @@ impl Write {
     pub fn validate(&self) -> Result<u64, InvalidEntry> {
         Entry::validate(&self.key, self.value.as_deref().unwrap_or_default())?;
         Ok(self.value.as_ref().map_or(0, |value| Entry::size_of(self.key.len(), value.len())))
+    }
+
+    /// Whether it would change only the time to live of an entry of this node.
+    pub(super) fn is_renewal(&self, map: &Machine) -> bool {
+        let is_same =
+            |held: &Entry| held.owner().is_some() && held.value() == self.value.as_deref();
+        self.ttl.is_some() && map.own_value(&self.key).is_some_and(is_same)
     }
 
     pub(super) fn stamped(&self, view: &View) -> map::Write {

@@ -25,6 +25,13 @@ pub(super) const BUGS: &[Bug] = &[
         wrong: "",
     },
     Bug {
+        name: "retracts_by_a_delete",
+        thought: "a value that expires can simply be deleted",
+        file: MAP,
+        right: "self.issue(context, &Write::new(key, None, stamp), stamp);",
+        wrong: "self.write(context, &Write::new(key, None, stamp));",
+    },
+    Bug {
         name: "keeps_its_entry_in_a_tie",
         thought: "an entry is replaced only by one with a greater stamp",
         file: MAP,

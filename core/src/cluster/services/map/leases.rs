@@ -1,0 +1,39 @@
+//! When the entries of this node that have a time to live expire. Other members know them only as ephemeral.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use core::time::Duration;
+
+#[derive(Default)]
+pub(super) struct Leases {
+    by_key: BTreeMap<String, Duration>,
+    by_deadline: BTreeSet<(Duration, String)>,
+}
+
+impl Leases {
+    /// Replaces the lease of a key.
+    pub(super) fn set(&mut self, key: &str, now: Duration, ttl: Option<Duration>) {
+        self.remove(key);
+        if let Some(deadline) = ttl.map(|ttl| now.saturating_add(ttl)) {
+            self.by_key.insert(key.into(), deadline);
+            self.by_deadline.insert((deadline, key.into()));
+        }
+    }
+
+    pub(super) fn remove(&mut self, key: &str) {
+        if let Some((key, deadline)) = self.by_key.remove_entry(key) {
+            self.by_deadline.remove(&(deadline, key));
+        }
+    }
+
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.by_deadline.first().map(|(deadline, _)| *deadline)
+    }
+
+    pub(super) fn pop_expired(&mut self, now: Duration) -> Option<String> {
+        self.deadline().filter(|deadline| *deadline <= now)?;
+        let (_, key) = self.by_deadline.pop_first()?;
+        self.by_key.remove(&key);
+        Some(key)
+    }
+}
