@@ -8,6 +8,7 @@ mod map;
 mod members;
 mod messages;
 mod metrics;
+mod problem;
 mod queries;
 mod query;
 mod response;

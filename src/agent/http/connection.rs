@@ -1,6 +1,7 @@
-//! One HTTP connection, which serves one request.
+//! One HTTP connection. It is kept alive if a slot for that is free. Otherwise the response says that it is the last, so no
+//! request is lost to an eviction.
 //!
-//! A client is too slow if its head takes longer than the idle timeout, or if its body makes no progress for so long. The
+//! A client is too slow if its first head takes longer than the idle timeout, or if its body makes no progress for so long. The
 //! time that the node takes does not count.
 //!
 //! A reader gets much longer, unless slots are scarce. TCP shows its progress only when it has emptied a good part of its
@@ -9,31 +10,35 @@
 //! The end of the input does not tell whether the client has gone, or has closed only its writing half. It ends an endless
 //! stream. Any other request is answered, and a write then fails if the client has gone.
 
+mod phase;
+
 use std::convert::Infallible;
 use std::future::pending;
 use std::io::{self, IoSlice};
 use std::mem;
 use std::net::SocketAddr;
 use std::pin::Pin;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use hyper::StatusCode;
-use hyper::body::Incoming;
+use hyper::body::{Body, Incoming};
+use hyper::header::{CONNECTION, HeaderValue};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
-use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper::{StatusCode, Version};
+use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf, copy, sink};
 use tokio::sync::watch;
 use tokio::time::{Instant, Sleep, sleep, timeout};
 
 use super::exchange::Upload;
 use super::guard::{Grant, Guard};
+use super::problem;
 use super::response::{Response, text};
 use super::routes::respond;
 use crate::agent::service::slots::Slot;
 use crate::agent::service::{IDLE_TIMEOUT, Service, count_refused, count_slow};
+use phase::{Phase, Tracked, advance};
 
 /// The maximum size of a request head in bytes, and the maximum number of headers.
 const LONGEST_HEAD: usize = 16 << 10;
@@ -50,10 +55,13 @@ const HALF_CLOSED_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a response may make no progress. Our choice: a reader of 8 kB a second takes 4.8 MB meanwhile.
 const STALL_TIMEOUT: Duration = Duration::from_secs(600);
 
+/// How long a connection is kept alive without a request. As in nginx: no usual interval of polling coincides with it.
+const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(75);
+
 /// How far a connection has come.
 #[derive(Default)]
 struct Progress {
-    has_head: AtomicBool,
+    phase: watch::Sender<Phase>,
     /// The grant of an endless stream that has begun.
     endless: watch::Sender<Option<Grant>>,
     input_ended: watch::Sender<bool>,
@@ -78,40 +86,40 @@ pub(super) async fn serve(
 ) {
     let progress = &Progress::default();
     let routes = service_fn(|request: hyper::Request<Incoming>| {
-        progress.has_head.store(true, Relaxed);
+        progress.phase.send_replace(Phase::Busy);
+        let (version, has_body) = (request.version(), !request.body().is_end_stream());
+        let wants_problem = problem::is_accepted(request.headers());
         let request = request.map(|body| Upload::new(body, progress.input_ended.subscribe()));
         async move {
-            let response = tokio::select! {
+            let mut response = tokio::select! {
                 biased;
                 response = respond(request, slot, guard, service) => response,
                 response = progress.give_up() => response,
             };
-            progress.endless.send_replace(response.extensions().get().cloned());
-            Ok::<_, Infallible>(response)
+            if wants_problem {
+                problem::convert(&mut response);
+            }
+            *response.version_mut() = version;
+            progress.begin_response(&mut response, has_body, slot);
+            Ok::<_, Infallible>(
+                response.map(|body| Tracked { body, phase: progress.phase.clone() }),
+            )
         }
     });
     let mut server = http1::Builder::new();
-    server.keep_alive(false).max_buf_size(LONGEST_HEAD).max_headers(MOST_HEADERS);
-    server.timer(TokioTimer::new()).header_read_timeout(IDLE_TIMEOUT);
+    server.header_read_timeout(None).max_buf_size(LONGEST_HEAD).max_headers(MOST_HEADERS);
     let socket = TokioIo::new(Socket { stream: &mut stream, progress, client, slot, stall: None });
-    let evicted = async {
-        slot.evicted().await;
-        if progress.has_head.load(Relaxed) {
-            pending().await
-        }
-    };
     let ended = tokio::select! {
         biased;
         () = progress.revoked() => {
             return tracing::info!("closed the stream of the HTTP client {client}, since its token was replaced");
         }
         ended = server.serve_connection(socket, routes) => ended,
-        () = evicted => return count_slow(),
+        () = progress.unused(slot, service) => return,
     };
     match ended {
         Ok(()) => {}
         Err(error) if error.is_parse() => count_refused(),
-        Err(error) if error.is_timeout() => return count_slow(),
         Err(_broken) => return,
     }
     if slot.linger() {
@@ -120,6 +128,42 @@ pub(super) async fn serve(
 }
 
 impl Progress {
+    /// Decides whether another request may follow. The body of one that has failed may be unread.
+    fn begin_response(&self, response: &mut Response, had_body: bool, slot: &Slot) {
+        let grant = response.extensions_mut().remove::<Grant>();
+        let is_read = !had_body || response.status().is_success();
+        if grant.is_none() && is_read && response.version() == Version::HTTP_11 && slot.keep_alive()
+        {
+            self.phase.send_replace(Phase::Sending);
+        } else {
+            response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+            self.endless.send_replace(grant);
+        }
+    }
+
+    /// Returns when the connection may wait no longer for a request.
+    async fn unused(&self, slot: &Slot, service: &Service) {
+        let mut phases = self.phase.subscribe();
+        loop {
+            let phase = *phases.borrow_and_update();
+            let limit = async {
+                match phase {
+                    Phase::New => {
+                        _ = timeout(IDLE_TIMEOUT, slot.evicted()).await;
+                        count_slow();
+                    }
+                    Phase::Idle => _ = timeout(KEEP_ALIVE_TIMEOUT, service.cluster.closed()).await,
+                    Phase::Busy | Phase::Sending | Phase::Flushing => pending().await,
+                }
+            };
+            tokio::select! {
+                biased;
+                _never_closed = phases.changed() => {}
+                () = limit => return,
+            }
+        }
+    }
+
     /// Returns when an endless stream has lost its permission.
     async fn revoked(&self) {
         let _never_closed = self.endless.subscribe().wait_for(Option::is_some).await.is_ok();
@@ -163,9 +207,10 @@ impl<S: AsyncRead + Unpin> AsyncRead for Socket<'_, S> {
     ) -> Poll<io::Result<()>> {
         let before = buffer.filled().len();
         ready!(Pin::new(&mut *self.stream).poll_read(context, buffer))?;
-        let Progress { has_head, endless, input_ended } = self.progress;
+        let Progress { phase, endless, input_ended } = self.progress;
         let is_endless = endless.borrow().is_some();
-        if buffer.filled().len() > before || !has_head.load(Relaxed) || is_endless {
+        let awaits_head = matches!(*phase.borrow(), Phase::New | Phase::Idle);
+        if buffer.filled().len() > before || awaits_head || is_endless {
             return Poll::Ready(Ok(()));
         }
         input_ended.send_if_modified(|ended| !mem::replace(ended, true));
@@ -205,6 +250,11 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Socket<'_, S> {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if advance(&self.progress.phase, Phase::Flushing, Phase::Idle) {
+            self.slot.release();
+            // The server may now see the end of the input.
+            context.waker().wake_by_ref();
+        }
         Pin::new(&mut *self.stream).poll_flush(context)
     }
 

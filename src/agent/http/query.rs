@@ -56,8 +56,9 @@ impl Query {
     /// A parameter without a value is true.
     pub(super) fn flag(&mut self, name: &'static str) -> Result<bool, BadUrl> {
         match self.take::<String>(name)?.as_deref() {
-            None | Some("false") => Ok(false),
-            Some("" | "true") => Ok(true),
+            None => Ok(false),
+            Some(value) if value.eq_ignore_ascii_case("false") => Ok(false),
+            Some(value) if value.is_empty() || value.eq_ignore_ascii_case("true") => Ok(true),
             Some(other) => Err(BadUrl::Choice(name, other.into(), "true or false".into())),
         }
     }
@@ -129,6 +130,12 @@ mod tests {
             let mut query = Query::parse(&format!("all&prefix={}", encoded.replace("%20", "+")))?;
             prop_assert_eq!((query.take("prefix")?, query.flag("all")?), (Some(value), true));
             query.finish()?;
+        }
+
+        #[test]
+        fn a_boolean_has_any_letter_case(value in "[tT][rR][uU][eE]|[fF][aA][lL][sS][eE]") {
+            let query = format!("all={value}");
+            prop_assert_eq!(Query::parse(&query)?.flag("all")?, value.len() == 4);
         }
 
         #[test]

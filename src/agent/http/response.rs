@@ -32,6 +32,10 @@ pub(super) struct Batches(mpsc::Receiver<String>);
 
 pub(super) type Response = hyper::Response<Body>;
 
+/// The text of an error, among the extensions of its response.
+#[derive(Clone)]
+pub(super) struct Detail(pub(super) String);
+
 pub(super) fn json(document: &impl Serialize) -> Response {
     content(JSON, line(document))
 }
@@ -39,6 +43,9 @@ pub(super) fn json(document: &impl Serialize) -> Response {
 pub(super) fn text(status: StatusCode, text: &str) -> Response {
     let mut response = content("text/plain; charset=utf-8", format!("{text}\n"));
     *response.status_mut() = status;
+    if !status.is_success() {
+        response.extensions_mut().insert(Detail(text.into()));
+    }
     response
 }
 

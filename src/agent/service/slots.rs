@@ -1,7 +1,8 @@
 //! The limits on the clients of a server.
 //!
 //! A connection begins in one of a few slots for new clients. A request that can take long moves it to a slot of its own
-//! kind, or is refused. So streams crowd out no operation, and neither crowds out a health probe.
+//! kind, or is refused. So streams crowd out no operation, and neither crowds out a health probe. A connection that
+//! is kept alive has a further slot, and only that one between its requests.
 
 use std::future::pending;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -21,6 +22,9 @@ const OPERATIONS: usize = 128;
 
 /// The slots of a server for connections that are answered, and wait for their clients to close.
 const CLOSING: usize = 64;
+
+/// The slots of a server for connections that are kept alive. They borrow the file descriptors that streams do not use.
+const KEPT: usize = 128;
 
 /// The slots for streams. The servers of a process share them, as they share its file descriptors.
 const STREAMS: u64 = 2048;
@@ -72,11 +76,13 @@ struct Pools {
     arrivals: Arc<Semaphore>,
     operations: Arc<Semaphore>,
     closing: Arc<Semaphore>,
+    kept: Arc<Semaphore>,
 }
 
 /// The slot of one connection.
 pub(in crate::agent) struct Slot {
     permit: Mutex<Permit>,
+    kept: Mutex<Option<OwnedSemaphorePermit>>,
     pools: Pools,
     is_crowded: watch::Receiver<bool>,
     end_of_grace: Instant,
@@ -87,6 +93,7 @@ enum Permit {
     Operation { _held: OwnedSemaphorePermit },
     Stream { _held: StreamPermit },
     Closing { _held: OwnedSemaphorePermit },
+    Kept,
 }
 
 struct StreamPermit;
@@ -94,9 +101,9 @@ struct StreamPermit;
 impl Slots {
     /// A new client is not [evicted](Slot::evicted) within `grace`.
     pub(in crate::agent) fn new(grace: Duration) -> Self {
-        let [arrivals, operations, closing] =
-            [ARRIVALS, OPERATIONS, CLOSING].map(Semaphore::new).map(Arc::new);
-        let pools = Pools { arrivals, operations, closing };
+        let [arrivals, operations, closing, kept] =
+            [ARRIVALS, OPERATIONS, CLOSING, KEPT].map(Semaphore::new).map(Arc::new);
+        let pools = Pools { arrivals, operations, closing, kept };
         Self { pools, is_crowded: watch::Sender::new(false), grace }
     }
 
@@ -108,6 +115,7 @@ impl Slots {
         self.is_crowded.send_replace(false);
         Slot {
             permit: Mutex::new(Permit::Arrival { _held: held }),
+            kept: Mutex::default(),
             pools: self.pools.clone(),
             is_crowded: self.is_crowded.subscribe(),
             end_of_grace: Instant::now() + self.grace,
@@ -125,18 +133,39 @@ impl Slot {
     pub(in crate::agent) fn admit(&self, kind: Kind) -> Result<(), Full> {
         let mut permit = lock(&self.permit);
         *permit = match (kind, &*permit) {
-            (Kind::Operation, Permit::Arrival { .. }) => {
+            (Kind::Operation, Permit::Arrival { .. } | Permit::Kept) => {
                 let held = Arc::clone(&self.pools.operations).try_acquire_owned();
                 Permit::Operation { _held: held.or(Err(Full::Operations))? }
             }
-            (Kind::Stream, _) => Permit::Stream { _held: StreamPermit::acquire()? },
+            (Kind::Stream, _) => {
+                let held = StreamPermit::acquire()?;
+                *lock(&self.kept) = None;
+                Permit::Stream { _held: held }
+            }
             _ => return Ok(()),
         };
         Ok(())
     }
 
-    /// Frees the slot of a request that is answered. Returns whether the connection may stay open.
+    /// Reserves a slot for the time after this request. Returns whether the connection may be kept alive.
+    pub(in crate::agent) fn keep_alive(&self) -> bool {
+        let borrowed = (KEPT - self.pools.kept.available_permits()) as u64;
+        if OPEN_STREAMS.load(Relaxed) + borrowed >= stream_limit(descriptor_limit()) {
+            return false;
+        }
+        let mut kept = lock(&self.kept);
+        *kept = kept.take().or_else(|| Arc::clone(&self.pools.kept).try_acquire_owned().ok());
+        kept.is_some()
+    }
+
+    /// Frees the slot of an answered request whose connection is [kept alive](Self::keep_alive).
+    pub(in crate::agent) fn release(&self) {
+        *lock(&self.permit) = Permit::Kept;
+    }
+
+    /// Frees the slots of a connection after its last response. Returns whether the connection may stay open.
     pub(in crate::agent) fn linger(&self) -> bool {
+        *lock(&self.kept) = None;
         let held = Arc::clone(&self.pools.closing).try_acquire_owned();
         held.map(|held| *lock(&self.permit) = Permit::Closing { _held: held }).is_ok()
     }
@@ -147,6 +176,7 @@ impl Slot {
             Permit::Arrival { .. } => self.pools.arrivals.available_permits() < ARRIVALS / 4,
             Permit::Operation { .. } => self.pools.operations.available_permits() < OPERATIONS / 4,
             Permit::Closing { .. } => self.pools.closing.available_permits() < CLOSING / 4,
+            Permit::Kept => self.pools.kept.available_permits() < KEPT / 4,
             Permit::Stream { .. } => {
                 OPEN_STREAMS.load(Relaxed) > stream_limit(descriptor_limit()) * 3 / 4
             }

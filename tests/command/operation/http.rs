@@ -56,7 +56,9 @@ fn raw(site: &str, request: &[u8]) -> String {
 /// The status code, the head and the body of the response to a request with these headers.
 pub(super) fn ask(site: &str, request: &str, headers: &str, body: &str) -> (u16, String, String) {
     let length = body.len();
-    let head = format!("{request} HTTP/1.1\r\n{headers}Content-Length: {length}\r\n\r\n{body}");
+    let head = format!(
+        "{request} HTTP/1.1\r\n{headers}Connection: close\r\nContent-Length: {length}\r\n\r\n{body}"
+    );
     let response = raw(site, head.as_bytes());
     let (head, body) = response.split_once("\r\n\r\n").unwrap_or((&response, ""));
     let code = head.split(' ').nth(1).and_then(|code| code.parse().ok()).unwrap_or_default();

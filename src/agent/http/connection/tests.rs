@@ -1,8 +1,11 @@
 //! The paused clock advances whenever the runtime is idle.
 
+mod keep_alive;
+
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
+use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 use tokio::time::Instant;
 

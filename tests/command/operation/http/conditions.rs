@@ -56,7 +56,7 @@ fn a_health_check_in_http_1_0_needs_no_host() {
         ("HEAD /ready HTTP/1.0", "HTTP/1.0 200"),
         ("PUT /kv/a HTTP/1.0", "HTTP/1.0 401"),
         ("GET /live HTTP/1.0\r\nHost: other.example", "HTTP/1.0 421"),
-        ("GET /live HTTP/1.1", "HTTP/1.1 400"),
+        ("GET /live HTTP/1.1\r\nConnection: close", "HTTP/1.1 400"),
     ] {
         let response = raw(&site, format!("{request}\r\n\r\n").as_bytes());
         assert!(response.starts_with(status), "{request}: {response}");
