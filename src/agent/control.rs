@@ -19,18 +19,19 @@ use tokio::task::JoinHandle;
 use tokio::time::{error::Elapsed, sleep, timeout};
 
 use super::protocol::Answer;
-use super::protocol::events::{Encoder, Record};
+use super::protocol::events::Record;
 use super::protocol::map::{Delete, Import, Prefix};
 use super::protocol::request::{LONGEST, Request, Rotate};
 use super::protocol::status::{Member, Status};
 use super::service::accept::back_off;
+use super::service::events::batch;
 use super::service::queries::Asked;
 use super::service::slots::{Kind, Slot, Slots};
 use super::service::stream::Framing;
 use super::service::subscription::Deliveries;
 use super::service::throttle::Throttle;
 use super::service::{IDLE_TIMEOUT, Result, Service, count_refused, count_slow};
-use crate::cluster::{Cluster, Event, Events, ForgetError, Rotation, RotationError};
+use crate::cluster::{Cluster, ForgetError, Rotation, RotationError};
 use crate::node::KeyRing;
 use socket::{Socket, SocketError};
 
@@ -39,9 +40,6 @@ const GRACE: Duration = Duration::from_secs(2);
 
 /// How often the node checks that a waiting client is still connected, and that the socket file still exists.
 const BETWEEN_CHECKS: Duration = Duration::from_secs(1);
-
-/// Events are written in batches of about this number of bytes.
-const BATCH: usize = 1 << 16;
 
 /// A control socket that is being served. Dropping this handle does not stop it.
 #[derive(Debug)]
@@ -207,15 +205,9 @@ impl Client {
         while let Some(event) = self.while_open("events", events.next()).await? {
             let Some(event) = event else { return self.write(&Record::End(json!({}))).await };
             service.turn().await;
-            match batch(&service.cluster, event, &mut events) {
+            match batch(&service.cluster, event, &mut events, Framing::LINES) {
                 Ok(lines) => self.write_line(lines.as_bytes()).await?,
-                Err(lost) => {
-                    count_slow();
-                    let reason = format!(
-                        "at least {lost} events were lost because they were read too slowly"
-                    );
-                    return self.write(&Answer::<Status>::Error(reason)).await;
-                }
+                Err(lost) => return self.write(&Answer::<Status>::Error(lost.to_string())).await,
             }
         }
         Ok(())
@@ -279,11 +271,7 @@ async fn answer(service: &Service, request: Request) -> Result<Reply> {
         Request::Members(_) => Answer::Members(service.members()),
         Request::Status(_) => Answer::Status(service.status()),
         Request::Send(mut payload) => match payload.wanted.take() {
-            Some(wanted) => {
-                let _slot = service.admit_sender()?;
-                let (proof, _) = wanted.send(&service.cluster, payload.message()?).await?;
-                Answer::Proven(proof)
-            }
+            Some(wanted) => Answer::Proven(service.send(payload.message()?, &wanted).await?),
             None => Answer::Sent(service.broadcast(payload.message()?).await?),
         },
         Request::Keys(_) => Answer::Keys(service.cluster.list_keys().await?.into()),
@@ -347,20 +335,6 @@ async fn rotate(cluster: &Cluster, request: Rotate) -> Result<Rotation> {
     })
 }
 
-/// Encodes an event and those queued behind it, or returns the number of events that the stream has dropped.
-fn batch(cluster: &Cluster, first: Event, events: &mut Events) -> Result<String, u64> {
-    let (encoder, mut lines, mut next) = (Encoder::new(cluster), String::new(), Some(first));
-    while let Some(event) = next {
-        match event {
-            Event::Lagged(lost) => return Err(lost),
-            Event::Missed { first, last, lagged: true, .. } => return Err(last - first + 1),
-            _ => lines.extend(encoder.record(&event).as_ref().map(Record::line)),
-        }
-        next = if lines.len() < BATCH { events.try_next() } else { None };
-    }
-    Ok(lines)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -377,7 +351,10 @@ mod tests {
             assert_eq!(sender.send(vec![0; MAX_MESSAGE]).await?.reach().have, 2);
         }
         let first = events.next().await.expect("the node runs");
-        assert_eq!(batch(&watched, first, &mut events).err(), Some(2));
+        assert_eq!(
+            batch(&watched, first, &mut events, Framing::LINES).err().map(|it| it.0),
+            Some(2)
+        );
         Ok(())
     }
 

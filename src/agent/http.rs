@@ -2,12 +2,14 @@
 
 mod conditions;
 mod connection;
+mod dispatch;
 mod exchange;
 pub(super) mod guard;
 mod map;
 mod members;
 mod messages;
 mod metrics;
+mod monitoring;
 mod problem;
 mod queries;
 mod query;

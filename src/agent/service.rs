@@ -2,11 +2,12 @@
 
 pub(super) mod accept;
 mod contact;
+pub(super) mod events;
 pub(super) mod export;
 pub(super) mod map;
-#[cfg(unix)]
 mod monitoring;
 pub(super) mod queries;
+mod responding;
 pub(super) mod slots;
 pub(super) mod stream;
 pub(super) mod subscription;
@@ -25,9 +26,11 @@ use tokio::task::yield_now;
 
 use super::prediction::Prediction;
 use super::protocol::Sent;
+use super::protocol::confirmation::{Confirmation, Proof};
 use super::protocol::status::{Member, Message, Obstacle, Protocol, Services, Status, Totals, now};
 use super::protocol::text::beginning;
 use crate::cluster::{self, Cluster, Encryption, ForwardSecrecy, Metrics, NotReady, RecentMessage};
+use responding::OpenQueries;
 use watch::Feeds;
 
 /// How many clients of a server may wait with a message or a write. Its other slots for operations remain for reads.
@@ -53,6 +56,7 @@ pub(super) struct Service {
     senders: Arc<Semaphore>,
     turns: Arc<Semaphore>,
     feeds: Arc<Feeds>,
+    open_queries: Arc<Mutex<OpenQueries>>,
 }
 
 pub(super) fn count_slow() {
@@ -74,7 +78,13 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 impl Service {
     pub(super) fn new(cluster: &Cluster) -> Self {
         let [senders, turns] = [SENDERS, 1].map(Semaphore::new).map(Arc::new);
-        Self { cluster: cluster.weak_clone(), senders, turns, feeds: Arc::default() }
+        Self {
+            cluster: cluster.weak_clone(),
+            senders,
+            turns,
+            feeds: Arc::default(),
+            open_queries: Arc::default(),
+        }
     }
 
     /// Waits until a stream may encode a batch. Streams queue here instead of in the runtime, so another request waits for
@@ -100,6 +110,12 @@ impl Service {
             sequence,
             neighbors: self.cluster.links().len(),
         })
+    }
+
+    /// Broadcasts a message, and waits for its outcome.
+    pub(super) async fn send(&self, message: Bytes, wanted: &Confirmation) -> Result<Proof> {
+        let _slot = self.admit_sender()?;
+        Ok(wanted.send(&self.cluster, message).await?.0)
     }
 
     pub(super) fn members(&self) -> Vec<Member> {

@@ -31,11 +31,11 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf, copy, sink};
 use tokio::sync::watch;
 use tokio::time::{Instant, Sleep, sleep, timeout};
 
+use super::dispatch::respond;
 use super::exchange::Upload;
 use super::guard::{Grant, Guard};
 use super::problem;
 use super::response::{Response, text};
-use super::routes::respond;
 use crate::agent::service::slots::Slot;
 use crate::agent::service::{IDLE_TIMEOUT, Service, count_refused, count_slow};
 use phase::{Phase, Tracked, advance};

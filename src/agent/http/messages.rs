@@ -3,14 +3,15 @@
 use std::time::Duration;
 
 use hyper::StatusCode;
+use serde::Serialize;
 use tokio::time::timeout;
 
 use super::exchange::{Exchange, Failure, Upload, read};
-use super::response::{EVENTS, Response, json, stream};
-use crate::agent::protocol::confirmation::Kind;
+use super::query::Query;
+use super::response::{EVENTS, Response, confirmed, json, stream};
+use crate::agent::protocol::confirmation::{Confirmation, Kind, Proof};
 use crate::agent::protocol::request::Payload;
 use crate::agent::protocol::topics::Publish;
-use crate::agent::service::Service;
 use crate::agent::service::stream::Framing;
 use crate::cluster::{MAX_MESSAGE, SendError, ServiceError};
 use crate::subject::Subject;
@@ -18,28 +19,69 @@ use crate::subject::Subject;
 /// How long a broadcast waits for capacity: more than the default stall timeout.
 const SEND_TIMEOUT: Duration = Duration::from_secs(8);
 
-/// This route was released ignoring parameters, so it takes no [`Exchange`].
-pub(super) async fn broadcast(service: &Service, body: Upload) -> Result<Response, Failure> {
-    let message = read(body, MAX_MESSAGE).await?;
-    if message.is_empty() {
-        return Err(Failure::invalid("the message is empty; nothing was sent"));
+/// The parameters of a broadcast. That route was released ignoring all, so it still ignores the others.
+const BROADCAST: [&str; 9] =
+    ["all", "at_least", "doubt", "processed", "share", "stored", "tag", "trust_list", "within_ms"];
+
+/// The response to a confirmed broadcast. It has all fields of an unconfirmed one.
+#[derive(Serialize)]
+struct Confirmed<'a> {
+    #[serde(flatten)]
+    proof: &'a Proof,
+    neighbors: usize,
+}
+
+pub(super) fn is_broadcast_parameter(name: &str) -> bool {
+    BROADCAST.contains(&name)
+}
+
+fn broadcast_requirement(mut query: Query) -> Result<Option<Confirmation>, Failure> {
+    let (doubt, processed) = (query.take("doubt")?, query.flag("processed")?);
+    let implied =
+        (doubt.is_some() || processed).then(|| Confirmation::of_all(Confirmation::WITHIN));
+    let wanted = query.into_requirement()?.or(implied);
+    Ok(wanted.map(|wanted| Confirmation { doubt: doubt.unwrap_or(0.0), processed, ..wanted }))
+}
+
+/// Refuses a requirement that no message can have.
+fn check(wanted: &Confirmation) -> Result<(), Failure> {
+    if wanted.stored {
+        return Err(Failure::invalid("a message is not stored; leave `stored` out"));
     }
-    let sent = timeout(SEND_TIMEOUT, service.broadcast(message)).await;
-    let sent = sent.unwrap_or_else(|_| Err(SendError::Blocked.into()));
-    Ok(json(&sent.map_err(Failure::unavailable)?))
+    wanted.wanted().in_ticks(Duration::from_millis(1)).map(drop).map_err(Failure::invalid)
 }
 
 impl Exchange {
+    pub(super) async fn broadcast(self, body: Upload) -> Result<Response, Failure> {
+        let (wanted, service) = (broadcast_requirement(self.query)?, self.service);
+        let message = read(body, MAX_MESSAGE).await?;
+        if message.is_empty() {
+            return Err(Failure::invalid("the message is empty; nothing was sent"));
+        }
+        let Some(wanted) = wanted else {
+            let sent = timeout(SEND_TIMEOUT, service.broadcast(message)).await;
+            let sent = sent.unwrap_or_else(|_| Err(SendError::Blocked.into()));
+            return Ok(json(&sent.map_err(Failure::unavailable)?));
+        };
+        check(&wanted)?;
+        if service.cluster.config().overlay.is_some() {
+            return Err(Failure::invalid(SendError::Overlay));
+        }
+        let proof = &service.send(message, &wanted).await.map_err(Failure::unavailable)?;
+        Ok(confirmed(&Confirmed { proof, neighbors: service.cluster.links().len() }, Some(proof)))
+    }
+
+    /// Server-sent events.
+    pub(super) fn events(self) -> Result<Response, Failure> {
+        self.query.finish()?;
+        Ok(stream(EVENTS, self.service.events(), self.service))
+    }
+
     /// A requirement that is not met is an error status, with the same document.
     pub(super) async fn publish(self, topic: String, body: Upload) -> Result<Response, Failure> {
         Subject::new(&topic).map_err(Failure::invalid)?;
         let wanted = self.query.into_requirement()?;
-        if let Some(wanted) = &wanted {
-            if wanted.stored {
-                return Err(Failure::invalid("a message is not stored; leave `stored` out"));
-            }
-            wanted.wanted().in_ticks(Duration::from_millis(1)).map_err(Failure::invalid)?;
-        }
+        wanted.as_ref().map_or(Ok(()), check)?;
         match self.service.cluster.config() {
             config if config.overlay.is_some() => return Err(ServiceError::Overlay.into()),
             config if config.client => return Err(ServiceError::Client.into()),

@@ -1,7 +1,10 @@
 //! Queries and statistics over HTTP.
 
+use hyper::StatusCode;
+use serde_json::json;
+
 use super::exchange::{Exchange, Failure, Upload, read};
-use super::response::{JSON, Response, json, stream};
+use super::response::{EVENTS, JSON, Response, json, stream};
 use crate::agent::protocol::data::Data;
 use crate::agent::protocol::gauges::Collect;
 use crate::agent::protocol::line;
@@ -26,6 +29,32 @@ impl Exchange {
         let asked = Some(self.service.query(Query { name, payload, to }).await?);
         let unsent = Some("{\"replies\":[\n".into());
         Ok(stream(JSON, Document { asked, unsent, members: 0, answered: 0 }, self.service))
+    }
+
+    /// Server-sent events.
+    pub(super) fn respond(self, name: &str) -> Result<Response, Failure> {
+        self.query.finish()?;
+        let Some(queries) = self.service.respond(name)? else {
+            let reason = format!(
+                "the query `{name}` has a handler on this node, a configured one or another client; stop that, or choose \
+                 another name"
+            );
+            return Err(Failure(StatusCode::CONFLICT, reason));
+        };
+        Ok(stream(EVENTS, queries, self.service))
+    }
+
+    pub(super) async fn reply(mut self, id: &str, body: Upload) -> Result<Response, Failure> {
+        let is_error = self.query.flag("error")?;
+        self.query.finish()?;
+        let body = read(body, MAX_MESSAGE).await?;
+        let reply = if is_error { Err(String::from_utf8_lossy(&body).into()) } else { Ok(body) };
+        if !self.service.reply(id, reply) {
+            let reason =
+                "no such query is open: it is answered, has timed out, or its stream has ended";
+            return Err(Failure(StatusCode::NOT_FOUND, reason.into()));
+        }
+        Ok(json(&json!({})))
     }
 
     pub(super) async fn stats(mut self, name: String) -> Result<Response, Failure> {

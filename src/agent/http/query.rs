@@ -36,13 +36,19 @@ pub(super) fn decode(text: &str) -> Result<String, BadUrl> {
 }
 
 impl Query {
-    /// As in a form, `+` is a space.
     pub(super) fn parse(query: &str) -> Result<Self, BadUrl> {
+        Self::parse_only(query, |_| true)
+    }
+
+    /// Ignores the parameters with other names. As in a form, `+` is a space.
+    pub(super) fn parse_only(query: &str, is_known: fn(&str) -> bool) -> Result<Self, BadUrl> {
         let query = query.replace('+', " ");
-        let pairs = query.split('&').filter(|pair| !pair.is_empty()).map(|pair| {
-            let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-            Ok((decode(name)?, decode(value)?))
-        });
+        let pairs = query
+            .split('&')
+            .filter(|pair| !pair.is_empty())
+            .map(|pair| pair.split_once('=').unwrap_or((pair, "")))
+            .filter(|(name, _)| is_known(&percent_decode_str(name).decode_utf8_lossy()))
+            .map(|(name, value)| Ok((decode(name)?, decode(value)?)));
         Ok(Self { rest: pairs.collect::<Result<_, _>>()?, known: BTreeSet::new() })
     }
 

@@ -14,6 +14,7 @@ use serde::Serialize;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
+use crate::agent::protocol::confirmation::{Kind, Proof};
 use crate::agent::protocol::line;
 use crate::agent::service::Service;
 use crate::agent::service::stream::Source;
@@ -38,6 +39,15 @@ pub(super) struct Detail(pub(super) String);
 
 pub(super) fn json(document: &impl Serialize) -> Response {
     content(JSON, line(document))
+}
+
+/// A requirement that is not met is an error status, with the same document.
+pub(super) fn confirmed(document: &impl Serialize, proof: Option<&Proof>) -> Response {
+    let mut response = json(document);
+    if proof.is_some_and(|proof| proof.outcome != Kind::Met) {
+        *response.status_mut() = StatusCode::GATEWAY_TIMEOUT;
+    }
+    response
 }
 
 pub(super) fn text(status: StatusCode, text: &str) -> Response {

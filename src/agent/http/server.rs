@@ -68,7 +68,7 @@ pub enum HttpError {
 }
 
 /// Serves the status page, health probes, metrics, the members, messages, the map, topics, queries and statistics until the
-/// node stops. On a loopback address, any local user can read the map, and subscribe to topics, unless the options
+/// node stops. On a loopback address, any local user can read the map, broadcasts and topics, unless the options
 /// [require the token](HttpOptions::require_token).
 ///
 /// The limit of open files should be at least 2,560. A lower one allows fewer watchers and subscribers.

@@ -1,6 +1,5 @@
 //! Reads and writes of the replicated map for clients.
 
-#[cfg(unix)]
 mod prefix;
 
 use std::time::Duration;

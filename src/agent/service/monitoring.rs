@@ -1,11 +1,15 @@
 //! The tags and gauges of the node for clients.
 
 use std::collections::BTreeMap;
+use std::sync::Mutex;
 
-use super::{Result, Service};
+use super::{Result, Service, lock};
 use crate::agent::protocol::request::Edit;
 use crate::cluster::Config;
 use crate::subject::Subject;
+
+/// An edit replaces all tags, so one of two concurrent edits would be lost.
+static EDITING: Mutex<()> = Mutex::new(());
 
 impl Service {
     /// Makes all changes or none, and returns the tags.
@@ -13,6 +17,7 @@ impl Service {
         &self,
         edit: Edit<String>,
     ) -> Result<BTreeMap<String, String>> {
+        let _alone = lock(&EDITING);
         let Config { name, tags: before, value, overlay, .. } = self.cluster.config();
         if overlay.is_some() {
             return Err("tags are part of the member list, which an overlay does not have".into());

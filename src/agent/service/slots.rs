@@ -46,6 +46,8 @@ pub(in crate::agent) enum Kind {
     Operation,
     /// It lasts until the client disconnects.
     Stream,
+    /// An operation for which all others may be waiting, so it can also take the slot of a stream.
+    Reply,
 }
 
 /// The limit that a request would exceed.
@@ -133,9 +135,14 @@ impl Slot {
     pub(in crate::agent) fn admit(&self, kind: Kind) -> Result<(), Full> {
         let mut permit = lock(&self.permit);
         *permit = match (kind, &*permit) {
-            (Kind::Operation, Permit::Arrival { .. } | Permit::Kept) => {
-                let held = Arc::clone(&self.pools.operations).try_acquire_owned();
-                Permit::Operation { _held: held.or(Err(Full::Operations))? }
+            (Kind::Operation | Kind::Reply, Permit::Arrival { .. } | Permit::Kept) => {
+                match Arc::clone(&self.pools.operations).try_acquire_owned() {
+                    Ok(held) => Permit::Operation { _held: held },
+                    Err(_) if kind == Kind::Reply => {
+                        Permit::Stream { _held: StreamPermit::acquire()? }
+                    }
+                    Err(_) => return Err(Full::Operations),
+                }
             }
             (Kind::Stream, _) => {
                 let held = StreamPermit::acquire()?;

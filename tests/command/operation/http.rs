@@ -165,7 +165,7 @@ fn a_required_token_guards_all_but_the_probes_on_the_loopback() {
     let nodes = Nodes::of("required-token");
     let (_node, _, site) = server(&nodes, &["--http-require-token", "--expected-size", "1"]);
     for path in
-        "/ /metrics /status /updates /members /kv /kv/a /watch /export /subscribe/a /stats/a"
+        "/ /metrics /status /updates /members /kv /kv/a /watch /export /subscribe/a /stats/a /events /tags /gauges"
             .split(' ')
     {
         assert_eq!(get(&site, path).0, 401, "{path}");

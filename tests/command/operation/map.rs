@@ -80,6 +80,16 @@ fn binary() -> Vec<u8> {
 }
 
 #[test]
+fn a_key_with_a_ttl_is_ephemeral_and_expires() {
+    let nodes = Nodes::of("kv-ttl");
+    let [a, b] = nodes.pair(&[], &[]);
+    a.ok("put web up --ttl 1h --all");
+    assert!(b.ok("get web --json").contains("owner"));
+    a.ok("put web up --ttl 1ms");
+    nodes.wait_for(&b.at, "the expiry", |status| status["map"]["keys"] == 0);
+}
+
+#[test]
 fn a_confirmed_write_is_read_on_another_node() {
     let nodes = Nodes::of("kv-writes");
     let [a, b] = nodes.pair(&[], &["--tag", "role=web"]);

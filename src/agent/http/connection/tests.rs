@@ -1,6 +1,8 @@
 //! The paused clock advances whenever the runtime is idle.
 
+mod description;
 mod keep_alive;
+mod participants;
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
@@ -53,6 +55,22 @@ impl Server {
         let headers = format!("Authorization: Bearer {TOKEN}\r\nContent-Length: {length}");
         client.write_all(format!("{request} HTTP/1.0\r\n{headers}\r\n\r\n").as_bytes()).await?;
         Ok(client)
+    }
+
+    /// The status and the body of the response to a request.
+    async fn call(&self, request: &str, body: &str) -> Result<(u16, String)> {
+        let mut client = self.begin(request, body.len()).await?;
+        client.write_all(body.as_bytes()).await?;
+        let response = timeout(STALL_TIMEOUT, rest(client)).await??;
+        let (head, body) = response.split_once("\r\n\r\n").ok_or("no head")?;
+        Ok((head[9..12].parse()?, body.into()))
+    }
+
+    /// The response to a request that must succeed.
+    async fn document(&self, request: &str, body: &str) -> Result<Value> {
+        let (status, body) = self.call(request, body).await?;
+        assert_eq!(status, 200, "{request}: {body}");
+        Ok(serde_json::from_str(&body)?)
     }
 }
 
@@ -154,7 +172,7 @@ async fn a_client_that_waits_for_the_node_is_not_idle() -> Result<()> {
 
 #[tokio::test(start_paused = true)]
 async fn a_quiet_stream_has_keep_alives_and_an_end() -> Result<()> {
-    for request in ["GET /watch", "GET /subscribe/a"] {
+    for request in ["GET /watch", "GET /subscribe/a", "GET /events", "GET /respond/a"] {
         let cluster = node().await?;
         let client = begin(&cluster, request, 0).await?;
         sleep(IDLE_TIMEOUT * 3).await;
@@ -213,7 +231,9 @@ async fn a_chunked_body_counts_only_with_its_last_chunk() -> Result<()> {
 #[tokio::test(start_paused = true)]
 async fn an_endless_stream_ends_with_its_input() -> Result<()> {
     let cluster = node().await?;
-    for request in ["GET /watch", "GET /subscribe/a", "GET /updates"] {
+    for request in
+        ["GET /watch", "GET /subscribe/a", "GET /updates", "GET /events", "GET /respond/a"]
+    {
         timeout(IDLE_TIMEOUT, rest(half_closed(&cluster, request, "").await?)).await??;
     }
     Ok(())
@@ -301,7 +321,7 @@ async fn an_answered_request_frees_its_slot_before_its_client_closes() -> Result
 #[tokio::test(start_paused = true)]
 async fn a_stream_ends_with_the_token_that_it_has_needed() -> Result<()> {
     let (cluster, other) = (node().await?, "fedcba9876543210");
-    for request in ["GET /watch", "GET /subscribe/a", "GET /updates"] {
+    for request in ["GET /watch", "GET /subscribe/a", "GET /updates", "GET /events"] {
         for (is_open, token, ends) in
             [(false, other, true), (false, TOKEN, false), (true, other, false)]
         {

@@ -32,16 +32,14 @@ impl Exchange {
     /// One JSON document.
     pub(in crate::agent::http) async fn list(self) -> Result<Response, Failure> {
         let Self { mut query, service } = self;
-        let limit = query.take("limit")?.unwrap_or(usize::MAX);
+        let (limit, after) =
+            (query.take("limit")?, query.take::<String>("after")?.unwrap_or_default());
         let (is_preview, prefix) = (query.flag("preview")?, query.into_prefix()?);
-        let encode = move |(index, item)| {
-            let item = if is_preview { preview(&item) } else { line(&Item::from(item)) };
-            if index > 0 { format!(",{item}") } else { item }
-        };
+        let encode = if is_preview { preview } else { |item| line(&Item::from(item)) };
         let synchronized = service.synchronize().await;
         let start = format!("{{\"synchronized\":{synchronized},\"items\":[\n");
-        let items = service.cluster.map().list(&prefix).take(limit).enumerate().map(encode);
-        let texts = iter::once(start).chain(items).chain(["]}\n".into()]);
+        let items = service.cluster.map().list_after(&prefix, &after);
+        let texts = iter::once(start).chain(page(items, after, limit, encode));
         Ok(marked(stream(JSON, List(texts), service), synchronized))
     }
 
@@ -69,8 +67,29 @@ impl Exchange {
     }
 }
 
+/// The items of a list that follow the key `last`, and the end of its document. With a limit, that says how to go on.
+fn page(
+    items: impl Iterator<Item = map::Item>,
+    mut last: String,
+    limit: Option<usize>,
+    encode: fn(map::Item) -> String,
+) -> impl Iterator<Item = String> {
+    let places = 0..=limit.unwrap_or(usize::MAX);
+    places.zip(items.map(Some).chain([None])).map(move |(place, item)| match item {
+        None if limit.is_none() => "]}\n".into(),
+        None => "],\"more\":false}\n".into(),
+        Some(_) if limit == Some(place) => {
+            format!("],\"more\":true,\"next\":{}}}\n", line(&last).trim_end())
+        }
+        Some(item) => {
+            item.key().clone_into(&mut last);
+            if place > 0 { format!(",{}", encode(item)) } else { encode(item) }
+        }
+    })
+}
+
 /// An item for display.
-fn preview(item: &map::Item) -> String {
+fn preview(item: map::Item) -> String {
     let value = item.value();
     line(&json!({
         "key": printable(item.key()),

@@ -5,10 +5,9 @@ use hyper::{HeaderMap, StatusCode};
 use serde::Serialize;
 
 use crate::agent::http::exchange::{Exchange, Failure, Upload, read};
-use crate::agent::http::response::{Response, json};
-use crate::agent::protocol::confirmation::Kind;
+use crate::agent::http::response::{Response, confirmed};
 use crate::agent::protocol::map::import::{self, ImportError};
-use crate::agent::protocol::map::{Entry, Put, Written};
+use crate::agent::protocol::map::{DeletePrefix, Entry, Put, Written};
 use crate::agent::service::map::Unwritten;
 use crate::cluster::map::{InvalidEntry, MAX_VALUE, Refusal, WriteError};
 
@@ -45,6 +44,14 @@ impl Exchange {
         Ok(outcome(self.service.delete(key, wanted.as_ref()).await?, Vec::new()))
     }
 
+    pub(in crate::agent::http) async fn delete_prefix(self) -> Result<Response, Failure> {
+        let Self { mut query, service } = self;
+        let (prefix, everything) =
+            (query.take("prefix")?.unwrap_or_default(), query.flag("everything")?);
+        let request = DeletePrefix { prefix, everything, wanted: query.into_requirement()? };
+        Ok(outcome(service.delete_prefix(&request).await?, Vec::new()))
+    }
+
     pub(in crate::agent::http) async fn import(
         self,
         headers: &HeaderMap,
@@ -66,14 +73,9 @@ fn is_csv(headers: &HeaderMap) -> bool {
     media_type.is_some_and(|it| it.trim().eq_ignore_ascii_case("text/csv"))
 }
 
-/// A requirement that is not met is an error status, although the write was made.
 fn outcome(written: Written, warnings: Vec<String>) -> Response {
-    let is_missed = written.proof.as_ref().is_some_and(|proof| proof.outcome != Kind::Met);
-    let mut response = json(&Document { written, warnings });
-    if is_missed {
-        *response.status_mut() = StatusCode::GATEWAY_TIMEOUT;
-    }
-    response
+    let document = Document { written, warnings };
+    confirmed(&document, document.written.proof.as_ref())
 }
 
 impl From<InvalidEntry> for Failure {

@@ -77,7 +77,8 @@ fn bad_requests_change_nothing() {
     }
     for (request, body, code) in [
         ("POST /kv/a", "", 405),
-        ("DELETE /kv", "", 405),
+        ("PUT /kv", "", 405),
+        ("DELETE /kv", "", 400),
         ("PUT /kv/", "", 400),
         ("PUT /kv/%ff", "", 400),
         ("GET /kv/a%0a", "", 400),

@@ -1,0 +1,202 @@
+//! Admits a request, and passes it to the handler of its route.
+
+use std::time::Duration;
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use hyper::header::{self, HeaderValue};
+use hyper::http::request::Parts;
+use hyper::{Method, Request, StatusCode};
+use rand::TryRng;
+use rand::rngs::SysRng;
+use tokio::time::timeout;
+
+use super::exchange::{Exchange, Failure, Upload};
+use super::guard::{Access, Guard, Refusal};
+use super::query::{Query, decode};
+use super::response::{EVENTS, JSON, Response, content, json, stream, text};
+use super::routes::Route;
+use super::updates::Updates;
+use super::{conditions, messages, metrics};
+use crate::agent::protocol::request::Edit;
+use crate::agent::protocol::status::now;
+use crate::agent::service::slots::{Kind, Slot};
+use crate::agent::service::{Result, Service, count_refused};
+use crate::cluster::NotReady;
+
+/// How long a probe waits for the map: enough for a small one, and half of the default timeout of Kubernetes.
+const READY_TIMEOUT: Duration = Duration::from_millis(500);
+
+const PAGE: &str = include_str!("page.html");
+
+const DESCRIPTION: &str = include_str!("openapi.json");
+
+/// An endless stream has its [`Grant`](super::guard::Grant) among the extensions of the response.
+pub(super) async fn respond(
+    request: Request<Upload>,
+    slot: &Slot,
+    guard: &Guard,
+    service: &Service,
+) -> Response {
+    let (head, body) = request.into_parts();
+    let Some((route, name)) = Route::of(head.uri.path()) else {
+        return text(StatusCode::NOT_FOUND, &unknown(head.uri.path()));
+    };
+    let (access, allowed) = (route.access(&head.method), route.methods());
+    let grant = match guard.check(&head, access) {
+        Ok(grant) => grant,
+        Err(refusal) => {
+            count_refused();
+            return refused(refusal, access);
+        }
+    };
+    if !allowed.split(", ").any(|method| head.method == method) {
+        let mut response = text(StatusCode::METHOD_NOT_ALLOWED, &format!("use {allowed}"));
+        response.headers_mut().insert(header::ALLOW, HeaderValue::from_static(allowed));
+        return response;
+    }
+    if let Err(full) = slot.admit(route.kind()) {
+        count_refused();
+        return text(StatusCode::SERVICE_UNAVAILABLE, &full.to_string());
+    }
+    let mut response = match dispatch(route, name, &head, body.under(grant.clone()), service).await
+    {
+        Ok(response) if access == Access::Change => response,
+        Ok(response) => conditions::apply_to_read(&head.headers, response),
+        Err(Failure(status, reason)) => text(status, &reason),
+    };
+    if route.kind() == Kind::Stream && response.status().is_success() {
+        response.extensions_mut().insert(grant);
+    }
+    response
+}
+
+/// Explains a path without a route.
+fn unknown(path: &str) -> String {
+    let usage = match path {
+        "/publish" => "POST /publish/TOPIC",
+        "/subscribe" => "GET /subscribe/PATTERN",
+        "/query" => "POST /query/NAME",
+        "/respond" => "GET /respond/NAME",
+        "/reply" => "POST /reply/ID",
+        "/stats" => "GET /stats/NAME",
+        _ => return "there is no such page".into(),
+    };
+    format!("the path is incomplete; use {usage}")
+}
+
+async fn dispatch(
+    route: Route,
+    name: &str,
+    head: &Parts,
+    body: Upload,
+    service: &Service,
+) -> Result<Response, Failure> {
+    let name = decode(name)?;
+    if route.access(&head.method) == Access::Change {
+        let exists = || route == Route::Key && service.cluster.map().item(&name).is_some();
+        conditions::check_change(&head.headers, exists)?;
+        // A query usually has no body, and a proxy then adds no length.
+        if route != Route::Query && matches!(head.method, Method::POST | Method::PUT) {
+            conditions::check_length(head)?;
+        }
+    }
+    let exchange = || -> Result<_, Failure> {
+        let query = match (route, head.uri.query().unwrap_or_default()) {
+            (Route::Messages, query) => Query::parse_only(query, messages::is_broadcast_parameter)?,
+            (_, query) => Query::parse(query)?,
+        };
+        Ok(Exchange { query, service: service.clone() })
+    };
+    match route {
+        Route::Live => Ok(live(service)),
+        Route::Ready => Ok(ready(service).await),
+        Route::Page => page().map_err(Failure::unavailable),
+        Route::Description => Ok(description()),
+        Route::Metrics => Ok(metrics(service)),
+        Route::Status => Ok(json(&service.status())),
+        Route::Updates => Ok(stream(EVENTS, Updates::new(service.clone()), service.clone())),
+        Route::Members => exchange()?.members(),
+        Route::Messages => exchange()?.broadcast(body).await,
+        Route::Events => exchange()?.events(),
+        Route::Key if head.method == Method::PUT => exchange()?.put(name, body).await,
+        Route::Key if head.method == Method::DELETE => exchange()?.delete(&name).await,
+        Route::Key => exchange()?.get(&name).await,
+        Route::List if head.method == Method::DELETE => exchange()?.delete_prefix().await,
+        Route::List => exchange()?.list().await,
+        Route::Watch => exchange()?.watch().await,
+        Route::Export => exchange()?.export().await,
+        Route::Import => exchange()?.import(&head.headers, body).await,
+        Route::Publish => exchange()?.publish(name, body).await,
+        Route::Subscribe => exchange()?.subscribe(&name).await,
+        Route::Query => exchange()?.ask(name, body).await,
+        Route::Respond => exchange()?.respond(&name),
+        Route::Reply => exchange()?.reply(&name, body).await,
+        Route::Stats => exchange()?.stats(name).await,
+        Route::Tags => exchange()?.tags(Edit::default()),
+        Route::Tag => exchange()?.tag(name, (head.method == Method::PUT).then_some(body)).await,
+        Route::Gauges => exchange()?.gauges(Edit::default()),
+        Route::Gauge => exchange()?.gauge(name, (head.method == Method::PUT).then_some(body)).await,
+    }
+}
+
+/// This takes the lock of the node, so the probe of a stuck node times out.
+fn live(service: &Service) -> Response {
+    match service.cluster.readiness() {
+        Err(NotReady::AddressLost(_)) => {
+            text(StatusCode::SERVICE_UNAVAILABLE, "the host has lost the node's address")
+        }
+        _ => text(StatusCode::OK, "live"),
+    }
+}
+
+async fn ready(service: &Service) -> Response {
+    const MAY_BE_FOUND: &str = "members of an earlier run may still find the node";
+    let map = service.cluster.map();
+    if map.status().catching_up {
+        let _may_take_longer = timeout(READY_TIMEOUT, map.synchronized()).await;
+    }
+    let obstacle = match (service.cluster.readiness(), map.status()) {
+        // A probe needs no token, so it does not get the details.
+        (Err(NotReady::Unlisted), _) => "the other nodes do not reach the advertised address",
+        (Err(NotReady::Founding), _) => MAY_BE_FOUND,
+        (Err(_), _) => "no other node of the cluster answers",
+        (Ok(()), map) if !map.catching_up => return text(StatusCode::OK, "ready"),
+        (Ok(()), map) if map.full => "the map does not fit into the node",
+        (Ok(()), _) if service.cluster.links().is_empty() => MAY_BE_FOUND,
+        (Ok(()), _) => "the node is copying the map",
+    };
+    text(StatusCode::SERVICE_UNAVAILABLE, obstacle)
+}
+
+/// The status page. Its content security policy allows only the script and the style with this response's nonce.
+fn page() -> Result<Response> {
+    let mut key = [0; 16];
+    SysRng.try_fill_bytes(&mut key)?;
+    let key = BASE64_STANDARD.encode(key);
+    let policy = format!(
+        "default-src 'none'; script-src 'nonce-{key}'; style-src 'nonce-{key}'; connect-src 'self'; img-src data:; \
+         base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+    );
+    let page = PAGE.replace("{{key}}", &key).replace("{{now}}", &now().to_string());
+    let mut response = content("text/html; charset=utf-8", page);
+    response.headers_mut().insert(header::CONTENT_SECURITY_POLICY, policy.try_into()?);
+    Ok(response)
+}
+
+fn description() -> Response {
+    content(JSON, DESCRIPTION.replace("{{version}}", env!("CARGO_PKG_VERSION")))
+}
+
+fn metrics(service: &Service) -> Response {
+    content("text/plain; version=0.0.4; charset=utf-8", metrics::of(&service.status()))
+}
+
+fn refused(refusal: Refusal, access: Access) -> Response {
+    let mut response = text(refusal.status(), &refusal.to_string());
+    if refusal.status() == StatusCode::UNAUTHORIZED {
+        let ask = HeaderValue::from_static(access.challenge());
+        response.headers_mut().insert(header::WWW_AUTHENTICATE, ask);
+    }
+    response
+}

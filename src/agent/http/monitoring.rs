@@ -1,0 +1,53 @@
+//! The tags and gauges of the node over HTTP. Each response lists all that the node has.
+
+use super::exchange::{Exchange, Failure, Upload, read};
+use super::response::{Response, json};
+use crate::agent::protocol::request::Edit;
+
+/// More bytes than any tag or number has.
+const LONGEST_VALUE: usize = 1 << 16;
+
+impl Exchange {
+    pub(super) fn tags(self, edit: Edit<String>) -> Result<Response, Failure> {
+        self.query.finish()?;
+        Ok(json(&self.service.edit_tags(edit).map_err(Failure::invalid)?))
+    }
+
+    /// Sets a tag, or deletes it without a body.
+    pub(super) async fn tag(self, key: String, body: Option<Upload>) -> Result<Response, Failure> {
+        if key.is_empty() || key.contains('=') {
+            return Err(Failure::invalid("use /tags/KEY, without `=`; the value is the body"));
+        }
+        self.tags(edit(key, value(body).await?))
+    }
+
+    pub(super) fn gauges(self, edit: Edit<f64>) -> Result<Response, Failure> {
+        self.query.finish()?;
+        Ok(json(&self.service.edit_gauges(edit).map_err(Failure::invalid)?))
+    }
+
+    /// Sets a gauge, or deletes it without a body.
+    pub(super) async fn gauge(
+        self,
+        name: String,
+        body: Option<Upload>,
+    ) -> Result<Response, Failure> {
+        let number = value(body).await?.map(|text| text.trim().parse()).transpose();
+        let number = number
+            .map_err(|_| Failure::invalid("the body must be a number, such as 17 or -0.5"))?;
+        self.gauges(edit(name, number))
+    }
+}
+
+async fn value(body: Option<Upload>) -> Result<Option<String>, Failure> {
+    let Some(body) = body else { return Ok(None) };
+    let text = String::from_utf8(read(body, LONGEST_VALUE).await?.into());
+    text.map(Some).map_err(|_| Failure::invalid("the body must be UTF-8"))
+}
+
+fn edit<T: Default>(key: String, value: Option<T>) -> Edit<T> {
+    match value {
+        Some(value) => Edit { set: [(key, value)].into(), delete: Vec::new() },
+        None => Edit { delete: vec![key], ..Edit::default() },
+    }
+}

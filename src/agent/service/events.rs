@@ -1,0 +1,89 @@
+//! The broadcasts and the changes of members for clients. No sender waits for them.
+
+use serde_json::json;
+
+use super::stream::{Framing, Source};
+use super::{Service, count_slow};
+use crate::agent::protocol::events::{Encoder, Record};
+use crate::agent::protocol::line;
+use crate::cluster::{Cluster, Event, Events};
+
+/// Events are written in batches of about this number of bytes.
+const BATCH: usize = 1 << 16;
+
+/// Why a stream of events ends early.
+#[derive(Debug, thiserror::Error)]
+#[error("at least {0} events were lost because they were read too slowly")]
+pub(in crate::agent) struct Lost(pub(in crate::agent) u64);
+
+/// Server-sent events: `listening`, those of the node, and `end` or `error`.
+pub(in crate::agent) struct Records {
+    cluster: Cluster,
+    /// `None` after its end.
+    events: Option<Events>,
+    next: Option<Next>,
+}
+
+enum Next {
+    Line(String),
+    Event(Box<Event>),
+}
+
+impl Service {
+    pub(in crate::agent) fn events(&self) -> Records {
+        let next = Some(Next::Line(Record::Listening.line()));
+        Records { cluster: self.cluster.weak_clone(), events: Some(self.cluster.observe()), next }
+    }
+}
+
+impl Source for Records {
+    async fn ready(&mut self) {
+        let (None, Some(events)) = (&self.next, &mut self.events) else { return };
+        self.next = Some(match events.next().await {
+            Some(event) => Next::Event(event.into()),
+            None => {
+                self.events = None;
+                Next::Line(Record::End(json!({})).line())
+            }
+        });
+    }
+
+    fn batch(&mut self) -> Option<String> {
+        let first = match self.next.take()? {
+            Next::Line(line) => return Some(Framing::EVENTS.frame(&line)),
+            Next::Event(event) => *event,
+        };
+        let lines = batch(&self.cluster, first, self.events.as_mut()?, Framing::EVENTS);
+        Some(lines.unwrap_or_else(|lost| {
+            self.events = None;
+            Framing::EVENTS.frame(&line(&json!({"event": "error", "reason": lost.to_string()})))
+        }))
+    }
+}
+
+/// Encodes an event and those queued behind it.
+pub(in crate::agent) fn batch(
+    cluster: &Cluster,
+    first: Event,
+    events: &mut Events,
+    framing: Framing,
+) -> Result<String, Lost> {
+    let (encoder, mut lines, mut next) = (Encoder::new(cluster), String::new(), Some(first));
+    while let Some(event) = next {
+        if let Some(lost) = lost(&event) {
+            count_slow();
+            return Err(lost);
+        }
+        lines.extend(encoder.record(&event).map(|record| framing.frame(&record.line())));
+        next = if lines.len() < BATCH { events.try_next() } else { None };
+    }
+    Ok(lines)
+}
+
+fn lost(event: &Event) -> Option<Lost> {
+    match *event {
+        Event::Lagged(count) => Some(Lost(count)),
+        Event::Missed { first, last, lagged: true, .. } => Some(Lost(last - first + 1)),
+        _ => None,
+    }
+}
