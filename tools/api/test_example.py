@@ -1,0 +1,38 @@
+"""examples/service.py beside three agents."""
+
+import sys
+import unittest
+from pathlib import Path
+
+from hosts import until
+from loopback import Program, cluster
+
+EXAMPLE = Path(__file__).parents[2] / "examples/service.py"
+
+
+class Example(unittest.TestCase):
+    def test_a_service_takes_part_until_it_is_killed(self) -> None:
+        a, b, c = cluster(self, 3)
+
+        def all_list(*values: str) -> bool:
+            lists = (agent.ask("GET", "/kv").json()["items"] for agent in (a, b, c))
+            return all(tuple(item["text"] for item in items) == values for items in lists)
+
+        def answers() -> list[str]:
+            replies = c.ask("POST", "/query/address").json()["replies"]
+            return sorted(reply.get("text", reply["answer"]) for reply in replies)
+
+        survivor = Program(self, sys.executable, EXAMPLE, a.url, "web-1", "a:80")
+        survivor.says("services/web/web-1: a:80")
+        victim = Program(self, sys.executable, EXAMPLE, b.url, "web-2", "b:80")
+        victim.says("announced to 3 of 3 members")
+        c.says("web-2 is up")
+        survivor.says("services/web/web-2: b:80")
+        until(lambda: all_list("a:80", "b:80"), "both are registered")
+        until(lambda: answers() == ["a:80", "b:80", "no_handler"], "both answer")
+
+        victim.process.kill()
+        until(lambda: all_list("a:80"), "only its key has vanished")
+        survivor.says("services/web/web-2: gone")
+        self.assertEqual(answers(), ["a:80", "no_handler", "no_handler"])
+        self.assertEqual(len(c.ask("GET", "/members?state=alive").json()), 3)
