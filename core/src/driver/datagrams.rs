@@ -91,6 +91,7 @@ impl Datagrams {
     }
 
     pub(crate) fn send(&mut self, now: Duration, to: &[SocketPeer], message: &impl Wire) {
+        self.age_sessions(now);
         self.outbound.send(&mut self.sessions, MAGIC, to, message, &mut self.counters.outgoing);
         self.arm_handshake_timer(now);
     }
@@ -102,19 +103,17 @@ impl Datagrams {
         to: &[SocketPeer],
         encode: impl FnOnce(&mut Writer<'_>) -> &'a [u8],
     ) {
+        self.age_sessions(now);
         let tail = encode(&mut self.outbound.begin(MAGIC));
         self.outbound.finish(&mut self.sessions, to, tail, &mut self.counters.outgoing);
         self.arm_handshake_timer(now);
     }
 
     pub(crate) fn handle_timeout(&mut self, now: Duration, neighbors: &[SocketPeer]) {
+        self.age_sessions(now);
         if self.handshake_deadline.take_if(|deadline| *deadline <= now).is_some() {
             self.outbound.retransmit_handshakes(&mut self.sessions, &mut self.counters.outgoing);
             self.arm_handshake_timer(now);
-        }
-        while let Some(due) = self.ageing_deadline.take_if(|deadline| *deadline <= now) {
-            self.sessions.age();
-            self.arm_ageing_timer(due);
         }
         self.with_keys(now, neighbors, |keys| keys.handle_timeout());
     }
@@ -197,6 +196,7 @@ impl Datagrams {
         neighbors: &[SocketPeer],
         act: impl FnOnce(&mut Keys<'_>) -> T,
     ) -> Option<T> {
+        self.age_sessions(now);
         let Self { rotation, sessions, outbound, counters, .. } = self;
         let result = sessions
             .can_decrypt()
@@ -237,6 +237,7 @@ impl Datagrams {
         source: SocketAddr,
         datagram: &mut [u8],
     ) -> Option<(SocketAddr, Bytes)> {
+        self.age_sessions(now);
         self.dropped = None;
         let (source, opened) = match Arrival::read(source, datagram) {
             Ok((arrival, start)) => {
@@ -347,6 +348,15 @@ impl Datagrams {
             self.mismatches.report(now, source, mismatch);
         }
         self.dropped = Some(reason);
+    }
+
+    /// Precedes each use of a session: after a pause, any input may come before the timeout.
+    #[inline]
+    fn age_sessions(&mut self, now: Duration) {
+        while let Some(due) = self.ageing_deadline.take_if(|deadline| *deadline <= now) {
+            self.sessions.age();
+            self.arm_ageing_timer(due);
+        }
     }
 
     fn arm_ageing_timer(&mut self, now: Duration) {

@@ -150,3 +150,20 @@ fn an_idle_session_is_dropped_after_its_lifetime() {
         assert_eq!(hosts[1].heard().len(), heard);
     }
 }
+
+#[test]
+fn a_session_that_has_expired_in_a_pause_is_not_used_before_the_next_timeout() {
+    for (minutes, accepted) in [(300, 1), (360, 0), (100_000, 0)] {
+        let mut hosts = pair();
+        transcript(&mut hosts);
+        pass(&mut hosts, 1);
+        hosts[0].say(b"delayed");
+        let delayed = hosts[0].sent().remove(0);
+        hosts.iter_mut().for_each(|host| host.pause(minutes));
+        hosts[1].receive(&delayed);
+        assert_eq!(hosts[1].heard().len(), 1 + accepted);
+        hosts[1].sent();
+        assert_eq!(kinds(&transcript(&mut hosts)), WITH_NOISE);
+        assert_eq!(hosts[1].heard(), [b"word"]);
+    }
+}

@@ -52,9 +52,14 @@ impl Host {
         }
     }
 
+    /// Lets minutes pass in which the driver does not run.
+    pub(crate) fn pause(&mut self, minutes: u64) {
+        self.now += Duration::from_mins(minutes);
+    }
+
     /// Lets minutes pass, and wakes the driver only when it asks for that.
     pub(crate) fn sleep(&mut self, minutes: u64) {
-        self.now += Duration::from_mins(minutes);
+        self.pause(minutes);
         while let Some(due) = self.driver.poll_timeout().filter(|due| *due <= self.now) {
             self.driver.handle_timeout(due);
         }
