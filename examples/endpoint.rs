@@ -6,8 +6,6 @@ use std::{env, fs, io, net::ToSocketAddrs, net::UdpSocket, thread};
 use rumormill::cluster::{Endpoint, Event::*, Output::Event, Requirement};
 use rumormill::{Epoch, SocketPeer, bytes::Bytes};
 
-const MS: Duration = Duration::from_millis(1);
-
 pub(crate) fn main() -> Result<(), Box<dyn std::error::Error>> {
     let (socket, start) = (UdpSocket::bind("127.0.0.1:0")?, Instant::now());
     let id = SocketPeer::new(socket.local_addr()?, Epoch(UNIX_EPOCH.elapsed()?.as_millis() as u64));
@@ -17,11 +15,13 @@ pub(crate) fn main() -> Result<(), Box<dyn std::error::Error>> {
     getrandom::fill(&mut entropy)?;
     let builder = Endpoint::builder().seeds(seeds.filter(|it| it.is_ipv4())).keys(keys.parse()?);
     let mut node = builder.start(id, &entropy, start.elapsed())?;
+    getrandom::fill(&mut entropy)?; // This erases it; the compiler could omit `fill(0)`.
     let (input, lines) = sync_channel(1);
     thread::spawn(move || io::stdin().lines().try_for_each(|it| input.send(it.map(Bytes::from))));
     while let Some(deadline) = node.poll_timeout() {
-        let wait = deadline.saturating_sub(start.elapsed());
-        socket.set_read_timeout(Some(wait.clamp(MS, 10 * MS)))?; // The input is polled, too.
+        // The input is polled, too.
+        let wait = deadline.saturating_sub(start.elapsed()).min(Duration::from_millis(10));
+        socket.set_read_timeout(Some(wait.max(Duration::from_millis(1))))?;
         let (received, now) = (socket.recv_from(&mut buffer), start.elapsed());
         if let Ok((length, source)) = received {
             node.handle_datagram(now, source, &mut buffer[..length]);

@@ -1,6 +1,7 @@
 //! The secret keys of a cluster.
 
 mod changes;
+mod erasure;
 mod mac;
 
 use alloc::string::{String, ToString};
@@ -15,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
 pub use changes::KeyRefused;
+pub(crate) use erasure::erasing_stack;
 pub(crate) use mac::Mac;
 
 /// The maximum number of keys in a [`KeyRing`].

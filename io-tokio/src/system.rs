@@ -4,7 +4,6 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
 
 use rumormill_core::Epoch;
-use rumormill_core::keys::Key;
 use zeroize::Zeroizing;
 
 /// The current time as an epoch: the milliseconds since 1970. It is greater than that of every earlier process at
@@ -15,9 +14,14 @@ pub fn epoch_now() -> Epoch {
     Epoch(u64::try_from(since.as_millis()).unwrap_or(u64::MAX).max(1))
 }
 
+/// The secret from which a node derives its ephemeral keys. It is on the heap, so that a move leaves no copy.
+pub(crate) type Entropy = Box<Zeroizing<[u8; 32]>>;
+
 /// Random bytes of the operating system.
-pub(crate) fn random() -> Zeroizing<[u8; 32]> {
-    Zeroizing::new(*Key::generate().as_bytes())
+pub(crate) fn random() -> Entropy {
+    let mut entropy = Entropy::default();
+    getrandom::fill(&mut entropy[..]).expect("the operating system provides random numbers");
+    entropy
 }
 
 /// Ignores poisoning: a panic of its task stops a node, and the handles can still read it.

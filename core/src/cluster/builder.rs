@@ -18,7 +18,7 @@ use super::view::View;
 use super::{Config, ConfigError, Endpoint, MACHINE};
 use crate::driver::session::Parameters;
 use crate::driver::{Datagrams, DriverConfig, DriverError, Host, Loss, Recording};
-use crate::keys::KeyRing;
+use crate::keys::{KeyRing, erasing_stack};
 use crate::protocols::lifecycle::Trust;
 use crate::trace::Title;
 use crate::transport::Transport;
@@ -164,7 +164,8 @@ impl EndpointBuilder {
     ///
     /// `id` is the address at which others reach the node, with an epoch that grows at each restart:
     /// use the milliseconds since 1970. `entropy` must be fresh bytes from a cryptographic generator,
-    /// since the session keys and the identity of its writes depend on it. Erase it afterwards, for forward secrecy.
+    /// since the session keys and the identity of its writes depend on it.
+    /// Fill it in place and overwrite it afterwards: with the cluster's key, it opens all sessions of this run.
     ///
     /// # Errors
     /// If a setting or an address is invalid.
@@ -239,8 +240,8 @@ impl EndpointBuilder {
         let start = members.start((id, &config.name), contacts().collect());
         let skipped = handover.as_ref().map(|it| it.skipped.clone());
         let (former_id, duplicates) = handover.map(|it| (it.id, it.duplicates)).unzip();
-        let map =
-            Replication::new(&config, writer(id, entropy), snapshot, rng_seed.rotate_left(56));
+        let writer = erasing_stack(|| writer(id, entropy));
+        let map = Replication::new(&config, writer, snapshot, rng_seed.rotate_left(56));
         let mut view = View::new(config, node, now);
         view.set_system_time(system_time);
         let lifecycle = Lifecycle::new(&view, trust, former_id, rng_seed.rotate_left(8));

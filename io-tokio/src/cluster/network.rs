@@ -8,11 +8,10 @@ use std::{io, thread};
 use rumormill_core::Epoch;
 use rumormill_core::endpoint::{SendFailure, Transmit};
 use tokio::sync::oneshot;
-use zeroize::Zeroizing;
 
 use super::memory::{MemoryNetwork, MemorySocket};
 use crate::log::warn_of_missing_key;
-use crate::system::{epoch_now, random};
+use crate::system::{Entropy, epoch_now, random};
 use crate::udp::Udp;
 
 #[derive(Clone, Default)]
@@ -94,11 +93,11 @@ impl Network {
     }
 
     /// The epoch and the entropy of a node that starts. Epochs grow even if a node restarts within a millisecond.
-    pub(super) fn new_epoch(&self) -> (Epoch, Zeroizing<[u8; 32]>) {
+    pub(super) fn new_epoch(&self) -> (Epoch, Entropy) {
         static NEXT: AtomicU64 = AtomicU64::new(0);
         if let Self::Memory(network) = self {
             let (epoch, entropy) = network.new_epoch();
-            return (epoch, entropy.into());
+            return (epoch, Box::new(entropy.into()));
         }
         NEXT.fetch_max(epoch_now().0, Ordering::Relaxed);
         (Epoch(NEXT.fetch_add(1, Ordering::Relaxed)), random())

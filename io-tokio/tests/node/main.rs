@@ -5,6 +5,7 @@ mod amplification;
 mod churn;
 mod consumers;
 mod datagrams;
+mod erasure;
 mod faults;
 mod flood;
 mod group;

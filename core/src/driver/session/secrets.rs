@@ -12,7 +12,7 @@ use super::format::{self, Initiation, Kind, NoiseMessage, Packet, Token, fields}
 use super::ratchet::Ratchet;
 use super::{Encryption, HandshakeDatagram, OpenError, nnpsk0};
 use crate::SocketPeer;
-use crate::keys::{KeyId, KeyRing, Mac};
+use crate::keys::{KeyId, KeyRing, Mac, erasing_stack};
 use crate::wire::{Label, Malformed};
 
 /// The id of the well-known key that unencrypted nodes use.
@@ -40,7 +40,8 @@ pub(super) struct NoiseInputs {
 
 impl Secrets {
     pub(super) fn new(ring: &KeyRing, label: Label, secret: &[u8; 32]) -> Self {
-        let (token_key, ephemerals) = (Mac::new(secret), Ratchet::new(secret));
+        let token_key = erasing_stack(|| Mac::new(secret));
+        let ephemerals = erasing_stack(|| Ratchet::new(secret));
         let mut secrets = Self { label, keys: Vec::new(), token_key, ephemerals };
         secrets.set_keys(ring, Encryption::Require);
         secrets
