@@ -220,7 +220,7 @@ impl Replication {
     }
 
     pub(crate) fn poll_commit(&mut self, standing: Standing<'_>) -> Option<Commit> {
-        self.storage.as_mut()?.poll(standing, self.hosted.machine.replica())
+        self.storage.as_mut()?.poll(standing, &self.hosted.machine)
     }
 
     pub(crate) fn commit_finished(

@@ -136,6 +136,28 @@ proptest! {
 }
 
 #[test]
+fn a_store_is_partial_until_its_first_synchronisation() {
+    let is_partial = |it: &Records| Snapshot::load(it).expect("whole commits").is_partial();
+    let mut durable = Durable::after(Vec::new());
+    assert!(is_partial(&durable.records));
+
+    let mut unmarked = durable.records.clone();
+    unmarked.get_mut(&b"h"[..]).expect("a header").pop();
+    assert!(!is_partial(&unmarked));
+
+    for _ in 0..60 {
+        durable.now += Duration::from_secs(1);
+        durable.node.handle_timeout(durable.now);
+        durable.take(Step::Commit);
+        assert_eq!(is_partial(&durable.records), !durable.node.is_map_synchronized());
+    }
+    for step in [Step::Restart, Step::Write("a".into(), Some(1)), Step::Commit] {
+        durable.take(step);
+    }
+    assert!(!durable.node.is_map_synchronized() && !is_partial(&durable.records));
+}
+
+#[test]
 fn a_later_format_is_named_whatever_its_records_are() {
     let records = [(&b"?"[..], &[][..]), (b"h", &[FORMAT as u8 + 1])];
     assert_eq!(Snapshot::load(records).err(), Some(LoadError::Format(FORMAT + 1)));

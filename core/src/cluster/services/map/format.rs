@@ -5,10 +5,11 @@
 //! | `e`, then the map's key | the [entry](Entry) |
 //! | `s`, then an [interval](Interval::encode) of seen dots | nothing |
 //! | `m` | the members, as identities and names; one that has left has the epoch 0. Since 0.1.3, those that were not on the list follow, and the node's own epoch and name. |
-//! | `h` | the header: [`FORMAT`], the cluster's label, the floor, and a checksum |
+//! | `h` | the header: [`FORMAT`], the cluster's label, the floor, a checksum, and `c` or `p` for a complete or [partial](Snapshot::is_partial) replica |
 //!
 //! The last two are encoded with postcard. The checksum covers the entries, the intervals and the
-//! floor, so a store that has lost a part of a commit is refused.
+//! floor, so a store that has lost a part of a commit is refused. Releases up to 0.1.2 neither write
+//! nor read what follows the checksum.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -27,10 +28,13 @@ const HEADER: u8 = b'h';
 const MEMBERS: u8 = b'm';
 const SEEN: u8 = b's';
 
+const COMPLETE: u8 = b'c';
+const PARTIAL: u8 = b'p';
+
 /// A key of the store, and its value; `None` removes it.
 pub(super) type Record = (Vec<u8>, Option<Bytes>);
 
-type Header = (String, u64, u128);
+type Header = (String, u64, u128, bool);
 
 /// What a node has stored; see [`EndpointBuilder::storage`](crate::cluster::EndpointBuilder::storage).
 /// The default is that of a new node.
@@ -40,6 +44,7 @@ pub struct Snapshot {
     pub(crate) members: StoredMembers,
     /// `None` if nothing was stored.
     pub(crate) label: Option<String>,
+    pub(super) is_complete: bool,
 }
 
 /// Why the records of a store were refused.
@@ -86,7 +91,7 @@ impl Snapshot {
             };
             (is_empty, is_valid) = (false, is_valid && read.is_some());
         }
-        let (label, floor, stored) = match header {
+        let (label, floor, stored, is_complete) = match header {
             _ if is_empty => return Ok(Self::default()),
             _ if !is_valid => return Err(LoadError::Malformed),
             header => header.ok_or(LoadError::Checksum)?,
@@ -95,7 +100,14 @@ impl Snapshot {
         if checksum(&replica) != stored {
             return Err(LoadError::Checksum);
         }
-        Ok(Self { replica, members, label: Some(label) })
+        Ok(Self { replica, members, label: Some(label), is_complete })
+    }
+
+    /// Whether the replica was [full](super::MapStatus::full), or has not been [synchronised](super::MapStatus::synchronized)
+    /// since it was new or full. It may lack any key then. Releases up to 0.1.2 do not record this.
+    #[must_use]
+    pub fn is_partial(&self) -> bool {
+        !self.is_complete
     }
 
     /// The keys and their values, in the order of their bytes. The ephemeral ones have an [owner](Item::owner).
@@ -112,7 +124,11 @@ impl core::fmt::Debug for Snapshot {
 
 fn read_header(bytes: &[u8]) -> Result<Header, LoadError> {
     match postcard::take_from_bytes(bytes) {
-        Ok((FORMAT, rest)) => postcard::from_bytes(rest).map_err(|_| LoadError::Malformed),
+        Ok((FORMAT, rest)) => match postcard::take_from_bytes(rest) {
+            Ok(((label, floor, sum), [] | [COMPLETE, ..])) => Ok((label, floor, sum, true)),
+            Ok(((label, floor, sum), [PARTIAL, ..])) => Ok((label, floor, sum, false)),
+            _ => Err(LoadError::Malformed),
+        },
         Ok((format, _)) => Err(LoadError::Format(format)),
         Err(_) => Err(LoadError::Malformed),
     }
@@ -122,8 +138,9 @@ pub(super) fn checksum(replica: &Replica) -> u128 {
     replica.fingerprint().wrapping_add(replica.floor().into())
 }
 
-pub(super) fn header(label: &str, replica: &Replica) -> Record {
-    encoded(HEADER, &(FORMAT, label, replica.floor(), checksum(replica)))
+pub(super) fn header(label: &str, replica: &Replica, is_complete: bool) -> Record {
+    let mark = if is_complete { COMPLETE } else { PARTIAL };
+    encoded(HEADER, &(FORMAT, label, replica.floor(), checksum(replica), mark))
 }
 
 pub(super) fn members(StoredMembers { others, unlisted, own }: &StoredMembers) -> Record {

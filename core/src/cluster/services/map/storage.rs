@@ -9,6 +9,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 use core::{fmt, mem};
 
+use super::Machine;
 use super::format::{self, Record, Snapshot};
 use crate::SocketPeer;
 use crate::cluster::Warning;
@@ -70,17 +71,23 @@ struct State {
     /// `None` before the first commit.
     checksum: Option<u128>,
     members: StoredMembers,
+    is_complete: bool,
 }
 
 impl Storage {
     pub(super) fn new(snapshot: &Snapshot) -> Self {
-        let Snapshot { replica, members, label } = snapshot;
+        let Snapshot { replica, members, label, is_complete } = snapshot;
         let checksum = label.is_some().then(|| format::checksum(replica));
         Self {
             changed: Some(BTreeSet::new()),
             is_settled: false,
             has_new_members: false,
-            stored: State { seen: replica.seen().clone(), checksum, members: members.clone() },
+            stored: State {
+                seen: replica.seen().clone(),
+                checksum,
+                members: members.clone(),
+                is_complete: *is_complete,
+            },
             committing: None,
             intervals: BTreeSet::new(),
             error: None,
@@ -114,7 +121,13 @@ impl Storage {
         self.changed.take_if(|keys| keys.insert(key.into()) && keys.len() > most);
     }
 
-    fn begin(&mut self, label: &str, replica: &Replica, members: StoredMembers) -> Commit {
+    fn begin(
+        &mut self,
+        label: &str,
+        replica: &Replica,
+        members: StoredMembers,
+        is_complete: bool,
+    ) -> Commit {
         let keys = self.changed.replace(BTreeSet::new());
         let replaces_all = keys.is_none();
         let record = |key: &[u8]| format::entry(key, replica.get(key));
@@ -122,7 +135,7 @@ impl Storage {
             Some(keys) => keys.iter().map(|key| record(key.as_bytes())).collect(),
             None => replica.entries(&[]).map(|entry| record(entry.key())).collect(),
         };
-        records.push(format::header(label, replica));
+        records.push(format::header(label, replica, is_complete));
         if replaces_all || self.error.is_some() || members != self.stored.members {
             records.push(format::members(&members));
         }
@@ -133,17 +146,18 @@ impl Storage {
         records.extend(self.intervals.iter().map(|it| format::interval(it, now.contains(it))));
 
         let checksum = Some(format::checksum(replica));
-        self.committing = Some((keys, State { seen, checksum, members }));
+        self.committing = Some((keys, State { seen, checksum, members, is_complete }));
         Commit { replaces_all, records }
     }
 
     /// All records. They may be newer than the current commit: the next one repeats the keys that have
     /// changed since. It may leave an interval behind, which others cover, since the seen dots only grow.
     pub(super) fn image(&self, label: &str, replica: &Replica) -> Commit {
-        let State { members, .. } = self.committing.as_ref().map_or(&self.stored, |it| &it.1);
+        let State { members, is_complete, .. } =
+            self.committing.as_ref().map_or(&self.stored, |it| &it.1);
         let entries = replica.entries(&[]).map(|entry| format::entry(entry.key(), Some(entry)));
         let intervals = replica.seen().intervals().map(|it| format::interval(it, true));
-        let others = [format::header(label, replica), format::members(members)];
+        let others = [format::header(label, replica, *is_complete), format::members(members)];
         Commit { replaces_all: true, records: entries.chain(others).chain(intervals).collect() }
     }
 
@@ -166,8 +180,8 @@ impl Storage {
         self.has_new_members |= !(was_settled && self.is_settled);
     }
 
-    pub(super) fn poll(&mut self, standing: Standing<'_>, replica: &Replica) -> Option<Commit> {
-        let view = standing.view;
+    pub(super) fn poll(&mut self, standing: Standing<'_>, map: &Machine) -> Option<Commit> {
+        let (view, replica) = (standing.view, map.replica());
         if self.committing.is_some()
             || view.now < self.retry_at && !standing.machine.leaving.is_closed()
         {
@@ -176,14 +190,17 @@ impl Storage {
         // The nodes that it has found before it has joined may not be its cluster.
         let has_new_members = mem::take(&mut self.has_new_members) && !standing.is_unjoined();
         let members = has_new_members.then(|| standing.members_to_remember());
+        // A restart loses nothing, although the map has to synchronise again.
+        let is_complete = !map.is_full() && (map.is_synchronized() || self.stored.is_complete);
         let is_current = self.error.is_none()
+            && self.stored.is_complete == is_complete
             && self.stored.checksum == Some(format::checksum(replica))
             && members.as_ref().is_none_or(|members| *members == self.stored.members);
         if is_current {
             return None;
         }
         let members = members.unwrap_or_else(|| self.stored.members.clone());
-        Some(self.begin(&view.config.label, replica, members))
+        Some(self.begin(&view.config.label, replica, members, is_complete))
     }
 
     /// Takes the result of a commit. Returns whether more is stored now.
