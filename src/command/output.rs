@@ -20,6 +20,8 @@ use super::numbers::counted;
 use super::signals::exit_interrupted;
 
 pub(super) use rumormill::agent::protocol::text::printable;
+#[cfg(unix)]
+pub(super) use stdout::ATOMIC;
 pub(super) use stdout::{
     DRAIN_TIMEOUT, ReadPosition, begin_shutdown, enqueue_unbounded as print, print_then,
     read_position, writable,
@@ -148,7 +150,7 @@ pub(super) fn print_bytes(bytes: &[u8]) -> Result<()> {
 }
 
 /// A broken pipe is not an error.
-fn unless_closed(error: io::Error) -> Result<()> {
+pub(super) fn unless_closed(error: io::Error) -> Result<()> {
     if error.kind() == io::ErrorKind::BrokenPipe { Ok(()) } else { Err(error).context(UNWRITABLE) }
 }
 

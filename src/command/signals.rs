@@ -122,7 +122,8 @@ pub(super) fn set_map_at_risk(is_at_risk: bool) {
     MAP_IS_AT_RISK.store(is_at_risk, Ordering::Relaxed);
 }
 
-fn on_signal(act: impl FnOnce() + Send + 'static) -> Result<()> {
+/// From now on, Ctrl-C and SIGTERM only call `act`, on its own thread.
+pub(super) fn on_signal(act: impl FnOnce() + Send + 'static) -> Result<()> {
     let runtime = waiting_runtime()?;
     let mut signals = Signals::listen_within(&runtime)?;
     thread::spawn(move || {

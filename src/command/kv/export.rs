@@ -1,24 +1,23 @@
 //! `rumormill kv export`: prints a backup of the map of a running node, or of a data directory.
 
+mod lines;
+
 use std::io::ErrorKind;
-use std::mem;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Error, Result, anyhow, ensure};
 use clap::Args;
-use rumormill::agent::protocol::map::{Change, Item, Prefix};
+use rumormill::agent::protocol::Answer;
+use rumormill::agent::protocol::map::{Change, Prefix};
 use rumormill::agent::protocol::request::{Nothing, Request};
-use rumormill::agent::protocol::{Answer, line};
 use rumormill::cluster::map::{StoreError, read_data_dir};
 use serde::Deserialize;
 
+use self::lines::Lines;
 use super::{Selection, stream};
 use crate::command::Outcome;
 use crate::command::local::{Connection, Target, unexpected};
-use crate::command::output::{self, log_warn, while_read, writable};
-
-/// Lines are printed in batches of about this number of bytes.
-const BATCH: usize = 1 << 16;
+use crate::command::output::log_warn;
 
 #[derive(Args)]
 pub(super) struct Export {
@@ -38,24 +37,35 @@ struct Status {
     cut_off: Option<String>,
 }
 
-/// The lines that are not printed yet.
-#[derive(Default)]
-struct Lines(String);
-
 pub(super) async fn run(target: &Target, export: &Export) -> Result<Outcome> {
+    ensure!(
+        export.data_dir.is_none() || target.flag().is_empty(),
+        "give either --node or --data-dir"
+    );
     let prefix = export.keys.prefix.as_deref().unwrap_or_default();
-    match &export.data_dir {
-        Some(path) => {
-            ensure!(target.flag().is_empty(), "give either --node or --data-dir");
-            while_read(print_stored(path, prefix)).await?;
-        }
-        None => while_read(export.print_replica(target.connect().await?, prefix)).await?,
-    }
-    Ok(Outcome::Holds)
+    let printed = lines::print(async |lines| match &export.data_dir {
+        Some(path) => export.print_stored(path, prefix, lines),
+        None => export.print_replica(target.connect().await?, prefix, lines).await,
+    });
+    printed.await.map(|()| Outcome::Holds)
 }
 
 impl Export {
-    async fn print_replica(&self, mut node: Connection, prefix: &str) -> Result<()> {
+    fn print_stored(&self, path: &Path, prefix: &str, lines: &mut Lines) -> Result<()> {
+        let snapshot = read_data_dir(path).map_err(advise)?;
+        if snapshot.is_partial() {
+            self.tolerate("the stored map was never synchronised, or was full")?;
+        }
+        let mut items = snapshot.items().filter(|item| item.key().starts_with(prefix));
+        Ok(items.try_for_each(|item| lines.add(&item.into()))?)
+    }
+
+    async fn print_replica(
+        &self,
+        mut node: Connection,
+        prefix: &str,
+        lines: &mut Lines,
+    ) -> Result<()> {
         let Answer::Status(Status { cut_off }) = node.ask(&Request::Status(Nothing {})).await?
         else {
             return Err(unexpected());
@@ -64,37 +74,27 @@ impl Export {
             self.tolerate(&format!("the node is cut off ({cause})"))?;
         }
         node.write(&Request::List(Prefix { prefix: prefix.into() })).await?;
-        let mut lines = Lines::default();
         let synchronized = loop {
-            match stream::next(&mut node).await.inspect_err(|_| lines.break_off())? {
-                Change::Put(item) => lines.add(&item).await,
+            match stream::next(&mut node).await? {
+                Change::Put(item) => lines.add(&item)?,
                 Change::EndOfSnapshot { synchronized } => break synchronized,
                 _ => return Err(unexpected()),
             }
         };
-        lines.flush().await;
         if synchronized { Ok(()) } else { self.tolerate("the map is not synchronised, or is full") }
     }
 
     /// Warns or fails, as the user has chosen.
     fn tolerate(&self, cause: &str) -> Result<()> {
         let risk = format!("{cause}, so the export may be incomplete");
-        ensure!(
-            self.allow_stale,
-            "{risk}; try again later or on another node, or add --allow-stale"
-        );
+        let advice = match self.data_dir {
+            Some(_) => "use the directory of another node",
+            None => "try again later or on another node",
+        };
+        ensure!(self.allow_stale, "{risk}; {advice}, or add --allow-stale");
         log_warn(risk);
         Ok(())
     }
-}
-
-async fn print_stored(path: &Path, prefix: &str) -> Result<()> {
-    let (snapshot, mut lines) = (read_data_dir(path).map_err(advise)?, Lines::default());
-    for item in snapshot.items().filter(|item| item.key().starts_with(prefix)) {
-        lines.add(&item.into()).await;
-    }
-    lines.flush().await;
-    Ok(())
 }
 
 /// The errors' own advice is for a node that starts.
@@ -111,26 +111,5 @@ fn advise(error: StoreError) -> Error {
         }
         StoreError::Io { path, source, .. } => anyhow!("cannot read {}: {source}", path.display()),
         error => error.into(),
-    }
-}
-
-impl Lines {
-    async fn add(&mut self, item: &Item) {
-        if item.owner.is_none() {
-            self.0 += &line(&item.entry);
-        }
-        if self.0.len() >= BATCH {
-            self.flush().await;
-        }
-    }
-
-    async fn flush(&mut self) {
-        writable().await;
-        output::print(mem::take(&mut self.0));
-    }
-
-    /// Ends the output within an entry, so that an import refuses it.
-    fn break_off(&mut self) {
-        output::print(mem::take(&mut self.0) + "{\n");
     }
 }

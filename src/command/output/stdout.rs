@@ -20,7 +20,7 @@ const CAPACITY: usize = 64;
 const MAX_BACKLOG: usize = 1 << 20;
 
 /// The largest atomic write to a pipe (`PIPE_BUF` on Linux).
-const ATOMIC: usize = 4096;
+pub(in crate::command) const ATOMIC: usize = 4096;
 
 /// How long the process waits for the reader after a shutdown signal.
 ///
