@@ -33,7 +33,8 @@
 //! - A message alone does not make its sender a member, since it may be stale. The exception is a
 //!   restart: the sender replaces an earlier node at the same address that is on the list.
 //! - A ping carries the suspicions that are about to expire, and its ack corrects outdated records.
-//!   So a node that has missed a refutation learns of it before it declares the member failed.
+//!   The suspects are asked, too. So a node that has missed a refutation learns of it before it
+//!   declares the member failed.
 //! - Line 13 ignores membership updates from a node that is considered failed, until it has refuted
 //!   that. A node that receives nothing would otherwise declare all others failed.
 //! - When a partition heals, each side has declared the other failed. So a reported failure counts as
@@ -519,6 +520,7 @@ impl<P: Peer> Protocol<P> for Membership<P> {
                     let time_out = self.health.stretched(self.settings.time_out);
                     context.set_timer(time_out, Timer::TimeOut);
                 }
+                self.ask_suspects(context);
                 self.seek_others(context);
                 self.stretch = self.health.factor();
                 context.set_timer(self.health.stretched(self.settings.period), Timer::Period);

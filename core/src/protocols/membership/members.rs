@@ -311,18 +311,26 @@ impl<P: Peer> Members<P> {
     /// The suspicions that are at least halfway to their timeout.
     #[must_use]
     pub fn questions(&self, settings: &Settings) -> Vec<(P, u32, State)> {
-        if self.suspected == 0 {
-            return Vec::new();
-        }
-        let is_urgent = |member: &&Member<P>| match member.state {
+        let urgent = self.suspects(settings).filter(|(it, time)| it.age.saturating_mul(2) >= *time);
+        urgent.map(|(member, _)| (member.peer, member.incarnation, member.state)).collect()
+    }
+
+    /// The members that were suspected for a whole period, and have at most the time of a probe left.
+    pub(super) fn expiring(&self, settings: &Settings) -> Vec<P> {
+        let from = |time: u16| time.saturating_sub(settings.patience.into()).max(2);
+        let expiring = self.suspects(settings).filter(|(it, time)| it.age >= from(*time));
+        expiring.map(|(member, _)| member.peer).collect()
+    }
+
+    /// The suspected members, each with its timeout.
+    fn suspects(&self, settings: &Settings) -> impl Iterator<Item = (&Member<P>, u16)> {
+        let suspects = self.list.iter().filter_map(|member| match member.state {
             State::Suspected { confirmations } => {
-                member.age.saturating_mul(2)
-                    >= suspicion::time_out(settings, self.live, confirmations)
+                Some((member, suspicion::time_out(settings, self.live, confirmations)))
             }
-            _ => false,
-        };
-        let urgent = self.list.iter().filter(is_urgent);
-        urgent.map(|member| (member.peer, member.incarnation, member.state)).collect()
+            _ => None,
+        });
+        suspects.take(self.suspected as usize)
     }
 
     /// Evicts the oldest failed or departed members.
