@@ -260,6 +260,36 @@ impl<P: Peer> Membership<P> {
         self.members.is_live(&sender)
     }
 
+    /// Line 13, for a record from gossip or from a page of a list.
+    fn take_report(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        mut record: Record<P>,
+        page: Option<Copying<P>>,
+    ) {
+        let is_doubted = record.state == State::Failed
+            && self.members.is_live(&record.peer)
+            && (page.is_some() || !self.is_about_to_fail(&record.peer));
+        if is_doubted {
+            // Gossip is recent, whereas a copied list may be from the time of a partition.
+            let needed = suspicion::needed(&self.settings, self.size());
+            let confirmations = if page.is_some() { 0 } else { needed };
+            record.state = State::Suspected { confirmations };
+        }
+        if let Some(copying) = page
+            && self.is_new_suspicion(&record)
+        {
+            self.send_to_refute(context, record.peer, Record { profile: None, ..record });
+            if copying.is_news {
+                return;
+            }
+        }
+        self.take(context, &record, Cause::Report, page.is_none_or(|copying| copying.is_news));
+        if is_doubted && page.is_none() {
+            self.ask_to_refute(context, record.peer);
+        }
+    }
+
     fn receive_answer(&mut self, context: &mut Context<'_, P, Self>, from: P, number: u16) {
         let answered = self.probing.answer(number);
         let member = answered.map_or(from, |probe| probe.peer);
@@ -427,7 +457,7 @@ impl<P: Peer> Protocol<P> for Membership<P> {
         let has_updates = !records.is_empty();
         let mut lacks_record = false;
         let mut corrections = Vec::new();
-        for mut record in records {
+        for record in records {
             corrections.extend(self.correction(&record));
             if record.peer.shares_place_with(&me) {
                 lacks_record |= self.hear_of_oneself(context, from, &record);
@@ -444,20 +474,7 @@ impl<P: Peer> Protocol<P> for Membership<P> {
                 if record.incarnation == u32::MAX && !self.admit_last(from, &record) {
                     continue;
                 }
-                let is_doubted = record.state == State::Failed
-                    && self.members.is_live(&record.peer)
-                    && (page.is_some() || !self.is_about_to_fail(&record.peer));
-                if is_doubted {
-                    // Gossip is recent, whereas a copied list may be from the time of a partition.
-                    let needed = suspicion::needed(&self.settings, self.size());
-                    let confirmations = if page.is_some() { 0 } else { needed };
-                    record.state = State::Suspected { confirmations };
-                }
-                let spreads = page.is_none_or(|(copying, _)| copying.is_news);
-                self.take(context, &record, Cause::Report, spreads);
-                if is_doubted && page.is_none() {
-                    self.ask_to_refute(context, record.peer);
-                }
+                self.take_report(context, record, page.map(|(copying, _)| copying));
             }
         }
         let has_left = self.members.has_left(&me);

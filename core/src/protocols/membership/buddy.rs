@@ -21,8 +21,17 @@ impl<P: Peer> Membership<P> {
     /// Sends a member the record that it should refute, if any, ahead of gossip.
     pub(super) fn ask_to_refute(&self, context: &mut Context<'_, P, Self>, peer: P) {
         if let Some(record) = self.record_to_refute(&peer) {
-            context.send(self.message(Kind::News, [record].into()), &[peer]);
+            self.send_to_refute(context, peer, record);
         }
+    }
+
+    pub(super) fn send_to_refute(
+        &self,
+        context: &mut Context<'_, P, Self>,
+        to: P,
+        record: Record<P>,
+    ) {
+        context.send(self.message(Kind::News, [record].into()), &[to]);
     }
 
     /// Asks the members whose suspicions are about to expire. If they are many, they have crashed.

@@ -20,8 +20,9 @@
 //!   its digest is 0, and it copies the list of any member that sends it a message.
 //! - **Merging** does too: a node meets a member of the other cluster, and each copies the other's
 //!   list. They gossip what they learn to their own clusters.
-//! - A failure that is reported only by a copied list is treated as a suspicion, because after a
-//!   partition each side has declared the other failed. Live members refute it.
+//! - A failure or a suspicion that only a copied list reports is sent to the member, which refutes
+//!   it if it runs. Until then it is suspected, but not in a merge: after a partition, each side has
+//!   declared the other failed.
 
 use serde::{Deserialize, Serialize};
 

@@ -70,6 +70,14 @@ impl<P: Peer> Membership<P> {
         self.news.drop_failures(&self.members);
     }
 
+    /// Whether the record would make a suspect of a member that is alive in the list.
+    pub(super) fn is_new_suspicion(&self, record: &Record<P>) -> bool {
+        let is_replaced =
+            |it: &Member<P>| it.state == State::Alive && it.incarnation <= record.incarnation;
+        matches!(record.state, State::Suspected { .. })
+            && self.members.get(&record.peer).is_some_and(is_replaced)
+    }
+
     /// Whether a member was suspected for a whole period, and the shortest timeout ends with this one.
     pub(super) fn is_about_to_fail(&self, peer: &P) -> bool {
         let shortest = suspicion::time_out(&self.settings, self.size(), MAX_CONFIRMATIONS);

@@ -9,7 +9,7 @@ use super::node::{
     news, node, only_message, requests, state,
 };
 use super::small;
-use crate::common::{armed, sorted};
+use crate::common::{armed, sent, sorted};
 
 fn piece(at: u32, next: u32, peers: &[u32]) -> Message<u32> {
     Message { kind: Kind::Piece { at, next }, ..news(peers.iter().copied().map(alive)) }
@@ -127,11 +127,23 @@ fn the_list_of_a_seed_is_gossiped_only_by_a_node_that_has_a_cluster() {
 }
 
 #[test]
-fn a_failure_that_only_a_list_reports_is_a_suspicion() {
-    let mut machine = node(3, &[], small());
-    let records = vec![Record::new(2, 1, State::Failed), alive(3)];
-    machine.receive(1, Message { records, ..piece(0, 0, &[]) });
-    assert_eq!((state(&machine, 2), state(&machine, 3)), (Some(SUSPECTED), Some(State::Alive)));
+fn a_failure_that_only_a_list_reports_goes_to_the_member_and_is_a_suspicion_except_in_a_merge() {
+    for reported in [SUSPECTED, State::Failed] {
+        for (source, expected) in [(1, SUSPECTED), (7, State::Alive)] {
+            let mut machine = node(3, &[], small());
+            machine
+                .receive(source, different(&Vec::from_iter((source > 3).then(|| alive(source)))));
+            let records = vec![Record::new(2, 1, reported), alive(3)];
+            let effects = machine.receive(source, Message { records, ..piece(0, 0, &[]) });
+            assert_eq!(sent(&effects)[0].0, [2]);
+            assert_eq!(only_message(&effects).records, [Record::new(2, 1, SUSPECTED)]);
+            assert_eq!(
+                (state(&machine, 2), state(&machine, 3)),
+                (Some(expected), Some(State::Alive))
+            );
+            assert!(gossip(&mut machine).iter().all(|record| record.peer != 2));
+        }
+    }
 }
 
 #[test]
