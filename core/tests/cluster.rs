@@ -103,6 +103,11 @@ impl Nodes {
     }
 
     fn pass(&mut self, time: Duration) {
+        self.pass_losing(time, |_, _| false);
+    }
+
+    /// `is_lost` gets the sender and the receiver of each datagram.
+    fn pass_losing(&mut self, time: Duration, mut is_lost: impl FnMut(usize, usize) -> bool) {
         self.now += time;
         for from in (0..self.all.len()).filter(|it| !self.suspended.contains(it)) {
             self.all[from].handle_timeout(self.now);
@@ -115,6 +120,7 @@ impl Nodes {
                 if !is_cut_off
                     && !self.suspended.contains(&to)
                     && self.broken_link != Some((from, to))
+                    && !is_lost(from, to)
                 {
                     self.all[to].handle_datagram(self.now, address(from), &mut self.datagram);
                 }

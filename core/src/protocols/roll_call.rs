@@ -6,14 +6,16 @@
 //! ```text
 //! when most relays of a failed probe are silent, many members are suspected, or the last call has found failures
 //!   repeat while a member is silent, or was not called
-//!     call more members: a sample at first, then four times as many, up to a window
+//!     call more members: a sample for two rounds, then four times as many, up to a window
 //!     send(PING) to each silent member m; after a miss, also send(RELAY, m) to one that has replied
 //!     wait for a period
 //!     if half of the called have replied, and few were suspected then stop       ▷ SWIM copes
-//!     if any member has replied, suspect those that have missed `patience` rounds
+//!     if a quarter has replied, suspect those that have missed `patience` rounds
 //!     declare those failed that have missed the suspicion timeout, too
 //!     if none has replied, wait for some periods                 ▷ This node may be slow, or cut off
 //!   rest
+//! while most replies have come after a miss                      ▷ This node is slow, or loses messages
+//!   each such reply restarts all timeouts, and puts off calling more; suspect none; rest longer
 //! ```
 //!
 //! The machine runs beside the member list. Its messages are those of SWIM, with sequence numbers of their
@@ -50,6 +52,8 @@ pub struct RollCall<P: Peer> {
     #[serde(serialize_with = "as_set")]
     present: Vec<P>,
     called: u32,
+    /// How many of the present have replied only after a miss.
+    late: u32,
     /// Whether the call has found a failure. More members may have died meanwhile.
     has_failure: bool,
     /// Whether this call, or the one after the rest, goes on however many reply.
@@ -75,7 +79,7 @@ pub struct Settings {
     pub sample: u32,
     /// The most members that are probed at a time.
     pub window: u32,
-    /// The periods between two rounds, while no member replies.
+    /// The periods between two rounds, while no member replies. A slow node adds them to its rest.
     pub backoff: u32,
 }
 
@@ -143,9 +147,20 @@ impl<P: Peer> RollCall<P> {
     /// Creates the state without a call.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
-        let (is_busy, uncalled, silent, present, called, has_failure, calls_all, next) =
+        let (is_busy, uncalled, silent, present, called, late, has_failure, calls_all, next) =
             Default::default();
-        Self { settings, is_busy, uncalled, silent, present, called, has_failure, calls_all, next }
+        Self {
+            settings,
+            is_busy,
+            uncalled,
+            silent,
+            present,
+            called,
+            late,
+            has_failure,
+            calls_all,
+            next,
+        }
     }
 
     /// Whether a call is under way. Messages matter only then.
@@ -154,7 +169,20 @@ impl<P: Peer> RollCall<P> {
         self.called > 0
     }
 
-    /// How many further members the next round calls.
+    /// Whether most replies are late. After a mass crash the survivors reply at once, so the fault is this node's.
+    fn is_slow(&self) -> bool {
+        2 * self.late > self.present.len() as u32
+    }
+
+    /// Whether the silent members get another round before more are called.
+    fn awaits_replies(&self) -> bool {
+        let is_sample = self.called <= self.settings.sample && !self.calls_all;
+        let tolerated =
+            if self.is_slow() { self.settings.list.patience } else { u8::from(is_sample) };
+        self.silent.values().any(|probe| probe.misses <= u16::from(tolerated))
+    }
+
+    /// How many further members can be called.
     fn next_batch(&self) -> u32 {
         let Settings { sample, window, .. } = self.settings;
         let capacity = window - self.silent.len() as u32;
@@ -168,7 +196,8 @@ impl<P: Peer> RollCall<P> {
     }
 
     fn begin_round(&mut self, context: &mut Context<'_, P, Self>) {
-        for _ in 0..self.next_batch() {
+        let batch = if self.awaits_replies() { 0 } else { self.next_batch() };
+        for _ in 0..batch {
             let member =
                 self.uncalled.swap_remove(context.random(self.uncalled.len() as u32) as usize);
             self.silent.insert(
@@ -193,7 +222,9 @@ impl<P: Peer> RollCall<P> {
             self.judge(context);
         }
         if swim_copes || self.silent.is_empty() && self.uncalled.is_empty() {
-            self.wait(context, self.called.div_ceil(self.settings.sample), Timer::Rest);
+            let Settings { sample, backoff, .. } = self.settings;
+            let rest = self.called.div_ceil(sample) + if self.is_slow() { backoff } else { 0 };
+            self.wait(context, rest, Timer::Rest);
             let Self { is_busy, has_failure, next, .. } = *self;
             *self = Self { is_busy, has_failure, next, ..Self::new(self.settings.clone()) };
         } else if !self.present.is_empty() || self.next_batch() > 0 {
@@ -207,13 +238,14 @@ impl<P: Peer> RollCall<P> {
         let (list, view) = (&self.settings.list, context.neighborhood());
         let (patience, size) = (u16::from(list.patience), view.peers().len() as u32 + 1);
         let limit = patience + suspicion::time_out(list, size, MAX_CONFIRMATIONS);
+        let is_credible = 4 * self.present.len() as u32 >= self.called && !self.is_slow();
         self.silent.retain(|member, _| view.contains(member));
         self.silent.retain(|&member, Probe { misses, .. }| {
             *misses += 1;
             if *misses >= limit {
                 self.has_failure = true;
                 context.notify(Verdict { member, state: State::Failed });
-            } else if *misses >= patience && !self.present.is_empty() {
+            } else if *misses >= patience && is_credible {
                 context.notify(Verdict { member, state: State::Suspected { confirmations: 0 } });
             }
             *misses < limit
@@ -221,7 +253,12 @@ impl<P: Peer> RollCall<P> {
     }
 
     fn note_present(&mut self, member: P) {
-        self.present.extend(self.silent.remove(&member).map(|_| member));
+        let Some(Probe { misses, .. }) = self.silent.remove(&member) else { return };
+        self.present.push(member);
+        self.late += u32::from(misses > 0);
+        if misses > 0 && self.is_slow() {
+            self.silent.values_mut().for_each(|probe| probe.misses = probe.misses.min(1));
+        }
     }
 
     fn wait(&self, context: &mut Context<'_, P, Self>, periods: u32, timer: Timer) {

@@ -1,5 +1,7 @@
-//! Failure detection when most members die, or are cut off.
+//! Failure detection when most members die, or are cut off, and when a few are sick.
 
+use rand::rngs::Xoshiro256PlusPlus;
+use rand::{RngExt, SeedableRng};
 use rumormill_core::cluster::{Config, Endpoint, Event, MemberState};
 
 use crate::{MS, Nodes, address};
@@ -58,6 +60,50 @@ fn no_node_fails_a_member_of_its_own_side_when_a_partition_heals() {
 fn nor_after_any_time_at_any_size() {
     [4, 5, 10, 23].into_iter().for_each(|count| heal(count, 5..=60));
     heal(100, (5..=15).chain([30, 45, 60]));
+}
+
+/// Takes all events about the healthy members, which follow the sick ones. Returns the most suspicions at one of them, and
+/// the failures at all nodes.
+fn false_alarms(nodes: &mut Nodes, sick: usize) -> (usize, usize) {
+    let (mut suspicions, mut failures) = (vec![0; nodes.all.len()], 0);
+    for (index, node) in nodes.all.iter_mut().enumerate() {
+        while let Some(event) = node.poll_event() {
+            match event {
+                Event::Suspected(it) if it.address() >= address(sick) => suspicions[index] += 1,
+                Event::Failed(it) if it.address() >= address(sick) => failures += 1,
+                _ => {}
+            }
+        }
+    }
+    (suspicions.into_iter().skip(sick).max().unwrap_or(0), failures)
+}
+
+#[test]
+fn a_few_nodes_that_return_from_a_partition_make_few_members_suspects() {
+    let mut nodes = settled(30);
+    for (minority, seconds) in [(2, 7), (2, 10), (2, 20), (4, 20), (1, 50)] {
+        nodes.split = minority;
+        nodes.wait(seconds * 1000 * MS);
+        nodes.split = 0;
+        nodes.until(all_are_alive);
+        nodes.wait(10_000 * MS);
+        let (suspicions, failures) = false_alarms(&mut nodes, minority);
+        println!("{minority} for {seconds} s: {suspicions} suspicions");
+        assert!(suspicions <= 10 && (failures > 0 || seconds < 20));
+    }
+}
+
+#[test]
+fn nodes_that_lose_most_datagrams_blame_few_members() {
+    for loss in [0.6, 0.8] {
+        let (mut nodes, mut random) = (settled(40), Xoshiro256PlusPlus::seed_from_u64(1));
+        for _ in 0..6000 {
+            nodes.pass_losing(20 * MS, |from, to| from.min(to) < 3 && random.random_bool(loss));
+        }
+        let (suspicions, failures) = false_alarms(&mut nodes, 3);
+        println!("{loss}: {suspicions} suspicions, {failures} failures");
+        assert!((1..=40).contains(&suspicions) && failures <= 40);
+    }
 }
 
 fn live(node: &Endpoint) -> usize {

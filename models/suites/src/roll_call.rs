@@ -26,6 +26,7 @@ const DETECTED: &str =
     "a roll call fails all crashed members, if they are the majority or it calls all";
 const MODEST: &str = "a node that hears no member spreads no suspicion";
 const BOUNDED: &str = "a roll call probes at most a window of members at a time";
+const PATIENT: &str = "a roll call ends with its sample if half of it replies by the second round";
 
 const CALLER: ModelPeer = ModelPeer(0);
 /// The caller has no direct path to it.
@@ -37,6 +38,8 @@ pub(super) fn suites() -> Vec<Suite> {
         "a roll call: two of five members have crashed, and one is heard only by gossip";
     let alone_about = "a roll call: all three other members have crashed; the window holds two";
     let all_about = "a roll call of all members, of which only one in four has crashed";
+    let sample_about =
+        "a roll call: all four members run, and the sample holds two; one message is lost";
     vec![
         Suite::new("roll-call-relayed-3", relayed_about, relayed::<Machine>)
             .among_strangers()
@@ -58,37 +61,46 @@ pub(super) fn suites() -> Vec<Suite> {
         Suite::new("roll-call-all-3", all_about, all::<Machine>)
             .among_strangers()
             .with_bugs(all::<Seeded>, &[("trusts_every_sample", DETECTED)]),
+        Suite::new("roll-call-sample-4", sample_about, sample::<Machine>)
+            .among_strangers()
+            .with_bugs(sample::<Seeded>, &[("gives_the_sample_one_round", PATIENT)]),
     ]
 }
 
 fn relayed<X: Protocol<ModelPeer>>() -> World<X> {
-    let mut world = world((3, 6), 5, List { refutes: false }, &[SPARED, DETECTED]);
+    let mut world = world((3, 6), (5, 5), List { refutes: false }, &[SPARED, DETECTED]);
     world.setting.faults.loss = Fault::AtMost(1);
     world
 }
 
 fn refuted<X: Protocol<ModelPeer>>() -> World<X> {
-    world((2, 5), 4, List { refutes: true }, &[SPARED])
+    world((2, 5), (4, 4), List { refutes: true }, &[SPARED])
 }
 
 fn alone<X: Protocol<ModelPeer>>() -> World<X> {
-    world((1, 4), 2, List { refutes: false }, &[DETECTED, MODEST, BOUNDED])
+    world((1, 4), (2, 2), List { refutes: false }, &[DETECTED, MODEST, BOUNDED])
 }
 
 fn all<X: Protocol<ModelPeer>>() -> World<X> {
-    let mut world = world((3, 4), 3, List { refutes: false }, &[SPARED, DETECTED]);
+    let mut world = world((3, 4), (3, 3), List { refutes: false }, &[SPARED, DETECTED]);
     world.setting.first_requests = vec![(CALLER, Request::CallAll)];
+    world
+}
+
+fn sample<X: Protocol<ModelPeer>>() -> World<X> {
+    let mut world = world((4, 4), (2, 3), List { refutes: false }, &[PATIENT]);
+    world.setting.faults.loss = Fault::AtMost(1);
     world
 }
 
 fn world<X: Protocol<ModelPeer>>(
     (nodes, members): (u8, u8),
-    window: u32,
+    (sample, window): (u32, u32),
     list: List,
     claims: &[&str],
 ) -> World<X> {
     use PropertyKind::{Always, Surely};
-    let settings = Settings { list: tiny(), numbers: 8, sample: window, window, backoff: 1 };
+    let settings = Settings { list: tiny(), numbers: 8, sample, window, backoff: 1 };
     let node = |me| {
         let view = Neighborhood::of(ModelPeer(me), (0..members).map(ModelPeer));
         Node::new(view, Host(recast(&Machine::new(settings.clone()))))
@@ -102,6 +114,7 @@ fn world<X: Protocol<ModelPeer>>(
         claim(DETECTED, Surely, move |it| (nodes..members).all(|member| it.has_failed(member))),
         claim(MODEST, Always, |it| it.verdicts.values().all(|state| *state == State::Failed)),
         claim(BOUNDED, Always, move |it| it.probed.len() - it.verdicts.len() <= window as usize),
+        claim(PATIENT, Always, move |it| it.probed.len() <= sample as usize),
     ];
     properties.retain(|property| claims.contains(&property.name));
     Case { setting, properties }

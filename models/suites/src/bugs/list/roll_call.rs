@@ -30,7 +30,7 @@ pub(super) const BUGS: &[Bug] = &[
         name: "suspects_without_a_reply",
         thought: "silence is always the fault of the others",
         file: ROLL_CALL,
-        right: "patience && !self.present.is_empty()",
+        right: "patience && is_credible",
         wrong: "patience",
     },
     Bug {
@@ -53,5 +53,12 @@ pub(super) const BUGS: &[Bug] = &[
         file: ROLL_CALL,
         right: "!self.calls_all && 2",
         wrong: "2",
+    },
+    Bug {
+        name: "gives_the_sample_one_round",
+        thought: "a member that runs replies within a period",
+        file: ROLL_CALL,
+        right: "u8::from(is_sample)",
+        wrong: "0",
     },
 ];
