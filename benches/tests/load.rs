@@ -80,7 +80,7 @@ fn occasional_writes_take_one_hop_even_after_a_burst() {
 
 #[test]
 fn a_small_cluster_in_one_zone_has_no_relays() {
-    for (size, copies) in [(9, 8), (10, 3)] {
+    for (size, copies) in [(10, 9), (11, 3)] {
         let mut transfer = Transfer::new(Service::Map, size, |_| Config::default(), 1);
         transfer.run(200);
         assert_eq!(children(&transfer.testbed, 0, 200).len(), copies);

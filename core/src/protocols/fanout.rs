@@ -39,6 +39,16 @@ impl Zone {
     }
 }
 
+/// Whether recipients in these zones are worth a further hop, for a sender in the zone `own`: they are more than the
+/// square of the fanout, or several are in other zones.
+pub fn saves_copies(fanout: usize, own: Zone, zones: impl IntoIterator<Item = Zone>) -> bool {
+    let mut remote = 0;
+    zones.into_iter().enumerate().any(|(earlier, zone)| {
+        remote += usize::from(zone != own);
+        earlier >= fanout * fanout || remote > 1
+    })
+}
+
 /// The recipients to which a node must get a payload, grouped by zone.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Route<T> {

@@ -13,7 +13,7 @@ use rand::seq::SliceRandom;
 use crate::SocketPeer;
 use crate::cluster::MemberState;
 use crate::cluster::view::View;
-use crate::protocols::fanout::Route;
+use crate::protocols::fanout::{Route, saves_copies};
 
 /// The probe intervals for which a route is kept. Our choice: far longer than the slow start of its paths.
 const LIFETIME: u32 = 30;
@@ -42,8 +42,7 @@ impl Routing {
         let relays = view.neighbors().filter(|id| is_alive(*id) && view.relays(*id));
         let mut relays = Vec::from_iter(relays.map(|id| (view.zone_of(id), id)));
         let (own, fanout) = (view.zone_of(view.id()), usize::from(view.config.map_fanout));
-        // A further hop would save few copies.
-        if relays.len() < fanout * fanout && relays.iter().all(|(zone, _)| *zone == own) {
+        if !saves_copies(fanout, own, relays.iter().map(|(zone, _)| *zone)) {
             return Some(Route::default());
         }
         relays.shuffle(&mut self.random);
