@@ -39,6 +39,17 @@ pub struct Network {
     pub mtu: Option<usize>,
 }
 
+/// What is wrong with the network of one node.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Impairment {
+    /// A further delay of the datagrams to it.
+    pub delay: Duration,
+    /// The probability that a datagram from or to it is lost.
+    pub loss: f64,
+    /// The link through which it receives.
+    pub downlink: Option<Bottleneck>,
+}
+
 /// A link that drops what does not fit into its queue.
 #[derive(Clone, Copy, Debug)]
 pub struct Bottleneck {
@@ -126,6 +137,8 @@ struct Node {
     is_running: bool,
     wakes_at: Duration,
     uplink_idle_at: Duration,
+    downlink_idle_at: Duration,
+    impairment: Impairment,
     /// The messages that the endpoint has not taken yet.
     outbox: VecDeque<Bytes>,
     /// When it took each of the others.
@@ -214,6 +227,8 @@ impl Testbed {
             is_running: true,
             wakes_at: Duration::MAX,
             uplink_idle_at: Duration::ZERO,
+            downlink_idle_at: Duration::ZERO,
+            impairment: Impairment::default(),
             outbox: VecDeque::new(),
             sent: Vec::new(),
             received: Vec::new(),
@@ -286,6 +301,11 @@ impl Testbed {
     /// Stops a node without announcing it.
     pub fn crash(&mut self, node: usize) {
         self.nodes[node].is_running = false;
+    }
+
+    /// Replaces the impairment of a node.
+    pub fn impair(&mut self, node: usize, impairment: Impairment) {
+        self.nodes[node].impairment = impairment;
     }
 
     /// Lets a node flush its messages and leave.
@@ -437,6 +457,8 @@ impl Testbed {
 
     fn arrival(&mut self, from: usize, to: usize, size: usize) -> Option<Duration> {
         let Network { delay, jitter, loss, bottleneck, uplink, mtu } = self.network;
+        let impairment = self.nodes[to].impairment;
+        let loss = loss.max(impairment.loss).max(self.nodes[from].impairment.loss);
         self.record.datagrams += 1;
         self.record.bytes += size as u64;
         let mut leaves = self.now;
@@ -454,6 +476,9 @@ impl Testbed {
             self.record.dropped += u64::from(passed.is_none());
             leaves = passed?;
         }
-        Some(leaves + delay + jitter.mul_f64(self.random.random()))
+        if let Some(link) = impairment.downlink {
+            leaves = link.pass(&mut self.nodes[to].downlink_idle_at, leaves, size)?;
+        }
+        Some(leaves + delay + impairment.delay + jitter.mul_f64(self.random.random()))
     }
 }

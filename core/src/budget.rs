@@ -45,6 +45,8 @@ pub(crate) const BACKLOG: Share = Share(1500);
 pub(crate) const QUEUE: Share = Share(4000);
 /// The same for a subscription, which has to take all messages of a datagram, and for what a hosted protocol sends.
 pub(crate) const INBOX: Share = Share(8000);
+/// The same for the publications that wait for one subscriber. Those for all take four times as many.
+pub(crate) const ALLOWANCE: Share = Share(2000);
 /// The same for events. Messages stop long before it.
 pub(crate) const EVENTS: Share = Share(16_000);
 

@@ -304,6 +304,8 @@ impl Cluster {
     /// Flushes what this node has sent for up to ten seconds, announces its departure, and stops it for all
     /// clones. Once polled, the departure goes on even if the future is dropped.
     ///
+    /// The flush takes longer while a [lagging](Config::lag_allowance) subscriber is catching up.
+    ///
     /// It waits for the handlers of accepted queries, too. So a handler that stops its own node should spawn this call.
     ///
     /// Unconfirmed writes and publications are no error; see [`unflushed`](Self::unflushed).
@@ -312,10 +314,20 @@ impl Cluster {
     /// # Errors
     /// The messages that a live member has not confirmed; see [`Endpoint::flushed`]. The node has stopped nevertheless.
     pub async fn leave(&self) -> Result<(), Unconfirmed> {
-        self.leave_within(FLUSH_TIMEOUT).await
+        self.drain_and_leave(FLUSH_TIMEOUT).await
     }
 
-    /// As [`leave`](Self::leave), with another timeout for the flush.
+    /// As [`leave`](Self::leave), with another timeout in place of the ten seconds.
+    ///
+    /// # Errors
+    /// The messages that a live member has not confirmed.
+    pub async fn drain_and_leave(&self, timeout: Duration) -> Result<(), Unconfirmed> {
+        self.shared.update(|state, now| state.endpoint.drain_and_leave(now, timeout));
+        self.closed().await;
+        self.shared.lock().endpoint.flushed()
+    }
+
+    /// As [`leave`](Self::leave), with a timeout for the flush that holds for lagging subscribers, too.
     ///
     /// # Errors
     /// The messages that a live member has not confirmed.
@@ -323,6 +335,12 @@ impl Cluster {
         self.shared.update(|state, now| state.endpoint.leave(now, timeout));
         self.closed().await;
         self.shared.lock().endpoint.flushed()
+    }
+
+    /// During [`leave`](Self::leave): the subscribers for which the flush outlasts its timeout.
+    #[must_use]
+    pub fn catching_up(&self) -> Vec<Member> {
+        self.shared.lock().endpoint.catching_up()
     }
 
     /// After [`leave`](Self::leave): the writes and publications that were unconfirmed, if any.
@@ -346,7 +364,7 @@ impl Cluster {
 
 impl Drop for Owner {
     fn drop(&mut self) {
-        self.0.update(|state, now| state.endpoint.leave(now, FLUSH_TIMEOUT));
+        self.0.update(|state, now| state.endpoint.drain_and_leave(now, FLUSH_TIMEOUT));
     }
 }
 

@@ -133,7 +133,9 @@ BUGS = {
         "protocols/map/pass.rs", "tree.fingerprint_of(range) == theirs", "false"
     ),
     "a-gap-goes-unreported": Bug(
-        "protocols/topics/publishing.rs", "link.outbox.skip(topic, link.known, batch.count)", "()"
+        "protocols/topics/publishing.rs",
+        "link.outbox.skip(Some(&it.topic), version, it.batch.count)",
+        "()",
     ),
     "a-publisher-does-not-learn": Bug(
         "protocols/topics/publishing.rs",

@@ -1,6 +1,7 @@
 //! Members announce their release and its capabilities in a tag, such as `rumormill=0.1.0/1f`: a version, and a bit
 //! for each capability in hexadecimal. A member with a zone or a memory limit appends its zone, which may be empty, and
-//! then `leaf` if it has the limit: `0.1.2/7f/eu-west-1a/leaf`. Later releases may append further fields.
+//! with the limit `leaf` and the window of publications that it takes: `0.1.3/7f/eu-west-1a/leaf/6500`. Later releases may
+//! append further fields.
 //!
 //! A member without the tag has none of them, as early 0.1.0. But the tag never displaces those of the application,
 //! so nothing is known of a member that has no space for it, or uses its key.
@@ -89,10 +90,16 @@ pub(super) fn announce(profile: Profile, config: &Config) -> Result<Profile, Con
         return Err(ConfigError::ReservedTag(TAG.into()));
     }
     let bits: u64 = Capability::ALL.map(Capability::bit).iter().sum();
-    let role = if config.budget().is_limited() { LEAF } else { "" };
+    // A subscription that pauses its publisher must still hold what is on its way.
+    let window = config.topics().capacity - config.topics().backlog;
+    let role = if config.budget().is_limited() { &format!("{LEAF}/{window}") } else { "" };
     let text = format!("{}/{bits:x}/{zone}/{role}", env!("CARGO_PKG_VERSION"));
-    let text = text.trim_end_matches('/');
-    let length = profile.length() + TAG.len() + text.len() + 2;
+    let length = |text: &str| profile.length() + TAG.len() + text.len() + 2;
+    let text = match text.rsplit_once('/') {
+        Some((without_window, _)) if length(&text) > limit => without_window,
+        _ => text.trim_end_matches('/'),
+    };
+    let length = length(text);
     if length > limit {
         return Err(ConfigError::NoSpaceForZone { excess: length - limit });
     }
@@ -146,6 +153,11 @@ impl Member {
             && self.announced(3) != Some(LEAF)
     }
 
+    /// The unacknowledged bytes of publications that it takes, if it has a memory limit.
+    pub(super) fn window(&self) -> Option<u64> {
+        self.announced(4)?.parse().ok()
+    }
+
     fn announced(&self, field: usize) -> Option<&str> {
         let (_, text) = self.profile.tags().find(|tag| read(*tag).is_some())?;
         text.split('/').nth(field)
@@ -190,6 +202,9 @@ mod tests {
         ) {
             let config = Config { name, zone, memory_limit, ..Config::default() };
             if let Ok(it) = config.announced_profile().map(member) {
+                if config.name.len() + config.zone.len() + SPACE <= MAX_PROFILE {
+                    prop_assert_eq!(it.window(), memory_limit.map(|_| 6500));
+                }
                 prop_assert_eq!(it.zone().unwrap_or_default(), config.zone);
                 prop_assert_eq!(it.relays(), memory_limit.is_none());
                 prop_assert!(!it.lacks(Capability::Relaying) && it.tags().next().is_none());

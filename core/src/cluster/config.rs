@@ -16,6 +16,7 @@ use crate::budget::{self, MemoryBudget};
 use crate::driver::MAX_DATAGRAM;
 use crate::protocols::fanout::FANOUT;
 use crate::protocols::membership::{BadProfile, Profile};
+use crate::protocols::topics::ALLOWANCE;
 use crate::wire::{DEFAULT_MAX_DATAGRAM, Label, LabelTooLong};
 
 pub(super) use layers::{TICK, ticks};
@@ -126,6 +127,10 @@ pub struct Config {
     /// in proportion. It misses what does not fit, [reports](super::Warning::DoesNotFit) that, and never acknowledges it.
     /// `docs/platforms.md` has the other limits, and what is not counted.
     pub memory_limit: Option<usize>,
+    /// The bytes by which a subscriber of this node's [topics](super::topics) may fall behind the others before the node
+    /// waits for it. The node keeps at most four times as many for all subscribers. A `memory_limit` reduces it to a 128th
+    /// of that limit. Default: 8 MiB.
+    pub lag_allowance: u64,
     #[doc(hidden)]
     #[serde(skip)]
     pub limits: Limits,
@@ -234,6 +239,7 @@ impl From<Preset> for Config {
             map_capacity: 512 << 20,
             skip_history: false,
             memory_limit: None,
+            lag_allowance: ALLOWANCE,
             limits: Limits::default(),
             map_fanout: FANOUT as u8,
         }

@@ -77,6 +77,11 @@ pub struct Metrics {
     pub cross_zone_bytes: u64,
     /// Copies of other nodes' bulk writes that it has forwarded.
     pub writes_relayed: u64,
+    /// The live subscribers that use their [allowance](super::Config::lag_allowance), or have stopped acknowledging its
+    /// publications. They can still get all.
+    pub lagging_subscribers: BTreeSet<SocketPeer>,
+    /// The live subscribers that miss its publications at the moment.
+    pub skipped_subscribers: BTreeSet<SocketPeer>,
 }
 
 impl Metrics {

@@ -31,7 +31,8 @@
 //!   subscribers. The others get each message directly, and once.
 //! - **Backpressure.** A publication waits while one of its subscribers has a full log, or a
 //!   subscription that has asked for a pause. No other topic waits for that subscription, and nothing
-//!   waits for one that is not read, or for a stalled member.
+//!   waits for one that is not read, or for a stalled member. While the other subscribers keep up, an
+//!   [allowance](Settings::allowance) of publications can queue in front of a full log.
 //! - **The tables are not entries of the [map](super::map).** A publisher would have to copy the whole
 //!   map first, a full map would refuse subscriptions, and its digests would be traffic at rest.
 //!   Versions also let a gap be attributed to exactly the subscriptions that it concerns.
@@ -46,11 +47,14 @@ use serde::{Deserialize, Serialize};
 use crate::subject::Subject;
 use crate::{Change, Context, Peer, Protocol};
 
+mod backlog;
 mod batch;
 mod early;
+mod hops;
 mod inbox;
 mod inboxes;
 mod index;
+mod lagging;
 mod link;
 mod message;
 mod outbox;
@@ -60,14 +64,16 @@ mod settings;
 mod subscribing;
 mod tally;
 
+use crate::protocols::topics::backlog::Backlogs;
 use crate::protocols::topics::inboxes::Inboxes;
 use crate::protocols::topics::index::Index;
 use crate::protocols::topics::link::Link;
 pub(crate) use crate::protocols::topics::message::{BATCH, LOST, RELAYED};
 pub use crate::protocols::topics::message::{Gap, Message, Publication};
+pub(crate) use crate::protocols::topics::settings::ALLOWANCE;
 pub use crate::protocols::topics::settings::{
-    Delivery, MAX_PATTERNS, MAX_PAYLOAD, MAX_SUBSCRIPTIONS, Notice, Period, Request, Settings,
-    SubscriptionId,
+    Delivery, MAX_PATTERNS, MAX_PAYLOAD, MAX_SUBSCRIPTIONS, Notice, Overflow, Period, Request,
+    Settings, SubscriptionId,
 };
 use crate::protocols::topics::unstable::{Batch, Deliveries, Relayed};
 
@@ -110,6 +116,9 @@ pub struct Topics<P: Peer> {
     published: u64,
     /// The bytes that were lately published to many subscribers.
     load: u64,
+    backlogs: Backlogs<P>,
+    /// Whether a flush has followed the latest publication.
+    is_flushing: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -139,6 +148,8 @@ impl<P: Peer> Topics<P> {
             role: Role::Listener,
             published: 0,
             load: 0,
+            backlogs: Backlogs::new(),
+            is_flushing: false,
         }
     }
 
@@ -185,7 +196,9 @@ impl<P: Peer> Topics<P> {
             link.count_period(self.awaits(link), self.settings.patience);
         }
         self.links = links;
+        self.leak_load();
         self.time_hops();
+        self.review_backlogs(context);
         self.ask_all(context);
         self.renew_pauses(context);
         self.finish_learning();
@@ -260,6 +273,11 @@ impl<P: Peer> Protocol<P> for Topics<P> {
         if !self.links.contains_key(&from) {
             return;
         }
+        if let Message::Pause { on: false, .. } | Message::Change { .. } | Message::Table { .. } =
+            message
+        {
+            self.backlogs.unpark(from);
+        }
         match message {
             Message::Publication(it) => return self.on_publication(context, from, it),
             Message::Relayed(it) => return self.on_relayed(context, from, *it),
@@ -277,6 +295,7 @@ impl<P: Peer> Protocol<P> for Topics<P> {
             Message::Repair { table, gaps } => self.on_repair(context, from, table, gaps),
             Message::Pause { id, on } => self.on_pause(context, from, id, on),
         }
+        self.refill(context, from);
         self.finish_learning();
         if self.awaits(&self.links[&from]) {
             self.tick(context);
@@ -289,7 +308,10 @@ impl<P: Peer> Protocol<P> for Topics<P> {
 
     fn has_room(&self, request: &Request<P>) -> bool {
         match request {
-            Request::Subscribe(pattern) => self.can_subscribe(pattern),
+            Request::Subscribe(pattern) | Request::SubscribeToLatest(pattern) => {
+                self.can_subscribe(pattern)
+            }
+            Request::PublishOrDrop(topic, ..) => self.admits(topic, Overflow::Drop),
             Request::Publish { topic, .. } | Request::PublishBatch(topic, _) => {
                 self.can_publish(topic)
             }
@@ -302,7 +324,8 @@ impl<P: Peer> Protocol<P> for Topics<P> {
             return context.notify(Notice::Refused);
         }
         match request {
-            Request::Subscribe(pattern) => self.subscribe(context, pattern),
+            Request::Subscribe(pattern) => self.subscribe(context, pattern, Overflow::Wait),
+            Request::SubscribeToLatest(pattern) => self.subscribe(context, pattern, Overflow::Drop),
             Request::Unsubscribe(id) => self.unsubscribe(context, id),
             Request::Read(id) => self.read(context, id, false),
             Request::ReadBatch(id) => self.read(context, id, true),
@@ -311,15 +334,26 @@ impl<P: Peer> Protocol<P> for Topics<P> {
             }
             Request::Learn => self.learn(context),
             Request::Publish { topic, payload, ticket } => {
-                self.publish(context, &topic, &Batch::of(payload), ticket);
+                self.publish(context, topic, Batch::of(payload), ticket, Overflow::Wait);
             }
-            Request::PublishBatch(topic, batch) => self.publish(context, &topic, &batch, None),
-            Request::Flush => self.ask_all(context),
+            Request::PublishBatch(topic, batch) => {
+                self.publish(context, topic, batch, None, Overflow::Wait)
+            }
+            Request::PublishOrDrop(topic, batch, ticket) => {
+                self.publish(context, topic, batch, ticket, Overflow::Drop)
+            }
+            Request::Flush => self.flush(context),
             Request::Progress(peer) => _ = self.links.entry(peer).and_modify(Link::on_progress),
             Request::Relays(peer, zone) => {
                 self.links.entry(peer).and_modify(|link| link.zone = Some(zone));
             }
-            Request::Forget(peer) => self.forget(peer),
+            Request::Window(peer, bytes) => {
+                self.links.entry(peer).and_modify(|link| link.outbox.limit = Some(bytes));
+            }
+            Request::Forget(peer) => {
+                self.skip_backlog(context, peer);
+                self.forget(peer);
+            }
         }
     }
 
@@ -328,6 +362,7 @@ impl<P: Peer> Protocol<P> for Topics<P> {
             Change::Up(peer) => self.on_up(context, peer),
             Change::Down(peer) => {
                 self.links.entry(peer).and_modify(Link::go_down);
+                self.skip_backlog(context, peer);
                 self.finish_learning();
             }
         }

@@ -63,7 +63,22 @@ impl Cluster {
     /// # Errors
     /// If the pattern is invalid, or the node has too many subscriptions, has no member list or has left.
     pub async fn subscribe(&self, pattern: &str) -> Result<Subscription, ServiceError> {
-        let id = self.shared.update(|state, now| state.endpoint.subscribe(now, pattern))?;
+        self.subscribe_with(pattern, Overflow::Wait).await
+    }
+
+    /// As [`subscribe`](Self::subscribe). With [`Overflow::Drop`], no publisher waits for the reader: the subscription keeps the
+    /// latest 1 MiB, and reports older messages as missed, even those that it has confirmed.
+    ///
+    /// # Errors
+    /// As those of `subscribe`.
+    pub async fn subscribe_with(
+        &self,
+        pattern: &str,
+        overflow: Overflow,
+    ) -> Result<Subscription, ServiceError> {
+        let id = self
+            .shared
+            .update(|state, now| state.endpoint.subscribe_with(now, pattern, overflow))?;
         let subscription =
             Subscription { shared: Arc::clone(&self.shared), id, batch: None, reported: 0 };
         let established = self.shared.wait(|state, _| match state.endpoint.is_established(id) {

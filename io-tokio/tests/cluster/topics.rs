@@ -1,5 +1,6 @@
 //! Publish/subscribe.
 
+mod lagging;
 mod streams;
 
 use std::ops::Range;

@@ -1,12 +1,15 @@
 //! Suites for topics. Node 0 publishes, and node 1 subscribes.
 
 mod batches;
+mod lagging;
 mod properties;
 mod relays;
 mod user;
 
+use std::collections::VecDeque;
+
 use rumormill_core::protocols::topics::Settings;
-use rumormill_core::{Protocol, Ticks};
+use rumormill_core::{Effect, Effects, Event, Protocol, Script, Ticks};
 use rumormill_models::ModelPeer;
 use rumormill_models::world::{Fault, Scheduler, Setting, group};
 
@@ -104,7 +107,12 @@ pub(super) fn suites() -> Vec<Suite> {
         Suite::new("topics-flush-2", flush_about, flush::<Machine>)
             .with_bugs(flush::<Seeded>, &[("flushes_in_the_next_period", FLUSHED)]),
     ];
-    direct.into_iter().chain(batches::suites()).chain(relays::suites()).collect()
+    direct
+        .into_iter()
+        .chain(batches::suites())
+        .chain(relays::suites())
+        .chain(lagging::suites())
+        .collect()
 }
 
 fn settings() -> Settings {
@@ -123,13 +131,42 @@ fn case<X: Protocol<ModelPeer>>(
     let nodes = group(2, &Scripted::new(&Machine::new(settings), user));
     let mut setting = Setting::new(nodes, (), Scheduler::Prompt { in_flight: 1 });
     let assign = |step| match step {
-        Subscribe { .. } | Resubscribe | Read | Step::Report(Report::Working) => (SUBSCRIBER, step),
+        Subscribe { .. }
+        | Step::SubscribeToLatest(_)
+        | Resubscribe
+        | Read
+        | Step::Report(Report::Working) => (SUBSCRIBER, step),
         _ => (PUBLISHER, step),
     };
     setting.first_requests =
         first.into_iter().map(assign).chain([(PUBLISHER, Step::Learn)]).collect();
     setting.requests = later.into_iter().map(assign).collect();
     Case { setting, properties: properties(claims) }
+}
+
+/// Begins a world when its first steps have come to rest. Their orders are most of the states of three nodes.
+fn settled<X: Protocol<ModelPeer>>(mut case: World<X>) -> World<X> {
+    let Setting { nodes, first_requests, .. } = &mut case.setting;
+    let starts = (0..nodes.len() as u8).map(|it| (ModelPeer(it), Event::Start));
+    let steps = first_requests.drain(..).map(|(at, step)| (at, Event::Request(step)));
+    let (mut events, mut timers) = (VecDeque::from_iter(starts.chain(steps)), Vec::new());
+    while let Some((from, event)) = events.pop_front().or_else(|| timers.pop()) {
+        let mut effects = Effects::new();
+        nodes[usize::from(from.0)].handle(event, &mut Script::new(&[]), &mut effects);
+        for effect in effects.drain() {
+            match effect {
+                Effect::Send { to, message } => {
+                    events.extend(
+                        to.iter()
+                            .map(|to| (*to, Event::Message { from, message: message.clone() })),
+                    );
+                }
+                Effect::Arm { timer, .. } => timers.push((from, Event::Timer(timer))),
+                Effect::Disarm { .. } | Effect::Notify(_) => {}
+            }
+        }
+    }
+    case
 }
 
 fn subscribe(pattern: &str) -> Step {

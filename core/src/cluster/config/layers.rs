@@ -189,6 +189,8 @@ impl Config {
         settings.window = self.budget().cap(budget::BACKLOG, settings.window);
         settings.backlog = self.budget().cap(budget::BACKLOG, settings.backlog);
         settings.capacity = self.budget().cap(budget::INBOX, settings.capacity);
+        settings.allowance =
+            self.budget().cap(budget::ALLOWANCE, self.lag_allowance >> self.limits.shrink_services);
         settings
     }
 

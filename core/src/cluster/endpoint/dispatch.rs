@@ -306,6 +306,7 @@ impl Endpoint {
             is_answering: machine.leaving.is_flushing()
                 && self.services.queries.is_answering(&self.view),
             is_flushed,
+            is_draining: self.services.topics.is_draining(self.standing()),
         };
         self.lifecycle.check_members(&self.view, &mut self.transport, &mut self.events);
         self.request_lifecycle(lifecycle::Request::Continue(work));

@@ -203,9 +203,30 @@ impl Endpoint {
     /// Keep driving the node until [`poll_timeout`](Self::poll_timeout) returns `None` and all
     /// datagrams are sent. Then check [`flushed`](Self::flushed).
     pub fn leave(&mut self, now: Duration, timeout: Duration) {
+        let is_late = self.standing().machine.leaving.has_begun();
+        self.services.topics.stop_draining_at(if is_late {
+            now.saturating_add(timeout)
+        } else {
+            now
+        });
+        self.drain_and_leave(now, timeout);
+    }
+
+    /// As [`leave`](Self::leave), but the flush outlasts the timeout while a subscriber is catching up with
+    /// this node's publications, of which it may lack a whole [allowance](crate::cluster::Config::lag_allowance).
+    /// A later call of `leave` sets a deadline for that.
+    pub fn drain_and_leave(&mut self, now: Duration, timeout: Duration) {
         self.view.advance(now);
         let flush = self.services.broadcast.to_flush(&self.view, self.services.map.has_written());
         self.request_lifecycle(lifecycle::Request::Leave { flush, timeout: ticks(timeout) });
+    }
+
+    /// During [`drain_and_leave`](Self::drain_and_leave): the subscribers for which the flush outlasts its timeout.
+    #[must_use]
+    pub fn catching_up(&self) -> Vec<Member> {
+        let topics = &self.services.topics;
+        let all = topics.is_draining(self.standing()).then(|| topics.machine().catching_up());
+        all.into_iter().flatten().map(|(id, _)| self.view.describe(id)).collect()
     }
 
     /// Stops the node at once, as a crash would. Its state can still be read.

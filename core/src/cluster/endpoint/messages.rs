@@ -13,7 +13,7 @@ use crate::cluster::confirm::check_list;
 use crate::cluster::gauges::CollectionId;
 use crate::cluster::queries::{Query, QueryId, Reply, RequestId};
 use crate::cluster::services::search;
-use crate::cluster::topics::{Delivery, PublicationId, SubscriptionId};
+use crate::cluster::topics::{Delivery, Overflow, PublicationId, SubscriptionId};
 #[cfg(doc)]
 use crate::cluster::{Event, queries::Answer};
 use crate::cluster::{
@@ -142,8 +142,22 @@ impl Endpoint {
         now: Duration,
         pattern: &str,
     ) -> Result<SubscriptionId, ServiceError> {
+        self.subscribe_with(now, pattern, Overflow::Wait)
+    }
+
+    /// As [`subscribe`](Self::subscribe). With [`Overflow::Drop`], the subscription drops its oldest
+    /// messages instead of pausing its publishers, even those that it has confirmed.
+    ///
+    /// # Errors
+    /// As those of `subscribe`.
+    pub fn subscribe_with(
+        &mut self,
+        now: Duration,
+        pattern: &str,
+        overflow: Overflow,
+    ) -> Result<SubscriptionId, ServiceError> {
         let (services, cx) = &mut self.at(now);
-        services.topics.subscribe(cx, pattern)
+        services.topics.subscribe(cx, pattern, overflow)
     }
 
     /// Ends a subscription, and drops what it has not yielded.
@@ -218,8 +232,23 @@ impl Endpoint {
         topic: &str,
         payload: impl Into<Bytes>,
     ) -> Result<u32, ServiceError> {
+        self.publish_with(now, topic, payload, Overflow::Wait)
+    }
+
+    /// As [`publish`](Self::publish). With [`Overflow::Drop`], no subscriber blocks the message: one that
+    /// has used up its [allowance](crate::cluster::Config::lag_allowance) misses it.
+    ///
+    /// # Errors
+    /// As those of `publish`.
+    pub fn publish_with(
+        &mut self,
+        now: Duration,
+        topic: &str,
+        payload: impl Into<Bytes>,
+        overflow: Overflow,
+    ) -> Result<u32, ServiceError> {
         let (services, cx) = &mut self.at(now);
-        services.topics.publish(cx, topic, payload.into())
+        services.topics.publish(cx, topic, payload.into(), overflow)
     }
 
     /// Whether a publisher still has to wait for a subscriber of this topic. Unstable: it is for the tokio adapter.
@@ -245,8 +274,23 @@ impl Endpoint {
         payload: impl Into<Bytes>,
         requirement: &Requirement,
     ) -> Result<PublicationId, ServiceError> {
+        self.publish_confirmed_with(now, topic, payload, requirement, Overflow::Wait)
+    }
+
+    /// As [`publish_confirmed`](Self::publish_confirmed), with the choice of [`publish_with`](Self::publish_with).
+    ///
+    /// # Errors
+    /// As those of `publish_confirmed`.
+    pub fn publish_confirmed_with(
+        &mut self,
+        now: Duration,
+        topic: &str,
+        payload: impl Into<Bytes>,
+        requirement: &Requirement,
+        overflow: Overflow,
+    ) -> Result<PublicationId, ServiceError> {
         let (services, cx) = &mut self.at(now);
-        services.topics.publish_confirmed(cx, topic, payload.into(), requirement)
+        services.topics.publish_confirmed(cx, topic, payload.into(), requirement, overflow)
     }
 
     /// Asks the recipients to run their handler of this [name](crate::subject). Each of them leads

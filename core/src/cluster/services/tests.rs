@@ -153,12 +153,15 @@ fn a_publication_waits_for_the_subscriptions_and_is_confirmed_by_the_subscriber(
             it.on_message(cx, from, message);
         }
     };
-    let id = pair.at(2, |it, cx| it.subscribe(cx, "a.*")).expect("it is valid");
-    let first = pair.at(1, |it, cx| it.publish(cx, "a.b", "early".into()));
+    let id =
+        pair.at(2, |it, cx| it.subscribe(cx, "a.*", topics::Overflow::Wait)).expect("it is valid");
+    let first = pair.at(1, |it, cx| it.publish(cx, "a.b", "early".into(), topics::Overflow::Wait));
     assert_eq!(first, Err(ServiceError::UnknownSubscriptions(peer(2).address())));
     pair.run(receive);
-    pair.at(1, |it, cx| it.publish_confirmed(cx, "a.b", "x".into(), &Requirement::default()))
-        .expect("it knows them");
+    pair.at(1, |it, cx| {
+        it.publish_confirmed(cx, "a.b", "x".into(), &Requirement::default(), topics::Overflow::Wait)
+    })
+    .expect("it knows them");
     pair.run(receive);
     assert!(matches!(
         pair.events(1)[..],

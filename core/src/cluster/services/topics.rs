@@ -24,6 +24,7 @@
 //! ```
 
 mod batching;
+mod draining;
 
 use alloc::collections::btree_map::Entry;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -34,6 +35,7 @@ use core::time::Duration;
 use bytes::Bytes;
 
 use self::batching::OpenBatch;
+use self::draining::Draining;
 use super::Service;
 use super::bottlenecks::Bottlenecks;
 use super::error::{ServiceError, check_joined, check_listed, check_usable};
@@ -46,9 +48,9 @@ use crate::cluster::view::View;
 use crate::cluster::{
     Capability, Config, Event, Member, MemberState, Metrics, Recipients, Requirement, Warning,
 };
-use crate::protocols::topics::unstable::Deliveries;
+use crate::protocols::topics::unstable::{Batch, Deliveries};
 use crate::protocols::topics::{self, MAX_PAYLOAD, Message, Notice, Request, Topics};
-pub use crate::protocols::topics::{MAX_PATTERNS, MAX_SUBSCRIPTIONS, SubscriptionId};
+pub use crate::protocols::topics::{MAX_PATTERNS, MAX_SUBSCRIPTIONS, Overflow, SubscriptionId};
 use crate::rumor::PayloadTooLong;
 use crate::subject::{Pattern, Subject};
 use crate::transport::frame::Frame;
@@ -81,6 +83,7 @@ pub(crate) struct Messaging {
     bottlenecks: Bottlenecks,
     /// The publishers with a refused frame that the subscriptions have yet to report.
     refused: BTreeSet<SocketPeer>,
+    draining: Draining,
     /// The subscribers that were lagging when the node left.
     pub(super) unflushed: Vec<Member>,
 }
@@ -101,6 +104,7 @@ impl Messaging {
             blocked,
             bottlenecks,
             refused: BTreeSet::new(),
+            draining: Draining::default(),
             unflushed,
         }
     }
@@ -108,6 +112,23 @@ impl Messaging {
     pub(crate) fn report(&self, metrics: &mut Metrics) {
         metrics.subscriptions = self.machine().subscriptions() as u64;
         metrics.held_back_by.extend(self.bottlenecks.named());
+        for id in self.machine().lagging() {
+            if self.machine().is_skipped(id) {
+                metrics.skipped_subscribers.insert(id);
+            } else if self.machine().is_behind(id) {
+                metrics.lagging_subscribers.insert(id);
+            }
+        }
+    }
+
+    /// Whether a flush should outlast its timeout, because a subscriber is catching up.
+    pub(crate) fn is_draining(&self, standing: Standing<'_>) -> bool {
+        standing.machine.leaving.is_flushing()
+            && self.draining.goes_on(standing.view.now, self.machine())
+    }
+
+    pub(crate) fn stop_draining_at(&mut self, deadline: Duration) {
+        self.draining.end_by(deadline);
     }
 
     pub(crate) fn machine(&self) -> &Topics<SocketPeer> {
@@ -118,11 +139,16 @@ impl Messaging {
         &mut self,
         cx: &mut Cx<'_>,
         pattern: &str,
+        overflow: Overflow,
     ) -> Result<SubscriptionId, ServiceError> {
         let pattern = Pattern::new(pattern)?;
         check_usable(cx.standing)?;
         self.start(cx);
-        match self.request(cx, Request::Subscribe(pattern)) {
+        let request = match overflow {
+            Overflow::Wait => Request::Subscribe(pattern),
+            Overflow::Drop => Request::SubscribeToLatest(pattern),
+        };
+        match self.request(cx, request) {
             Some(Notice::Subscribed(id)) => Ok(id),
             _ if self.machine().subscriptions() == MAX_SUBSCRIPTIONS => {
                 Err(ServiceError::TooMany { what: "subscriptions", limit: MAX_SUBSCRIPTIONS })
@@ -161,6 +187,10 @@ impl Messaging {
         id: SubscriptionId,
         is_whole: bool,
     ) -> Option<Deliveries<Member>> {
+        // The end of a pause lets the node's backlog for itself move.
+        if self.machine().is_congested(id) {
+            self.end_batch(cx);
+        }
         let read = if is_whole { Request::ReadBatch } else { Request::Read };
         let entry = match self.step(cx, read(id)) {
             Some(Notice::Read(_, delivery)) => delivery.into(),
@@ -186,8 +216,9 @@ impl Messaging {
         cx: &mut Cx<'_>,
         topic: &str,
         payload: Bytes,
+        overflow: Overflow,
     ) -> Result<u32, ServiceError> {
-        if let Some(batch) = self.batch.as_mut().filter(|it| it.takes(topic, &payload)) {
+        if let Some(batch) = self.batch.as_mut().filter(|it| it.takes(topic, &payload, overflow)) {
             check_usable(cx.standing)?;
             batch.push(payload);
             cx.metrics.published += 1;
@@ -195,12 +226,12 @@ impl Messaging {
         }
         let topic = self.admit(cx, topic, &payload)?;
         if self.latest.replace(topic.clone()).is_some_and(|latest| latest == topic)
-            && let Some(batch) = OpenBatch::new(self.machine(), &topic, &payload)
+            && let Some(batch) = OpenBatch::new(self.machine(), &topic, &payload, overflow)
         {
             cx.metrics.published += 1;
             return Ok(self.batch.insert(batch).members);
         }
-        self.send(cx, topic, payload, None)
+        self.send(cx, topic, payload, None, overflow)
     }
 
     pub(crate) fn is_blocked(&mut self, cx: &Cx<'_>, topic: &str) -> bool {
@@ -228,13 +259,14 @@ impl Messaging {
         topic: &str,
         payload: Bytes,
         requirement: &Requirement,
+        overflow: Overflow,
     ) -> Result<PublicationId, ServiceError> {
         if requirement.processed {
             return Err(ServiceError::Processed);
         }
         let (topic, ticket) = (self.admit(cx, topic, &payload)?, self.published);
         self.confirming.start(ticket, self.await_subscribers(cx.standing, &topic, requirement)?);
-        self.send(cx, topic, payload, Some(ticket))
+        self.send(cx, topic, payload, Some(ticket), overflow)
             .inspect_err(|_| _ = self.confirming.pending.remove(&ticket))?;
         Ok(PublicationId(ticket))
     }
@@ -298,10 +330,13 @@ impl Messaging {
         topic: Subject,
         payload: Bytes,
         ticket: Option<u64>,
+        overflow: Overflow,
     ) -> Result<u32, ServiceError> {
-        let Some(Notice::Published { members }) =
-            self.request(cx, Request::Publish { topic: topic.clone(), payload, ticket })
-        else {
+        let request = match overflow {
+            Overflow::Wait => Request::Publish { topic: topic.clone(), payload, ticket },
+            Overflow::Drop => Request::PublishOrDrop(topic.clone(), Batch::of(payload), ticket),
+        };
+        let Some(Notice::Published { members }) = self.request(cx, request) else {
             if !self.machine().has_learned() {
                 self.check_tables()?;
             }
@@ -428,6 +463,9 @@ impl Service for Messaging {
             }
             self.hosted.fire_timers(cx);
             self.drain(cx);
+            if cx.standing.machine.leaving.is_flushing() {
+                self.draining.sample(cx.now, &self.hosted.machine);
+            }
         }
         self.expire(cx, cx.now);
     }
@@ -442,6 +480,9 @@ impl Service for Messaging {
             let relays = is_up && cx.view.relays(id) && cx.view.relays(cx.view.id());
             if relays && self.machine().zone_of(id) != Some(cx.view.zone_of(id)) {
                 self.request(cx, Request::Relays(id, cx.view.zone_of(id)));
+            }
+            if let Some(window) = cx.view.get(id).and_then(Member::window) {
+                self.request(cx, Request::Window(id, window));
             }
         }
     }
@@ -466,6 +507,7 @@ impl Service for Messaging {
 
     fn flush(&mut self, cx: &mut Cx<'_>) {
         self.request(cx, Request::Flush);
+        self.draining.sample(cx.now, &self.hosted.machine);
     }
 
     fn is_flushed(&self, _: Standing<'_>) -> bool {

@@ -168,6 +168,8 @@ pub struct Work {
     pub is_answering: bool,
     /// Whether they have nothing left to wait for.
     pub is_flushed: bool,
+    /// Whether a subscriber is catching up, for which the timeout is suspended.
+    pub is_draining: bool,
 }
 
 /// The requests: of the application, and what the other parts of the node have seen.

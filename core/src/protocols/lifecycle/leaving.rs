@@ -4,7 +4,7 @@
 //! finish joining, if the node has sent messages or writes before it had joined
 //! wait until delayed acknowledgements have left, and all confirmations have an outcome
 //! ask the live members until each has all messages of this node; or until the timeout
-//! wait until the other services are flushed; or until the timeout
+//! wait until the other services are flushed; or until the timeout, once no subscriber is catching up
 //! announce the departure
 //! wait for the handshakes that the announcement needs
 //! ```
@@ -176,7 +176,7 @@ impl<P: Peer> Leaving<P> {
         }
         let is_idle = work.is_flushed && self.lagging.is_empty()
             || is_alone(context.neighborhood()) && !work.is_answering;
-        if flushing.has_timed_out || flushing.has_asked && is_idle {
+        if flushing.has_timed_out && !work.is_draining || flushing.has_asked && is_idle {
             self.phase = Phase::Announcing;
             context.cancel_timer(Timer::FlushRetry);
             context.set_timer(settings.linger, Timer::Timeout);

@@ -20,7 +20,7 @@ pub struct Batch {
 }
 
 impl Batch {
-    pub(super) fn of(payload: Bytes) -> Self {
+    pub(crate) fn of(payload: Bytes) -> Self {
         Self { count: 1, bytes: payload }
     }
 

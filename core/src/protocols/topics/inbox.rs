@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Peer;
 use crate::protocols::topics::tally::Tally;
-use crate::protocols::topics::{Deliveries, Delivery, Settings};
+use crate::protocols::topics::{Deliveries, Delivery, Overflow, Settings};
 use crate::subject::Pattern;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -18,17 +18,21 @@ pub(super) struct Inbox<P: Peer> {
     pub(super) pattern: Pattern,
     queue: VecDeque<Deliveries<P>>,
     bytes: u64,
-    /// What has come since the queue was full: by publisher, and by whether it had arrived.
-    overflow: Tally<(P, bool)>,
+    overflow: Overflow,
+    /// What has not fitted, by publisher and by whether it had arrived. Its place is the end of the
+    /// queue or, if the oldest are dropped, the end of the pinned entries.
+    dropped: Tally<(P, bool)>,
+    /// The first entries, which are not dropped. Otherwise a slow reader would get nothing but gaps.
+    pinned: usize,
     /// The publishers that were asked to pause, and for how many periods of that nothing was read.
     pub(super) paused: BTreeSet<P>,
     pub(super) unread: u8,
 }
 
 impl<P: Peer> Inbox<P> {
-    pub(super) fn new(pattern: Pattern) -> Self {
-        let (queue, overflow, paused) = Default::default();
-        Self { pattern, queue, bytes: 0, overflow, paused, unread: 0 }
+    pub(super) fn new(pattern: Pattern, overflow: Overflow) -> Self {
+        let (queue, dropped, paused) = Default::default();
+        Self { pattern, queue, bytes: 0, overflow, dropped, pinned: 0, paused, unread: 0 }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -37,7 +41,9 @@ impl<P: Peer> Inbox<P> {
 
     /// Whether it is behind, and is being read.
     pub(super) fn is_congested(&self, settings: &Settings) -> bool {
-        self.bytes >= settings.backlog && self.unread < settings.patience
+        self.overflow == Overflow::Wait
+            && self.bytes >= settings.backlog
+            && self.unread < settings.patience
     }
 
     pub(super) fn has_caught_up(&self, settings: &Settings) -> bool {
@@ -51,7 +57,12 @@ impl<P: Peer> Inbox<P> {
 
     /// Returns whether it has fitted. Nothing overtakes the report of what has not.
     pub(super) fn push(&mut self, entry: &Deliveries<P>, settings: &Settings) -> bool {
-        let fits = self.bytes < settings.capacity && self.overflow.is_empty();
+        if self.overflow == Overflow::Drop {
+            self.append(entry.clone());
+            self.drop_oldest(settings);
+            return true;
+        }
+        let fits = self.bytes < settings.capacity && self.dropped.is_empty();
         match entry.all {
             // A payload keeps its whole datagram in memory, so a long queue holds copies.
             Delivery::Message { from, ref topic, ref payload }
@@ -64,25 +75,56 @@ impl<P: Peer> Inbox<P> {
                 });
             }
             _ if fits => self.append(entry.clone()),
-            Delivery::Message { from, ref topic, .. } => {
-                self.overflow.add((from, true), Some(topic), entry.count);
-            }
-            Delivery::Missed { from, ref topic, count, lagged } => {
-                self.overflow.add((from, lagged), topic.as_ref(), count);
-            }
+            _ => self.count_dropped(entry),
         }
         fits
     }
 
+    /// A backlog remains, and so does the latest entry.
+    fn drop_oldest(&mut self, settings: &Settings) {
+        while self.pinned + 1 < self.queue.len()
+            && self.bytes - self.queue[self.pinned].size() >= settings.backlog
+            && let Some(oldest) = self.queue.remove(self.pinned)
+        {
+            self.bytes -= oldest.size();
+            self.count_dropped(&oldest);
+        }
+    }
+
+    fn count_dropped(&mut self, entry: &Deliveries<P>) {
+        match entry.all {
+            Delivery::Message { from, ref topic, .. } => {
+                self.dropped.add((from, true), Some(topic), entry.count);
+            }
+            Delivery::Missed { from, ref topic, count, lagged } => {
+                self.dropped.add((from, lagged), topic.as_ref(), count);
+            }
+        }
+    }
+
+    fn take_gaps(&mut self) -> impl Iterator<Item = Deliveries<P>> + use<P> {
+        let gap = |((from, lagged), topic, count)| Delivery::Missed { from, topic, count, lagged };
+        self.dropped.take().map(gap).map(Deliveries::from)
+    }
+
     /// Takes the next delivery, or the whole batch that it begins.
     pub(super) fn pop(&mut self, is_whole: bool, settings: &Settings) -> Option<Deliveries<P>> {
+        if self.overflow == Overflow::Drop && self.pinned == 0 && !self.dropped.is_empty() {
+            self.pinned = usize::from(!self.queue.is_empty());
+            for gap in self.take_gaps() {
+                (self.bytes, self.pinned) = (self.bytes + gap.size(), self.pinned + 1);
+                self.queue.push_front(gap);
+            }
+        }
         let first = self.queue.front_mut().filter(|_| !is_whole).and_then(Deliveries::split_first);
+        self.pinned = self.pinned.saturating_sub(first.is_none().into());
         let entry = first.map(Deliveries::from).or_else(|| self.queue.pop_front())?;
         (self.bytes, self.unread) = (self.bytes - entry.size(), 0);
-        if self.bytes < settings.backlog && !self.overflow.is_empty() {
-            for ((from, lagged), topic, count) in self.overflow.take() {
-                self.append(Delivery::Missed { from, topic, count, lagged }.into());
-            }
+        if self.overflow == Overflow::Wait
+            && self.bytes < settings.backlog
+            && !self.dropped.is_empty()
+        {
+            self.take_gaps().for_each(|gap| self.append(gap));
         }
         Some(entry)
     }

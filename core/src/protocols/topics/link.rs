@@ -5,10 +5,10 @@ use alloc::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::protocols::topics::early::Early;
+use crate::protocols::topics::hops::{Bypass, Detour};
 use crate::protocols::topics::outbox::Outbox;
-use crate::protocols::topics::relaying::Detour;
 use crate::protocols::topics::{Message, SubscriptionId};
-use crate::subject::Pattern;
+use crate::subject::{Pattern, Subject};
 use crate::unstable::fanout::Zone;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
@@ -34,8 +34,7 @@ pub(super) struct Link {
     pub(super) outbox: Outbox,
     /// The numbers in the outbox that reach it through a relay.
     pub(super) detours: BTreeMap<u64, Detour>,
-    /// The periods for which it is left out of routes.
-    pub(super) bypassed: u8,
+    pub(super) bypass: Bypass,
     /// The periods before its outbox may be resent again.
     pub(super) resending: u8,
 
@@ -67,6 +66,10 @@ impl Link {
 
     pub(super) fn is_current(&self) -> bool {
         self.announced == Some(self.known)
+    }
+
+    pub(super) fn has_paused(&self, topic: &Subject) -> bool {
+        self.paused.keys().filter_map(|id| self.table.get(id)).any(|it| it.matches(topic))
     }
 
     pub(super) fn receive(&mut self, count: u64, is_queued: bool) {
@@ -103,7 +106,7 @@ impl Link {
         if is_awaited && self.silence >= patience {
             self.stall();
         }
-        self.bypassed = self.bypassed.saturating_sub(1);
+        self.bypass.count_period();
         self.resending = self.resending.saturating_sub(1);
         self.silence = if is_awaited && !self.is_stalled { self.silence + 1 } else { 0 };
         self.paused.retain(|_, left| left.checked_sub(1).inspect(|it| *left = *it).is_some());

@@ -1,18 +1,19 @@
 //! The publications that one member has not acknowledged.
 
 use alloc::collections::VecDeque;
+use core::mem;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::protocols::topics::batch::size_of_batch;
+use crate::protocols::topics::backlog::Accepted;
 use crate::protocols::topics::message::Head;
 use crate::protocols::topics::tally::Tally;
 use crate::protocols::topics::{Batch, Gap, Message, Publication, Settings, size};
 use crate::subject::Subject;
 
 /// The acknowledgements in a window. Our choice: a publisher rarely waits for one.
-const ACKS: u64 = 4;
+pub(super) const ACKS: u64 = 4;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Outbox {
@@ -27,6 +28,8 @@ pub(super) struct Outbox {
     unasked: u64,
     /// What a stalled member was not sent, by the version of its table. It has no numbers yet.
     skipped: Tally<u64>,
+    /// The largest window that the member takes.
+    pub(super) limit: Option<u64>,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -54,9 +57,27 @@ impl Outbox {
         self.log.is_empty() && self.skipped.is_empty()
     }
 
+    /// The number of the first in the log.
+    pub(super) fn oldest(&self) -> Option<u64> {
+        self.log.front().map(|_| self.first)
+    }
+
+    pub(super) fn batches(&self) -> usize {
+        self.log.len()
+    }
+
+    fn window(&self, settings: &Settings) -> u64 {
+        self.limit.map_or(settings.window, |limit| limit.max(1).min(settings.window))
+    }
+
+    /// Whether the log takes less than one of so many parts of the window.
+    pub(super) fn is_below(&self, parts: u64, settings: &Settings) -> bool {
+        self.bytes * parts < self.window(settings)
+    }
+
     /// What is left of the window.
     pub(super) fn capacity(&self, settings: &Settings) -> u64 {
-        settings.window.saturating_sub(self.bytes)
+        self.window(settings).saturating_sub(self.bytes)
     }
 
     pub(super) fn has_room(&self, settings: &Settings) -> bool {
@@ -64,21 +85,19 @@ impl Outbox {
     }
 
     /// Numbers the messages of a batch.
-    pub(super) fn log(
-        &mut self,
-        topic: &Subject,
-        batch: &Batch,
-        version: u64,
-        ticket: Option<u64>,
-        settings: &Settings,
-    ) -> Head {
+    pub(super) fn log(&mut self, it: &Accepted, version: u64, settings: &Settings) -> Head {
         let (number, is_first) = (self.next, self.log.is_empty());
-        let size = size_of_batch(topic, batch.count, &batch.bytes);
-        let gap = Gap { version, topic: Some(topic.clone()), count: batch.count };
+        let (size, ticket) = (it.size(), it.ticket);
+        let gap = Gap { version, topic: Some(it.topic.clone()), count: it.batch.count };
         self.push(Logged { gap, size, ticket });
-        let asks = ticket.is_some() || self.unasked + size >= settings.window / ACKS;
+        let asks = ticket.is_some() || self.unasked + size >= self.window(settings) / ACKS;
         self.unasked = if asks { 0 } else { self.unasked + size };
         Head { number, is_first, asks, may_overtake: false, version }
+    }
+
+    /// Whether the latest batch has not asked for an acknowledgement. The caller then does.
+    pub(super) fn take_unasked(&mut self) -> bool {
+        mem::take(&mut self.unasked) > 0
     }
 
     /// Keeps the batch that was just logged. So must all later ones be, until the payloads are dropped.
@@ -90,6 +109,10 @@ impl Outbox {
         self.kept = VecDeque::new();
     }
 
+    pub(super) fn can_resend(&self) -> bool {
+        !self.kept.is_empty()
+    }
+
     /// The publications that can be resent.
     pub(super) fn kept(&self) -> impl Iterator<Item = Publication> {
         let logged = self.log.range(self.log.len() - self.kept.len()..);
@@ -99,16 +122,20 @@ impl Outbox {
     }
 
     /// What no longer fits has no topic, so it concerns the subscriptions of any version.
-    pub(super) fn skip(&mut self, topic: &Subject, version: u64, count: u64) {
+    pub(super) fn skip(&mut self, topic: Option<&Subject>, version: u64, count: u64) {
         let version = if self.skipped.is_full() { u64::MAX } else { version };
-        self.skipped.add(version, Some(topic), count);
+        self.skipped.add(version, topic, count);
     }
 
     pub(super) fn log_skipped(&mut self) {
         for (version, topic, count) in self.skipped.take() {
-            let size = size(topic.as_ref(), &[]);
-            self.push(Logged { gap: Gap { version, topic, count }, size, ticket: None });
+            self.log_gap(Gap { version, topic, count });
         }
+    }
+
+    /// Numbers messages that are not sent. No payload may be kept.
+    pub(super) fn log_gap(&mut self, gap: Gap) {
+        self.push(Logged { size: size(gap.topic.as_ref(), &[]), gap, ticket: None });
     }
 
     fn push(&mut self, logged: Logged) {

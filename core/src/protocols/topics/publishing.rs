@@ -5,9 +5,10 @@ use alloc::vec::Vec;
 use core::mem;
 use core::ops::Range;
 
-use crate::protocols::topics::batch::size_of_batch;
+use crate::protocols::topics::backlog::Accepted;
+use crate::protocols::topics::lagging::report_skipped;
 use crate::protocols::topics::{
-    Batch, MAX_SUBSCRIPTIONS, Message, Notice, Publication, Role, SubscriptionId, Topics,
+    Batch, MAX_SUBSCRIPTIONS, Message, Notice, Overflow, Publication, Role, SubscriptionId, Topics,
 };
 use crate::subject::{Pattern, Subject};
 use crate::{Context, Peer};
@@ -29,7 +30,7 @@ impl<P: Peer> Topics<P> {
     }
 
     /// The same in order. A member may have several matching subscriptions.
-    fn matching(&self, topic: &Subject) -> Vec<P> {
+    pub(super) fn matching(&self, topic: &Subject) -> Vec<P> {
         let mut subscribers = Vec::new();
         self.remote.visit(topic, &mut |(peer, _)| subscribers.push(*peer));
         subscribers.sort_unstable();
@@ -38,10 +39,11 @@ impl<P: Peer> Topics<P> {
     }
 
     /// If a batch can be published now: the number of its subscribers, and the size at which it must end.
-    pub(crate) fn capacity(&self, topic: &Subject) -> Option<(u32, u64)> {
-        let subscribers = self.can_publish(topic).then(|| self.matching(topic))?;
-        let links = subscribers.iter().map(|it| &self.links[it]).filter(|it| !it.is_stalled);
-        let capacities = links.map(|link| link.outbox.capacity(&self.settings));
+    pub(crate) fn capacity(&self, topic: &Subject, overflow: Overflow) -> Option<(u32, u64)> {
+        let subscribers = self.admits(topic, overflow).then(|| self.matching(topic))?;
+        let links = subscribers.iter().map(|peer| (*peer, &self.links[peer]));
+        let open = links.filter(|(peer, it)| !it.is_stalled && !self.is_full(*peer, it));
+        let capacities = open.map(|(_, link)| link.outbox.capacity(&self.settings));
         Some((subscribers.len() as u32, capacities.fold(self.settings.window / BATCHES, u64::min)))
     }
 
@@ -57,11 +59,6 @@ impl<P: Peer> Topics<P> {
         self.links.iter().find(|(_, it)| !it.is_current() && !it.is_stalled).map(|(peer, _)| *peer)
     }
 
-    /// The members that are up, and have not acknowledged all publications and gaps.
-    pub fn lagging(&self) -> impl Iterator<Item = P> {
-        self.links.iter().filter(|(_, it)| it.is_up && !it.outbox.is_empty()).map(|(peer, _)| *peer)
-    }
-
     /// The subscribers of a topic that have asked for a pause, or whose log is full while that of
     /// another is not. If all logs are full, the publisher is just faster than the network.
     pub(crate) fn slowest_subscribers(&self, topic: &Subject) -> BTreeSet<P> {
@@ -69,7 +66,7 @@ impl<P: Peer> Topics<P> {
         self.remote.visit(topic, &mut |(peer, id)| match &self.links[peer] {
             it if it.is_stalled => {}
             it if it.paused.contains_key(id) => _ = paused.insert(*peer),
-            it if it.outbox.has_room(&self.settings) => is_uneven = true,
+            it if !self.is_full(*peer, it) => is_uneven = true,
             _ => _ = full.insert(*peer),
         });
         paused.extend(full.into_iter().filter(|_| is_uneven));
@@ -90,62 +87,91 @@ impl<P: Peer> Topics<P> {
         }
     }
 
+    pub(super) fn admits(&self, topic: &Subject, overflow: Overflow) -> bool {
+        match overflow {
+            Overflow::Wait => self.can_publish(topic),
+            Overflow::Drop => self.has_learned(),
+        }
+    }
+
     pub(crate) fn can_publish(&self, topic: &Subject) -> bool {
-        let mut has_room = self.has_learned();
+        let (mut is_paused, mut is_full) = (false, false);
         self.remote.visit(topic, &mut |(peer, id)| {
             let link = &self.links[peer];
-            let is_held = link.paused.contains_key(id) || !link.outbox.has_room(&self.settings);
-            has_room &= link.is_stalled || !is_held;
+            is_paused |= !link.is_stalled && link.paused.contains_key(id);
+            is_full |= !link.is_stalled && self.is_full(*peer, link);
         });
-        has_room
+        self.has_learned() && !is_paused && (!is_full || self.may_run_ahead(topic))
     }
 
     /// Lines 4 to 7.
     pub(super) fn publish(
         &mut self,
         context: &mut Context<'_, P, Self>,
-        topic: &Subject,
-        batch: &Batch,
+        topic: Subject,
+        batch: Batch,
         ticket: Option<u64>,
+        overflow: Overflow,
     ) {
-        self.published += batch.count;
-        let (me, subscribers, mut relayed) = (context.me(), self.matching(topic), Vec::new());
-        let relays =
-            self.should_relay(me, &subscribers, size_of_batch(topic, batch.count, &batch.bytes));
+        let it = Accepted { index: self.published, topic, batch, ticket, overflow };
+        (self.published, self.is_flushing) = (self.published + it.batch.count, false);
+        let (subscribers, mut ready) = (self.matching(&it.topic), Vec::new());
         for &peer in &subscribers {
-            let link = self.links.get_mut(&peer).expect("each table has its link");
+            let link = self.link(peer);
+            let version = link.known;
             if link.is_stalled {
-                link.outbox.skip(topic, link.known, batch.count);
-                if let Some(ticket) = ticket {
-                    context.notify(Notice::Acknowledged { ticket, by: peer, has: false });
-                }
+                link.outbox.skip(Some(&it.topic), version, it.batch.count);
+                report_skipped(context, peer, &it);
             } else if link.zone.is_none() {
-                for single in batch.clone().map(Batch::of) {
-                    let head = link.outbox.log(topic, &single, link.known, ticket, &self.settings);
-                    context.send(
-                        Message::Publication(Publication::new(head, topic, &single)),
-                        &[peer],
-                    );
+                for single in it.singles() {
+                    if !self.defer(context, peer, &single) {
+                        self.send(context, &single, &[(peer, version)]);
+                    }
                 }
-            } else {
-                let mut head = link.outbox.log(topic, batch, link.known, ticket, &self.settings);
-                link.outbox.keep(head, batch);
-                head.may_overtake = !link.detours.is_empty();
-                if relays && peer != me && link.can_relay() {
-                    relayed.push((peer, head));
-                } else {
-                    context
-                        .send(Message::Publication(Publication::new(head, topic, batch)), &[peer]);
-                }
+            } else if !self.defer(context, peer, &it) {
+                ready.push((peer, version));
             }
         }
-        if relays {
-            self.spread(context, topic, batch, relayed);
-        }
+        self.send(context, &it, &ready);
         if !subscribers.is_empty() {
             self.tick(context);
         }
         context.notify(Notice::Published { members: subscribers.len() as u32 });
+    }
+
+    /// Line 7, for members whose windows have room, each with the version of its table.
+    pub(super) fn send(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        it: &Accepted,
+        recipients: &[(P, u64)],
+    ) {
+        let (tree, mut relayed) = (self.tree(context.me(), recipients, it.size()), Vec::new());
+        for &(peer, version) in recipients {
+            let link = self.links.get_mut(&peer).expect("each table has its link");
+            let mut head = link.outbox.log(it, version, &self.settings);
+            if link.zone.is_some() {
+                link.outbox.keep(head, &it.batch);
+            }
+            head.may_overtake = !link.detours.is_empty();
+            if tree.get(relayed.len()) == Some(&peer) {
+                relayed.push((peer, head));
+            } else {
+                let publication = Publication::new(head, &it.topic, &it.batch);
+                context.send(Message::Publication(publication), &[peer]);
+            }
+        }
+        if !relayed.is_empty() {
+            self.spread(context, it, relayed);
+        }
+    }
+
+    pub(super) fn flush(&mut self, context: &mut Context<'_, P, Self>) {
+        self.is_flushing = true;
+        self.backlogs.flush();
+        self.review_backlogs(context);
+        self.skip_relays(context);
+        self.ask_all(context);
     }
 
     /// Lines 16 and 17. The member has queued the publications in `intact`.

@@ -5,26 +5,20 @@
 //! 2:   for each (q, rest) in split(route) do send(RELAYED, rest, batch) to q
 //! 3: function Relayed(publisher, route, batch)
 //! 4:   Spread(batch, route); Publication(publisher, batch)
-//! 5: every period, at the publisher, for each batch that q is to get from a relay r
-//! 6:   if r has acknowledged it, or is silent, then q has waited for another period
-//! 7: function Ack(q)
-//! 8:   if q has waited too long for r then send q what r owes it, with its routes; bypass r
 //! ```
 //!
-//! A relay keeps no state, and acknowledges only for itself. The publisher times each hop alone, so it
-//! takes neither a deep tree nor its own slow link for a fault, and repairs a subtree with one copy.
+//! A relay keeps no state, and acknowledges only for itself. The publisher watches the [hops](super::hops).
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 
+use crate::protocols::topics::backlog::Accepted;
 use crate::protocols::topics::link::Link;
 use crate::protocols::topics::message::{Head, Recipient};
-use crate::protocols::topics::{Batch, Message, Publication, Relayed, Topics};
-use crate::subject::Subject;
-use crate::unstable::fanout::{Route, Zone};
+use crate::protocols::topics::{Message, Publication, Relayed, Topics};
+use crate::unstable::fanout::{Route, Zone, saves_copies};
 use crate::{Context, Peer};
 
 /// The share of a window that is a stream if it is published in one period, and the share from which
@@ -32,26 +26,22 @@ use crate::{Context, Peer};
 const STREAM: u64 = 32;
 const WORTHWHILE: u64 = 1024;
 
-/// A hop may take a period, and another for each time this many bytes.
-const BYTES_PER_PERIOD: u64 = 256 << 10;
-
-/// For how many stall timeouts a member is left out of routes. Our choice: the next attempt then costs
-/// a stream at most a twentieth of its time.
-const BYPASS: u8 = 6;
-
-/// What the publisher knows of the last hop of a batch to a member.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-pub(super) struct Detour {
-    relay: Recipient,
-    /// Those to which the member forwards it.
-    route: Route<Recipient>,
-    /// How many more periods may begin before it is overdue.
-    periods: u8,
-}
+/// The batches by which the last member of a sound tree may trail the others. Our choice: half of
+/// the levels of the deepest one.
+const LEVELS: usize = 4;
 
 impl Link {
+    fn takes_routes(&self) -> bool {
+        self.zone.is_some() && !self.bypass.is_on()
+    }
+
     pub(super) fn can_relay(&self) -> bool {
-        self.zone.is_some() && self.bypassed == 0 && !self.is_silent()
+        self.takes_routes() && !self.is_silent()
+    }
+
+    /// Whether its place in a tree explains a full window, as it does with long messages.
+    pub(super) fn is_in_transit(&self) -> bool {
+        !self.detours.is_empty() && self.outbox.batches() < LEVELS && !self.is_silent()
     }
 }
 
@@ -61,26 +51,38 @@ impl<P: Peer> Topics<P> {
         self.links.get(&peer)?.zone
     }
 
-    /// Whether a batch for these subscribers takes a tree. The load is a leaky bucket.
-    pub(super) fn should_relay(&mut self, me: P, subscribers: &[P], size: u64) -> bool {
-        let (few, stream) = (self.settings.fanout.pow(2), self.settings.window / STREAM);
-        let own = self.zone_of(me).unwrap_or_default();
-        let links = subscribers.iter().filter(|it| **it != me).map(|it| &self.links[it]);
-        let zones = links.filter(|it| it.can_relay()).filter_map(|it| it.zone);
-        // A further hop would save few copies, and none between zones.
-        if zones.clone().nth(few).is_none() && zones.filter(|it| *it != own).nth(1).is_none() {
-            return false;
+    /// Whether these members are worth a tree.
+    pub(super) fn is_large(&self, me: P, members: impl Iterator<Item = P>) -> bool {
+        let zones = members.filter(|it| *it != me).filter_map(|it| self.zone_of(it));
+        saves_copies(self.settings.fanout, self.zone_of(me).unwrap_or_default(), zones)
+    }
+
+    /// Those of the recipients that get a batch through a tree, in their order. If all are silent, it is
+    /// this node that is cut off. The load is a leaky bucket.
+    pub(super) fn tree(&mut self, me: P, recipients: &[(P, u64)], size: u64) -> Vec<P> {
+        let others = recipients.iter().map(|it| it.0).filter(|it| *it != me);
+        if !self.is_large(me, others.clone()) {
+            return Vec::new();
         }
+        let is_cut_off = others.clone().all(|it| self.links[&it].is_silent());
+        let is_fit = if is_cut_off { Link::takes_routes } else { Link::can_relay };
+        let members = others.filter(|it| is_fit(&self.links[it]));
+        let stream = self.settings.window / STREAM;
         self.load = (self.load + size).min(2 * stream);
-        self.load >= stream && size >= self.settings.window / WORTHWHILE
+        let is_stream = self.load >= stream && size >= self.settings.window / WORTHWHILE;
+        if is_stream && self.is_large(me, members.clone()) { members.collect() } else { Vec::new() }
+    }
+
+    /// A period has passed.
+    pub(super) fn leak_load(&mut self) {
+        self.load = self.load.saturating_sub(self.settings.window / STREAM);
     }
 
     /// Lines 1 and 2, at the publisher. Each begins its routes after itself, so their relays differ.
     pub(super) fn spread(
         &mut self,
         context: &mut Context<'_, P, Self>,
-        topic: &Subject,
-        batch: &Batch,
+        it: &Accepted,
         mut recipients: Vec<(P, Head)>,
     ) {
         let (me, zone) = (context.me(), |peer| self.zone_of(peer).unwrap_or_default());
@@ -91,20 +93,11 @@ impl<P: Peer> Topics<P> {
                 Recipient { peer: encode(peer), head: Head { may_overtake: true, ..head } },
             )
         });
-        for (child, route) in Route::new(zone(me), recipients).split(self.settings.fanout) {
-            let publication = Publication::new(child.head, topic, batch);
-            self.expect(&child, &route, 2 + (publication.size() / BYTES_PER_PERIOD) as u8);
+        let children = Vec::from_iter(Route::new(zone(me), recipients).split(self.settings.fanout));
+        self.expect(None, &children, it.size());
+        for (child, route) in children {
+            let publication = Publication::new(child.head, &it.topic, &it.batch);
             context.send(relayed(Bytes::new(), route, publication), decode(&child.peer).as_slice());
-        }
-    }
-
-    /// Notes the hops below a relay.
-    fn expect(&mut self, relay: &Recipient, route: &Route<Recipient>, periods: u8) {
-        for (child, route) in route.clone().split(self.settings.fanout) {
-            self.expect(&child, &route, periods);
-            let link = decode(&child.peer).and_then(|peer| self.links.get_mut(&peer));
-            let detour = Detour { relay: relay.clone(), route, periods };
-            link.expect("it is a member").detours.insert(child.head.number, detour);
         }
     }
 
@@ -137,51 +130,13 @@ impl<P: Peer> Topics<P> {
             }
         }
     }
-
-    /// Lines 5 and 6.
-    pub(super) fn time_hops(&mut self) {
-        self.load = self.load.saturating_sub(self.settings.window / STREAM);
-        let waiting = self.links.iter().filter(|(_, link)| !link.detours.is_empty());
-        for peer in Vec::from_iter(waiting.map(|(peer, _)| *peer)) {
-            let left = self.links[&peer].detours.values().map(|it| self.periods_left(it));
-            let (left, link) = (Vec::from_iter(left), self.link(peer));
-            link.detours.values_mut().zip(left).for_each(|(detour, left)| detour.periods = left);
-        }
-    }
-
-    fn periods_left(&self, Detour { relay, periods, .. }: &Detour) -> u8 {
-        let link = decode(&relay.peer).and_then(|peer| self.links.get(&peer));
-        let Some(link) = link.filter(|it| it.is_up) else { return 0 };
-        let is_due = link.outbox.is_acknowledged(relay.head.number) || link.is_silent();
-        periods.saturating_sub(is_due.into())
-    }
-
-    /// Lines 7 and 8. If the relay answers, the fault may be at either end of the hop.
-    pub(super) fn resend_overdue(&mut self, context: &mut Context<'_, P, Self>, peer: P) {
-        let bypass = self.settings.patience.saturating_mul(BYPASS);
-        while let Link { outbox, detours, .. } = self.link(peer)
-            && let Some(overdue) = detours.values().next().filter(|it| it.periods == 0)
-        {
-            let relay = overdue.relay.peer.clone();
-            let mut kept = outbox.kept();
-            for (number, Detour { route, .. }) in
-                detours.extract_if(.., |_, it| it.relay.peer == relay)
-            {
-                let publication = kept.find(|it| it.head.number == number).expect("it is kept");
-                context.send(relayed(Bytes::new(), route, publication), &[peer]);
-            }
-            drop(kept);
-            if let Some(relay) = decode(&relay).and_then(|it| self.links.get_mut(&it)) {
-                relay.bypassed = bypass;
-                if !relay.is_silent() {
-                    self.link(peer).bypassed = bypass;
-                }
-            }
-        }
-    }
 }
 
-fn relayed(publisher: Bytes, route: Route<Recipient>, publication: Publication) -> Message {
+pub(super) fn relayed(
+    publisher: Bytes,
+    route: Route<Recipient>,
+    publication: Publication,
+) -> Message {
     Message::Relayed(Box::new(Relayed { publisher, route, publication }))
 }
 
@@ -189,6 +144,6 @@ fn encode(peer: impl Peer) -> Bytes {
     postcard::to_allocvec(&peer).expect("a peer can be encoded").into()
 }
 
-fn decode<P: Peer>(peer: &[u8]) -> Option<P> {
+pub(super) fn decode<P: Peer>(peer: &[u8]) -> Option<P> {
     postcard::from_bytes(peer).ok()
 }

@@ -25,7 +25,7 @@ pub struct Settings {
     pub period: Ticks,
     /// For how many periods a silent member, or a subscription that is not read, holds up a topic.
     pub patience: u8,
-    /// The unacknowledged bytes for one member at which its topics wait. At most 512 KiB.
+    /// The unacknowledged bytes at which a member is sent no more. At most 512 KiB.
     pub window: u64,
     /// The unread bytes at which a subscription pauses its publishers. Above 0.
     pub backlog: u64,
@@ -35,7 +35,13 @@ pub struct Settings {
     #[doc(hidden)]
     #[serde(default = "fanout")]
     pub fanout: usize,
+    /// The bytes beyond its window by which a member may fall behind the other subscribers.
+    #[serde(default)]
+    pub allowance: u64,
 }
+
+/// The default allowance. Our choice: a stream of 1.5 MB a second outlasts the default stall timeout.
+pub(crate) const ALLOWANCE: u64 = 8 << 20;
 
 fn fanout() -> usize {
     FANOUT
@@ -52,8 +58,22 @@ impl Settings {
             backlog: 1 << 20,
             capacity: 32 << 20,
             fanout: FANOUT,
+            allowance: ALLOWANCE,
         }
     }
+}
+
+/// What happens when a subscriber is slower than a publisher. Each of the two can choose.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum Overflow {
+    /// The publisher waits.
+    #[default]
+    Wait,
+    /// The subscriber gets [`Delivery::Missed`]. A publication skips the members that have used up their
+    /// allowance. A subscription drops its oldest messages, and keeps the latest 1 MiB.
+    Drop,
 }
 
 /// Identifies a subscription among those of its node.
@@ -87,7 +107,7 @@ pub enum Request<P> {
         /// Asks for [`Notice::Acknowledged`].
         ticket: Option<u64>,
     },
-    /// Asks for the outstanding acknowledgements now.
+    /// Asks for the outstanding acknowledgements now, and sends directly what relays are late with.
     Flush,
     /// The transport is still delivering earlier messages to this member, so it is not silent.
     Progress(P),
@@ -102,6 +122,15 @@ pub enum Request<P> {
     /// As `Read`, for all that is left of the next batch.
     #[doc(hidden)]
     ReadBatch(SubscriptionId),
+    /// A member takes no larger window than this.
+    #[doc(hidden)]
+    Window(P, u64),
+    /// As `PublishBatch` with a ticket, and with [`Overflow::Drop`].
+    #[doc(hidden)]
+    PublishOrDrop(Subject, Batch, Option<u64>),
+    /// As `Subscribe`, with [`Overflow::Drop`].
+    #[doc(hidden)]
+    SubscribeToLatest(Pattern),
 }
 
 /// What the application learns.

@@ -7,8 +7,8 @@ use core::mem;
 use crate::protocols::topics::inbox::Inbox;
 use crate::protocols::topics::message::Head;
 use crate::protocols::topics::{
-    Deliveries, Delivery, Gap, MAX_PATTERNS, MAX_SUBSCRIPTIONS, Message, Notice, Publication,
-    SubscriptionId, Topics,
+    Deliveries, Delivery, Gap, MAX_PATTERNS, MAX_SUBSCRIPTIONS, Message, Notice, Overflow,
+    Publication, SubscriptionId, Topics,
 };
 use crate::subject::Pattern;
 use crate::{Context, Peer};
@@ -44,11 +44,16 @@ impl<P: Peer> Topics<P> {
     }
 
     /// Lines 1 and 2.
-    pub(super) fn subscribe(&mut self, context: &mut Context<'_, P, Self>, pattern: Pattern) {
+    pub(super) fn subscribe(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        pattern: Pattern,
+        overflow: Overflow,
+    ) {
         let id = SubscriptionId(self.version + 1);
         self.patterns += pattern.as_str().len();
         self.local.insert(&pattern, id);
-        self.inboxes.insert(id, Inbox::new(pattern.clone()));
+        self.inboxes.insert(id, Inbox::new(pattern.clone(), overflow));
         self.announce(context, id, Some(pattern));
         context.notify(Notice::Subscribed(id));
     }

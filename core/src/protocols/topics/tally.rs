@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::subject::Subject;
 
 /// The most counts with a topic. Our choice: with the longest topics, a quarter of a megabyte.
-const TOPICS: usize = 1024;
+pub(super) const TOPICS: usize = 1024;
 
 /// A count for each source `S` and topic.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]

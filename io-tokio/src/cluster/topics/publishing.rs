@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use rumormill_core::SocketPeer;
+use rumormill_core::cluster::topics::Overflow;
 use rumormill_core::cluster::{Outcome, Recipients, Requirement, ServiceError};
 use tokio::sync::watch;
 use tokio::task::coop;
@@ -20,6 +21,7 @@ pub struct Publish {
     cluster: Cluster,
     topic: String,
     payload: Bytes,
+    overflow: Overflow,
 }
 
 /// A message for a topic with a delivery requirement. Await it for the outcome, which is as that of a
@@ -39,14 +41,25 @@ impl Cluster {
     /// Sends a message of up to 1 MiB to the members that subscribe to a topic, such as `orders.eu`. Without any, it is
     /// dropped.
     ///
-    /// This waits while a subscriber of this topic is slower than the publisher. The first message of a node also waits
-    /// until it has joined, and has learned the subscriptions of the live members.
+    /// This waits while the network or a reader is slower than the publisher, or a subscriber has used up its
+    /// [allowance](crate::cluster::Config::lag_allowance). The first message of a node also waits until it has joined, and
+    /// has learned the subscriptions of the live members.
     pub fn publish(&self, topic: impl Into<String>, payload: impl Into<Bytes>) -> Publish {
-        Publish { cluster: self.clone(), topic: topic.into(), payload: payload.into() }
+        Publish {
+            cluster: self.clone(),
+            topic: topic.into(),
+            payload: payload.into(),
+            overflow: Overflow::Wait,
+        }
     }
 }
 
 impl Publish {
+    /// With [`Overflow::Drop`], the message waits for no subscriber. One that has used up its allowance misses it.
+    pub fn overflow(self, overflow: Overflow) -> Self {
+        Self { overflow, ..self }
+    }
+
     /// Waits until those of these members that subscribe have the message, for ten seconds by default.
     pub fn confirmed_by(self, recipients: impl Into<Recipients>) -> ConfirmedPublish {
         self.require(recipients.into().into())
@@ -66,13 +79,18 @@ impl ConfirmedPublish {
     }
 
     async fn outcome(self) -> Result<Outcome<SocketPeer>, ServiceError> {
-        let Self { publish: Publish { cluster, topic, payload }, requirement } = self;
+        let Self { publish: Publish { cluster, topic, payload, overflow }, requirement } = self;
         let publishing = cluster.shared.confirm(
             requirement,
             ServiceError::is_transient,
             |state, now, requirement| {
-                let id =
-                    state.endpoint.publish_confirmed(now, &topic, payload.clone(), requirement)?;
+                let id = state.endpoint.publish_confirmed_with(
+                    now,
+                    &topic,
+                    payload.clone(),
+                    requirement,
+                    overflow,
+                )?;
                 Ok(state.waiters.publications.add(id))
             },
         );
@@ -88,16 +106,16 @@ impl IntoFuture for Publish {
         Box::pin(async move {
             // A loop of publications must not starve the node's task on a single-threaded runtime.
             coop::consume_budget().await;
-            let Self { cluster, topic, payload } = self;
+            let Self { cluster, topic, payload, overflow } = self;
             loop {
-                match try_publish(&cluster.shared, &topic, &payload) {
+                match try_publish(&cluster.shared, &topic, &payload, overflow) {
                     Ok(members) => return Ok(members),
                     Err(Some(mut unblocked)) => _ = unblocked.changed().await,
                     Err(None) => break,
                 }
             }
             let publishing = cluster.shared.retry(ServiceError::is_transient, |state, now| {
-                state.endpoint.publish(now, &topic, payload.clone())
+                state.endpoint.publish_with(now, &topic, payload.clone(), overflow)
             });
             publishing.await
         })
@@ -109,9 +127,11 @@ fn try_publish(
     shared: &Shared,
     topic: &str,
     payload: &Bytes,
+    overflow: Overflow,
 ) -> Result<u32, Option<watch::Receiver<()>>> {
     let mut state = shared.lock();
-    let result = state.endpoint.publish(shared.start.elapsed(), topic, payload.clone());
+    let result =
+        state.endpoint.publish_with(shared.start.elapsed(), topic, payload.clone(), overflow);
     let Ok(members) = result else {
         let is_blocked = result == Err(ServiceError::Blocked) && state.endpoint.is_blocked(topic);
         return Err(is_blocked.then(|| state.waiters.add_publisher(topic)));

@@ -2,6 +2,7 @@
 
 use rumormill_core::Protocol;
 use rumormill_core::bytes::Bytes;
+use rumormill_core::protocols::topics::unstable::BatchBuilder;
 use rumormill_core::protocols::topics::{Message, Request};
 use rumormill_core::subject::Subject;
 use rumormill_models::ModelPeer;
@@ -34,6 +35,12 @@ pub(super) const FLUSHED: &str =
 pub(super) const LOSSLESS: &str = "a subscriber that answers misses no message";
 pub(super) const SERVED: &str =
     "every subscriber that runs gets every message, whatever happens to its relay";
+pub(super) const HANDED_OVER: &str =
+    "after a flush, every subscriber that runs gets every message without a timeout";
+pub(super) const AHEAD: &str =
+    "while a subscriber keeps up, a publisher does not wait for one that is within its allowance";
+pub(super) const BOUNDED: &str = "no subscriber lacks more than its window and its allowance";
+pub(super) const UNHELD: &str = "a publication that may be dropped waits for no subscriber";
 
 type At<'a, X> = scripted::At<'a, X, User>;
 
@@ -51,10 +58,21 @@ pub(super) fn properties<X: Protocol<ModelPeer>>(
             let all = users(at).flat_map(|it| &it.subscriptions);
             all.flat_map(|it| &it.yielded).all(|(_, index)| index.is_some())
         }),
-        Property::new(SERVED, PropertyKind::AgainIfFair, |at: &At<'_, X>| {
-            let mut running = users(at).zip(0..).filter(|(_, peer)| at.is_alive(ModelPeer(*peer)));
-            let has_all = |it: &Subscription| it.yielded.len() == owed(at);
-            !at.is_alive(PUBLISHER) || running.all(|(it, _)| it.subscriptions.iter().all(has_all))
+        Property::new(SERVED, PropertyKind::AgainIfFair, is_served),
+        Property::new(HANDED_OVER, PropertyKind::Always, |at: &At<'_, X>| {
+            !node(at, 0).script.has_flushed || at.in_flight().next().is_some() || is_served(at)
+        }),
+        // These two are for two subscribers, and a window and an allowance of one message.
+        Property::new(AHEAD, PropertyKind::Always, |at: &At<'_, X>| {
+            owed(at) != 1 || node(at, 0).machine().lagging().count() == 2 || can_publish(at, "a")
+        }),
+        Property::new(BOUNDED, PropertyKind::Always, |at: &At<'_, X>| {
+            users(at).flat_map(|it| &it.subscriptions).all(|it| owed(at) <= it.yielded.len() + 2)
+        }),
+        Property::new(UNHELD, PropertyKind::Always, |at: &At<'_, X>| {
+            let batch = BatchBuilder::new(Bytes::new()).finish();
+            node(at, 0).would_take(&Request::PublishOrDrop(topic("a"), batch, None))
+                == can_publish(at, "unsubscribed")
         }),
         Property::new(ACCOUNTED, PropertyKind::AgainIfFair, |at: &At<'_, X>| {
             let Subscription { reads, yielded, .. } = &subscriptions(at)[0];
@@ -167,6 +185,12 @@ fn is_in_order<X: Protocol<ModelPeer>>(
         };
         published.windows(yielded.len()).take(if is_later { usize::MAX } else { 1 }).any(agrees)
     })
+}
+
+fn is_served<X: Protocol<ModelPeer>>(at: &At<'_, X>) -> bool {
+    let mut running = users(at).zip(0..).filter(|(_, peer)| at.is_alive(ModelPeer(*peer)));
+    let has_all = |it: &Subscription| it.yielded.len() == owed(at);
+    !at.is_alive(PUBLISHER) || running.all(|(it, _)| it.subscriptions.iter().all(has_all))
 }
 
 fn is_truthful<X: Protocol<ModelPeer>>(at: &At<'_, X>) -> bool {

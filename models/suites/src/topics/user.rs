@@ -39,6 +39,11 @@ pub(super) enum Step {
         topic: Subject,
     },
     Report(Report),
+    /// The subscriber takes one message at a time.
+    Window,
+    PublishOrDrop(Subject),
+    /// It is not read at first.
+    SubscribeToLatest(Pattern),
 }
 
 /// What a node tells its machine in every period.
@@ -150,6 +155,16 @@ impl Script for User {
                 batch.push(self.offer(&topic));
                 vec![Request::PublishBatch(topic, batch.finish())]
             }
+            Step::PublishOrDrop(topic) => {
+                let payload = self.offer(&topic);
+                let ticket = self.confirms.then_some(payload[0].into());
+                vec![Request::PublishOrDrop(topic, BatchBuilder::new(payload).finish(), ticket)]
+            }
+            Step::SubscribeToLatest(pattern) => {
+                self.subscribe(pattern.clone(), false);
+                vec![Request::SubscribeToLatest(pattern)]
+            }
+            Step::Window => vec![Request::Window(SUBSCRIBER, 1)],
             Step::Flush => {
                 self.has_flushed = true;
                 vec![Request::Flush]

@@ -130,7 +130,7 @@ fn a_publisher_names_the_subscriber_that_holds_it_back() {
     fast.says_aside("subscribed");
     nodes.wait_for(&b.at, "the handler", |status| status["services"]["subscriptions"] == 1);
     let lines = nodes.path("lines");
-    fs::write(&lines, ("x".repeat(20_000) + "\n").repeat(200)).expect("a file of the test");
+    fs::write(&lines, ("x".repeat(20_000) + "\n").repeat(600)).expect("a file of the test");
     let mut publisher = nodes.command(&["publish", "jobs", "--lines", "--node", &a.at]);
     publisher.stdin(fs::File::open(lines).expect("that file"));
     let _publisher = Running::of(publisher);

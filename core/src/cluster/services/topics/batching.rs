@@ -7,11 +7,12 @@ use bytes::Bytes;
 
 use crate::SocketPeer;
 use crate::protocols::topics::unstable::BatchBuilder;
-use crate::protocols::topics::{Request, Topics, size};
+use crate::protocols::topics::{Overflow, Request, Topics, size};
 use crate::subject::Subject;
 
 pub(super) struct OpenBatch {
     topic: Subject,
+    overflow: Overflow,
     payloads: BatchBuilder,
     pub(super) members: u32,
     /// The size of a message besides its payload, and the size that the batch can still take.
@@ -25,20 +26,25 @@ impl OpenBatch {
         machine: &Topics<SocketPeer>,
         topic: &Subject,
         first: &Bytes,
+        overflow: Overflow,
     ) -> Option<Self> {
         let is_short = first.len() <= BatchBuilder::MAX_PAYLOAD;
-        let (members, capacity) = is_short.then(|| machine.capacity(topic))??;
+        let (members, capacity) = is_short.then(|| machine.capacity(topic, overflow))??;
         Some(Self {
             topic: topic.clone(),
             payloads: BatchBuilder::new(first.clone()),
             members,
+            overflow,
             overhead: size(Some(topic), &[]),
             capacity: capacity.saturating_sub(size(Some(topic), first)),
         })
     }
 
-    pub(super) fn takes(&self, topic: &str, payload: &[u8]) -> bool {
-        self.capacity > 0 && payload.len() <= BatchBuilder::MAX_PAYLOAD && self.topic == topic
+    pub(super) fn takes(&self, topic: &str, payload: &[u8], overflow: Overflow) -> bool {
+        self.capacity > 0
+            && payload.len() <= BatchBuilder::MAX_PAYLOAD
+            && self.topic == topic
+            && self.overflow == overflow
     }
 
     pub(super) fn push(&mut self, payload: Bytes) {
@@ -48,6 +54,9 @@ impl OpenBatch {
     }
 
     pub(super) fn finish(self) -> Request<SocketPeer> {
-        Request::PublishBatch(self.topic, self.payloads.finish())
+        match self.overflow {
+            Overflow::Wait => Request::PublishBatch(self.topic, self.payloads.finish()),
+            Overflow::Drop => Request::PublishOrDrop(self.topic, self.payloads.finish(), None),
+        }
     }
 }

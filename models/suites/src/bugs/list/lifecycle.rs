@@ -207,7 +207,7 @@ pub(super) const BUGS: &[Bug] = &[
         name: "flushes_without_a_timeout",
         thought: "every member on the list answers in the end",
         file: LEAVING,
-        right: "flushing.has_timed_out || flushing.has_asked",
+        right: "flushing.has_timed_out && !work.is_draining || flushing.has_asked",
         wrong: "flushing.has_asked",
     },
     Bug {

@@ -3,12 +3,14 @@
 use super::Bug;
 
 const TOPICS: &str = "protocols/topics.rs";
+const BACKLOG: &str = "protocols/topics/backlog.rs";
+const HOPS: &str = "protocols/topics/hops.rs";
 const INBOX: &str = "protocols/topics/inbox.rs";
 const INDEX: &str = "protocols/topics/index.rs";
+const LAGGING: &str = "protocols/topics/lagging.rs";
 const LINK: &str = "protocols/topics/link.rs";
 const OUTBOX: &str = "protocols/topics/outbox.rs";
 const PUBLISHING: &str = "protocols/topics/publishing.rs";
-const RELAYING: &str = "protocols/topics/relaying.rs";
 const SUBSCRIBING: &str = "protocols/topics/subscribing.rs";
 
 pub(super) const BUGS: &[Bug] = &[
@@ -44,7 +46,7 @@ pub(super) const BUGS: &[Bug] = &[
         name: "skips_without_counting",
         thought: "a stalled member finds the gap in the numbers",
         file: PUBLISHING,
-        right: "link.outbox.skip(topic, link.known, batch.count);",
+        right: "link.outbox.skip(Some(&it.topic), version, it.batch.count);",
         wrong: "",
     },
     Bug {
@@ -100,8 +102,8 @@ pub(super) const BUGS: &[Bug] = &[
         name: "waits_for_a_silent_subscriber",
         thought: "a member that has crashed is removed from the view",
         file: PUBLISHING,
-        right: "link.is_stalled || !is_held",
-        wrong: "!link.is_up || !is_held",
+        right: "is_full |= !link.is_stalled",
+        wrong: "is_paused |= link.is_up",
     },
     Bug {
         name: "waits_for_a_failed_subscriber",
@@ -156,7 +158,7 @@ pub(super) const BUGS: &[Bug] = &[
         name: "flushes_in_the_next_period",
         thought: "the next period asks for the acknowledgements anyway",
         file: TOPICS,
-        right: "Request::Flush => self.ask_all(context)",
+        right: "Request::Flush => self.flush(context)",
         wrong: "Request::Flush => self.tick(context)",
     },
     Bug {
@@ -177,8 +179,8 @@ pub(super) const BUGS: &[Bug] = &[
         name: "skips_a_batch_as_one",
         thought: "each publication is one message",
         file: OUTBOX,
-        right: "Some(topic), count)",
-        wrong: "Some(topic), 1)",
+        right: "add(version, topic, count)",
+        wrong: "add(version, topic, 1)",
     },
     Bug {
         name: "drops_a_batch_as_one",
@@ -198,13 +200,13 @@ pub(super) const BUGS: &[Bug] = &[
         name: "relays_through_any_member",
         thought: "a member without a matching subscription ignores what it forwards",
         file: PUBLISHING,
-        right: "(context.me(), self.matching(topic), Vec::new())",
-        wrong: "(context.me(), Vec::from_iter(self.members()), Vec::new())",
+        right: "(self.matching(&it.topic), Vec::new())",
+        wrong: "(Vec::from_iter(self.members()), Vec::new())",
     },
     Bug {
         name: "trusts_a_relay_that_answers",
         thought: "a relay forwards before it acknowledges, and the transport loses nothing",
-        file: RELAYING,
+        file: HOPS,
         right: "link.outbox.is_acknowledged(relay.head.number) || link.is_silent()",
         wrong: "link.is_silent()",
     },
@@ -218,8 +220,71 @@ pub(super) const BUGS: &[Bug] = &[
     Bug {
         name: "waits_for_a_silent_relay",
         thought: "a hop begins when the relay has the batch",
-        file: RELAYING,
+        file: HOPS,
         right: " || link.is_silent()",
         wrong: "",
+    },
+    Bug {
+        name: "leaves_a_flush_to_the_relays",
+        thought: "what a relay owes arrives without the publisher",
+        file: PUBLISHING,
+        right: "self.skip_relays(context);",
+        wrong: "",
+    },
+    Bug {
+        name: "waits_for_the_slowest",
+        thought: "a full window is backpressure",
+        file: PUBLISHING,
+        right: "!is_full || self.may_run_ahead(topic)",
+        wrong: "!is_full",
+    },
+    Bug {
+        name: "runs_ahead_without_limit",
+        thought: "payloads are shared, so a backlog costs nothing",
+        file: LAGGING,
+        right: "self.backlogs.has_room(*peer, self.settings.allowance)",
+        wrong: "true",
+    },
+    Bug {
+        name: "discards_a_backlog",
+        thought: "a stalled member finds the gap in the numbers",
+        file: LAGGING,
+        right: "it.outbox.skip(next.topic(), version, count)",
+        wrong: "()",
+    },
+    Bug {
+        name: "drops_without_a_gap",
+        thought: "a publisher that does not wait promises nothing",
+        file: BACKLOG,
+        right: "backlog.add_to_gap(it, version);",
+        wrong: "if backlog.entries.is_empty() { self.members.remove(&peer); }",
+    },
+    Bug {
+        name: "waits_instead_of_dropping",
+        thought: "every publication needs room",
+        file: PUBLISHING,
+        right: "Overflow::Drop => self.has_learned()",
+        wrong: "Overflow::Drop => self.can_publish(topic)",
+    },
+    Bug {
+        name: "unparks_in_the_next_period",
+        thought: "the next period looks at the whole backlog anyway",
+        file: TOPICS,
+        right: "self.backlogs.unpark(from);",
+        wrong: "",
+    },
+    Bug {
+        name: "reports_the_oldest_last",
+        thought: "a gap joins the queue as any delivery does",
+        file: INBOX,
+        right: "push_front(gap)",
+        wrong: "push_back(gap)",
+    },
+    Bug {
+        name: "ignores_an_announced_window",
+        thought: "all members have the same settings",
+        file: TOPICS,
+        right: "link.outbox.limit = Some(bytes)",
+        wrong: "()",
     },
 ];

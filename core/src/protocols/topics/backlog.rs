@@ -1,0 +1,217 @@
+//! The publications that wait in front of the windows of lagging members. They have no numbers yet.
+
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+use serde::{Deserialize, Serialize};
+
+use crate::Peer;
+use crate::protocols::topics::batch::size_of_batch;
+use crate::protocols::topics::tally::TOPICS;
+use crate::protocols::topics::{Batch, Gap, OVERHEAD, Overflow};
+use crate::subject::Subject;
+
+/// The allowances that all backlogs take together. Our choice: one member leaves most to the others.
+const ALLOWANCES: u64 = 4;
+
+/// A batch that the node has accepted.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub(super) struct Accepted {
+    /// How many messages the node has published before.
+    pub(super) index: u64,
+    pub(super) topic: Subject,
+    pub(super) batch: Batch,
+    pub(super) ticket: Option<u64>,
+    pub(super) overflow: Overflow,
+}
+
+impl Accepted {
+    pub(super) fn size(&self) -> u64 {
+        size_of_batch(&self.topic, self.batch.count, &self.batch.bytes)
+    }
+
+    pub(super) fn key(&self) -> (u64, u64) {
+        (self.index, self.batch.count)
+    }
+
+    /// A batch for each of its messages.
+    pub(super) fn singles(&self) -> impl Iterator<Item = Self> {
+        let batches = self.batch.clone().map(Batch::of).zip(self.index..);
+        batches.map(|(batch, index)| Self { index, batch, topic: self.topic.clone(), ..*self })
+    }
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub(super) struct Backlogs<P: Peer> {
+    /// None is empty.
+    members: BTreeMap<P, Backlog>,
+    /// Each batch once, with the number of its entries.
+    batches: BTreeMap<(u64, u64), (Accepted, u32)>,
+    /// The size of these batches and entries.
+    bytes: u64,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+struct Backlog {
+    /// By the index of the first message.
+    entries: BTreeMap<u64, Entry>,
+    bytes: u64,
+    /// The entries before this index wait for the end of a pause, and the others pass them.
+    parked: u64,
+    /// The gaps that no batch of their topic follows, so that they can grow: by topic and version.
+    open_gaps: BTreeMap<(Option<Subject>, u64), u64>,
+    /// From a gap on, until half of the allowance is free. Each gap costs the link a round trip.
+    is_dropping: bool,
+    ignores_pauses: bool,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+enum Entry {
+    Batch { count: u64, version: u64 },
+    Gap(Box<Gap>),
+}
+
+/// An entry of a backlog.
+pub(super) enum Waiting<'a> {
+    /// With the version of the member's table that it has matched.
+    Batch(&'a Accepted, u64),
+    Gap(&'a Gap),
+}
+
+impl Waiting<'_> {
+    pub(super) fn topic(&self) -> Option<&Subject> {
+        match self {
+            Self::Batch(it, _) => Some(&it.topic),
+            Self::Gap(gap) => gap.topic.as_ref(),
+        }
+    }
+}
+
+impl Backlog {
+    fn next(&self) -> Option<(&u64, &Entry)> {
+        self.entries.range(self.parked..).next()
+    }
+
+    /// As in a tally, too many gaps become one without a topic.
+    fn add_to_gap(&mut self, it: &Accepted, version: u64) {
+        let key = (Some(it.topic.clone()), version);
+        let fits = self.open_gaps.len() < TOPICS || self.open_gaps.contains_key(&key);
+        let (topic, version) = if fits { key } else { (None, u64::MAX) };
+        let index = *self.open_gaps.entry((topic.clone(), version)).or_insert(it.index);
+        let new = || Entry::Gap(Box::new(Gap { version, topic, count: 0 }));
+        if let Entry::Gap(gap) = self.entries.entry(index).or_insert_with(new) {
+            gap.count += it.batch.count;
+        }
+    }
+}
+
+impl<P: Peer> Backlogs<P> {
+    pub(super) fn new() -> Self {
+        Self { members: BTreeMap::new(), batches: BTreeMap::new(), bytes: 0 }
+    }
+
+    pub(super) fn members(&self) -> Vec<P> {
+        self.members.keys().copied().collect()
+    }
+
+    pub(super) fn contains(&self, peer: P) -> bool {
+        self.members.contains_key(&peer)
+    }
+
+    pub(super) fn has_room(&self, peer: P, allowance: u64) -> bool {
+        self.members.get(&peer).map_or(0, |it| it.bytes) < allowance
+            && self.bytes < allowance.saturating_mul(ALLOWANCES)
+    }
+
+    pub(super) fn is_dropping(&self, peer: P) -> bool {
+        self.members.get(&peer).is_some_and(|it| it.is_dropping)
+    }
+
+    /// Appends a batch, or its gap if it may be dropped and does not fit. Returns whether it is kept.
+    pub(super) fn push(&mut self, peer: P, it: &Accepted, version: u64, allowance: u64) -> bool {
+        let has_room = self.has_room(peer, allowance);
+        let backlog = self.members.entry(peer).or_default();
+        backlog.ignores_pauses = false;
+        if it.overflow == Overflow::Drop {
+            backlog.is_dropping = !has_room || backlog.is_dropping && backlog.bytes > allowance / 2;
+            if backlog.is_dropping {
+                backlog.add_to_gap(it, version);
+                return false;
+            }
+        }
+        let of_topic = (Some(it.topic.clone()), 0)..=(Some(it.topic.clone()), u64::MAX);
+        backlog.open_gaps.extract_if(of_topic, |_, _| true).for_each(drop);
+        backlog.entries.insert(it.index, Entry::Batch { count: it.batch.count, version });
+        backlog.bytes += it.size();
+        let (_, entries) = self.batches.entry(it.key()).or_insert_with(|| (it.clone(), 0));
+        self.bytes += OVERHEAD + if *entries == 0 { it.size() } else { 0 };
+        *entries += 1;
+        true
+    }
+
+    /// The first entry that is not parked.
+    pub(super) fn peek(&self, peer: P) -> Option<Waiting<'_>> {
+        Some(match self.members.get(&peer)?.next()? {
+            (index, Entry::Batch { count, version }) => {
+                Waiting::Batch(&self.batches[&(*index, *count)].0, *version)
+            }
+            (_, Entry::Gap(gap)) => Waiting::Gap(gap),
+        })
+    }
+
+    /// Removes that entry.
+    pub(super) fn pop(&mut self, peer: P) {
+        let backlog = self.members.get_mut(&peer).expect("it has an entry");
+        let next = backlog.entries.extract_if(backlog.parked.., |_, _| true).next();
+        match next.expect("it has an entry") {
+            (index, Entry::Batch { count, .. }) => {
+                let (it, entries) = self.batches.get_mut(&(index, count)).expect("it is stored");
+                backlog.bytes -= it.size();
+                (*entries, self.bytes) = (*entries - 1, self.bytes - OVERHEAD);
+                if *entries == 0 {
+                    self.bytes -= it.size();
+                    self.batches.remove(&(index, count));
+                }
+            }
+            (index, Entry::Gap(gap)) => {
+                let key = (gap.topic, gap.version);
+                if backlog.open_gaps.get(&key) == Some(&index) {
+                    backlog.open_gaps.remove(&key);
+                }
+            }
+        }
+        if backlog.entries.is_empty() {
+            self.members.remove(&peer);
+        }
+    }
+
+    /// Lets the later entries pass that entry.
+    pub(super) fn park(&mut self, peer: P) {
+        let backlog = self.members.get_mut(&peer).expect("it has an entry");
+        backlog.parked = backlog.next().expect("it has an entry").0 + 1;
+    }
+
+    /// A pause may have ended.
+    pub(super) fn unpark(&mut self, peer: P) {
+        self.members.entry(peer).and_modify(|it| it.parked = 0);
+    }
+
+    pub(super) fn obeys_pauses(&self, peer: P) -> bool {
+        self.members.get(&peer).is_none_or(|it| !it.ignores_pauses)
+    }
+
+    /// A flush does not wait for a slow reader either, if none of its publications was to.
+    pub(super) fn flush(&mut self) {
+        let may_drop = |(index, entry): (&u64, &Entry)| match entry {
+            Entry::Batch { count, .. } => {
+                self.batches[&(*index, *count)].0.overflow == Overflow::Drop
+            }
+            Entry::Gap(_) => true,
+        };
+        for backlog in self.members.values_mut() {
+            (backlog.ignores_pauses, backlog.parked) = (backlog.entries.iter().all(may_drop), 0);
+        }
+    }
+}

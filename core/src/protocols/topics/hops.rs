@@ -1,0 +1,228 @@
+//! The publisher times each hop of a [tree](super::relaying) alone. So it takes neither a deep tree nor its
+//! own slow link for a fault, and repairs a subtree with one copy.
+//!
+//! ```text
+//! 1: every period, for each batch that q is to get from a relay r
+//! 2:   if q is silent then its wait begins anew      ▷ The fault may be the publisher's
+//! 3:   else if r has acknowledged it, or is silent, or its siblings have it and are idle
+//! 4:     then q has waited for another period        ▷ During a flush, one is too long
+//! 5: function Ack(q)
+//! 6:   if q has waited too long for r then send q what r owes it, with its routes; bypass r
+//! 7: function Flush()
+//! 8:   if the relays owe little then send it all directly
+//! ```
+
+use alloc::vec::Vec;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use crate::protocols::topics::link::Link;
+use crate::protocols::topics::message::Recipient;
+use crate::protocols::topics::outbox::ACKS;
+use crate::protocols::topics::relaying::{decode, relayed};
+use crate::protocols::topics::{Message, Publication, Topics};
+use crate::unstable::fanout::Route;
+use crate::{Context, Peer};
+
+/// A hop may take a whole period, and another for each time this many bytes.
+const PERIODS: u8 = 2;
+const BYTES_PER_PERIOD: u64 = 256 << 10;
+
+/// How much sooner a relay is overdue behind all of its siblings than behind one, which may just have the
+/// largest share of the publisher's link. Our choice.
+const UNANIMOUS: u8 = 6;
+
+/// The longest bypass in stall timeouts, and how often the first one doubles until then. Our choices:
+/// a false alarm costs copies for two seconds, and a lasting fault a twentieth of a stream's time.
+const BYPASS: u8 = 6;
+const DOUBLINGS: u8 = 4;
+
+/// What the publisher knows of the last hop of a batch to a member.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub(super) struct Detour {
+    relay: Recipient,
+    /// Those that get the batch together with the relay, or else its parent.
+    siblings: Vec<Recipient>,
+    /// Those to which the member forwards it.
+    route: Route<Recipient>,
+    wait: Wait,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+struct Wait {
+    /// How many more periods may begin before the hop is overdue.
+    periods: u8,
+    /// The periods in a row in which an idle sibling was ahead of the relay, with [weights](UNANIMOUS).
+    outpaced: u8,
+}
+
+/// Keeps a member out of routes, and twice as long if it fails again soon.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Bypass {
+    /// In periods: its length, what is left of it, and for how long it is remembered after that.
+    length: u8,
+    left: u8,
+    probation: u8,
+}
+
+impl Bypass {
+    pub(super) fn is_on(&self) -> bool {
+        self.left > 0
+    }
+
+    fn is_recent(&self) -> bool {
+        self.length > 0
+    }
+
+    fn begin(&mut self, patience: u8) {
+        let longest = patience.saturating_mul(BYPASS);
+        if !self.is_on() {
+            let shortest = longest.div_ceil(1 << DOUBLINGS);
+            self.length = self.length.saturating_mul(2).clamp(shortest, longest);
+        }
+        (self.left, self.probation) = (self.length, longest);
+    }
+
+    pub(super) fn count_period(&mut self) {
+        match self {
+            Self { left: 1.., .. } => self.left -= 1,
+            Self { probation: 1.., .. } => self.probation -= 1,
+            _ => self.length = 0,
+        }
+    }
+}
+
+impl Link {
+    /// The publications that it is to get from relays.
+    fn owed(&self) -> impl Iterator<Item = Publication> {
+        self.outbox.kept().filter(|it| self.detours.contains_key(&it.head.number))
+    }
+}
+
+impl<P: Peer> Topics<P> {
+    /// Notes the hops below the children of one node.
+    pub(super) fn expect(
+        &mut self,
+        parent: Option<&Recipient>,
+        relays: &[(Recipient, Route<Recipient>)],
+        size: u64,
+    ) {
+        let wait = Wait { periods: PERIODS + (size / BYTES_PER_PERIOD) as u8, outpaced: 0 };
+        for (relay, route) in relays.iter().filter(|(_, route)| !route.is_empty()) {
+            let others = relays.iter().map(|it| &it.0).filter(|it| *it != relay);
+            let siblings = others.chain(parent.filter(|_| relays.len() == 1)).cloned();
+            let children = Vec::from_iter(route.clone().split(self.settings.fanout));
+            self.expect(Some(relay), &children, size);
+            for (child, route) in children {
+                let (relay, siblings) = (relay.clone(), siblings.clone().collect());
+                let link = self.link(decode(&child.peer).expect("this node has encoded it"));
+                link.detours.insert(child.head.number, Detour { relay, siblings, route, wait });
+            }
+        }
+    }
+
+    /// Lines 1 to 4.
+    pub(super) fn time_hops(&mut self) {
+        let suspects =
+            Vec::from_iter(self.members().filter(|it| self.links[it].bypass.is_recent()));
+        for peer in Vec::from_iter(self.members().filter(|it| !self.links[it].detours.is_empty())) {
+            let child = &self.links[&peer];
+            let waits = child.detours.values().map(|it| self.time_hop(child, it, &suspects));
+            let (waits, link) = (Vec::from_iter(waits), self.link(peer));
+            link.detours.values_mut().zip(waits).for_each(|(detour, wait)| detour.wait = wait);
+        }
+    }
+
+    fn time_hop(&self, child: &Link, detour: &Detour, suspects: &[P]) -> Wait {
+        let Detour { relay, siblings, wait, .. } = detour;
+        let Some((id, link)) = self.live(relay) else { return Wait { periods: 0, ..*wait } };
+        if child.is_silent() {
+            return Wait { periods: wait.periods.max(PERIODS), outpaced: 0 };
+        }
+        // After a second slow relay, it is the way into their zone that further copies would load.
+        let is_zone_slow = child.zone == link.zone
+            && suspects.iter().any(|it| *it != id && self.zone_of(*it) == link.zone);
+        let answering = siblings.iter().filter_map(|sibling| {
+            let (_, it) = self.live(sibling).filter(|(_, it)| !it.is_stalled)?;
+            Some((it, it.outbox.is_acknowledged(sibling.head.number)))
+        });
+        let is_outpaced = answering.clone().any(|(it, is_ahead)| {
+            is_ahead
+                && it.outbox.is_below(ACKS, &self.settings)
+                && (it.zone == link.zone || !is_zone_slow)
+        });
+        let weight = if answering.clone().all(|(_, is_ahead)| is_ahead) { UNANIMOUS } else { 1 };
+        let is_due = link.outbox.is_acknowledged(relay.head.number) || link.is_silent();
+        let outpaced =
+            if is_outpaced && !is_due { wait.outpaced.saturating_add(weight) } else { 0 };
+        let is_overdue = match self.is_flushing {
+            true => is_due || is_outpaced || siblings.is_empty(),
+            false => outpaced / UNANIMOUS > wait.periods,
+        };
+        let periods = if is_overdue { 0 } else { wait.periods.saturating_sub(is_due.into()) };
+        Wait { periods, outpaced }
+    }
+
+    fn live(&self, recipient: &Recipient) -> Option<(P, &Link)> {
+        let peer = decode(&recipient.peer)?;
+        Some((peer, self.links.get(&peer).filter(|it| it.is_up)?))
+    }
+
+    /// Lines 5 and 6. The haste of a flush proves no fault, so it resends only what is overdue.
+    pub(super) fn resend_overdue(&mut self, context: &mut Context<'_, P, Self>, peer: P) {
+        let is_fault = !self.is_flushing;
+        while let Link { outbox, detours, .. } = self.link(peer)
+            && let Some(overdue) = detours.values().next().filter(|it| it.wait.periods == 0)
+        {
+            let (relay, mut kept) = (overdue.relay.clone(), outbox.kept());
+            let is_owed =
+                |it: &Detour| it.relay.peer == relay.peer && (is_fault || it.wait.periods == 0);
+            for (number, Detour { route, .. }) in detours.extract_if(.., |_, it| is_owed(it)) {
+                let publication = kept.find(|it| it.head.number == number).expect("it is kept");
+                context.send(relayed(Bytes::new(), route, publication), &[peer]);
+            }
+            drop(kept);
+            if is_fault {
+                self.bypass(&relay, peer);
+            }
+        }
+    }
+
+    /// If the relay has the batch and answers, the fault may be at either end of the hop.
+    fn bypass(&mut self, relay: &Recipient, child: P) {
+        let Some(it) = decode(&relay.peer).and_then(|it| self.links.get_mut(&it)) else { return };
+        let patience = self.settings.patience;
+        it.bypass.begin(patience);
+        if it.outbox.is_acknowledged(relay.head.number) && !it.is_silent() {
+            self.link(child).bypass.begin(patience);
+        }
+    }
+
+    /// Lines 7 and 8. More than a window would take this node's link from the trees, which are faster.
+    pub(super) fn skip_relays(&mut self, context: &mut Context<'_, P, Self>) {
+        let owed: u64 = self.links.values().flat_map(Link::owed).map(|it| it.size()).sum();
+        for (peer, link) in self.links.iter_mut().filter(|_| owed <= self.settings.window) {
+            link.owed().for_each(|it| context.send(Message::Publication(it), &[*peer]));
+            link.detours.clear();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_bypass_doubles_while_the_fault_returns() {
+        let mut bypass = Bypass::default();
+        let lengths = [10, 20, 30, 40, 70, 130, 0].map(|periods| {
+            // Each child of a relay blames it.
+            (0..3).for_each(|_| bypass.begin(10));
+            let length = bypass.left;
+            (0..periods).for_each(|_| bypass.count_period());
+            length
+        });
+        assert_eq!(lengths, [4, 8, 16, 32, 60, 60, 4]);
+    }
+}

@@ -1,0 +1,184 @@
+//! A subscriber may fall behind the others by an *allowance* before its publishers wait.
+//!
+//! ```text
+//! 1: function Publish(batch), for a subscriber q whose window is full
+//! 2:   wait until the other subscribers keep up, and q's backlog is below the allowance
+//! 3:   append the batch to that backlog     ▷ A publisher that never waits may append a gap instead
+//! 4: function Refill(q)                     ▷ After an ACK, and when a pause ends
+//! 5:   while q's window has room do
+//! 6:     number and send the first of its backlog that q has not paused
+//! 7: when q is stalled, its backlog counts as skipped
+//! ```
+//!
+//! Members that lag together, such as a distant zone, still share a tree.
+
+use alloc::vec::Vec;
+use core::mem;
+
+use crate::protocols::topics::backlog::{Accepted, Waiting};
+use crate::protocols::topics::link::Link;
+use crate::protocols::topics::outbox::ACKS;
+use crate::protocols::topics::{Notice, Topics};
+use crate::subject::Subject;
+use crate::{Context, Peer};
+
+impl<P: Peer> Topics<P> {
+    /// The members that are up, and have not acknowledged all publications and gaps.
+    pub fn lagging(&self) -> impl Iterator<Item = P> {
+        let is_owed = |peer, link: &Link| !link.outbox.is_empty() || self.backlogs.contains(peer);
+        self.links.iter().filter(move |(peer, it)| it.is_up && is_owed(**peer, it)).map(|it| *it.0)
+    }
+
+    /// Whether such a member misses what is published now.
+    pub(crate) fn is_skipped(&self, peer: P) -> bool {
+        self.links[&peer].is_stalled || self.backlogs.is_dropping(peer)
+    }
+
+    /// Whether it lacks more than what is on its way.
+    pub(crate) fn is_behind(&self, peer: P) -> bool {
+        self.links[&peer].is_silent() || self.backlogs.contains(peer)
+    }
+
+    /// The lagging members that are not stalled, each with the number that it is to acknowledge next.
+    /// One whose backlog waits for a subscription that is being read has none.
+    pub(crate) fn catching_up(&self) -> impl Iterator<Item = (P, Option<u64>)> {
+        let links = self.lagging().map(|peer| (peer, &self.links[&peer]));
+        links.filter(|(_, it)| !it.is_stalled).map(|(peer, it)| (peer, it.outbox.oldest()))
+    }
+
+    /// Whether a publication that is not paused would have to wait in front of this member's window.
+    pub(super) fn is_full(&self, peer: P, link: &Link) -> bool {
+        !link.outbox.has_room(&self.settings) || self.backlogs.peek(peer).is_some()
+    }
+
+    /// Line 2. Half of those that answer, and have no backlog yet, must keep up: otherwise the publisher
+    /// is just faster than the network. The more members lag, the more of its link it leaves to them.
+    pub(super) fn may_run_ahead(&self, topic: &Subject) -> bool {
+        let links = self.matching(topic).into_iter().map(|peer| (peer, &self.links[&peer]));
+        let (full, others): (Vec<_>, Vec<_>) =
+            links.filter(|(_, it)| !it.is_stalled).partition(|(peer, it)| self.is_full(*peer, it));
+        let new = || full.iter().filter(|(peer, _)| !self.backlogs.contains(*peer)).map(|it| it.1);
+        let parts = ACKS.min(1 + full.len() as u64);
+        let prompt = others.iter().filter(|it| it.1.outbox.is_below(parts, &self.settings)).count();
+        let answering = others.len() + new().filter(|it| !it.is_silent()).count();
+        full.iter().all(|(peer, _)| self.backlogs.has_room(*peer, self.settings.allowance))
+            && new().all(|it| prompt > 0 && !it.is_in_transit())
+            && 2 * prompt >= answering
+    }
+
+    /// Line 3. Returns `false` if the member can be sent the batch now.
+    pub(super) fn defer(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        peer: P,
+        it: &Accepted,
+    ) -> bool {
+        let link = &self.links[&peer];
+        if !self.is_full(peer, link) && !link.has_paused(&it.topic) {
+            return false;
+        }
+        if !self.backlogs.push(peer, it, link.known, self.settings.allowance) {
+            report_skipped(context, peer, it);
+        }
+        self.refill(context, peer);
+        true
+    }
+
+    /// Lines 4 to 6. A `LOST` covers all before it, so a gap waits until nothing can be resent.
+    pub(super) fn refill(&mut self, context: &mut Context<'_, P, Self>, peer: P) {
+        let (mut has_gaps, mut needs_ack) = (false, false);
+        while let Some(next) = self.backlogs.peek(peer)
+            && let Some(link) = self.links.get_mut(&peer)
+            && link.outbox.has_room(&self.settings)
+        {
+            let is_paused = next.topic().is_some_and(|topic| link.has_paused(topic));
+            match next {
+                _ if is_paused && self.backlogs.obeys_pauses(peer) => self.backlogs.park(peer),
+                Waiting::Gap(_) if link.outbox.can_resend() => {
+                    needs_ack = true;
+                    break;
+                }
+                Waiting::Gap(gap) => {
+                    link.outbox.log_gap(gap.clone());
+                    self.backlogs.pop(peer);
+                    has_gaps = true;
+                }
+                Waiting::Batch(it, version) => {
+                    if mem::take(&mut has_gaps) {
+                        context.send(link.outbox.lost(), &[peer]);
+                    }
+                    let it = it.clone();
+                    let Some(recipients) = self.cohort(context.me(), (peer, version), &it) else {
+                        break;
+                    };
+                    recipients.iter().for_each(|(peer, _)| self.backlogs.pop(*peer));
+                    self.send(context, &it, &recipients);
+                    needs_ack = self.is_flushing;
+                }
+            }
+        }
+        if has_gaps {
+            context.send(self.links[&peer].outbox.lost(), &[peer]);
+        }
+        if needs_ack && self.link(peer).outbox.take_unasked() {
+            context.send(self.links[&peer].ask(self.version), &[peer]);
+        }
+    }
+
+    /// The members that get the next batch of this one, with their versions. `None` while it waits for
+    /// others with which it shares a tree, which it does until it has acknowledged all that it was asked to.
+    fn cohort(&self, me: P, (peer, version): (P, u64), it: &Accepted) -> Option<Vec<(P, u64)>> {
+        let can_share =
+            |peer: &P| self.links[peer].can_relay() && self.links[peer].paused.is_empty();
+        let is_next = |peer| match self.backlogs.peek(peer)? {
+            Waiting::Batch(next, version) if next.key() == it.key() => Some((peer, version)),
+            _ => None,
+        };
+        let members = if can_share(&peer) { self.backlogs.members() } else { Vec::new() };
+        let all = Vec::from_iter(members.into_iter().filter(can_share).filter_map(is_next));
+        if !self.is_large(me, all.iter().map(|it| it.0)) {
+            return Some(Vec::from([(peer, version)]));
+        }
+        let (ready, full): (Vec<_>, Vec<_>) =
+            all.into_iter().partition(|it| self.links[&it.0].outbox.has_room(&self.settings));
+        let is_ahead = self.links[&peer].outbox.is_below(ACKS, &self.settings);
+        full.iter().all(|it| is_ahead && !self.links[&it.0].is_in_transit()).then_some(ready)
+    }
+
+    /// Any pause may have ended, and any member may have been stalled.
+    pub(super) fn review_backlogs(&mut self, context: &mut Context<'_, P, Self>) {
+        for peer in self.backlogs.members() {
+            self.backlogs.unpark(peer);
+            if self.links[&peer].is_stalled {
+                self.skip_backlog(context, peer);
+            }
+        }
+        self.backlogs.members().into_iter().for_each(|peer| self.refill(context, peer));
+    }
+
+    /// Line 7.
+    pub(super) fn skip_backlog(&mut self, context: &mut Context<'_, P, Self>, peer: P) {
+        self.backlogs.unpark(peer);
+        while let Some(next) = self.backlogs.peek(peer) {
+            let (version, count) = match next {
+                Waiting::Batch(it, version) => {
+                    report_skipped(context, peer, it);
+                    (version, it.batch.count)
+                }
+                Waiting::Gap(gap) => (gap.version, gap.count),
+            };
+            self.links.entry(peer).and_modify(|it| it.outbox.skip(next.topic(), version, count));
+            self.backlogs.pop(peer);
+        }
+    }
+}
+
+pub(super) fn report_skipped<P: Peer>(
+    context: &mut Context<'_, P, Topics<P>>,
+    by: P,
+    it: &Accepted,
+) {
+    if let Some(ticket) = it.ticket {
+        context.notify(Notice::Acknowledged { ticket, by, has: false });
+    }
+}

@@ -1,0 +1,90 @@
+//! Subscribers that fall behind: the allowance, and the two ways not to wait for them.
+
+use rumormill_core::Protocol;
+use rumormill_core::protocols::topics::Settings;
+use rumormill_models::ModelPeer;
+use rumormill_models::world::Fault;
+
+use super::properties::{
+    ACCOUNTED, AHEAD, BOUNDED, IN_ORDER, LOSSLESS, PATIENT, SERVED, TRUTHFUL, UNHELD,
+};
+use super::relays::two_subscribers;
+use super::user::{Machine, Step};
+use super::{SUBSCRIBER, Seeded, World, case, outage, publish, settings, settled, subscribe};
+use crate::Suite;
+
+pub(super) fn suites() -> [Suite; 6] {
+    let lagging_about =
+        "topics: three messages for two subscribers; a window and an allowance hold one each";
+    let failed_about =
+        "topics: the publisher takes a subscriber with a backlog for failed, and for recovered";
+    let dropping_about = "topics: four messages that do not wait; the window and the allowance hold one \
+                          each, and one message between the nodes is lost";
+    let paused_about =
+        "topics: three messages that do not wait, for a subscription that asks for a pause";
+    let latest_about = "topics: three messages for a subscription that keeps the latest, and is read late or never";
+    let window_about = "topics: the subscriber has announced a window of one message";
+    [
+        Suite::new("topics-lagging-3", lagging_about, lagging::<Machine>).with_bugs(
+            lagging::<Seeded>,
+            &[("waits_for_the_slowest", AHEAD), ("runs_ahead_without_limit", BOUNDED)],
+        ),
+        Suite::new("topics-lagging-failed-2", failed_about, failed::<Machine>)
+            .with_bugs(failed::<Seeded>, &[("discards_a_backlog", ACCOUNTED)]),
+        Suite::new("topics-dropping-2", dropping_about, dropping::<Machine>).with_bugs(
+            dropping::<Seeded>,
+            &[("drops_without_a_gap", IN_ORDER), ("waits_instead_of_dropping", UNHELD)],
+        ),
+        Suite::new("topics-paused-2", paused_about, paused::<Machine>)
+            .with_bugs(paused::<Seeded>, &[("unparks_in_the_next_period", IN_ORDER)]),
+        Suite::new("topics-latest-2", latest_about, latest::<Machine>)
+            .with_bugs(latest::<Seeded>, &[("reports_the_oldest_last", IN_ORDER)]),
+        Suite::new("topics-window-2", window_about, window::<Machine>)
+            .with_bugs(window::<Seeded>, &[("ignores_an_announced_window", PATIENT)]),
+    ]
+}
+
+fn tight() -> Settings {
+    let mut settings = settings();
+    (settings.window, settings.allowance) = (1, 1);
+    settings
+}
+
+fn publish_or_drop(count: usize) -> Vec<Step> {
+    vec![Step::PublishOrDrop("a".parse().expect("it is valid")); count]
+}
+
+fn lagging<X: Protocol<ModelPeer>>() -> World<X> {
+    let claims = [IN_ORDER, LOSSLESS, SERVED, AHEAD, BOUNDED];
+    settled(two_subscribers(tight(), publish(["a"; 3]), &claims))
+}
+
+fn failed<X: Protocol<ModelPeer>>() -> World<X> {
+    let later = [&publish_or_drop(2), &outage(false)[2..]].concat();
+    case(tight(), (vec![subscribe("a")], later), &[IN_ORDER, ACCOUNTED, TRUTHFUL])
+}
+
+fn dropping<X: Protocol<ModelPeer>>() -> World<X> {
+    let steps = (vec![subscribe("a"), Step::Relays(SUBSCRIBER)], publish_or_drop(4));
+    let mut case = case(tight(), steps, &[IN_ORDER, ACCOUNTED, TRUTHFUL, UNHELD]);
+    case.setting.faults.loss = Fault::AtMost(1);
+    case
+}
+
+fn paused<X: Protocol<ModelPeer>>() -> World<X> {
+    let mut settings = settings();
+    (settings.backlog, settings.window) = (1, 1);
+    case(settings, (vec![subscribe("a")], publish_or_drop(3)), &[IN_ORDER, ACCOUNTED, UNHELD])
+}
+
+fn latest<X: Protocol<ModelPeer>>() -> World<X> {
+    let mut settings = settings();
+    settings.backlog = 1;
+    let first = vec![Step::SubscribeToLatest("a".parse().expect("it is valid"))];
+    let later = [publish(["a"; 3]), vec![Step::Read]].concat();
+    case(settings, (first, later), &[IN_ORDER, ACCOUNTED])
+}
+
+fn window<X: Protocol<ModelPeer>>() -> World<X> {
+    case(settings(), (vec![subscribe("a"), Step::Window], publish(["a"; 2])), &[IN_ORDER, PATIENT])
+}
