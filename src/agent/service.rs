@@ -120,10 +120,14 @@ impl Service {
 
     pub(super) fn members(&self) -> Vec<Member> {
         let (members, links) = (self.cluster.members(), self.cluster.links());
-        let Metrics { held_back_by, clock_offsets, .. } = self.cluster.metrics();
+        let Metrics {
+            held_back_by, lagging_subscribers, skipped_subscribers, clock_offsets, ..
+        } = self.cluster.metrics();
         let clock_offsets = BTreeMap::from_iter(clock_offsets);
         let describe = |member: &cluster::Member| Member {
             holds_back: held_back_by.contains(&member.id()),
+            lagging: lagging_subscribers.contains(&member.id()),
+            skipped: skipped_subscribers.contains(&member.id()),
             clock_offset_ms: clock_offsets.get(&member.id()).copied(),
             rtt_ms: self.cluster.rtt(member.id()).map(|rtt| rtt.as_micros() as f64 / 1000.0),
             ..Member::new(member, links.get(&member.id()))

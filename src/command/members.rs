@@ -190,6 +190,8 @@ mod tests {
             links: Default::default(),
             rtt_ms: Some(0.25),
             holds_back: false,
+            lagging: false,
+            skipped: false,
             clock_offset_ms: None,
         };
         let line = line(&member, 16, "127.0.0.1:7102", &["map".into()].into());

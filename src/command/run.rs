@@ -4,6 +4,7 @@
 mod addresses;
 mod errors;
 mod input;
+mod leaving;
 mod log;
 mod operation;
 mod pipeline;
@@ -41,10 +42,7 @@ pub(crate) use settings::Arguments;
 use settings::{Settings, effective, naming_variables};
 use share::Share;
 
-/// How long a node that shuts down waits until others have its messages.
-const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// How much of that time the handlers of queries get. The rest is for the errors that their askers get instead.
+/// How much of the time of a flush the handlers of queries get. The rest is for the errors that their askers get instead.
 const HANDLER_TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// The node and its input get a thread of their own, so that output and clients do not delay its probes. It is always
@@ -165,7 +163,7 @@ async fn serve(
     log.flush();
     let handlers =
         handlers.stop_after(async { _ = timeout(HANDLER_TIMEOUT, cluster.closed()).await });
-    let ((), flushed, ()) = tokio::join!(biased; handlers, cluster.leave_within(FLUSH_TIMEOUT), async {
+    let ((), flushed, ()) = tokio::join!(biased; handlers, leaving::leave(&cluster, signals), async {
         tokio::select! {
             () = printer.run() => {}
             () = cluster.closed() => {}

@@ -104,6 +104,9 @@ pub(super) fn exit_on_signal_after(
 pub(super) fn force_exit_after_signal() -> Result<()> {
     on_signal(|| {
         thread::sleep(SHUTDOWN_TIMEOUT);
+        while IS_POSTPONED.swap(false, Ordering::Relaxed) {
+            thread::sleep(SHUTDOWN_TIMEOUT);
+        }
         if !MAP_IS_AT_RISK.load(Ordering::Relaxed) {
             process::exit(0);
         }
@@ -113,6 +116,13 @@ pub(super) fn force_exit_after_signal() -> Result<()> {
         flush_stderr();
         process::exit(2)
     })
+}
+
+static IS_POSTPONED: AtomicBool = AtomicBool::new(false);
+
+/// The shutdown makes progress, so a [forced exit](force_exit_after_signal) waits for at least another timeout.
+pub(super) fn postpone_forced_exit() {
+    IS_POSTPONED.store(true, Ordering::Relaxed);
 }
 
 static MAP_IS_AT_RISK: AtomicBool = AtomicBool::new(false);

@@ -181,7 +181,7 @@ fn name(member: &Member) -> String {
     }
 }
 
-/// A line for the members that hold this node back, and one for those whose clocks differ, if there are any.
+/// A line for each kind of trouble that some members have.
 fn troubles(members: &[Member]) -> impl Iterator<Item = String> {
     let clock = |member: &Member| {
         let offset = member.clock_offset_ms?;
@@ -190,9 +190,17 @@ fn troubles(members: &[Member]) -> impl Iterator<Item = String> {
         Some(format!("{} is {} {side}", name(member), duration(offset.unsigned_abs() + 500)))
     };
     let slow = Vec::from_iter(members.iter().filter(|it| it.holds_back).map(name));
+    let lagging = Vec::from_iter(members.iter().filter(|it| it.lagging).map(name));
+    let skipped = Vec::from_iter(members.iter().filter(|it| it.skipped).map(name));
     let clocks = Vec::from_iter(members.iter().filter_map(clock));
     let lines = [
         ("held back by", slow, "messages of this node wait for a slow reader or link"),
+        ("lagging subscribers", lagging, "publications of this node reach them late"),
+        (
+            "skipped subscribers",
+            skipped,
+            "they miss publications, so check their links and readers",
+        ),
         ("clocks", clocks, "older writes can override newer ones, so synchronise the clocks"),
     ];
     let lines = lines.into_iter().filter(|(_, members, _)| !members.is_empty());

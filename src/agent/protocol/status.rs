@@ -133,6 +133,12 @@ pub struct Member {
     /// Whether broadcasts or publications of this node have been waiting for it for some seconds.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub holds_back: bool,
+    /// Whether it is behind with the publications of this node, and can still get all.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lagging: bool,
+    /// Whether it is live, and misses them at the moment.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub skipped: bool,
     /// How far its clock is ahead of that of this node, if they are known to differ. Negative if it is behind.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_offset_ms: Option<i64>,
@@ -158,6 +164,8 @@ impl Member {
             links: links.unwrap_or_default(),
             rtt_ms: None,
             holds_back: false,
+            lagging: false,
+            skipped: false,
             clock_offset_ms: None,
         }
     }

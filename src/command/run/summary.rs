@@ -5,6 +5,7 @@ use rumormill::node::Counters;
 use rumormill::node::catalogue::Asked;
 use serde_json::json;
 
+use super::leaving::warn_of_unflushed;
 use super::log::Log;
 use super::printer::{Form, Printer};
 use super::searches::Counted;
@@ -46,6 +47,7 @@ pub(super) fn print(
     } else if let Err(unconfirmed) = flushed {
         log_warn(unconfirmed);
     }
+    warn_of_unflushed(cluster);
     if printer.form == Form::Text {
         sum_up(&metrics, asked);
     }

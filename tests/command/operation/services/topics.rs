@@ -104,3 +104,29 @@ fn invalid_topics_and_messages_are_refused_with_their_cause() {
     }
     assert_eq!(a.ask("status --json").json()["services"]["published"], 0);
 }
+
+/// The probes are too rare to find the subscriber failed, and the stall timeout is minutes.
+#[test]
+fn a_publisher_waits_for_a_lagging_subscriber_until_a_second_signal_and_names_it() {
+    let nodes = Nodes::of("lagging-subscriber");
+    let mut a = nodes.agent(
+        "a",
+        "",
+        &["--hot", "255", "--period-ms", "500", "--upkeep-ms", "60000", "--expected-size", "1"],
+    );
+    let b = nodes.agent("b", "", &["--join", &a.at]);
+    let _subscriber = b.subscribe("n");
+    a.output("publish n first --all", 0);
+    b.process.signal("STOP");
+    a.output("publish n last", 0);
+    a.output("kv put key value", 0);
+    nodes.wait_for(&a.at, "the lag", |status| status.to_string().contains(r#""lagging":true"#));
+    let name = format!("{} (b)", b.at);
+    assert!(a.output("status", 0).contains(&format!("\nlagging subscribers: {name};")));
+    a.process.signal("TERM");
+    assert!(a.process.says_aside("waiting for subscribers").contains(&name));
+    let log = a.process.end("TERM").err;
+    for what in ["publications", "writes to the map"] {
+        assert!(log.contains(&format!("{what} may be lost: not confirmed by {name}")), "{log}");
+    }
+}
