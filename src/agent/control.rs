@@ -304,9 +304,7 @@ async fn answer(service: &Service, request: Request) -> Result<Reply> {
         Request::Tags(edit) => Answer::Tags(service.edit_tags(edit)?),
         Request::Gauges(edit) => Answer::Gauges(service.edit_gauges(edit)?),
         Request::Subscribe(request) => {
-            return Ok(Reply::Messages(
-                service.subscribe(&request.pattern, Framing::LINES).await?.into(),
-            ));
+            return Ok(Reply::Messages(service.subscribe(&request, Framing::LINES).await?.into()));
         }
         Request::Query(query) => return Ok(Reply::Replies(service.query(query).await?)),
         Request::Events(_) => return Ok(Reply::Events),

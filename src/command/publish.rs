@@ -46,6 +46,9 @@ pub(crate) struct Arguments {
     /// Publish each line of standard input as a message; with a requirement, each is confirmed before the next
     #[arg(long, conflicts_with_all = ["message", "file"])]
     lines: bool,
+    /// Wait for no subscriber; one that is behind by the node's --lag-allowance misses messages
+    #[arg(long)]
+    skip_lagging: bool,
     #[command(flatten)]
     target: Target,
     #[command(flatten)]
@@ -57,6 +60,7 @@ pub(crate) struct Arguments {
 
 struct Publisher<'a> {
     topic: &'a Subject,
+    skip_lagging: bool,
     wanted: Option<Confirmation>,
     output: Output,
     /// What has happened so far.
@@ -65,13 +69,20 @@ struct Publisher<'a> {
 
 #[tokio::main(flavor = "current_thread")]
 pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
-    let Arguments { topic, message, file, lines, target, requirement, json } = arguments;
+    let Arguments { topic, message, file, lines, skip_lagging, target, requirement, json } =
+        arguments;
     let output = Output { json: *json };
     if *json {
         exit_on_signal(output)?;
     }
     let wanted = requirement.is_stated().then(|| requirement.confirmation(0.0)).transpose()?;
-    let mut publisher = Publisher { topic, wanted, output, published: Published::default() };
+    let mut publisher = Publisher {
+        topic,
+        skip_lagging: *skip_lagging,
+        wanted,
+        output,
+        published: Published::default(),
+    };
     if *lines {
         let sent = publisher.send_lines(target.connect().await?).await;
         sent.inspect_err(|_| publisher.sum_up())?;
@@ -106,7 +117,11 @@ impl Publisher<'_> {
 
     async fn send(&mut self, node: &mut Connection, messages: Vec<Payload>) -> Result<()> {
         let messages = messages.into_iter().map(|it| it.wanting(self.wanted.clone())).collect();
-        let request = Request::Publish(Publish { topic: self.topic.to_string(), messages });
+        let request = Request::Publish(Publish {
+            topic: self.topic.to_string(),
+            messages,
+            skip_lagging: self.skip_lagging,
+        });
         let Answer::Published(published) = node.send(&request, self.wanted.as_ref()).await? else {
             return Err(unexpected());
         };

@@ -34,6 +34,9 @@ const SLOW: Duration = Duration::from_secs(2);
 pub(crate) struct Arguments {
     /// A topic, in which * matches one token and a last > the rest, such as 'orders.*' or 'orders.>'
     pattern: Pattern,
+    /// Miss all but the latest 1 MiB of unread messages, instead of slowing their publishers
+    #[arg(long)]
+    drop_oldest: bool,
     #[command(flatten)]
     target: Target,
     /// Print each message and each gap as a JSON line
@@ -42,9 +45,12 @@ pub(crate) struct Arguments {
 }
 
 #[tokio::main(flavor = "current_thread")]
-pub(super) async fn run(Arguments { pattern, target, json }: &Arguments) -> Result<Outcome> {
+pub(super) async fn run(
+    Arguments { pattern, drop_oldest, target, json }: &Arguments,
+) -> Result<Outcome> {
     let mut node = target.connect().await?;
-    node.write(&Request::Subscribe(Subscribe { pattern: pattern.to_string() })).await?;
+    let request = Subscribe { pattern: pattern.to_string(), drop_oldest: *drop_oldest };
+    node.write(&Request::Subscribe(request)).await?;
     let unaware = established(&mut node).await?;
     if !unaware.is_empty() {
         log_warn(format_args!(

@@ -11,7 +11,7 @@ use super::query::Query;
 use super::response::{EVENTS, Response, confirmed, json, stream};
 use crate::agent::protocol::confirmation::{Confirmation, Kind, Proof};
 use crate::agent::protocol::request::Payload;
-use crate::agent::protocol::topics::Publish;
+use crate::agent::protocol::topics::{Publish, Subscribe};
 use crate::agent::service::stream::Framing;
 use crate::cluster::{MAX_MESSAGE, SendError, ServiceError};
 use crate::subject::Subject;
@@ -78,8 +78,13 @@ impl Exchange {
     }
 
     /// A requirement that is not met is an error status, with the same document.
-    pub(super) async fn publish(self, topic: String, body: Upload) -> Result<Response, Failure> {
+    pub(super) async fn publish(
+        mut self,
+        topic: String,
+        body: Upload,
+    ) -> Result<Response, Failure> {
         Subject::new(&topic).map_err(Failure::invalid)?;
+        let skip_lagging = self.query.flag("skip_lagging")?;
         let wanted = self.query.into_requirement()?;
         wanted.as_ref().map_or(Ok(()), check)?;
         match self.service.cluster.config() {
@@ -88,7 +93,7 @@ impl Exchange {
             _ => {}
         }
         let messages = vec![Payload::of(&read(body, MAX_MESSAGE).await?).wanting(wanted)];
-        let published = self.service.publish(Publish { topic, messages }).await;
+        let published = self.service.publish(Publish { topic, messages, skip_lagging }).await;
         let published = published.map_err(Failure::unavailable)?;
         let mut response = json(&published);
         *response.status_mut() = match published.confirmations.first() {
@@ -100,8 +105,10 @@ impl Exchange {
     }
 
     /// Server-sent events. The response begins when the subscription is established.
-    pub(super) async fn subscribe(self, pattern: &str) -> Result<Response, Failure> {
+    pub(super) async fn subscribe(mut self, pattern: &str) -> Result<Response, Failure> {
+        let request =
+            Subscribe { pattern: pattern.into(), drop_oldest: self.query.flag("drop_oldest")? };
         self.query.finish()?;
-        Ok(stream(EVENTS, self.service.subscribe(pattern, Framing::EVENTS).await?, self.service))
+        Ok(stream(EVENTS, self.service.subscribe(&request, Framing::EVENTS).await?, self.service))
     }
 }

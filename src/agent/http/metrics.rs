@@ -49,6 +49,20 @@ pub(super) fn of(status: &Status) -> String {
         "Members that hold back messages of this node.",
         slow as u64,
     );
+    let lagging = "rumormill_lagging_subscribers";
+    text.head(
+        lagging,
+        "gauge",
+        "Live subscribers that get publications of this node late, or miss them.",
+    );
+    for member in status.members.iter().filter(|member| member.lagging || member.skipped) {
+        let state = if member.skipped { "skipped" } else { "lagging" };
+        text.sample(
+            lagging,
+            &[("peer", &member.peer), ("name", &member.name), ("state", state)],
+            1,
+        );
+    }
     let offsets = status.members.iter().filter_map(|member| member.clock_offset_ms);
     let largest = offsets.max_by_key(|offset| offset.unsigned_abs()).unwrap_or_default();
     let offset = "rumormill_clock_offset_seconds";

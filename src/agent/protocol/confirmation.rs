@@ -11,6 +11,7 @@ use tokio::time::Instant;
 
 use crate::SocketPeer;
 use crate::cluster::map::{Write, WriteError};
+use crate::cluster::topics::Publish;
 use crate::cluster::{
     Capability, Cluster, Recipients, Requirement, SendError, ServiceError, Uncertainty,
 };
@@ -82,18 +83,13 @@ impl Confirmation {
     }
 
     /// Publishes a message, and waits for the outcome. Without a subscriber, it is missed with 0 of 0 members.
-    pub async fn publish(
-        &self,
-        cluster: &Cluster,
-        topic: &str,
-        message: Bytes,
-    ) -> Result<Proof, String> {
+    pub async fn publish(&self, cluster: &Cluster, publish: Publish) -> Result<Proof, String> {
         if self.stored || self.doubt != 0.0 {
             return Err("`stored` and `doubt` are not for topics; leave them out".into());
         }
         let (requirement, begun) = (self.requirement(), Instant::now());
         let failed = requirement.recipients.excluded(&cluster.members());
-        let outcome = match cluster.publish(topic, message).require(requirement).await {
+        let outcome = match publish.require(requirement).await {
             Ok(outcome) => outcome,
             Err(ServiceError::NoSubscribers) => Outcome::Missed(Reach {
                 have: 0,

@@ -15,6 +15,9 @@ pub struct Publish {
     pub topic: String,
     /// One with a requirement has its outcome before the next is sent.
     pub messages: Vec<Payload>,
+    /// Whether a subscriber misses what exceeds its allowance, so that no message waits.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub skip_lagging: bool,
 }
 
 /// The response to [`Publish`].
@@ -35,6 +38,9 @@ pub struct Published {
 #[serde(deny_unknown_fields)]
 pub struct Subscribe {
     pub pattern: String,
+    /// Whether a slow client misses the oldest messages, so that no publisher waits.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub drop_oldest: bool,
 }
 
 /// A line of the response to [`Subscribe`].

@@ -5,9 +5,9 @@ use std::iter;
 use super::Service;
 use super::stream::{BATCH, Framing, Source, concatenate};
 use crate::agent::protocol::line;
-use crate::agent::protocol::topics::Delivery;
+use crate::agent::protocol::topics::{Delivery, Subscribe};
 use crate::cluster::ServiceError;
-use crate::cluster::topics::Subscription;
+use crate::cluster::topics::{Overflow, Subscription};
 
 /// The line `subscribed`, the messages and gaps, and `end` when the node has stopped.
 pub(in crate::agent) struct Deliveries {
@@ -21,10 +21,11 @@ impl Service {
     /// Waits until the subscription is established.
     pub(in crate::agent) async fn subscribe(
         &self,
-        pattern: &str,
+        request: &Subscribe,
         framing: Framing,
     ) -> Result<Deliveries, ServiceError> {
-        let subscription = self.cluster.subscribe(pattern).await?;
+        let overflow = if request.drop_oldest { Overflow::Drop } else { Overflow::Wait };
+        let subscription = self.cluster.subscribe_with(&request.pattern, overflow).await?;
         let unaware = subscription.unaware().iter().map(Into::into).collect();
         let next = Some(Delivery::Subscribed { unaware });
         Ok(Deliveries { subscription: Some(subscription), next, framing })

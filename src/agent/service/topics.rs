@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use bytes::Bytes;
 use tokio::time::timeout;
 
 use super::{Result, Service};
 use crate::agent::protocol::confirmation::Confirmation;
 use crate::agent::protocol::topics::{Publish, Published};
+use crate::cluster::topics::{self, Overflow};
 use crate::cluster::{NotReady, SendError};
 use crate::subject::Subject;
 
@@ -22,10 +22,12 @@ impl Service {
             let wanted = payload.wanted.take();
             payload.message().map(|message| (message, wanted))
         });
+        let overflow = if request.skip_lagging { Overflow::Drop } else { Overflow::Wait };
         let mut published = Published::default();
         for (message, wanted) in messages.collect::<Result<Vec<_>, _>>()? {
             let earlier = if published.messages > 0 { "; earlier messages were sent" } else { "" };
-            let next = self.publish_one(topic.as_str(), message, wanted).await;
+            let publish = self.cluster.publish(topic.as_str(), message).overflow(overflow);
+            let next = self.publish_one(publish, wanted).await;
             published.extend(next.map_err(|error| format!("{error}{earlier}"))?);
         }
         Ok(published)
@@ -33,18 +35,17 @@ impl Service {
 
     async fn publish_one(
         &self,
-        topic: &str,
-        message: Bytes,
+        publish: topics::Publish,
         wanted: Option<Confirmation>,
     ) -> Result<Published> {
         let (subscribers, confirmations) = match wanted {
             Some(wanted) => {
-                let proof = wanted.publish(&self.cluster, topic, message).await?;
+                let proof = wanted.publish(&self.cluster, publish).await?;
                 (proof.of, vec![proof])
             }
             None => {
                 self.join().await?;
-                (self.cluster.publish(topic, message).await?, Vec::new())
+                (publish.await?, Vec::new())
             }
         };
         Ok(Published {

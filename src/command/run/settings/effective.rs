@@ -46,6 +46,7 @@ fn defaults(settings: &Settings) -> Value {
         "hot": stall_intervals.min(255),
         "join": [],
         "label": config.label,
+        "lag_allowance": config.lag_allowance,
         "loss": 0,
         "map_capacity": config.map_capacity,
         "margin": config.fanout_margin,

@@ -106,6 +106,11 @@ pub(super) struct Flags {
     #[arg(help_heading = NODE, hide_short_help = true)]
     #[serde(default, deserialize_with = "readers::size::file")]
     pub(super) map_capacity: Option<u64>,
+    /// How far a subscriber may fall behind the others before publications of this node wait for it [default: 8MiB]
+    #[arg(long, value_name = "SIZE", value_parser = readers::size_or_zero::flag)]
+    #[arg(help_heading = NODE, hide_short_help = true)]
+    #[serde(default, deserialize_with = "readers::size_or_zero::file")]
+    pub(super) lag_allowance: Option<u64>,
     /// Start without the broadcasts that were sent before the node had joined
     ///
     /// It does not print them, and no confirmation counts it for them.

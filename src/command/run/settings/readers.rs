@@ -44,6 +44,7 @@ readers! {
         })
     }
     size(text) -> u64 { parse::size(text) }
+    size_or_zero(text) -> u64 { if text == "0" { Ok(0) } else { parse::size(text) } }
     duration(text) -> Duration { parse::duration(text) }
     interval(text) -> Duration { parse::interval(text) }
     loss(text) -> u32 { whole(0..=90, text) }

@@ -109,11 +109,7 @@ fn invalid_topics_and_messages_are_refused_with_their_cause() {
 #[test]
 fn a_publisher_waits_for_a_lagging_subscriber_until_a_second_signal_and_names_it() {
     let nodes = Nodes::of("lagging-subscriber");
-    let mut a = nodes.agent(
-        "a",
-        "",
-        &["--hot", "255", "--period-ms", "500", "--upkeep-ms", "60000", "--expected-size", "1"],
-    );
+    let mut a = nodes.agent("a", "", &["--period-ms", "500", "--upkeep-ms", "60000"]);
     let b = nodes.agent("b", "", &["--join", &a.at]);
     let _subscriber = b.subscribe("n");
     a.output("publish n first --all", 0);
@@ -128,5 +124,21 @@ fn a_publisher_waits_for_a_lagging_subscriber_until_a_second_signal_and_names_it
     let log = a.process.end("TERM").err;
     for what in ["publications", "writes to the map"] {
         assert!(log.contains(&format!("{what} may be lost: not confirmed by {name}")), "{log}");
+    }
+}
+
+#[test]
+fn either_side_can_prefer_a_gap_to_waiting() {
+    let nodes = Nodes::of("dropping");
+    let [a] = nodes.agents(["lag_allowance = '1MB'"]);
+    let lines = ("x".repeat(100_000) + "\n").repeat(60);
+    for (subscribe, publish, cause) in
+        [("a --drop-oldest", "a", "unread"), ("b", "b --skip-lagging", "lost")]
+    {
+        let mut subscriber = a.subscribe(&format!("{subscribe} --json"));
+        subscriber.signal("STOP");
+        assert_eq!(a.feed(&format!("publish {publish} --lines"), lines.as_bytes()).code, Some(0));
+        subscriber.signal("CONT");
+        assert!(subscriber.says("missed").contains(cause));
     }
 }
