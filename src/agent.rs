@@ -1,4 +1,4 @@
-//! The control socket and the HTTP server of a node.
+//! The control socket and the HTTP server of a node, behind the feature `agent`.
 //!
 //! With the control socket, the subcommands for a local node, such as `rumormill status`, work on an application. The HTTP
 //! server has health probes, Prometheus metrics, a status page, the map, topics, queries and statistics.

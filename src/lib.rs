@@ -1,13 +1,17 @@
-//! Cluster membership and reliable broadcast by gossip, and a toolkit for writing gossip protocols.
+//! Membership, messages and shared state for the instances of a service, without a broker.
 //!
-//! A node has SWIM membership and failure detection, broadcast with delivery confirmation, and encryption over UDP.
-//! Every protocol is a pure state machine, so the model checker, the simulator and the socket driver run the same code.
+//! A node has SWIM membership, reliable broadcast, [topics](cluster::topics), [queries](cluster::queries),
+//! [gauges](cluster::gauges) and a [replicated map](cluster::map), over encrypted UDP. A sender learns which members have
+//! its message or write. The node also [hosts](cluster::hosting) your own protocol: the same code that you model-check.
 //!
 //! | to | start with | feature |
 //! |---|---|---|
 //! | join a cluster from tokio, another executor or blocking code | [`Cluster`] | `node` |
 //! | join a cluster with your own I/O, or in `no_std` | [`Endpoint`](cluster::Endpoint) | none |
-//! | write a protocol | [`Protocol`] | none; `models` to check it |
+//! | write a protocol, check it and host it | [`Protocol`] | none; `models` to check it |
+//!
+//! An application finds its types in [`cluster`], such as [`cluster::Event`] and [`cluster::Config`]. Most other items are
+//! for the authors of protocols. Set `default-features = false`: the default [features](#features) build the whole command.
 //!
 //! # Join a cluster with tokio
 //!
@@ -16,7 +20,7 @@
 //! ```no_run
 //! # #[cfg(feature = "node")]
 //! # async fn run() -> Result<(), Box<dyn std::error::Error>> {
-//! use rumormill::cluster::{Cluster, Event};
+//! use rumormill::cluster::{All, Cluster, Event};
 //!
 //! let node = Cluster::builder().name("web-1").key_file("group.key");
 //! let cluster = node.seed("seed.example:7101").join().await?;
@@ -25,6 +29,22 @@
 //! // Waits for the acknowledgements of all members.
 //! let outcome = cluster.send("cache v42 is void").await?;
 //! println!("{}", outcome.reach());
+//!
+//! // Every member has a replica of the map, and reads it locally.
+//! cluster.map().put("flags/dark-mode", "on").confirmed_by(All).await?;
+//! println!("{:?}", cluster.map().get("flags/dark-mode"));
+//!
+//! // A publication goes only to the subscribers of its topic.
+//! let mut orders = cluster.subscribe("orders.*").await?;
+//! cluster.publish("orders.eu", "two pizzas").await?;
+//! println!("{:?}", orders.next().await);
+//!
+//! // A query yields a reply for each member.
+//! cluster.respond("version", |_| async { Ok("1.4.2") })?;
+//! let mut replies = cluster.query("version", "").await?;
+//! while let Some(reply) = replies.next().await {
+//!     println!("{}: {:?}", reply.from, reply.answer);
+//! }
 //!
 //! while let Some(event) = events.next().await {
 //!     match event {
@@ -78,20 +98,21 @@
 //! # }
 //! ```
 //!
-//! # Write a protocol
+//! # Write a protocol, and host it
 //!
 //! A [`Protocol`] handles messages, timers and requests, and acts only through its [`Context`]. This one floods the
 //! highest version number. The tutorial in `docs/writing.md` checks, simulates and runs a similar one.
 //!
 //! ```
-//! use rumormill::{Context, Never, Peer, Protocol};
+//! use rumormill::{Context, Never, Peer, Protocol, wire_by_serde};
 //! use serde::{Deserialize, Serialize};
 //!
-//! #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+//! #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 //! struct Newest(u64);
+//! wire_by_serde!(Newest);
 //!
 //! impl<P: Peer> Protocol<P> for Newest {
-//!     type Message = u64; // to and from other nodes
+//!     type Message = Self; // to and from other nodes
 //!     type Request = u64; // from the application
 //!     type Notice = u64; // to the application
 //!     type Timer = Never;
@@ -100,21 +121,29 @@
 //!         if version > self.0 {
 //!             self.0 = version;
 //!             context.notify(version);
-//!             context.send_to_neighbors(version, 3);
+//!             context.send_to_neighbors(Self(version), 3);
 //!         }
 //!     }
 //!
-//!     fn on_message(&mut self, context: &mut Context<'_, P, Self>, _from: P, version: u64) {
-//!         self.on_request(context, version);
+//!     fn on_message(&mut self, context: &mut Context<'_, P, Self>, _from: P, theirs: Self) {
+//!         self.on_request(context, theirs.0);
 //!     }
 //! }
+//!
+//! # #[cfg(feature = "node")]
+//! # async fn run() -> Result<(), Box<dyn std::error::Error>> {
+//! // Its neighbours are the members that host the same name and version.
+//! let node = rumormill::Cluster::builder().protocol("newest", 1, Newest(0));
+//! let cluster = node.seed("seed.example:7101").join().await?;
+//! cluster.protocol::<Newest>("newest")?.request(7).await?;
+//! # Ok(())
+//! # }
 //! ```
 //!
 //! # Built-in protocols
 //!
-//! `Cluster`, `Endpoint` and `rumormill run` all run the [`Standard`](stacks::standard::Standard) stack:
-//! [membership](protocols::membership) (SWIM with Lifeguard) or a partial view, [broadcast](protocols::streams),
-//! [confirmations](protocols::reach) and [search](protocols::search).
+//! `Cluster`, `Endpoint` and `rumormill run` are the same node. [`protocols`] has its state machines, each with its
+//! pseudo-code.
 //!
 //! The `Protocol` interface and the following algorithms are from "The Art of Programming Gossip-based Systems" (Eugster,
 //! Felber and Le Fessant, 2007), called *the paper* in these docs:
@@ -128,8 +157,7 @@
 //! | 8, CYCLON | [`cyclon`](protocols::cyclon) | with a partial view |
 //!
 //! [`periodic_gossip`](protocols::periodic_gossip) has the classic push, pull and rumor mongering, which the node does not
-//! use either. The stacks [`Broadcast`](stacks::broadcast::Broadcast) and [`Member`](stacks::member::Member) are **kept
-//! only for compatibility**; new code uses `Cluster` or `Endpoint`.
+//! use either.
 //!
 //! # Features
 //!
@@ -139,16 +167,17 @@
 //! | feature | adds |
 //! |---|---|
 //! | `encryption` | keys for `Endpoint`, also in `no_std` |
-//! | `node` | `Cluster`, and the module `node`: the low-level tokio driver, with encryption |
+//! | `node` | `encryption`, `Cluster` with the async parts of [`cluster`], `Key::generate`, and the module `node` |
 //! | `agent` | `node`, and the module `agent`: the control socket and the HTTP server |
 //! | `models` | the module `models`: the model checker, exact probabilities and the simulator |
 //! | `stress` | `models`, and the module `models::stress`: complete nodes under faults, also with your own protocol |
-//! | `suites` | `models`, and the module `suites`: the properties of the built-in protocols |
+//! | `suites` | `models`, and the module `suites`: the properties and seeded bugs of the built-in protocols |
 //! | `cli` | the `rumormill` command with the subcommands that run and operate nodes |
-//! | `command` (default) | all subcommands |
+//! | `command` (default) | all subcommands, and all of the above |
 //!
 #![cfg_attr(not(feature = "node"), doc = "[`Cluster`]: #features")]
 #![cfg_attr(not(feature = "agent"), no_std)]
+#![cfg_attr(docsrs, feature(doc_cfg))]
 #![forbid(unsafe_code)]
 
 #[cfg(feature = "agent")]
@@ -157,11 +186,18 @@ pub mod agent;
 pub use rumormill_core::*;
 
 #[cfg(feature = "models")]
+#[doc(inline)]
 pub use rumormill_models as models;
 #[cfg(feature = "suites")]
+#[doc(inline)]
 pub use rumormill_suites as suites;
 #[cfg(feature = "node")]
-pub use rumormill_tokio::{self as node, Cluster, cluster};
+pub use rumormill_tokio::{self as node, Cluster};
+
+// This extends the core's module, whose items must not be shown as needing the feature.
+#[cfg(feature = "node")]
+#[cfg_attr(docsrs, doc(auto_cfg = false))]
+pub use rumormill_tokio::cluster;
 
 #[cfg(all(doctest, feature = "command"))]
 mod doctests;

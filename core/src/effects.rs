@@ -10,7 +10,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Outbox, Peer, Protocol, Ticks};
 
-/// An input of the state machine. Nothing else changes its state.
+/// An input of a protocol's state machine. An application reads [`cluster::Event`](crate::cluster::Event) instead.
+///
+/// Nothing else changes the state of a [`Node`](crate::Node).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub enum Event<P: Peer, X: Protocol<P>> {

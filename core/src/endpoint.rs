@@ -1,7 +1,7 @@
-//! The sans-IO driver: framing, timers, sessions and counters for any [`Protocol`](crate::Protocol).
+//! The low-level driver of one protocol. The complete sans-IO node is [`cluster::Endpoint`](crate::cluster::Endpoint).
 //!
-//! [`Driver`] runs the protocol; the caller provides the socket and the clock. For a complete cluster node, use
-//! [`Endpoint`](crate::cluster::Endpoint).
+//! [`Driver`] has framing, timers, sessions and counters for any [`Protocol`](crate::Protocol); the caller provides the
+//! socket and the clock.
 
 #[cfg(any(fuzzing, test))]
 pub use crate::driver::rewrite_key_frame;

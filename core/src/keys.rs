@@ -69,6 +69,7 @@ impl Key {
     ///
     /// This is the only function of the crate that is not pure, hence the feature `os-rng`. No state machine calls it. It
     /// is here so that all crates share one type of key. Without an operating system, use [`Key::from_bytes`].
+    /// In the crate `rumormill`, the feature `node` turns it on.
     ///
     /// # Panics
     /// If the operating system provides no random numbers.

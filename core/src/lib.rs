@@ -3,8 +3,9 @@
 //!
 //! # Joining a cluster
 //!
-//! [`Endpoint`](cluster::Endpoint) is a complete node: SWIM membership, reliable broadcast, delivery
-//! confirmation and encryption. You provide the socket and the clock; its documentation has the
+//! [`Endpoint`](cluster::Endpoint) is a complete node: SWIM membership, confirmed broadcast,
+//! [topics](cluster::topics), [queries](cluster::queries), a [replicated map](cluster::map) and, with
+//! the feature `encryption`, keys. You provide the socket and the clock; its documentation has the
 //! event loop. With tokio, use `rumormill::Cluster`, which provides both.
 //!
 //! ```
@@ -61,12 +62,13 @@
 //! ```
 //!
 //! A [`Node`] combines a protocol with its view. It takes one [`Event`] and emits its [`Effect`]s,
-//! and reads no clock, socket or global random generator. So the code that a
-//! [`Driver`](endpoint::Driver) runs on sockets is the code that the model checker explored.
+//! and reads no clock, socket or global random generator. So the code that an
+//! `Endpoint` [hosts](cluster::hosting) is the code that the model checker explored.
 //!
 //! [`protocols`] has the built-in protocols, including the paper's algorithms, and [`stacks`]
 //! composes them. [`analysis`] predicts their behaviour.
 #![no_std]
+#![cfg_attr(docsrs, feature(doc_cfg))]
 #![forbid(unsafe_code)]
 
 extern crate alloc;
@@ -114,7 +116,7 @@ pub use randomness::{
 pub use set::{SET, as_set};
 pub use stack::{MAX_REQUESTS, Pending, Route, RouteIn, Wiring};
 
-/// What only the suites and the command need. These are not part of the public API, and change in any release.
+/// What the project's other crates need. These are not part of the public API, and change in any release.
 #[doc(hidden)]
 pub mod unstable {
     pub mod exchange {

@@ -9,8 +9,10 @@ use crate::{
     Change, Context, Effects, Event, Neighborhood, Peer, Protocol, Randomness, SocketPeer,
 };
 
-/// The state machine of one node: its view and its protocol. It is a plain value that changes only
-/// in [`Node::handle`].
+/// The state machine of one protocol with its view. A complete node is a
+/// [`cluster::Endpoint`](crate::cluster::Endpoint).
+///
+/// It is a plain value that changes only in [`Node::handle`].
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
 pub struct Node<P: Peer, X: Protocol<P>> {

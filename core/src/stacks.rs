@@ -6,12 +6,13 @@
 //! - [`crowd`] is the partial-view provider, built from [`overlay`] (CYCLON) and [`census`] (the
 //!   size estimator).
 //! - [`neighbors`] combines the paper's Algorithms 4 and 6.
-//! - [`broadcast`] and [`member`] are kept for compatibility. The node does not run them.
 
+#[doc(hidden)]
 pub mod broadcast;
 pub mod census;
 pub mod crowd;
 pub mod delivery;
+#[doc(hidden)]
 pub mod member;
 pub mod neighbors;
 pub mod overlay;

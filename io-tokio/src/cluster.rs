@@ -3,6 +3,9 @@
 //! [`Cluster`] runs an [`Endpoint`] on a UDP socket or on an [in-memory network](MemoryNetwork). It adds only I/O: one
 //! task, DNS, the key file and the data directory.
 //!
+//! In the crate `rumormill`, `Cluster`, its builder, handles, futures and streams, and `MemoryNetwork` need the feature
+//! `node`. `Endpoint` and the types that it takes and returns need none.
+//!
 //! ```no_run
 //! # use rumormill_tokio as rumormill;
 //! use rumormill::cluster::{Cluster, Event, Recipients};
@@ -72,6 +75,8 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 /// A running node. Clones share it; when the last one is dropped, the node [leaves](Self::leave) in the background.
 ///
 /// All methods are cancel safe. The synchronous ones read local state, and work after the node has stopped, too.
+///
+/// In the crate `rumormill`, this needs the feature `node`.
 #[derive(Clone)]
 pub struct Cluster {
     shared: Arc<Shared>,

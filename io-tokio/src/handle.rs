@@ -33,7 +33,9 @@ use crate::keys::{Key, KeyId, KeyRing};
 /// Our choice: enough to join and to repair a loss with periods of a second, and less than service managers wait.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A handle to a node of the low-level API ([`spawn`](fn@spawn)). The node stops when its handle is dropped.
+/// A node of the low-level [`spawn`](fn@spawn). A member of a cluster is a [`Cluster`](crate::Cluster).
+///
+/// The node stops when its handle is dropped.
 #[derive(Debug)]
 pub struct Handle<X: Protocol<SocketPeer>> {
     peer: SocketPeer,

@@ -1,18 +1,24 @@
-//! Runs rumormill nodes on UDP sockets, with tokio.
+//! Runs a rumormill node on tokio. Applications use [`Cluster`], and the types in [`cluster`].
+//!
+//! With its feature `node`, the crate `rumormill` re-exports both, and this crate as `rumormill::node`.
 //!
 //! # Joining a cluster
 //!
-//! Applications use [`Cluster`]: a complete node with SWIM membership, reliable broadcast, delivery confirmation and
-//! encryption. It adds a socket, DNS and a key file to the sans-IO [`Endpoint`](cluster::Endpoint). For tests,
-//! [`MemoryNetwork`](cluster::MemoryNetwork) replaces the socket.
+//! A `Cluster` has SWIM membership, confirmed broadcast, [topics](cluster::topics), [queries](cluster::queries),
+//! [gauges](cluster::gauges) and a [replicated map](cluster::map). It adds a socket, DNS, a key file and a data directory to
+//! the sans-IO [`Endpoint`](cluster::Endpoint). For tests, [`MemoryNetwork`](cluster::MemoryNetwork) replaces the socket.
 //!
 //! ```no_run
 //! # use rumormill_tokio as rumormill;
-//! use rumormill::Cluster;
+//! use rumormill::cluster::{All, Cluster};
 //!
 //! # async fn run() -> Result<(), Box<dyn std::error::Error>> {
-//! let cluster = Cluster::builder().name("web-1").key_file("group.key").seed("seed.example:7101").join().await?;
+//! let node = Cluster::builder().name("web-1").key_file("group.key");
+//! let cluster = node.seed("seed.example:7101").join().await?;
+//!
 //! println!("{}", cluster.send("cache v42 is void").await?.reach());
+//! cluster.map().put("flags/dark-mode", "on").confirmed_by(All).await?;
+//! cluster.publish("orders.eu", "two pizzas").await?;
 //! cluster.leave().await?;
 //! # Ok(())
 //! # }
@@ -20,45 +26,11 @@
 //!
 //! # Running your own protocol
 //!
-//! The low-level API runs any [`Protocol`](rumormill_core::Protocol).
+//! Give your [`Protocol`](rumormill_core::Protocol) to [`ClusterBuilder::protocol`](cluster::ClusterBuilder::protocol). The
+//! node then provides its neighbours, encryption and retransmission; [`cluster::hosting`] has an example.
 //!
-//! [`spawn`] binds a socket and starts one task that owns the state machine, its timers and the socket. The [`Handle`]
-//! passes requests to the state machine and returns its [`Notices`] and the [`Counters`]. [`Handle::send`] broadcasts
-//! with delivery confirmation.
-//!
-//! All protocol logic is in `rumormill_core`. The driver decides when timers fire, which datagrams reach the state
-//! machine ([`Gate`]), and what happens when a queue is full: requests wait, senders of reliable messages get
-//! backpressure, and other notices are dropped and counted. Nodes complete a handshake before the first message, and
-//! encrypt all messages if they have a key ([`Bound::with_keys`]). [`Handle::coordinator`] rotates the cluster's key
-//! ([`rotation`]). This example runs the paper's infect-and-die broadcast:
-//!
-//! ```no_run
-//! # mod rumormill { pub use rumormill_core::*; pub use rumormill_tokio as node; }
-//! use rumormill::node::{Config, spawn};
-//! use rumormill::protocols::renyi_erdos::{RenyiErdos, Request, Settings};
-//! use rumormill::seen::Memory;
-//! use rumormill::{Neighborhood, Node, SocketPeer, Ticks};
-//!
-//! # async fn run() -> Result<(), Box<dyn std::error::Error>> {
-//! let settings = Settings {
-//!     margin: 4 * 64,
-//!     memory: Memory { origins: 1000, forget_after: None },
-//!     period: Ticks(1000),
-//!     max_payload: 1000,
-//! };
-//! let neighbor = SocketPeer::contact("192.0.2.7:7000".parse()?);
-//! let config = Config::new("192.0.2.8:7000".parse()?);
-//! let machine = |me| Node::new(Neighborhood::of(me, [neighbor]), RenyiErdos::new(settings));
-//!
-//! let mut node = spawn(config, machine).await?;
-//! let mut notices = node.notices().expect("the first call returns them");
-//! node.request(Request::Broadcast("hello".into())).await?;
-//! while let Some(notice) = notices.next().await {
-//!     println!("{notice:?}");
-//! }
-//! # Ok(())
-//! # }
-//! ```
+//! Only a protocol that manages its own view, such as a membership protocol, needs the low-level driver: [`spawn`], with
+//! its [`Config`] and [`Handle`].
 #![forbid(unsafe_code)]
 
 mod bind;
@@ -75,12 +47,12 @@ mod udp;
 
 pub use bind::SpawnError;
 pub use cluster::Cluster;
-#[doc(hidden)]
-pub use handle::ConfirmDelivery as Proving;
 pub use handle::{
     Aborted, Bound, Config, ConfirmDelivery, Finished, Handle, KeysError, Notices, RequestError,
-    SendError, Stopped, rotation, sealing, spawn,
+    SendError, Stopped, rotation, spawn,
 };
+#[doc(hidden)]
+pub use handle::{ConfirmDelivery as Proving, sealing};
 pub use keys::{
     Key, KeyError, KeyFileError, KeyId, KeyRing, MAX_KEYS, NotAnId, NotSecret, check_secrecy,
 };

@@ -1,4 +1,4 @@
-//! The model checker and the simulator of rumormill.
+//! The model checker and the simulator of rumormill, behind its feature `models`.
 //!
 //! To check a protocol that a cluster hosts, start with [`ClusterCheck`]. It is built on the rest.
 //!
@@ -12,9 +12,11 @@
 //! - [`story`] prints counterexamples and witnesses, and saves them as traces.
 //! - [`exact`] computes probabilities and expected values.
 //! - [`simulate`] runs large clusters, and [`experiments`] summarise many such runs.
+//! - `stress`, with the feature of that name, runs complete nodes under faults.
 //!
 //! The checks of the built-in protocols are in a package of their own, `rumormill-suites`, so that the
 //! check of another protocol does not compile them.
+#![cfg_attr(docsrs, feature(doc_cfg))]
 #![forbid(unsafe_code)]
 
 mod adjacency;

@@ -11,8 +11,9 @@ use rumormill_core::wire::{DEFAULT_MAX_DATAGRAM, Label};
 use crate::keys::KeyRing;
 use crate::system::epoch_now;
 
-/// The settings of a node of the low-level API ([`spawn`](crate::spawn)). The settings of the protocol belong to its
-/// state machine.
+/// The settings of the low-level [`spawn`](crate::spawn). A cluster takes [`cluster::Config`](crate::cluster::Config).
+///
+/// The settings of the protocol belong to its state machine.
 #[derive(Clone, Debug)]
 pub struct Config {
     /// The address on which the node listens. Port 0 chooses any free port.
@@ -33,7 +34,7 @@ pub struct Config {
     /// [`MAX_DATAGRAM`](crate::MAX_DATAGRAM). All nodes of a cluster need the same limit: a node drops longer datagrams,
     /// and their sender does not notice it.
     ///
-    /// Encryption adds [`OVERHEAD`](crate::sealing::OVERHEAD) bytes, which are not part of this limit.
+    /// Encryption adds [`OVERHEAD`](rumormill_core::endpoint::session::OVERHEAD) bytes, which are not part of this limit.
     pub max_datagram: usize,
     /// The seed of the state machine's random draws and of the phases of its timers. The nodes of a cluster need
     /// different seeds; otherwise their draws are not independent.

@@ -58,7 +58,7 @@ impl ConfirmDelivery for Standard<SocketPeer> {
     }
 }
 
-/// Why a message was not sent.
+/// Why a low-level handle did not send a message. A cluster returns [`cluster::SendError`](crate::cluster::SendError).
 #[derive(Clone, Copy, PartialEq, Debug, thiserror::Error)]
 pub enum SendError {
     /// Invalid delivery requirement.

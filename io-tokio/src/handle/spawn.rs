@@ -23,7 +23,11 @@ use crate::keys::KeyRing;
 use crate::system::random;
 use crate::udp::Udp;
 
-/// Binds a socket, builds the node for its identity with `machine`, and starts it.
+/// Runs a protocol alone on a socket. To run it in a cluster, [host](crate::cluster::hosting) it instead.
+///
+/// This binds the socket, builds the node for its identity with `machine`, and starts one task that owns both. When a
+/// queue is full, requests wait, senders of reliable messages get backpressure, and other notices are dropped and
+/// counted. [`Bound::with_keys`] adds encryption, and `docs/appendix/drivers.md` has an example.
 ///
 /// Await it within a tokio runtime that has its I/O and time drivers enabled.
 ///
@@ -79,7 +83,7 @@ impl Bound {
         Ok(Self { config, keys: None, key_file: None, udp, peer, runtime })
     }
 
-    /// Encrypts all datagrams of the future node, and refuses others ([`sealing`](crate::sealing)). All nodes of a
+    /// Encrypts all datagrams of the future node, and refuses others ([sessions](rumormill_core::endpoint::session)). All nodes of a
     /// cluster need the same keys, or none.
     ///
     /// # Errors

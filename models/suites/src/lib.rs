@@ -1,5 +1,7 @@
-//! Model-checking suites for the built-in protocols. A [`Suite`] is a small model with its
-//! properties. Each property must catch a seeded [`Bug`], so that none holds vacuously.
+//! Model-checking suites for the built-in protocols, behind rumormill's feature `suites`.
+//!
+//! A [`Suite`] is a small model with its properties. Each property must catch a seeded [`Bug`],
+//! so that none holds vacuously.
 //!
 //! [`as_printed`] holds the algorithms of the paper, transcribed line by line, and the bugs that
 //! the checker finds in them. [`validation`] compares simulations with published and exact results.

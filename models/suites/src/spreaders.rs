@@ -30,7 +30,7 @@ pub(super) trait PeriodicGossip: Spreads {
     fn with(settings: periodic_gossip::Settings) -> Self;
 }
 
-/// A [`stacks::broadcast`] stack.
+/// A `stacks::broadcast` stack.
 pub(super) trait Stacked: Spreads {
     fn with(size: u32, forward: renyi_erdos::Settings, repair: periodic_gossip::Settings) -> Self;
 }
