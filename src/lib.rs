@@ -170,7 +170,7 @@
 //! | `node` | `encryption`, `Cluster` with the async parts of [`cluster`], `Key::generate`, and the module `node` |
 //! | `agent` | `node`, and the module `agent`: the control socket and the HTTP server |
 //! | `models` | the module `models`: the model checker, exact probabilities and the simulator |
-//! | `stress` | `models`, and the module `models::stress`: complete nodes under faults, also with your own protocol |
+//! | `stress` | `models`, and the module `models::stress`: complete nodes under faults, also with your own protocol; with `cli`, its subcommand |
 //! | `suites` | `models`, and the module `suites`: the properties and seeded bugs of the built-in protocols |
 //! | `cli` | the `rumormill` command with the subcommands that run and operate nodes |
 //! | `command` (default) | all subcommands, and all of the above |

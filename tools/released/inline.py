@@ -56,10 +56,14 @@ def resolve_reexports(crate: Any) -> None:
             use["id"] = definitions[(target["kind"], *target["path"])]
 
 
-def reveal_aliases(crate: Any) -> None:
-    """Counts the hidden alias of a renamed item as public, unlike cargo-semver-checks."""
+def reveal_released(crate: Any) -> None:
+    """Counts hidden aliases, and what is kept for compatibility, as public.
+
+    cargo-semver-checks skips what is hidden in a release, and all that such a module contains.
+    """
     for item in crate["index"].values():
-        if "use" in item["inner"] or "function" in item["inner"]:
+        is_kept = "Kept for compatibility" in (item["docs"] or "")
+        if is_kept or "use" in item["inner"] or "function" in item["inner"]:
             item["attrs"] = [it for it in item["attrs"] if "doc(hidden)" not in str(it)]
 
 
@@ -67,7 +71,7 @@ def main() -> None:
     out, *files = map(Path, sys.argv[1:])
     crate = merge([json.loads(file.read_bytes()) for file in files])
     resolve_reexports(crate)
-    reveal_aliases(crate)
+    reveal_released(crate)
     out.write_text(json.dumps(crate))
 
 
