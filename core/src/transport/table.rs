@@ -35,6 +35,9 @@ const LANE_QUEUE: usize = 2 << 20;
 /// With this many of them, a path is backlogged. Our choice: a millisecond of a fast link.
 const BACKLOG: usize = 128 << 10;
 
+/// The paced bytes by which one path may lag before their source waits. The longest frame still fits behind them.
+const LAG: usize = BULK_QUEUE / 2;
+
 /// The most backlogged paths with which a node still sends long replies.
 const BACKLOGGED: usize = 64;
 
@@ -127,9 +130,13 @@ impl Paths {
         self.sender(peer).is_some_and(|it| it.bulk.bytes() > 0 && !it.is_stalled())
     }
 
-    /// Whether paced frames are backlogged on a path whose peer answers.
-    pub(crate) fn is_congested(&self) -> bool {
-        self.backlogged().any(|it| it.bulk.paced_bytes() >= self.backlog() && !it.is_stalled())
+    /// Whether paced frames are backlogged on the paths whose peers answer. Of several recipients, one may lag.
+    pub(crate) fn is_congested(&self, recipients: usize) -> bool {
+        let allowance = if recipients > 1 { self.budget.cap(budget::ALLOWANCE, LAG) } else { 0 };
+        let queues =
+            self.backlogged().filter(|it| !it.is_stalled()).map(|it| it.bulk.paced_bytes());
+        let mut long = queues.filter(|bytes| *bytes >= self.backlog());
+        long.next().is_some_and(|bytes| bytes >= allowance || long.next().is_some())
     }
 
     /// Whether a lane is backlogged on the path to a peer that answers.

@@ -317,8 +317,8 @@ impl Replication {
         }
         let write = write.stamped(cx.view);
         self.machine().check(&write)?;
-        let is_blocked =
-            cx.transport.paths.is_congested() || storage.is_some_and(|it| it.is_behind());
+        let is_blocked = cx.transport.paths.is_congested(cx.view.neighborhood().peers().len())
+            || storage.is_some_and(|it| it.is_behind());
         if is_blocked { Err(WriteError::Blocked) } else { Ok(write) }
     }
 
