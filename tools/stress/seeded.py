@@ -40,6 +40,10 @@ class Bug(NamedTuple):
 
 
 BUGS = {
+    "a-publisher-waits-for-the-slowest": Bug(
+        "cluster/config/layers.rs", "self.lag_allowance >> self.limits.shrink_services", "0"
+    ),
+    "a-writer-waits-for-the-slowest": Bug("transport/table.rs", "bytes >= allowance", "true"),
     "a-minority-confirms": Bug(
         "cluster/lifecycle/standing.rs",
         "Counts { live, known, expected: expected.unwrap_or(known + absent) }",

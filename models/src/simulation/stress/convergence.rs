@@ -66,8 +66,7 @@ impl World<'_> {
     fn wait_until_off_route(&mut self, crashed: Pid, limit: Duration) -> Verdict {
         let (id, end) = (self.processes[crashed].id(), self.now + limit);
         let config = &self.scenario.config;
-        let is_large = self.scenario.nodes > usize::from(config.map_fanout).pow(2);
-        let is_routed = config.limits.batch < 1024 && (self.scenario.zones > 1 || is_large);
+        let is_routed = config.limits.batch < 1024 && self.scenario.has_relays();
         while is_routed
             && self.now < end
             && let Some(writer) = self.running(0)

@@ -2,7 +2,6 @@
 //!
 //! The delay counts from when the application wants to send, so it includes backpressure.
 
-use std::collections::VecDeque;
 use std::time::Duration;
 
 use super::coverage::Counter;
@@ -18,7 +17,13 @@ pub(super) const ROUND: Duration = Duration::from_millis(50);
 const ROUNDS_PER_QUERY: u32 = 10;
 
 /// The longest delay between healthy members.
-pub(super) const MAX_DELAY: Duration = Duration::from_secs(3);
+const MAX_DELAY: Duration = Duration::from_secs(3);
+
+/// The same for bulk writes. Behind a degraded relay, anti-entropy has to bring them.
+const MAX_RELAYED_DELAY: Duration = Duration::from_secs(10);
+
+/// From this length on, a value in each round makes bulk writes.
+const BULK: usize = 1000;
 
 /// The time from the subscriptions to the first round.
 pub(super) const WARM_UP: Duration = Duration::from_secs(1);
@@ -26,13 +31,19 @@ pub(super) const WARM_UP: Duration = Duration::from_secs(1);
 const TOPIC: Topic = TOPICS[0];
 
 /// The load of a scenario, which has no other publications, writes and queries.
+#[derive(Clone, Copy)]
 pub(super) struct Offered {
     by: Pid,
     load: Load,
     next_at: Duration,
-    rounds: u32,
-    /// The rounds that are not judged yet, with their times.
-    open: VecDeque<(u32, Duration)>,
+    round: u32,
+}
+
+impl Load {
+    /// The time from its first round until the last is judged.
+    pub(super) fn length(self) -> Duration {
+        ROUND * self.rounds + MAX_RELAYED_DELAY
+    }
 }
 
 impl World<'_> {
@@ -41,26 +52,29 @@ impl World<'_> {
             self.subscribe(pid, TOPIC, Reader::Prompt);
         }
         let next_at = self.now + WARM_UP;
-        self.offered = Some(Offered { by, load, next_at, rounds: 0, open: VecDeque::new() });
+        self.offered = Some(Offered { by, load, next_at, round: 0 });
         self.wake(by, next_at);
     }
 
     /// The load's share of a turn.
     pub(super) fn offer_load(&mut self, pid: Pid) -> Verdict {
-        let Some(mut it) = self.offered.take_if(|it| it.by == pid) else { return Ok(()) };
-        if it.next_at <= self.now {
-            if it.rounds < it.load.rounds {
-                self.offer_round(pid, it.load, it.rounds);
-                it.open.push_back((it.rounds, self.now));
-                it.rounds += 1;
+        let Some(Offered { by, load, next_at, round }) = self.offered.filter(|it| it.by == pid)
+        else {
+            return Ok(());
+        };
+        if next_at <= self.now {
+            self.offered = (ROUND * round < load.length()).then_some(Offered {
+                by,
+                load,
+                next_at: next_at + ROUND,
+                round: round + 1,
+            });
+            if round < load.rounds {
+                self.offer_round(by, load, round);
             }
-            if let Some((round, _)) = it.open.pop_front_if(|(_, at)| *at + MAX_DELAY <= self.now) {
-                self.judge_round(pid, round)?;
-            }
-            it.next_at = if it.open.is_empty() { Duration::MAX } else { self.now + ROUND };
+            self.judge_delays(by, load, round)?;
         }
-        self.wake(pid, it.next_at);
-        self.offered = Some(it);
+        self.offered.inspect(|it| self.wake(by, it.next_at));
         Ok(())
     }
 
@@ -74,23 +88,31 @@ impl World<'_> {
         }
     }
 
-    fn judge_round(&mut self, by: Pid, round: u32) -> Verdict {
-        let query = round / ROUNDS_PER_QUERY;
-        for pid in self.members().filter(|pid| *pid != by && self.is_healthy(*pid)) {
-            let (process, sender) = (&self.processes[pid], &self.processes[by].name);
-            for (is_done, what, number) in [
-                (self.topics.has_read(pid, (by, TOPIC), round as usize), "got publication", round),
-                (process.map.shown.values.contains_key(&round), "got write", round),
-                (self.queries.has_answered(pid, query as usize), "answered query", query),
-            ] {
-                let name = &process.name;
+    fn judge_delays(&mut self, by: Pid, load: Load, current: u32) -> Verdict {
+        let judge = |what, limit: Duration, is_done: &dyn Fn(Pid, u32) -> bool| {
+            let due = current.checked_sub((limit.as_millis() / ROUND.as_millis()) as u32);
+            let Some(round) = due.filter(|round| *round < load.rounds) else { return Ok(()) };
+            for pid in self.members().filter(|pid| *pid != by && self.is_healthy(*pid)) {
                 ensure!(
-                    is_done,
+                    is_done(pid, round),
                     Isolation,
-                    "{name} is healthy, but has not {what} {number} of {sender} within {MAX_DELAY:?}"
+                    "{} is healthy, but has not {what} of round {round} within {limit:?}",
+                    self.processes[pid].name
                 );
             }
-        }
+            Ok(())
+        };
+        judge("got the publication", MAX_DELAY, &|pid, round| {
+            self.topics.has_read(pid, (by, TOPIC), round as usize)
+        })?;
+        judge("answered the query", MAX_DELAY, &|pid, round| {
+            self.queries.has_answered(pid, (round / ROUNDS_PER_QUERY) as usize)
+        })?;
+        let is_relayed = self.scenario.has_relays() && load.value >= BULK;
+        let limit = if is_relayed { MAX_RELAYED_DELAY } else { MAX_DELAY };
+        judge("got the write", limit, &|pid, round| {
+            self.processes[pid].map.shown.values.contains_key(&round)
+        })?;
         self.coverage.count(Counter::IsolationJudged);
         Ok(())
     }

@@ -194,6 +194,11 @@ impl Scenario {
         self.steps.iter().filter(|step| matches!(step.action, Action::Request { .. })).count()
     }
 
+    /// Whether bulk writes can travel down a tree.
+    pub(super) fn has_relays(&self) -> bool {
+        self.zones > 1 || self.nodes > usize::from(self.config.map_fanout).pow(2)
+    }
+
     /// Whether the clocks of the nodes can differ.
     pub(super) fn has_skew(&self) -> bool {
         self.has_drift || self.steps.iter().any(|step| matches!(step.action, Action::SetClock(_)))

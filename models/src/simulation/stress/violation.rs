@@ -51,7 +51,7 @@ pub enum Invariant {
     Events,
     /// A [hosted protocol](super::hosted) has its properties, and keeps the rules of hosting.
     Hosted,
-    /// One degraded member delays publications, writes and queries between the others by at most three seconds.
+    /// One degraded member delays publications, writes and queries between the others only for a bounded time.
     Isolation,
     /// A completed key rotation leaves out no member that had to count.
     Rotation,

@@ -16,7 +16,7 @@ use super::coverage::{Counter, Coverage};
 use super::disk::Disk;
 use super::history::History;
 use super::hosted::Monitor;
-use super::isolation::{MAX_DELAY, Offered, ROUND, WARM_UP};
+use super::isolation::{Offered, WARM_UP};
 use super::knowledge::Knowledge;
 use super::ledger::Ledger;
 use super::network::Network;
@@ -179,7 +179,7 @@ impl<'a> World<'a> {
                 | Action::Pause(length)
                 | Action::FailDisk(length)
                 | Action::StopReading(length) => step.at + length,
-                Action::Load(load) => step.at + WARM_UP + ROUND * load.rounds + MAX_DELAY,
+                Action::Load(load) => step.at + WARM_UP + load.length(),
                 _ => step.at + 5 * scenario.config.probe_interval(),
             });
         }
