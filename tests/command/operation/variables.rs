@@ -117,7 +117,8 @@ fn the_printed_file_has_one_name_for_each_setting() {
     for line in ["hot = 4\n", "gossip_interval = \"0.25s\"\n", "probe_interval = \"1s\"\n"] {
         assert!(printed.contains(line), "{printed}");
     }
-    assert_eq!(document["stall_timeout"], "1s");
+    assert_eq!(document["gossip_interval"], "0.25s");
+    assert_eq!(document["period_ms"], 250);
     assert_eq!(check(&[], &["--json", "--config", &file("one-name", &printed)]).json(), document);
 }
 

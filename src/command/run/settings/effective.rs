@@ -16,21 +16,26 @@ pub(in crate::command::run) fn print(arguments: &Arguments, settings: &Settings)
     let given = arguments.given()?;
     let mut all: Map<String, Value> = serde_json::from_value(defaults(settings))?;
     all.extend(given.clone());
+    select_names(&mut all, &given, arguments.json);
     let handlers = all.get_mut("handler").and_then(Value::as_array_mut).into_iter().flatten();
     handlers.filter_map(Value::as_object_mut).for_each(redact);
     let output = Output { json: arguments.json };
     if !arguments.json {
-        keep_one_name(&mut all, &given);
         output.say(toml::to_string(&all)?.trim_end());
     }
     output.document(&all)
 }
 
-/// A file has one name for each setting. Unless a current name is given, it is the one that earlier releases print and read.
-fn keep_one_name(all: &mut Map<String, Value>, given: &Map<String, Value>) {
+/// Keeps the earlier names alone, as earlier releases print and read them, unless a current one is given. Then a file
+/// gets one name for each setting, while JSON also keeps its released fields.
+fn select_names(all: &mut Map<String, Value>, given: &Map<String, Value>, is_json: bool) {
     let is_current = RENAMED.iter().any(|&[_, current]| given.contains_key(current));
     for &[earlier, current] in RENAMED {
-        all.remove(if is_current && !given.contains_key(earlier) { earlier } else { current });
+        if !is_current || given.contains_key(earlier) {
+            all.remove(current);
+        } else if !is_json {
+            all.remove(earlier);
+        }
     }
 }
 
