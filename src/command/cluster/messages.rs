@@ -49,23 +49,19 @@ pub(super) struct Confirmation {
 struct Receivers<'a> {
     message: (SocketPeer, &'a [u8]),
     nodes: usize,
-    waiting: Vec<(&'a Cluster, Events)>,
+    waiting: Vec<Events>,
 }
 
 impl<'a> Receivers<'a> {
-    fn new(nodes: &'a [Cluster], sender: &Cluster, text: &'a str) -> Self {
+    fn new(nodes: &[Cluster], sender: &Cluster, text: &'a str) -> Self {
         let others = nodes.iter().filter(|node| node.id() != sender.id());
-        let waiting = others.map(|node| (node, node.observe())).collect();
+        let waiting = others.map(Cluster::observe).collect();
         Self { message: (sender.id(), text.as_bytes()), nodes: nodes.len(), waiting }
     }
 
     fn count(&mut self) -> usize {
         let is_message = |event| matches!(event, Event::Message { from, payload, .. } if (from.id(), &*payload) == self.message);
-        // `metrics` waits for a node that has sent its acknowledgement, and is about to queue the event.
-        self.waiting.retain_mut(|(node, events)| {
-            node.metrics().delivered == 0
-                || !std::iter::from_fn(|| events.try_next()).any(is_message)
-        });
+        self.waiting.retain_mut(|events| !std::iter::from_fn(|| events.try_next()).any(is_message));
         self.nodes - self.waiting.len()
     }
 }
@@ -114,10 +110,17 @@ impl Confirmation {
 
         let (sender, text) = (&nodes[0], "Do all of you have this?");
         let mut receivers = Receivers::new(nodes, sender, text);
-        let start = Instant::now();
+        let deliveries =
+            || nodes[1..].iter().map(|it| it.metrics().delivered as usize).sum::<usize>();
+        let (earlier, start) = (deliveries(), Instant::now());
         let sent = sender.send(text).timeout(TIMEOUT).start().await?;
         let outcome = sent.outcome().await;
-        let (time, received) = (start.elapsed(), receivers.count());
+        let (time, delivered) = (start.elapsed(), 1 + deliveries() - earlier);
+        // A node sends its acknowledgement before it moves the event from its endpoint to the stream.
+        while receivers.count() < delivered && start.elapsed() < TIMEOUT {
+            sleep(LATENCY).await;
+        }
+        let received = receivers.count().min(delivered);
         Ok(Self {
             planned_questions: plan.question.asked,
             planned_seconds: (plan.time + batching).as_secs_f64(),
