@@ -238,10 +238,16 @@ impl Sender {
     /// Returns the sample of the round-trip time, if there is one.
     pub(crate) fn on_ack(&mut self, now: Duration, ack: &Ack) -> Option<Duration> {
         let (in_flight, mut sample) = (self.buffer.in_flight, None);
+        let has_probed = self.buffer.timeouts > 0;
         let is_answer = self.buffer.on_ack(ack, |serial, at, size| {
             self.congestion.on_acknowledged(serial, size, in_flight, &self.rtt);
             if serial == ack.echo {
                 sample = Some(self.rtt.adjust(now - at, ack.delay));
+            } else if serial > ack.echo && has_probed {
+                // The probe was too early, and the original has taken at least this long. Without a sample, a link
+                // that has become slow would get each chunk twice, for ever.
+                let elapsed = self.rtt.probe_timeout() + (now - at);
+                sample.get_or_insert(self.rtt.adjust(elapsed, ack.delay));
             }
         });
         if let Some(sample) = sample {
