@@ -32,8 +32,7 @@ const CHANGES: &str = "a trace of an earlier release differs where the node has 
     announces unchanged tags at once, accepts the messages of a node with a slightly different --max-datagram, raises \
     its credit on slow links, and names recent streams in every digest. Unlike 0.1.0, in an overlay it sends a search \
     to a seed that has not answered only if the other neighbours are too few. Unlike 0.1.1, it counts how often the \
-    walk of a search returns. Unlike 0.1.2, it asks a suspect before the suspicion expires, and a member that a \
-    copied list reports as failed";
+    walk of a search returns. Unlike 0.1.2, it asks a member that a copied list reports as suspected or failed";
 
 #[derive(Serialize)]
 struct Report {

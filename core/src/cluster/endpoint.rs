@@ -17,7 +17,7 @@ use self::output::Turns;
 use super::builder::Handover;
 use super::events::Events;
 use super::lifecycle::Lifecycle;
-use super::roll_call::RollCall;
+use super::roll_call::{self, RollCall};
 use super::services::{Service, Services};
 use super::view::View;
 use super::{Config, EndpointBuilder, Event, Metrics};
@@ -166,7 +166,11 @@ impl Endpoint {
         self.transport.datagrams.handle_timeout(now, self.view.neighborhood().peers());
         for _ in 0..MAX_TIMERS {
             let Some(timer) = self.host.pop_due(now) else { break };
+            let begins_period = timer == crate::Event::Timer(roll_call::PERIOD);
             self.step_machine(timer);
+            if begins_period {
+                roll_call::send_last_calls(&self.view, &mut self.transport);
+            }
         }
         self.continue_roll_call();
         if let Some(source) = self.transport.datagrams.poll_unreachable() {

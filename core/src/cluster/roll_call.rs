@@ -10,6 +10,7 @@ use crate::driver::{Host, Input};
 use crate::protocols::membership;
 use crate::protocols::roll_call::{self, Request, Settings};
 use crate::stacks::provider::Message::List;
+use crate::stacks::{provider, standard};
 use crate::transport::Transport;
 use crate::transport::frame::Frame;
 use crate::{Event, SocketPeer};
@@ -19,6 +20,16 @@ type Machine = roll_call::RollCall<SocketPeer>;
 pub(super) struct RollCall {
     machine: Machine,
     host: Host<Machine>,
+}
+
+/// The timer that begins a period of the list.
+pub(super) const PERIOD: standard::Timer<SocketPeer> =
+    standard::Timer::Neighbors(provider::Timer::List(membership::Timer::Period));
+
+pub(super) fn send_last_calls(view: &View, transport: &mut Transport) {
+    for (to, message) in view.list().into_iter().flat_map(roll_call::last_calls) {
+        transport.send(view.now, &[to], Frame::Machine(Message::Neighbors(List(message))));
+    }
 }
 
 impl RollCall {

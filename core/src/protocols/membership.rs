@@ -33,8 +33,7 @@
 //! - A message alone does not make its sender a member, since it may be stale. The exception is a
 //!   restart: the sender replaces an earlier node at the same address that is on the list.
 //! - A ping carries the suspicions that are about to expire, and its ack corrects outdated records.
-//!   The suspects are asked, too. So a node that has missed a refutation learns of it before it
-//!   declares the member failed.
+//!   So a node that has missed a refutation learns of it before it declares the member failed.
 //! - Line 13 ignores membership updates from a node that is considered failed, until it has refuted
 //!   that. A node that receives nothing would otherwise declare all others failed.
 //! - When a partition heals, each side has declared the other failed. So a reported failure counts as
@@ -231,6 +230,14 @@ impl<P: Peer> Membership<P> {
     /// How many members are suspected.
     pub(crate) fn suspected(&self) -> u32 {
         self.members.suspected()
+    }
+
+    /// The suspicions that have lasted for a whole period, and have at most the time of a probe left.
+    pub(crate) fn expiring(&self) -> impl Iterator<Item = Record<P>> {
+        let from = |time: u16| time.saturating_sub(self.settings.patience.into()).max(2);
+        let expiring =
+            self.members.suspects(&self.settings).filter(move |(it, time)| it.age >= from(*time));
+        expiring.map(|(member, _)| member.record(false))
     }
 
     /// A hash of the live members.
@@ -537,7 +544,6 @@ impl<P: Peer> Protocol<P> for Membership<P> {
                     let time_out = self.health.stretched(self.settings.time_out);
                     context.set_timer(time_out, Timer::TimeOut);
                 }
-                self.ask_suspects(context);
                 self.seek_others(context);
                 self.stretch = self.health.factor();
                 context.set_timer(self.health.stretched(self.settings.period), Timer::Period);

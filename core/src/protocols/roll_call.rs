@@ -10,12 +10,12 @@
 //!     send(PING) to each silent member m; after a miss, also send(RELAY, m) to one that has replied
 //!     wait for a period
 //!     if half of the called have replied, and few were suspected then stop       ▷ SWIM copes
-//!     if a quarter has replied, suspect those that have missed `patience` rounds
+//!     if a quarter has replied, few of them late, suspect those that have missed `patience` rounds
 //!     declare those failed that have missed the suspicion timeout, too
 //!     if none has replied, wait for some periods                 ▷ This node may be slow, or cut off
 //!   rest
 //! while most replies have come after a miss                      ▷ This node is slow, or loses messages
-//!   each such reply restarts all timeouts, and puts off calling more; suspect none; rest longer
+//!   each such reply restarts all timeouts, and puts off calling more; the rest is longer
 //! ```
 //!
 //! The machine runs beside the member list. Its messages are those of SWIM, with sequence numbers of their
@@ -125,6 +125,19 @@ pub fn needed<P: Peer>(list: &Membership<P>) -> Option<Request<P>> {
     list.lacks_relays().then_some(Request::Call)
 }
 
+/// What to send at the beginning of a period: its suspicion to each member whose time is nearly up, since this node may
+/// have missed the refutation. Many suspects have crashed, and get none.
+pub fn last_calls<P: Peer>(
+    list: &Membership<P>,
+) -> impl Iterator<Item = (P, membership::Message<P>)> {
+    let expiring = (list.expiring().count() < MANY as usize).then(|| list.expiring());
+    expiring.into_iter().flatten().map(|record| (record.peer, update(record)))
+}
+
+fn update<P: Peer>(record: Record<P>) -> membership::Message<P> {
+    membership::Message { kind: Kind::News, digest: 0, records: [record].into() }
+}
+
 impl Settings {
     /// The numbers are our choices. The replies to a window fit into a socket's buffer. With the backoff, a node
     /// that hears no member waits about as long as Lifeguard does for an unconfirmed suspicion.
@@ -139,7 +152,7 @@ impl<P: Peer> Verdict<P> {
     #[must_use]
     pub fn message(self, list: &Membership<P>) -> Option<membership::Message<P>> {
         let record = Record::new(self.member, list.member(&self.member)?.incarnation, self.state);
-        Some(membership::Message { kind: Kind::News, digest: 0, records: [record].into() })
+        Some(update(record))
     }
 }
 
@@ -172,6 +185,12 @@ impl<P: Peer> RollCall<P> {
     /// Whether most replies are late. After a mass crash the survivors reply at once, so the fault is this node's.
     fn is_slow(&self) -> bool {
         2 * self.late > self.present.len() as u32
+    }
+
+    /// Whether the others should hear its suspicions: it is in no small minority, and loses few messages.
+    fn is_credible(&self) -> bool {
+        let present = self.present.len() as u32;
+        4 * present >= self.called && 4 * self.late < present
     }
 
     /// Whether the silent members get another round before more are called.
@@ -238,7 +257,7 @@ impl<P: Peer> RollCall<P> {
         let (list, view) = (&self.settings.list, context.neighborhood());
         let (patience, size) = (u16::from(list.patience), view.peers().len() as u32 + 1);
         let limit = patience + suspicion::time_out(list, size, MAX_CONFIRMATIONS);
-        let is_credible = 4 * self.present.len() as u32 >= self.called && !self.is_slow();
+        let is_credible = self.is_credible();
         self.silent.retain(|member, _| view.contains(member));
         self.silent.retain(|&member, Probe { misses, .. }| {
             *misses += 1;

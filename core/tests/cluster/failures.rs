@@ -106,6 +106,25 @@ fn nodes_that_lose_most_datagrams_blame_few_members() {
     }
 }
 
+/// Node 0 suspects node 1, and then hears only that one, which has had time to refute.
+#[test]
+fn a_node_that_has_missed_a_refutation_asks_the_suspect() {
+    let mut nodes = settled(40);
+    let state = |node: &Endpoint| {
+        node.members().iter().find(|it| it.address() == address(1)).map(|it| it.state())
+    };
+    for _ in 0..3 {
+        nodes.cut_off = vec![1];
+        nodes.until(|nodes| state(&nodes.all[0]) == Some(MemberState::Suspected));
+        nodes.cut_off = vec![0];
+        nodes.wait(1900 * MS);
+        nodes.cut_off.clear();
+        (0..115).for_each(|_| nodes.pass_losing(10 * MS, |from, to| to == 0 && from != 1));
+        assert_eq!(state(&nodes.all[0]), Some(MemberState::Alive));
+        nodes.wait(20_000 * MS);
+    }
+}
+
 fn live(node: &Endpoint) -> usize {
     node.members().iter().filter(|member| member.is_live()).count()
 }

@@ -4,8 +4,6 @@
 //! before a ping, an ack or a page of the list is sent to q
 //!   if q is not in list then put (q, 0, failed) first            ▷ q introduces itself
 //!   else if q is not alive in list then put list[q] first        ▷ q refutes it
-//! in each of the last periods of a suspicion of q
-//!   send list[q] to q                                            ▷ q repeats its refutation
 //! ```
 //!
 //! Lifeguard does this for pings to suspected members. Here a node that was declared failed or was
@@ -14,7 +12,7 @@
 //! A node with a full list asks no node to rejoin. Two nodes with full lists would otherwise
 //! introduce themselves to each other for ever.
 
-use crate::protocols::membership::{Kind, MAX_SUSPICIONS, Membership, Record, State};
+use crate::protocols::membership::{Kind, Membership, Record, State};
 use crate::{Context, Peer};
 
 impl<P: Peer> Membership<P> {
@@ -32,14 +30,6 @@ impl<P: Peer> Membership<P> {
         record: Record<P>,
     ) {
         context.send(self.message(Kind::News, [record].into()), &[to]);
-    }
-
-    /// Asks the members whose suspicions are about to expire. If they are many, they have crashed.
-    pub(super) fn ask_suspects(&self, context: &mut Context<'_, P, Self>) {
-        let suspects = self.members.expiring(&self.settings);
-        if suspects.len() <= MAX_SUSPICIONS {
-            suspects.into_iter().for_each(|peer| self.ask_to_refute(context, peer));
-        }
     }
 
     /// The record that `peer` should refute, if it is not alive in the list. The record may be of a

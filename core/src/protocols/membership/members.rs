@@ -315,15 +315,8 @@ impl<P: Peer> Members<P> {
         urgent.map(|(member, _)| (member.peer, member.incarnation, member.state)).collect()
     }
 
-    /// The members that were suspected for a whole period, and have at most the time of a probe left.
-    pub(super) fn expiring(&self, settings: &Settings) -> Vec<P> {
-        let from = |time: u16| time.saturating_sub(settings.patience.into()).max(2);
-        let expiring = self.suspects(settings).filter(|(it, time)| it.age >= from(*time));
-        expiring.map(|(member, _)| member.peer).collect()
-    }
-
     /// The suspected members, each with its timeout.
-    fn suspects(&self, settings: &Settings) -> impl Iterator<Item = (&Member<P>, u16)> {
+    pub(super) fn suspects(&self, settings: &Settings) -> impl Iterator<Item = (&Member<P>, u16)> {
         let suspects = self.list.iter().filter_map(|member| match member.state {
             State::Suspected { confirmations } => {
                 Some((member, suspicion::time_out(settings, self.live, confirmations)))

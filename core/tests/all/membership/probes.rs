@@ -1,12 +1,10 @@
 //! Failure detection: probes, suspicions and their timeouts.
 
-use rumormill_core::protocols::membership::{
-    Cause, Kind, Message, Notice, Record, Settings, State, Timer,
-};
+use rumormill_core::protocols::membership::{Cause, Kind, Notice, Record, Settings, State, Timer};
 
 use super::node::{
     PING, SUSPECTED, Tested, acknowledge, alive, answer, bare, fail, fire, gossip, healthy_period,
-    named, news, node, only_message, ping_in, started, state,
+    named, news, node, only_message, ping_in, state,
 };
 use super::small;
 use crate::common::{notices, sent, sorted};
@@ -163,27 +161,4 @@ fn a_node_introduces_itself_to_a_member_that_has_an_old_record_of_it() {
     let effects = machine.receive(1, news([Record::new(0, 0, State::Failed)]));
     assert_eq!(only_message(&effects).records, [named(0, "", 1)]);
     assert_eq!(machine.receive(1, news([alive(0)])), [], "the current record");
-}
-
-#[test]
-fn a_suspect_is_asked_in_the_last_periods_and_repeats_its_refutation() {
-    let (mut machine, suspicion) = (
-        node(
-            2,
-            &[],
-            Settings { suspicion: 7, patience: 3, confirmations: 0, remember: 20, ..small() },
-        ),
-        Record::new(2, 1, SUSPECTED),
-    );
-    machine.receive(1, news([suspicion.clone()]));
-    let is_question = |(to, it): &(Vec<u32>, Message<u32>)| {
-        *to == [2] && it.kind == Kind::News && it.records.contains(&suspicion)
-    };
-    let asked = (1..7).filter(|_| sent(&healthy_period(&mut machine)).iter().any(is_question));
-    assert_eq!(Vec::from_iter(asked), [4, 5, 6]);
-
-    let mut suspect = started(2, [0, 1], small());
-    suspect.receive(1, news([suspicion.clone()]));
-    machine.receive(2, only_message(&suspect.receive(0, news([suspicion]))));
-    assert_eq!(state(&machine, 2), Some(State::Alive));
 }

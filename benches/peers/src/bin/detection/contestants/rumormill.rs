@@ -96,6 +96,11 @@ impl Detector for Rumormill {
                 Timer::List(timer) => self.step(now, Event::Timer(timer), outputs),
                 Timer::Call(timer) => self.step_call(now, Event::Timer(timer), outputs),
             }
+            if timer == Timer::List(membership::Timer::Period) {
+                for (to, message) in roll_call::last_calls(&self.node.protocol) {
+                    self.framing.send(&[to], &message, outputs);
+                }
+            }
             if let Some(call) = roll_call::needed(&self.node.protocol) {
                 self.step_call(now, Event::Request(call), outputs);
             }
