@@ -25,8 +25,8 @@ pub(super) enum BadUrl {
     Unknown(String, String),
     #[error("the parameter `{0}` is repeated")]
     Repeated(String),
-    #[error("{1:?} is not a value of the parameter `{0}`")]
-    Value(&'static str, String),
+    #[error("{1:?} is not a value of the parameter `{0}`: {2}")]
+    Value(&'static str, String, String),
     #[error("{1:?} is not a value of the parameter `{0}`; use {2}")]
     Choice(&'static str, String, String),
 }
@@ -52,11 +52,17 @@ impl Query {
         Ok(Self { rest: pairs.collect::<Result<_, _>>()?, known: BTreeSet::new() })
     }
 
-    pub(super) fn take<T: FromStr>(&mut self, name: &'static str) -> Result<Option<T>, BadUrl> {
+    pub(super) fn take<T: FromStr<Err: ToString>>(
+        &mut self,
+        name: &'static str,
+    ) -> Result<Option<T>, BadUrl> {
         self.known.insert(name);
         let index = self.rest.iter().position(|(key, _)| key == name);
         let value = index.map(|index| self.rest.remove(index).1);
-        value.map(|value| value.parse().or(Err(BadUrl::Value(name, value)))).transpose()
+        let parse = |value: String| {
+            T::from_str(&value).map_err(|it| BadUrl::Value(name, value, it.to_string()))
+        };
+        value.map(parse).transpose()
     }
 
     /// A parameter without a value is true.
