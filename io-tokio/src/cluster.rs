@@ -159,7 +159,7 @@ impl Cluster {
     }
 
     /// Marks the failed members with this name or address as left, on all reachable nodes. Returns them; none if they
-    /// have left already. A member that is still running rejoins by itself.
+    /// have left already. Key rotations no longer wait for either kind. A member that is still running rejoins by itself.
     ///
     /// # Errors
     /// If there is no such member, or only a live one.

@@ -108,7 +108,10 @@ async fn forget(
     };
     if members.is_empty() {
         match member {
-            Some(member) => log_info(format_args!("{} has left already", printable(member))),
+            Some(member) => log_info(format_args!(
+                "{} has left already; key rotations no longer wait for it",
+                printable(member)
+            )),
             None => log_info("no member has failed"),
         }
     }

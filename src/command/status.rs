@@ -163,7 +163,10 @@ fn zones(shown: &Shown) -> Option<String> {
 fn absent(shown: &Shown) -> impl Iterator<Item = String> {
     let is_taken = |it: &Member| shown.members.iter().any(|other| address(other) == address(it));
     let (displaced, others): (Vec<_>, _) = shown.absent.iter().cloned().partition(is_taken);
-    let advice = "start them, or remove them with `rumormill members forget`";
+    let advice = match (shown.obstacle, &shown.reason) {
+        (Some(_), Some(_)) => "they may be running",
+        _ => "start them, or remove them with `rumormill members forget`",
+    };
     [("absent since the restart", others), ("absent, with their addresses in use", displaced)]
         .into_iter()
         .filter(|(_, members)| !members.is_empty())

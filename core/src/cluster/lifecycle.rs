@@ -297,7 +297,7 @@ impl Lifecycle {
         retention.review(Standing { view, machine, connectivity })
     }
 
-    /// Announces to the other nodes that these members have left.
+    /// Announces to the other nodes that these members have left. One without an incarnation is forgotten.
     pub(super) fn announce_departures(
         &mut self,
         view: &View,
@@ -312,7 +312,8 @@ impl Lifecycle {
                 Frame::Machine(departure(some)),
             );
         }
-        members.iter().for_each(|it| self.request(view, transport, Request::Forget(it.id)));
+        let forgotten = members.iter().filter(|it| it.incarnation.is_none());
+        forgotten.for_each(|it| self.request(view, transport, Request::Forget(it.id)));
     }
 
     /// Returns whether the member list gets the message.

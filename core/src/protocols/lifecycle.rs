@@ -70,6 +70,8 @@ pub struct Lifecycle<P: Peer> {
     /// The latest observation of the member list, and its members that have failed or left.
     pub list: List,
     departed: BTreeSet<P>,
+    /// Those of them that an operator has given up.
+    pub forgotten: BTreeSet<P>,
     /// The configured seeds.
     pub seeds: Seeds<P>,
     /// The members that are not on the list.
@@ -94,6 +96,7 @@ impl<P: Peer> Lifecycle<P> {
             settings,
             list,
             departed,
+            forgotten: BTreeSet::new(),
             seeds,
             remembered,
             namesakes,
@@ -409,8 +412,12 @@ impl<P: Peer> Protocol<P> for Lifecycle<P> {
             Request::Departed(peer) => _ = self.departed.insert(peer),
             Request::Overwritten(member) => self.remembered.insert(view, member),
             Request::Left(peer) => self.remembered.on_left(&peer),
-            Request::Forget(peer) => self.remembered.forget(&peer),
+            Request::Forget(peer) => {
+                self.remembered.forget(&peer);
+                self.forgotten.insert(peer);
+            }
             Request::Review { departed, members } => {
+                self.forgotten.retain(|it| departed.contains(it));
                 self.departed = departed;
                 self.review(context, &members);
             }

@@ -170,7 +170,7 @@ async fn a_displaced_member_can_be_left_out_and_forgotten() -> Result {
         let d = site.survivor("abcd", end).await?;
         let nodes = site.start("bc").await?;
         assert_eq!(all(&d).await.is_some(), end == End::Leave);
-        for node in nodes.iter().chain([&d]) {
+        for node in nodes.iter().chain([&d]).filter(|_| end == End::Crash) {
             assert_eq!(names(&node.rotate_key().without_failed(true).await?.absent), "a");
             assert_eq!(names(&node.rotate_key().without([address(0)]).await?.absent), "a");
         }
@@ -269,6 +269,28 @@ async fn a_rotation_does_not_wait_for_predecessors() -> Result {
                 assert_eq!(node.list_keys().await?.members, 3);
                 assert_eq!(node.rotate_key().await?.members, 3);
             }
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_rotation_waits_for_a_member_that_is_forgotten_or_was_locked_out_after_leaving() -> Result
+{
+    for hosts in [".b", "b"] {
+        for (end, forgets) in [(End::Crash, true), (End::Leave, true), (End::Leave, false)] {
+            let site = Site::durable()?;
+            let c = site.survivor("abc", end).await?;
+            let b = site.start(hosts).await?.remove(0);
+            assert_eq!(awaited(&b).await, "a");
+            match forgets {
+                true => drop(c.forget("a")?),
+                false => assert_eq!(names(&c.rotate_key().without_failed(true).await?.absent), "a"),
+            }
+            sleep(secs(5)).await;
+            assert_eq!([awaited(&b).await, awaited(&c).await], [""; 2], "{hosts} {end:?}");
+            stop([b, c], End::Crash).await?;
+            assert_eq!(awaited(&site.start(".bc").await?[0]).await, "", "{hosts} {end:?}");
         }
     }
     Ok(())

@@ -198,6 +198,10 @@ impl Confirmation {
                         "this may be a partition, so wait for the others; if they are gone for good, remove them with \
                          `rumormill members forget --failed --force` and lower any --expected-size"
                     }
+                    Uncertainty::BelowExpectedSize { .. } => {
+                        "wait for the other members, remove any that `rumormill status` names as absent with \
+                         `rumormill members forget`"
+                    }
                     _ => "wait for the other members",
                 };
                 format!("{why}, so {refused}; {remedy}, or {TRUST}")

@@ -194,6 +194,8 @@ impl Endpoint {
         while let Some(notice) = self.transport.datagrams.poll_key_notice() {
             let (services, cx) = &mut self.parts();
             services.keys.on_notice(cx, notice);
+            let locked_out = services.keys.take_locked_out();
+            self.forget_members(locked_out);
         }
         while let Some((from, kind)) = self.transport.paths.refused.pop() {
             let (services, cx) = &mut self.parts();

@@ -111,8 +111,8 @@ impl Endpoint {
     }
 
     /// Marks the failed or absent members with this name or address as having left, on all nodes that this
-    /// one reaches. Returns them; none if they are listed as having left. One that is running rejoins by
-    /// itself.
+    /// one reaches. Returns them; none if they are listed as having left. Key rotations no longer
+    /// wait for either kind. One that is running rejoins by itself.
     ///
     /// # Errors
     /// If there is no such member, or only a live one.
@@ -140,11 +140,16 @@ impl Endpoint {
         Ok(self.forget_members(failed))
     }
 
-    fn forget_members(&mut self, failed: Vec<Member>) -> Vec<Member> {
+    /// Returns those that were not listed as having left.
+    pub(super) fn forget_members(&mut self, mut failed: Vec<Member>) -> Vec<Member> {
         if !failed.is_empty() {
-            self.announce_departures(&failed);
+            // The lists need the first announcement, and the key rotations the second.
+            let listed = failed.iter().filter(|it| it.incarnation.is_some()).cloned();
+            let forgotten = failed.iter().map(|it| Member { incarnation: None, ..it.clone() });
+            self.announce_departures(&Vec::from_iter(listed.chain(forgotten)));
             self.review();
         }
+        failed.retain(|it| it.state != MemberState::Left || it.incarnation.is_none());
         let left = |it: Member| Member {
             state: MemberState::Left,
             profile: it.profile,

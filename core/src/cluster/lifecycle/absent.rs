@@ -71,12 +71,12 @@ impl Standing<'_> {
     pub(crate) fn key_holders(self) -> Vec<Member> {
         let members = self.view.members();
         let mut holders = self.unlisted(&members);
-        holders.extend(self.current(&members).cloned());
+        holders.extend(self.current(&members).filter(|it| !self.is_forgotten(it)).cloned());
         holders.sort_by_key(Member::id);
         holders
     }
 
-    /// All but predecessors. The most promising seeds come first.
+    /// All but predecessors and forgotten members. The most promising seeds come first.
     pub(crate) fn members_to_remember(self) -> StoredMembers {
         let (mut members, me) = (self.view.members(), self.view.id());
         let absentees = self.absentees(&members);
@@ -87,7 +87,9 @@ impl Standing<'_> {
         let listed = members.len();
         members.extend(absentees.iter().map(describe));
         let successors = self.successors(&members);
-        let is_needless = |it: &mut Member| it.id == me || successors.contains_key(&it.id);
+        let is_needless = |it: &mut Member| {
+            it.id == me || successors.contains_key(&it.id) || self.is_forgotten(it)
+        };
         members.extract_if(..listed, is_needless).for_each(drop);
         let has_left = |it: &Member| it.state == MemberState::Left;
         members.sort_by_key(|it| (!it.is_live(), has_left(it).then_some(Reverse(it.changed))));
@@ -108,7 +110,8 @@ impl Standing<'_> {
         let is_restart = record.profile.as_ref().is_some_and(|it| it.profile.name() == name);
         // A later process takes over the incarnation with a message of its own.
         let is_newer = record.peer.supersedes(&id) || record.incarnation > held.incarnation;
-        (is_newer && id != view.id() && !is_restart && !name.is_empty()).then(|| {
+        let counts = id != view.id() && !name.is_empty() && !machine.forgotten.contains(&id);
+        (is_newer && counts && !is_restart).then(|| {
             let has_successor =
                 view.summary.namesakes.contains_key(&id) && machine.namesakes.twin(&id).is_none();
             let id = if held.state == State::Left || has_successor { id.to_contact() } else { id };
@@ -126,6 +129,10 @@ impl Standing<'_> {
             has_left: it.state == MemberState::Left,
         };
         members.iter().map(listed).collect()
+    }
+
+    fn is_forgotten(self, member: &Member) -> bool {
+        member.state == MemberState::Left && self.machine.forgotten.contains(&member.id)
     }
 
     pub(super) fn absentees(self, members: &[Member]) -> Vec<Absentee<SocketPeer>> {

@@ -70,7 +70,7 @@ impl Standing<'_> {
         }
     }
 
-    /// The failed and the absent members with this name or address; none if they are listed as having left.
+    /// The failed and the absent members with this name or address; or else those that have left.
     pub(crate) fn to_forget(self, member: &str) -> Result<Vec<Member>, ForgetError> {
         self.check_list()?;
         let address = member.parse::<SocketAddr>().ok().map(|it| SocketPeer::contact(it).address());
@@ -85,7 +85,7 @@ impl Standing<'_> {
             _ if !failed.is_empty() => Ok(failed),
             Some(live) => Err(ForgetError::NotFailed(Box::new(live.clone()))),
             None if named.is_empty() => Err(ForgetError::Unknown(member.to_string())),
-            None => Ok(failed),
+            None => Ok(named),
         }
     }
 

@@ -82,6 +82,7 @@ impl Standing<'_> {
         let Self { view, machine, .. } = self;
         machine.joining.is_done()
             && machine.remembered.is_empty()
+            && machine.forgotten.is_empty()
             && view.summary.namesakes.keys().all(|id| machine.namesakes.attempts(id) == 0)
     }
 

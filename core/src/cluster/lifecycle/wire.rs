@@ -107,7 +107,7 @@ pub(super) fn read(
     })
 }
 
-/// The departures that a message announces. A member that is not on the list has no incarnation.
+/// The departures that a message announces. That of a forgotten member has no incarnation.
 pub(super) fn departures(message: &ListMessage) -> impl Iterator<Item = Request<SocketPeer>> {
     let is_departure = |it: &&Record<_>| message.kind == Kind::News && it.state == State::Left;
     message.records.iter().filter(is_departure).map(|record| match record.incarnation {

@@ -7,6 +7,7 @@ mod report;
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
+use core::mem;
 use core::net::SocketAddr;
 use core::time::Duration;
 
@@ -61,6 +62,7 @@ impl Default for RotateOptions {
 pub(crate) struct KeyJobs {
     listings: Vec<(OperationId, Vec<Member>)>,
     rotations: Vec<Running>,
+    locked_out: Vec<Member>,
 }
 
 struct Running {
@@ -138,6 +140,11 @@ impl KeyJobs {
         let job = Job { stage, options, deadline, members, absent, retries: 0 };
         let id = self.start_stage(cx, None, job)?;
         Ok(id)
+    }
+
+    /// The departed members that a completed rotation has left out. A failed one may still be running.
+    pub(crate) fn take_locked_out(&mut self) -> Vec<Member> {
+        mem::take(&mut self.locked_out)
     }
 
     pub(crate) fn cancel(&mut self, cx: &mut Cx<'_>, id: OperationId) {
@@ -236,6 +243,8 @@ impl KeyJobs {
                 if progress == Progress::Done {
                     // A member that has joined during the step may have an old key.
                     if retries > 0 || !self.has_newcomer(cx, &job) {
+                        job.absent.retain(|it| it.state == MemberState::Left);
+                        self.locked_out.append(&mut job.absent);
                         return Ok(Some(rotation));
                     }
                 } else if cannot_store || cx.now >= job.deadline {

@@ -208,7 +208,7 @@ pub enum Request<P: Peer> {
     Overwritten(Absentee<P>),
     /// A member has announced its departure, or an operator has.
     Left(P),
-    /// An operator has given up a member that is not on the list.
+    /// An operator has given up a member, so that not even a key rotation waits for it.
     Forget(P),
     /// Once in a probe interval, and after joining.
     Review {

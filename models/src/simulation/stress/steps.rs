@@ -119,10 +119,8 @@ impl World<'_> {
             }
             (Action::ReadSlowly(time), Some(pid)) => self.processes[pid].time_per_message = *time,
             (Action::RotateKey, Some(pid)) => {
-                if self.scenario.is_encrypted && self.audiences.of(pid).len() < self.scenario.nodes
-                {
-                    self.may_lock_out = true;
-                    self.audiences.disturb(FOREVER);
+                if self.audiences.of(pid).len() < self.scenario.nodes {
+                    self.excuse_lock_out();
                 }
                 let (key, process) =
                     (Key::from_bytes(self.source.0.random()), &mut self.processes[pid]);
@@ -173,11 +171,25 @@ impl World<'_> {
         self.coverage.count(Counter::Crashed);
     }
 
+    /// A rotation may complete without a node that is unknown or forgotten.
+    fn excuse_lock_out(&mut self) {
+        if self.scenario.is_encrypted {
+            self.may_lock_out = true;
+            self.audiences.disturb(FOREVER);
+        }
+    }
+
     fn forget(&mut self, pid: Pid, node: usize) -> Verdict {
         let process = &mut self.processes[pid];
         let forgotten = process.endpoint.forget(process.clock.read(self.now), &format!("n{node}"));
-        for member in forgotten.unwrap_or_default() {
+        if forgotten.is_ok() {
             self.knowledge.forget();
+            let mut taken = self.scenario.steps.iter().filter(|step| step.at <= self.now);
+            if taken.any(|step| step.action == Action::RotateKey) {
+                self.excuse_lock_out();
+            }
+        }
+        for member in forgotten.unwrap_or_default() {
             // One that has left may have no epoch.
             if member.id().is_contact() {
                 continue;
