@@ -31,6 +31,8 @@ pub struct Scenario {
     pub(super) disk: Option<Duration>,
     /// Whether the last node has little capacity for the map, until the faults end.
     pub(super) has_small_node: bool,
+    /// Whether most publications, and half of the slow subscriptions, choose gaps over waiting.
+    pub(super) prefers_gaps: bool,
     /// The nodes take turns among this many zones, of which the first has no name.
     pub(super) zones: usize,
     /// In the order of their times. One that does not apply to the state of its node is skipped.
@@ -184,6 +186,7 @@ impl Scenario {
             latency: Duration::ZERO,
             disk: None,
             has_small_node: false,
+            prefers_gaps: false,
             zones: 1,
             steps: Vec::new(),
         }
@@ -313,6 +316,7 @@ impl fmt::Display for Scenario {
             (self.zones > 1, format!("node i is in zone i mod {}", self.zones)),
             (self.has_drift, "clocks drift".into()),
             (self.disk.is_some(), format!("a commit takes {:?}", self.disk.unwrap_or_default())),
+            (self.prefers_gaps, "topics prefer gaps to waiting".into()),
             (self.has_small_node, "the last node has a small map_capacity".into()),
             (config.preset != usual.preset, format!("preset: {:?}", config.preset)),
             (

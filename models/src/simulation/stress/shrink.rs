@@ -14,6 +14,7 @@ const SETTINGS: &[fn(&mut Scenario)] = &[
     |it| it.has_port_mapping = false,
     |it| it.disk = None,
     |it| it.has_small_node = false,
+    |it| it.prefers_gaps = false,
     |it| it.zones = 1,
     |it| it.seeds = 1,
     |it| it.is_chained = false,

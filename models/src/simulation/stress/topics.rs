@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use rumormill_core::cluster::topics::{Delivery, PublicationId, SubscriptionId};
+use rumormill_core::cluster::topics::{Delivery, Overflow, PublicationId, SubscriptionId};
 use rumormill_core::subject::{Pattern, Subject};
 
 use self::publishing::Outbox;
@@ -93,6 +93,10 @@ fn topic_of(subject: &Subject) -> Result<Topic, Failure> {
     topic.ok_or_else(|| (Invariant::Topics, format!("no node has published to {subject}")))
 }
 
+fn overflow(drops: bool) -> Overflow {
+    if drops { Overflow::Drop } else { Overflow::Wait }
+}
+
 fn mark(topic: Topic) -> Vec<u8> {
     [MARK, topic.as_bytes()].concat()
 }
@@ -100,8 +104,11 @@ fn mark(topic: Topic) -> Vec<u8> {
 impl World<'_> {
     pub(super) fn subscribe(&mut self, pid: Pid, pattern: &str, reader: Reader) {
         let process = &mut self.processes[pid];
-        let id =
-            process.endpoint.subscribe(process.clock.read(self.now), pattern).expect("it runs");
+        let drops = self.scenario.prefers_gaps
+            && reader != Reader::Prompt
+            && self.topics.subscriptions.len().is_multiple_of(2);
+        let (node, now) = (&mut process.endpoint, process.clock.read(self.now));
+        let id = node.subscribe_with(now, pattern, overflow(drops)).expect("it runs");
         let pattern = Pattern::new(pattern).expect("it is valid");
         let matches = |topic: &Topic| Subject::new(topic).is_ok_and(|it| pattern.matches(&it));
         let topics = Vec::from_iter(TOPICS.into_iter().filter(matches));
@@ -272,7 +279,10 @@ impl World<'_> {
         let first_missed = missed.and_then(<[_]>::first).map(|it| it.at);
         let was_unreachable = first_missed.is_some_and(|at| self.had_outage_since(at));
         ensure!(
-            was_unreachable || self.may_lock_out || lagged && may_overflow,
+            was_unreachable
+                || self.may_lock_out
+                || lagged && may_overflow
+                || self.scenario.prefers_gaps,
             Stability,
             "{name} misses {count} messages of {from} on {topic}, although it is reachable and reads"
         );

@@ -38,6 +38,9 @@ impl Draw {
                 _ => it.publication(),
             });
         }
+        if self.scenario.steps.len().is_multiple_of(4) {
+            (self.scenario.prefers_gaps, self.scenario.config.lag_allowance) = (true, 512 << 10);
+        }
     }
 
     fn subscription(&mut self) -> Action {

@@ -8,7 +8,7 @@ use rumormill_core::SocketPeer;
 use rumormill_core::cluster::topics::PublicationId;
 use rumormill_core::cluster::{Outcome, ServiceError};
 
-use super::{Published, Topics, mark};
+use super::{Published, Topics, mark, overflow};
 use crate::simulation::stress::application::{TIMEOUT, requirement};
 use crate::simulation::stress::audience::Pids;
 use crate::simulation::stress::coverage::Counter;
@@ -76,11 +76,12 @@ impl World<'_> {
         payload.extend_from_slice(&self.noise[..burst.bytes.saturating_sub(payload.len())]);
         let (payload, process) = (Bytes::from(payload), &mut self.processes[pid]);
         let (node, now) = (&mut process.endpoint, process.clock.read(self.now));
+        let overflow = overflow(self.scenario.prefers_gaps && index % 16 < 15);
         let result = match burst.confirmation {
-            Some(it) => {
-                node.publish_confirmed(now, topic, payload.clone(), &requirement(it)).map(Some)
-            }
-            None => node.publish(now, topic, payload.clone()).map(|_| None),
+            Some(it) => node
+                .publish_confirmed_with(now, topic, payload.clone(), &requirement(it), overflow)
+                .map(Some),
+            None => node.publish_with(now, topic, payload.clone(), overflow).map(|_| None),
         };
         let counts_all = burst.confirmation.is_some_and(|it| it.by == Quorum::All { percent: 100 });
         if result == Err(ServiceError::NoSubscribers) {
