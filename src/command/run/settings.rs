@@ -36,6 +36,9 @@ use flags::Flags;
 /// The default stall timeout, in gossip intervals.
 const STALL_INTERVALS: u16 = 10;
 
+/// The longest that the protocols can count.
+const MAX_STALL_INTERVALS: u16 = 255;
+
 /// Run the agent: a member of a cluster, which the other subcommands talk to
 ///
 /// It also broadcasts the lines of its standard input, and prints those that it receives.
@@ -321,7 +324,7 @@ fn config(flags: &Flags, file: &Flags, errors: &mut Errors) -> Config {
     overlay.view = flags.view.or(file.view).unwrap_or(overlay.view);
     overlay.initial_size = flags.size.or(file.size).map_or(overlay.initial_size, NonZeroU32::get);
     config.overlay = (flags.overlay || file.overlay).then_some(overlay);
-    set_timing(&mut config, flags, file);
+    errors.note(set_timing(&mut config, flags, file));
     let margin = |it: &Flags| it.fanout_margin.or(it.margin);
     config.fanout_margin = margin(flags).or(margin(file)).unwrap_or(config.fanout_margin);
     config.max_datagram = flags.max_datagram.or(file.max_datagram).unwrap_or(config.max_datagram);
@@ -349,7 +352,7 @@ fn config(flags: &Flags, file: &Flags, errors: &mut Errors) -> Config {
     config
 }
 
-fn set_timing(config: &mut Config, flags: &Flags, file: &Flags) {
+fn set_timing(config: &mut Config, flags: &Flags, file: &Flags) -> Result<()> {
     let duration = |ms: NonZeroU32| Duration::from_millis(ms.get().into());
     let probe = |it: &Flags| it.probe_interval.or(it.upkeep_ms.map(duration));
     config.probe_interval = probe(flags).or(probe(file));
@@ -357,9 +360,15 @@ fn set_timing(config: &mut Config, flags: &Flags, file: &Flags) {
     let gossip = |it: &Flags| it.gossip_interval.or(it.period_ms.map(duration));
     config.gossip_interval = gossip(flags).or(gossip(file)).unwrap_or(config.gossip_interval);
 
-    let intervals = |count: u16| config.gossip_interval * count.min(255).into();
+    let intervals = |count: u16| config.gossip_interval * count.min(MAX_STALL_INTERVALS).into();
     let stall = |it: &Flags| it.stall_timeout.or(it.hot.map(NonZeroU16::get).map(intervals));
     config.stall_timeout = stall(flags).or(stall(file)).unwrap_or(intervals(STALL_INTERVALS));
+    let longest = intervals(MAX_STALL_INTERVALS);
+    ensure!(
+        config.stall_timeout <= longest,
+        "--stall-timeout exceeds {MAX_STALL_INTERVALS} gossip intervals; give at most {longest:?}, or a longer --gossip-interval"
+    );
+    Ok(())
 }
 
 /// The directory is not opened, since a running node may have locked it.

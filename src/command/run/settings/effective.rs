@@ -48,7 +48,7 @@ fn defaults(settings: &Settings) -> Value {
         "bind": settings.bind,
         "fanout_margin": config.fanout_margin,
         "gossip_interval": in_seconds(config.gossip_interval),
-        "hot": stall_intervals.min(255),
+        "hot": stall_intervals,
         "join": [],
         "label": config.label,
         "lag_allowance": config.lag_allowance,

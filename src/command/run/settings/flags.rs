@@ -160,7 +160,7 @@ pub(super) struct Flags {
     ///
     /// A sender waits this long for a member that does not answer or read, and a node for a missing message.
     ///
-    /// It is rounded up to gossip intervals, of which at most 255 count.
+    /// It is rounded up to gossip intervals, and may have at most 255.
     #[arg(long, value_name = "TIME", value_parser = readers::interval::flag)]
     #[arg(help_heading = NETWORK)]
     #[serde(default, deserialize_with = "readers::interval::file", serialize_with = "seconds")]
@@ -264,7 +264,7 @@ pub(super) struct Flags {
     #[arg(help_heading = EARLIER, hide_short_help = true)]
     #[serde(default, deserialize_with = "readers::positive::file")]
     pub(super) period_ms: Option<NonZeroU32>,
-    /// --stall-timeout in gossip intervals, from 1 to 65535
+    /// --stall-timeout in gossip intervals, from 1 to 65535, of which at most 255 count
     #[arg(long, value_name = "PERIODS", value_parser = readers::hot::flag)]
     #[arg(help_heading = EARLIER, hide_short_help = true)]
     #[serde(default, deserialize_with = "readers::hot::file")]
