@@ -102,7 +102,7 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     }
 
     /// Adds a request to the node with this number, from 0. It is made once, at any time at which the node runs
-    /// and [has room](Protocol::has_room).
+    /// and [has room](Protocol::has_room). Under stress, each seed rotates the numbers.
     pub fn request(mut self, node: u8, request: X::Request) -> Self {
         self.requests.push((node, request));
         self

@@ -1,5 +1,6 @@
 //! A scenario as data, and as text.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
@@ -424,7 +425,8 @@ impl fmt::Display for Step {
                     }
                     Fault::LinkDelay(delay) => write!(f, "the link of {node} takes {delay:?}"),
                     Fault::Partition { others, is_one_way } => {
-                        let side = names(&[&[self.node], &others[..]].concat());
+                        let side = BTreeSet::from_iter(others.iter().copied().chain([self.node]));
+                        let side = names(&Vec::from_iter(side));
                         let way =
                             if *is_one_way { "nothing leaves" } else { "a partition cuts off" };
                         write!(f, "{way} {side}")
