@@ -34,7 +34,6 @@ use std::sync::Arc;
 use rumormill_core::Protocol;
 
 pub use fault::FaultKind;
-#[cfg(feature = "stress")]
 pub(crate) use report::count;
 pub use report::{Counterexample, Failure, Size, Summary};
 
