@@ -75,8 +75,10 @@ extern crate alloc;
 
 pub mod analysis;
 mod budget;
+mod callable;
 pub mod cluster;
 mod driver;
+mod durable;
 mod effects;
 pub mod endpoint;
 mod id;
@@ -104,6 +106,8 @@ pub mod wire;
 pub use bytes;
 pub use rand;
 
+pub use callable::{CallId, Callable};
+pub use durable::{Durable, Encoded};
 pub use effects::{Effect, Effects, Event};
 pub use neighborhood::{MAX_FAILED, Neighborhood, NotAdded};
 pub use node::Node;
@@ -126,6 +130,7 @@ pub mod unstable {
         pub use crate::protocols::fanout::*;
     }
     pub mod hosting {
+        pub use crate::durable::assert_durable;
         pub use crate::node::run_hosted;
     }
     pub mod lifecycle {

@@ -29,6 +29,9 @@ pub trait Protocol<P: Peer>:
     /// What the protocol reports to the layer above, or to the application.
     type Notice: Clone + Eq + Hash + Debug + Serialize + DeserializeOwned + Send + Sync + 'static;
 
+    /// Whether it is [`Durable`](crate::Durable). A node then refuses to run it without storage.
+    const IS_DURABLE: bool = false;
+
     /// The node starts; its first neighbours are in the view, and cause no [`on_neighbor`](Self::on_neighbor).
     ///
     /// The driver adds jitter, so that nodes that start together do not stay synchronised: a timer

@@ -1,0 +1,55 @@
+//! Protocols whose state survives a restart.
+
+use core::fmt::Debug;
+use core::hash::Hash;
+
+use serde::{Serialize, de::DeserializeOwned};
+
+use crate::{Peer, Protocol};
+
+/// A protocol that keeps a part of its state on disk. It must also set [`Protocol::IS_DURABLE`].
+///
+/// No message, notice or answer leaves a [host](crate::cluster::hosting) before the state after its step is stored.
+/// So a handler changes its state and replies, as if each step were written at once.
+pub trait Durable<P: Peer>: Protocol<P> {
+    /// What survives a restart. It is written whole whenever it has changed, and may take 1 MiB in postcard's encoding.
+    type Stored: Clone + Eq + Hash + Debug + Serialize + DeserializeOwned + Send + Sync + 'static;
+
+    /// The version of [`Stored`](Self::Stored), apart from that of the messages. Raise it whenever that type changes:
+    /// the encoding has no field names. A node refuses to start with the state of a later format.
+    const FORMAT: u32 = 1;
+
+    /// The part of this state that must survive.
+    fn stored(&self) -> Self::Stored;
+
+    /// Restores that part in the initial state, before [`on_start`](Protocol::on_start). The first run skips this.
+    fn recover(&mut self, stored: Self::Stored);
+
+    /// Converts the state of an earlier [format](Self::FORMAT). On `None`, the node refuses to start.
+    fn migrate(earlier: Encoded<'_>) -> Option<Self::Stored> {
+        let _ = earlier;
+        None
+    }
+}
+
+/// A stored state, for [`Durable::migrate`].
+#[derive(Clone, Copy, Debug)]
+pub struct Encoded<'a> {
+    pub(crate) format: u32,
+    pub(crate) bytes: &'a [u8],
+}
+
+impl Encoded<'_> {
+    /// The state, if it has this format. `T` is what [`Durable::Stored`] was then.
+    #[must_use]
+    pub fn decode<T: DeserializeOwned>(&self, format: u32) -> Option<T> {
+        let bytes = (format == self.format).then_some(self.bytes)?;
+        let (state, rest) = postcard::take_from_bytes(bytes).ok()?;
+        rest.is_empty().then_some(state)
+    }
+}
+
+/// Fails to compile for a protocol that could be hosted without its storage.
+pub const fn assert_durable<P: Peer, X: Durable<P>>() {
+    const { assert!(X::IS_DURABLE, "add `const IS_DURABLE: bool = true;` to its `impl Protocol`") }
+}
