@@ -129,6 +129,9 @@ pub mod unstable {
     pub mod fanout {
         pub use crate::protocols::fanout::*;
     }
+    pub mod handover {
+        pub use crate::protocols::handover::*;
+    }
     pub mod hosting {
         pub use crate::durable::assert_durable;
         pub use crate::node::run_hosted;

@@ -23,6 +23,7 @@ pub mod cyclon;
 pub(crate) mod fanout;
 pub mod fixed_size;
 pub mod gauges;
+pub(crate) mod handover;
 pub mod key_rotation;
 pub(crate) mod lifecycle;
 pub mod map;

@@ -6,6 +6,7 @@ use rumormill_core::SocketPeer;
 use rumormill_core::bytes::Bytes;
 use rumormill_core::protocols::{gauges, map, queries, topics};
 use rumormill_core::stacks::{broadcast, census, member, overlay, standard};
+use rumormill_core::unstable::handover;
 use rumormill_core::wire::{Header, Label, VERSION, Wire, decode_frame, encode_frame};
 
 fn check<M: Wire + PartialEq + std::fmt::Debug>(datagram: &Bytes) {
@@ -29,4 +30,5 @@ fuzz_target!(|rest: &[u8]| {
     check::<topics::Message>(&datagram);
     check::<queries::Message>(&datagram);
     check::<gauges::Message<SocketPeer>>(&datagram);
+    check::<handover::Message>(&datagram);
 });

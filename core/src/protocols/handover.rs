@@ -1,0 +1,410 @@
+//! The handover of shards: a shard is a token that travels with its state.
+//!
+//! The member list names the *owner* of a shard. Its *holder* serves it, and passes it to the owner.
+//!
+//! ```text
+//! while this node holds shards of another: send(OFFER, shards) to it, and keep serving them
+//! on OFFER: send(WANT, those that this node's list assigns to it)
+//! on WANT: for each shard on which the lists agree, while that owner's window has capacity
+//!   have the application release it; transfer its state             ▷ Unless that is too large
+//! on a complete state: start the shard, or merge if it is held
+//! when a receiver is no longer listed: take its unfinished transfers back
+//!
+//! while this node lacks a shard of its own, or drains and has none
+//!   send(CHECK, fingerprint of its list) to all participants
+//! on CHECK, if the fingerprints match
+//!   send(CHECKED, version of the list, the shards here that the asker owns or is being sent)
+//! if all have answered, and name no shard: a node that drains has drained
+//! if all have answered twice with equal versions: start the missing shards that none names, empty
+//! when the list changes: begin the check anew
+//! ```
+//!
+//! While no participant crashes or is declared failed, and each that leaves has drained, a shard has at
+//! most one holder, and keeps its state. Otherwise it can start empty, or have two holders. Once the
+//! lists agree, the owner remains, and gets both states. It may then get one of them twice.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
+use core::mem;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use crate::{Context, Peer, Protocol, Ticks};
+
+mod check;
+mod interface;
+mod messages;
+mod transfer;
+
+use check::Check;
+pub use interface::{MAX_SHARDS, MAX_STATE, Notice, Origin, Request, Settings, Shard, Timer, View};
+pub use messages::{Answer, Chunk, Message, Pass, Position};
+use transfer::{Inbound, Outbound};
+
+/// The shards of one placement at one node.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub struct Handover<P: Peer> {
+    settings: Settings,
+    view: View<P>,
+    held: BTreeSet<Shard>,
+    /// This node's own shards that it neither holds nor sends.
+    missing: BTreeSet<Shard>,
+    /// A held shard of another is in one of these four.
+    offered: BTreeSet<Shard>,
+    wanted: BTreeMap<P, BTreeSet<Shard>>,
+    releasing: BTreeMap<Shard, P>,
+    oversized: BTreeSet<Shard>,
+    /// The number of the latest transfer.
+    number: u64,
+    outbound: BTreeMap<P, Outbound>,
+    inbound: BTreeMap<P, Inbound>,
+    check: Check<P>,
+    is_drained: bool,
+    /// The delay of [`Timer::Repeat`], if that is armed.
+    backoff: Option<Ticks>,
+}
+
+type Cx<'a, P> = Context<'a, P, Handover<P>>;
+
+impl<P: Peer> Handover<P> {
+    /// Creates a node that holds nothing, and knows no participant.
+    #[must_use]
+    pub fn new(settings: Settings) -> Self {
+        Self {
+            settings,
+            view: View::default(),
+            held: BTreeSet::new(),
+            missing: BTreeSet::new(),
+            offered: BTreeSet::new(),
+            wanted: BTreeMap::new(),
+            releasing: BTreeMap::new(),
+            oversized: BTreeSet::new(),
+            number: 0,
+            outbound: BTreeMap::new(),
+            inbound: BTreeMap::new(),
+            check: Check::new(0),
+            is_drained: false,
+            backoff: None,
+        }
+    }
+
+    /// The latest view.
+    #[must_use]
+    pub fn view(&self) -> &View<P> {
+        &self.view
+    }
+
+    /// The shards that the application has, including those that it is releasing.
+    #[must_use]
+    pub fn held(&self) -> &BTreeSet<Shard> {
+        &self.held
+    }
+
+    /// The shards that this node owns, and waits for.
+    #[must_use]
+    pub fn missing(&self) -> &BTreeSet<Shard> {
+        &self.missing
+    }
+
+    /// The shards of others that stay here, since their states were too large.
+    #[must_use]
+    pub fn oversized(&self) -> &BTreeSet<Shard> {
+        &self.oversized
+    }
+
+    /// The unfinished transfers: the shard, its receiver, and the bytes that are not acknowledged.
+    pub fn sending(&self) -> impl Iterator<Item = (Shard, P, usize)> {
+        let outbound = self.outbound.iter();
+        outbound.flat_map(|(&to, it)| it.remaining().map(move |(shard, bytes)| (shard, to, bytes)))
+    }
+
+    /// Whether the node drains, has no shard, and none is on its way to it.
+    #[must_use]
+    pub fn is_drained(&self) -> bool {
+        self.is_drained
+    }
+
+    fn lacks(&self, me: P, shard: Shard) -> bool {
+        self.view.owner(shard) == Some(me)
+            && !self.held.contains(&shard)
+            && !self.outbound.values().any(|it| it.contains(shard))
+    }
+
+    fn on_view(&mut self, context: &mut Cx<'_, P>, view: View<P>) {
+        let (me, before) = (context.me(), mem::replace(&mut self.view, view));
+        let view = &self.view;
+        self.is_drained &= view.is_draining;
+        self.inbound.retain(|from, _| view.others.contains(from));
+        self.wanted.clear();
+        self.oversized.retain(|it| view.owner(*it) == before.owner(*it));
+        let is_free = |it: &Shard| !self.releasing.contains_key(it) && !self.oversized.contains(it);
+        let foreign = self.held.iter().copied().filter(|it| view.is_foreign(me, *it));
+        self.offered = foreign.filter(is_free).collect();
+        self.missing = (0..view.owners.len() as Shard).filter(|it| self.lacks(me, *it)).collect();
+        self.take_back(context);
+        self.check.restart();
+        self.offer(context);
+        self.hurry(context);
+    }
+
+    /// Ends the transfers to receivers that are no longer listed.
+    fn take_back(&mut self, context: &mut Cx<'_, P>) {
+        let gone = self.outbound.iter_mut().filter(|(to, _)| !self.view.others.contains(to));
+        let states = gone.flat_map(|(_, it)| it.cancel(|it| !self.releasing.contains_key(&it)));
+        for (shard, state) in Vec::from_iter(states) {
+            self.accept(context, shard, state, Origin::Returned);
+        }
+    }
+
+    fn accept(
+        &mut self,
+        context: &mut Cx<'_, P>,
+        shard: Shard,
+        state: Bytes,
+        origin: impl FnOnce(Bytes) -> Origin,
+    ) {
+        if self.held.contains(&shard) {
+            context.notify(Notice::Merge(shard, state));
+        } else {
+            self.start(context, shard, origin(state));
+        }
+    }
+
+    fn start(&mut self, context: &mut Cx<'_, P>, shard: Shard, origin: Origin) {
+        self.held.insert(shard);
+        self.missing.remove(&shard);
+        self.is_drained = false;
+        if self.view.is_foreign(context.me(), shard) && !self.oversized.contains(&shard) {
+            self.offered.insert(shard);
+            self.hurry(context);
+        }
+        context.notify(Notice::Start(shard, origin));
+    }
+
+    fn offer(&self, context: &mut Cx<'_, P>) {
+        let mut offers = BTreeMap::<P, Vec<Shard>>::new();
+        for &shard in &self.offered {
+            offers.entry(self.view.owners[shard as usize]).or_default().push(shard);
+        }
+        offers.into_iter().for_each(|(to, shards)| context.send(Message::Offer(shards), &[to]));
+    }
+
+    fn on_offer(&self, context: &mut Cx<'_, P>, from: P, mut shards: Vec<Shard>) {
+        shards.retain(|it| self.view.owner(*it).is_some());
+        context.notify(Notice::HeldBy(from, shards.clone()));
+        shards.retain(|it| self.view.owner(*it) == Some(context.me()));
+        if !shards.is_empty() {
+            context.send(Message::Want(shards), &[from]);
+        }
+    }
+
+    fn on_want(&mut self, from: P, mut shards: Vec<Shard>) {
+        shards.retain(|it| self.view.owner(*it) == Some(from) && self.offered.remove(it));
+        self.wanted.entry(from).or_default().extend(shards);
+    }
+
+    /// A released shard is served nowhere, so only few wait for each receiver.
+    fn release(&mut self, context: &mut Cx<'_, P>) {
+        for (&to, wanted) in &mut self.wanted {
+            let outbound = self.outbound.get(&to);
+            if outbound.is_some_and(|it| it.is_full(&self.settings)) {
+                continue;
+            }
+            let busy = self.releasing.values().filter(|it| **it == to).count();
+            let free = wanted.extract_if(.., |it| outbound.is_none_or(|sent| !sent.contains(*it)));
+            for shard in free.take(self.settings.releases as usize - busy) {
+                self.releasing.insert(shard, to);
+                context.notify(Notice::Release(shard));
+            }
+        }
+    }
+
+    fn on_released(&mut self, context: &mut Cx<'_, P>, shard: Shard, state: Bytes) {
+        let Some(to) = self.releasing.remove(&shard) else { return };
+        if self.view.owner(shard) != Some(to) {
+            self.start(context, shard, Origin::Kept(state));
+        } else if state.len() > self.settings.max_state as usize {
+            self.oversized.insert(shard);
+            context.set_timer(self.settings.retry, Timer::Retry);
+            context.notify(Notice::TooLarge { shard, bytes: state.len() as u64 });
+            self.start(context, shard, Origin::Kept(state));
+        } else {
+            self.held.remove(&shard);
+            self.number += 1;
+            self.outbound.entry(to).or_default().push(shard, self.number, state);
+            self.transmit(context, to);
+        }
+        self.take_back(context);
+    }
+
+    fn transmit(&mut self, context: &mut Cx<'_, P>, to: P) {
+        let Some(outbound) = self.outbound.get_mut(&to) else { return };
+        while let Some(chunk) = outbound.next_chunk(&self.settings) {
+            context.send(Message::Give(chunk), &[to]);
+        }
+    }
+
+    fn on_chunk(&mut self, context: &mut Cx<'_, P>, from: P, chunk: Chunk) {
+        let inbound = self.inbound.entry(from).or_default();
+        let Some((end, state)) = inbound.append(&chunk, &self.settings) else { return };
+        if let Some(state) = state {
+            self.accept(context, end.shard, state, Origin::Received);
+        }
+        context.send(Message::Got(end), &[from]);
+    }
+
+    fn on_got(&mut self, context: &mut Cx<'_, P>, to: P, end: Position) {
+        if let Some(bytes) = self.outbound.get_mut(&to).and_then(|it| it.acknowledge(end)) {
+            context.notify(Notice::Sent { shard: end.shard, to, bytes: bytes as u64 });
+            if self.lacks(context.me(), end.shard) {
+                self.missing.insert(end.shard);
+                self.check.restart();
+            }
+            self.hurry(context);
+        }
+        self.transmit(context, to);
+    }
+
+    fn needs_check(&self) -> bool {
+        if self.view.is_draining {
+            self.held.is_empty() && self.outbound.is_empty() && !self.is_drained
+        } else {
+            self.view.may_create && !self.missing.is_empty()
+        }
+    }
+
+    fn ask(&self, context: &mut Cx<'_, P>) {
+        let View { ref others, fingerprint, .. } = self.view;
+        let open = Vec::from_iter(others.iter().copied().filter(|it| !self.check.is_clear(it)));
+        context.send(Message::Check { pass: self.check.pass(), fingerprint }, &open);
+    }
+
+    fn answer(&self, asker: P) -> Answer {
+        let is_owner = |shard: &Shard| self.view.owner(*shard) == Some(asker);
+        let sending = self.sending().filter(|(shard, to, _)| *to == asker || is_owner(shard));
+        let shards = self.held.iter().copied().filter(is_owner).chain(sending.map(|it| it.0));
+        let shards = BTreeSet::from_iter(shards).into_iter().collect();
+        Answer { version: self.check.pass().version, shards }
+    }
+
+    fn conclude(&mut self, context: &mut Cx<'_, P>) {
+        if self.view.is_draining {
+            if self.view.others.iter().all(|it| self.check.is_clear(it)) {
+                self.is_drained = true;
+                context.notify(Notice::Drained);
+            }
+        } else if self.check.answers() == self.view.others.len() {
+            match self.check.end_pass(&self.missing) {
+                Some(lost) => {
+                    lost.into_iter().for_each(|it| self.start(context, it, Origin::Empty))
+                }
+                None => self.ask(context),
+            }
+        }
+    }
+
+    fn repeat(&mut self, context: &mut Cx<'_, P>) {
+        self.offer(context);
+        for (&to, outbound) in &self.outbound {
+            outbound.in_flight().for_each(|end| context.send(Message::Poll(end), &[to]));
+        }
+        if self.needs_check() {
+            self.ask(context);
+        }
+        let doubled = Ticks(self.backoff.unwrap_or_default().0.saturating_mul(2));
+        self.arm(context, doubled.min(self.settings.max_backoff));
+    }
+
+    fn retry(&mut self, context: &mut Cx<'_, P>) {
+        self.offered.append(&mut self.oversized);
+        self.offer(context);
+    }
+
+    fn arm(&mut self, context: &mut Cx<'_, P>, delay: Ticks) {
+        self.backoff = Some(delay);
+        context.set_timer(delay, Timer::Repeat);
+    }
+
+    /// Ends the backoff. The shortest delay runs on, so that frequent changes cannot put the timer off.
+    fn hurry(&mut self, context: &mut Cx<'_, P>) {
+        if self.backoff != Some(self.settings.min_backoff) {
+            self.arm(context, self.settings.min_backoff);
+        }
+    }
+
+    /// Runs after every event.
+    fn advance(&mut self, context: &mut Cx<'_, P>) {
+        self.release(context);
+        self.wanted.retain(|_, it| !it.is_empty());
+        self.outbound.retain(|_, it| !it.is_empty());
+        if self.needs_check() {
+            self.conclude(context);
+        }
+        let is_idle = self.offered.is_empty() && self.outbound.is_empty() && !self.needs_check();
+        if is_idle && self.backoff.take().is_some() {
+            context.cancel_timer(Timer::Repeat);
+        } else if !is_idle && self.backoff.is_none() {
+            self.hurry(context);
+        }
+        if !self.needs_check() {
+            self.check.forget();
+        }
+    }
+}
+
+impl<P: Peer> Protocol<P> for Handover<P> {
+    type Message = Message;
+    type Timer = Timer;
+    type Request = Request<P>;
+    type Notice = Notice<P>;
+
+    fn on_message(&mut self, context: &mut Cx<'_, P>, from: P, message: Message) {
+        if !self.view.others.contains(&from) {
+            return;
+        }
+        match message {
+            Message::Offer(shards) => self.on_offer(context, from, shards),
+            Message::Want(shards) => self.on_want(from, shards),
+            Message::Give(chunk) if !self.view.admits(chunk.start.shard) => {}
+            // The application could not merge it now. A poll will find it lacking.
+            Message::Give(chunk) if self.releasing.contains_key(&chunk.start.shard) => {}
+            Message::Give(chunk) => self.on_chunk(context, from, chunk),
+            Message::Got(end) => self.on_got(context, from, end),
+            Message::Poll(sent) => {
+                let end = self.inbound.get(&from).unwrap_or(&Inbound::default()).end(sent);
+                let reply = if end.offset < sent.offset { Message::Lack } else { Message::Got };
+                context.send(reply(end), &[from]);
+            }
+            Message::Lack(end) => {
+                self.outbound.entry(from).or_default().rewind(end);
+                self.transmit(context, from);
+            }
+            Message::Check { pass, fingerprint } if fingerprint == self.view.fingerprint => {
+                context.send(Message::Checked(pass, self.answer(from)), &[from]);
+            }
+            Message::Check { .. } => {}
+            Message::Checked(pass, answer) => self.check.record(from, pass, answer),
+        }
+        self.advance(context);
+    }
+
+    fn on_timer(&mut self, context: &mut Cx<'_, P>, timer: Timer) {
+        match timer {
+            Timer::Repeat => self.repeat(context),
+            Timer::Retry => self.retry(context),
+        }
+        self.advance(context);
+    }
+
+    fn on_request(&mut self, context: &mut Cx<'_, P>, request: Request<P>) {
+        match request {
+            Request::View(view) if view == self.view => {}
+            Request::View(view) => self.on_view(context, view),
+            Request::Released(shard, state) => self.on_released(context, shard, state),
+            Request::Retry => self.retry(context),
+        }
+        self.advance(context);
+    }
+}

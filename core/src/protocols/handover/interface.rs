@@ -1,0 +1,162 @@
+//! The settings, requests, notices and timers.
+
+use alloc::vec::Vec;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::messages::MAX_CHUNK;
+use crate::{Peer, Ticks, as_set};
+
+/// The number of a shard.
+pub type Shard = u32;
+
+/// The most shards of a placement.
+pub const MAX_SHARDS: u32 = 1 << 16;
+
+/// The largest state that moves, in bytes.
+pub const MAX_STATE: usize = 64 << 20;
+
+/// The settings. The limits apply to each receiver, so that a slow one delays no other.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct Settings {
+    /// The most bytes of a state in one message; at least 1.
+    pub chunk: u32,
+    /// The most bytes in flight; at least a chunk. No shard is released while as many are unacknowledged.
+    pub window: u32,
+    /// No shard is released while so many transfers are unfinished.
+    pub transfers: u32,
+    /// The most shards that the application releases at a time.
+    pub releases: u32,
+    /// A larger state stays where it is. Equal at all participants.
+    pub max_state: u32,
+    /// After this time, such a shard is tried again.
+    pub retry: Ticks,
+    /// The first delay before offers, polls and checks are repeated. It doubles.
+    pub min_backoff: Ticks,
+    /// The longest such delay.
+    pub max_backoff: Ticks,
+}
+
+/// Our choices, for ticks of a millisecond. The window is a quarter of what a path queues.
+impl Default for Settings {
+    fn default() -> Self {
+        Self {
+            chunk: MAX_CHUNK,
+            window: 1 << 20,
+            transfers: 64,
+            releases: 16,
+            max_state: MAX_STATE as u32,
+            retry: Ticks(60_000),
+            min_backoff: Ticks(100),
+            max_backoff: Ticks(800),
+        }
+    }
+}
+
+/// What a node derives from its member list.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub struct View<P: Peer> {
+    /// The other participants, also those that drain.
+    #[serde(serialize_with = "as_set")]
+    pub others: Vec<P>,
+    /// The owner of each shard. Empty if no participant takes shards.
+    pub owners: Vec<P>,
+    /// Equal fingerprints mean equal participants and owners.
+    pub fingerprint: u64,
+    /// Whether this node gives all shards away. It then owns none.
+    pub is_draining: bool,
+    /// Whether it may start shards empty.
+    pub may_create: bool,
+}
+
+impl<P: Peer> View<P> {
+    /// The owner of a shard.
+    #[must_use]
+    pub fn owner(&self, shard: Shard) -> Option<P> {
+        self.owners.get(shard as usize).copied()
+    }
+
+    /// Whether there can be such a shard. Without a taker, the view does not show their number.
+    pub(super) fn admits(&self, shard: Shard) -> bool {
+        self.owner(shard).is_some() || self.owners.is_empty() && shard < MAX_SHARDS
+    }
+
+    pub(super) fn is_foreign(&self, me: P, shard: Shard) -> bool {
+        self.owner(shard).is_some_and(|it| it != me)
+    }
+}
+
+impl<P: Peer> Default for View<P> {
+    fn default() -> Self {
+        let (others, owners) = Default::default();
+        Self { others, owners, fingerprint: 0, is_draining: false, may_create: false }
+    }
+}
+
+/// The requests.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub enum Request<P: Peer> {
+    /// The member list has changed.
+    View(View<P>),
+    /// Answers [`Notice::Release`] with the state.
+    Released(Shard, Bytes),
+    /// Tries the shards again whose states were too large.
+    Retry,
+}
+
+/// The notices. One with a state holds its only copy.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+#[serde(bound = "")]
+pub enum Notice<P: Peer> {
+    /// Serve this shard.
+    Start(Shard, Origin),
+    /// A shard that this node serves has had a second holder, whose state this is.
+    Merge(Shard, Bytes),
+    /// Stop serving this shard, and answer with [`Request::Released`].
+    Release(Shard),
+    /// A released state exceeds [`Settings::max_state`]. Its shard starts here again.
+    TooLarge {
+        /// The shard.
+        shard: Shard,
+        /// The length of its state.
+        bytes: u64,
+    },
+    /// A state has arrived at its receiver.
+    Sent {
+        /// The shard.
+        shard: Shard,
+        /// The receiver.
+        to: P,
+        /// The length of the state.
+        bytes: u64,
+    },
+    /// This participant has recently held these shards: a hint for redirects.
+    HeldBy(P, Vec<Shard>),
+    /// The node has no shard, and none is on its way to it.
+    Drained,
+}
+
+/// Where the state of a shard comes from.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub enum Origin {
+    /// No participant has the shard: it is new, or was lost.
+    Empty,
+    /// From its previous holder.
+    Received(Bytes),
+    /// This node has released it, but not sent it.
+    Kept(Bytes),
+    /// This node has sent it to a receiver that failed, and that may have served it. So it may be outdated.
+    Returned(Bytes),
+}
+
+/// The timers.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub enum Timer {
+    /// Repeats what has no answer. An idle node does not arm it.
+    Repeat,
+    /// As [`Request::Retry`].
+    Retry,
+}

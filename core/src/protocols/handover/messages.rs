@@ -1,0 +1,141 @@
+//! The messages, and their wire format.
+
+use alloc::vec::Vec;
+use core::mem;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::{MAX_SHARDS, Shard};
+use crate::wire::{Malformed, Reader, Wire, Writer};
+
+/// The most bytes of a state in one message.
+pub(super) const MAX_CHUNK: u32 = 64 << 10;
+
+/// The messages. Each ends its frame.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub enum Message {
+    /// The sender holds these shards, and takes the receiver for their owner.
+    Offer(Vec<Shard>),
+    /// The sender agrees that it owns these.
+    Want(Vec<Shard>),
+    /// A part of a state.
+    Give(Chunk),
+    /// A state has arrived up to here.
+    Got(Position),
+    /// A state was sent up to here.
+    Poll(Position),
+    /// It has arrived only up to here.
+    Lack(Position),
+    /// Asks which of the sender's shards the receiver has.
+    Check {
+        /// The answer repeats it.
+        pass: Pass,
+        /// That of the sender's list. Only a node with the same one answers.
+        fingerprint: u64,
+    },
+    /// Answers a check.
+    Checked(Pass, Answer),
+}
+
+/// A place in a state that is being transferred.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub struct Position {
+    /// The shard.
+    pub shard: Shard,
+    /// Counts the transfers of the state's sender.
+    pub number: u64,
+    /// The bytes before it. The end of a state counts as one more, like the FIN of TCP.
+    pub offset: u32,
+}
+
+/// A part of a state.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub struct Chunk {
+    /// Where it begins.
+    pub start: Position,
+    /// Whether it ends the state.
+    pub is_last: bool,
+    /// Its content.
+    pub bytes: Bytes,
+}
+
+/// Identifies one round of a node's check.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub struct Pass {
+    /// Rises with each change of the node's list.
+    pub version: u64,
+    /// Counts the passes of that version.
+    pub number: u64,
+}
+
+/// The answer to a check.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+pub struct Answer {
+    /// That of the sender's list.
+    pub version: u64,
+    /// The asker's shards that the sender holds or sends, and all that it sends to the asker.
+    pub shards: Vec<Shard>,
+}
+
+impl Chunk {
+    /// How far it advances the offset.
+    pub(super) fn span(&self) -> u32 {
+        self.bytes.len() as u32 + u32::from(self.is_last)
+    }
+}
+
+impl Message {
+    /// Removes the bytes that end its encoding, so that they can be sent without a copy.
+    pub fn take_payload(&mut self) -> Bytes {
+        if let Self::Give(chunk) = self { mem::take(&mut chunk.bytes) } else { Bytes::new() }
+    }
+}
+
+const OFFER: u8 = 0;
+const WANT: u8 = 1;
+const GIVE: u8 = 2;
+const GOT: u8 = 3;
+const POLL: u8 = 4;
+const LACK: u8 = 5;
+const CHECK: u8 = 6;
+const CHECKED: u8 = 7;
+
+impl Wire for Message {
+    fn encode(&self, frame: &mut Writer<'_>) {
+        match self {
+            Self::Offer(shards) => frame.value(&(OFFER, shards)),
+            Self::Want(shards) => frame.value(&(WANT, shards)),
+            Self::Give(Chunk { start, is_last, bytes }) => {
+                frame.value(&(GIVE, start, is_last));
+                frame.tail(bytes);
+            }
+            Self::Got(end) => frame.value(&(GOT, end)),
+            Self::Poll(end) => frame.value(&(POLL, end)),
+            Self::Lack(end) => frame.value(&(LACK, end)),
+            Self::Check { pass, fingerprint } => frame.value(&(CHECK, pass, fingerprint)),
+            Self::Checked(pass, answer) => frame.value(&(CHECKED, pass, answer)),
+        }
+    }
+
+    fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
+        let shards = |frame: &mut Reader<'_>| frame.list(MAX_SHARDS as usize, Reader::value);
+        Ok(match frame.byte()? {
+            OFFER => Self::Offer(shards(frame)?),
+            WANT => Self::Want(shards(frame)?),
+            GIVE => {
+                let (start, is_last) = frame.value()?;
+                Self::Give(Chunk { start, is_last, bytes: frame.tail(MAX_CHUNK as usize)? })
+            }
+            GOT => Self::Got(frame.value()?),
+            POLL => Self::Poll(frame.value()?),
+            LACK => Self::Lack(frame.value()?),
+            CHECK => Self::Check { pass: frame.value()?, fingerprint: frame.value()? },
+            CHECKED => {
+                let (pass, version) = frame.value()?;
+                Self::Checked(pass, Answer { version, shards: shards(frame)? })
+            }
+            tag => return Err(Malformed::UnknownKind { tag }),
+        })
+    }
+}

@@ -1,0 +1,157 @@
+//! Carries states from one node to another, in chunks.
+//!
+//! ```text
+//! while less than a window is in flight: send(GIVE, the next chunk of the state that has least left)
+//! on GIVE: if it continues the latest transfer of its shard, append it; send(GOT, end)
+//! periodically, for each state with chunks in flight: send(POLL, their end)
+//! on POLL: send(GOT, end) if all have arrived, else send(LACK, end)
+//! on LACK: go back to that end
+//! ```
+//!
+//! The path retransmits and keeps the order, so a loss is rare here. A poll queues behind the chunks:
+//! however slow the link is, none is sent twice unless it was lost.
+
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use core::mem;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::{Chunk, Position, Settings, Shard};
+
+/// The unfinished transfers to one receiver.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Outbound(BTreeMap<Shard, Outgoing>);
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+struct Outgoing {
+    number: u64,
+    state: Bytes,
+    acknowledged: u32,
+    sent: u32,
+}
+
+/// The latest transfer of each shard from one sender.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Inbound(BTreeMap<Shard, Incoming>);
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+struct Incoming {
+    number: u64,
+    received: u32,
+    /// Empty once it is complete.
+    state: Vec<u8>,
+}
+
+impl Outgoing {
+    fn length(&self) -> u32 {
+        self.state.len() as u32
+    }
+}
+
+impl Outbound {
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(super) fn contains(&self, shard: Shard) -> bool {
+        self.0.contains_key(&shard)
+    }
+
+    /// The bytes of each state that are not acknowledged.
+    pub(super) fn remaining(&self) -> impl Iterator<Item = (Shard, usize)> {
+        self.0.iter().map(|(shard, it)| (*shard, (it.length() - it.acknowledged) as usize))
+    }
+
+    /// Whether a further state would have to wait.
+    pub(super) fn is_full(&self, settings: &Settings) -> bool {
+        self.0.len() >= settings.transfers as usize
+            || self.remaining().map(|it| it.1).sum::<usize>() >= settings.window as usize
+    }
+
+    /// How far each state with unacknowledged chunks was sent.
+    pub(super) fn in_flight(&self) -> impl Iterator<Item = Position> {
+        let open = self.0.iter().filter(|(_, it)| it.acknowledged < it.sent);
+        open.map(|(&shard, it)| Position { shard, number: it.number, offset: it.sent })
+    }
+
+    pub(super) fn push(&mut self, shard: Shard, number: u64, state: Bytes) {
+        self.0.insert(shard, Outgoing { number, state, acknowledged: 0, sent: 0 });
+    }
+
+    pub(super) fn next_chunk(&mut self, settings: &Settings) -> Option<Chunk> {
+        let in_flight: u32 = self.0.values().map(|it| it.sent - it.acknowledged).sum();
+        if in_flight + settings.chunk > settings.window {
+            return None;
+        }
+        let unsent = self.0.iter_mut().filter(|(_, it)| it.sent <= it.length());
+        let (&shard, it) = unsent.min_by_key(|(_, it)| it.length() - it.sent)?;
+        let end = it.length().min(it.sent + settings.chunk);
+        let chunk = Chunk {
+            start: Position { shard, number: it.number, offset: it.sent },
+            is_last: end == it.length(),
+            bytes: it.state.slice(it.sent as usize..end as usize),
+        };
+        it.sent += chunk.span();
+        Some(chunk)
+    }
+
+    /// Returns the length of the state, if this completes its transfer.
+    pub(super) fn acknowledge(&mut self, end: Position) -> Option<usize> {
+        let it = self.find(end)?;
+        if end.offset > it.length() {
+            return self.0.remove(&end.shard).map(|it| it.state.len());
+        }
+        (it.acknowledged, it.sent) = (it.acknowledged.max(end.offset), it.sent.max(end.offset));
+        None
+    }
+
+    /// This can undo acknowledgements: a receiver forgets the chunks of a sender that it takes for failed.
+    pub(super) fn rewind(&mut self, end: Position) {
+        if let Some(it) = self.find(end).filter(|it| end.offset < it.sent) {
+            (it.acknowledged, it.sent) = (end.offset, end.offset);
+        }
+    }
+
+    /// Ends the transfers of some shards, and returns their states.
+    pub(super) fn cancel(&mut self, which: impl Fn(Shard) -> bool) -> Vec<(Shard, Bytes)> {
+        self.0
+            .extract_if(.., |shard, _| which(*shard))
+            .map(|(shard, it)| (shard, it.state))
+            .collect()
+    }
+
+    fn find(&mut self, at: Position) -> Option<&mut Outgoing> {
+        self.0.get_mut(&at.shard).filter(|it| it.number == at.number)
+    }
+}
+
+impl Inbound {
+    /// How far the transfer of this position has arrived.
+    pub(super) fn end(&self, of: Position) -> Position {
+        let known = self.0.get(&of.shard).filter(|it| it.number == of.number);
+        Position { offset: known.map_or(0, |it| it.received), ..of }
+    }
+
+    /// If the chunk is the next one, returns its end, and the state that it completes.
+    pub(super) fn append(
+        &mut self,
+        chunk: &Chunk,
+        settings: &Settings,
+    ) -> Option<(Position, Option<Bytes>)> {
+        let Position { shard, number, offset } = chunk.start;
+        let it = self.0.entry(shard).or_default();
+        if number > it.number {
+            *it = Incoming { number, ..Incoming::default() };
+        }
+        let fits = u64::from(offset) + chunk.bytes.len() as u64 <= settings.max_state.into();
+        if number != it.number || offset != it.received || !fits {
+            return None;
+        }
+        it.state.extend_from_slice(&chunk.bytes);
+        it.received += chunk.span();
+        let state = chunk.is_last.then(|| mem::take(&mut it.state).into());
+        Some((Position { offset: it.received, ..chunk.start }, state))
+    }
+}
