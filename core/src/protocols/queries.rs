@@ -42,6 +42,10 @@ pub use crate::protocols::queries::settings::{
     Answer, MAX_ERROR, MAX_PAYLOAD, Notice, QueryId, Request, Settings, Timer,
 };
 
+/// Part of the wire format: an asker knows by this text that it can ask again.
+pub(crate) const BUSY: &str =
+    "the member has too many queries in progress, so its handler has not run";
+
 /// Queries; see the [module documentation](self).
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]

@@ -18,9 +18,13 @@
 //! let reply = replies.next().await.expect("one for each member");
 //! assert_eq!((reply.from.id(), reply.answer), (web.id(), Answer::Value("1.4.2".into())));
 //! assert_eq!(replies.next().await, None);
+//!
+//! assert_eq!(cluster.call(web.id(), "version", "").await?, "1.4.2");
 //! # Ok(())
 //! # }
 //! ```
+
+mod call;
 
 use std::error::Error;
 use std::sync::{Arc, Weak};
@@ -31,6 +35,7 @@ use bytes::Bytes;
 pub use rumormill_core::cluster::queries::*;
 use tokio::time::timeout;
 
+pub use self::call::PendingCall;
 use super::handlers::{Callback, Handler};
 use super::shared::{Shared, TIMEOUT};
 use super::stream::impl_stream;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use bytes::Bytes;
-use rumormill_tokio::cluster::queries::{Answer, PendingQuery};
+use rumormill_tokio::cluster::queries::{Answer, CallError, PendingQuery};
 use rumormill_tokio::cluster::{
     MAX_MESSAGE, MemoryNetwork, OverlayConfig, Recipients, SendError, ServiceError, tag,
 };
@@ -254,5 +254,61 @@ async fn a_restarted_seed_waits_to_be_found_before_it_counts_the_members_or_has_
             (Some("1".into()), 3, 3, 1)
         );
     }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_error_of_a_call_says_whether_the_handler_may_have_run() -> Result {
+    let [a, b, c] = cluster(&MemoryNetwork::new(21)).await?;
+    let failure = |result: std::result::Result<Bytes, CallError>| {
+        result.err().map(|it| (it.may_have_run(), it))
+    };
+    b.respond("echo", |query| async { Ok(query.payload) })?;
+    b.respond(
+        "fail",
+        |query| async move { Err::<Bytes, _>(str::from_utf8(&query.payload)?.into()) },
+    )?;
+    assert_eq!(a.call(b.id(), "echo", "1").await?, "1");
+    assert_eq!(a.call(b.address(), "echo", "2").await?, "2");
+    assert_eq!(b.call("n1", "echo", "3").await?, "3");
+    assert_eq!(
+        failure(a.call("n1", "fail", "no").await),
+        Some((true, CallError::Failed("no".into())))
+    );
+    assert_eq!(failure(a.call("n2", "echo", "").await), Some((false, CallError::NoHandler)));
+    assert_eq!(failure(a.call("n9", "echo", "").await), Some((false, CallError::Unreachable)));
+    assert!(matches!(failure(a.call("n1", "a b", "").await), Some((false, CallError::NotSent(_)))));
+
+    c.respond("hang", |_| std::future::pending::<std::result::Result<Bytes, _>>())?;
+    (0..1024).for_each(|_| drop(tokio::spawn(b.call("n2", "hang", "").into_future())));
+    until(|| c.metrics().queries_received == 1024).await;
+    assert_eq!(failure(a.call("n2", "hang", "").await), Some((false, CallError::Busy)));
+    let refused = answers(a.query("hang", "").to(Recipients::member("n2"))).await?;
+    let [Answer::Error(refusal)] = &refused[..] else { panic!("{refused:?}") };
+    let passed_on = failure(a.call("n1", "fail", refusal.clone()).await);
+    assert!(matches!(passed_on, Some((true, CallError::Failed(_)))), "{passed_on:?}");
+
+    b.abort().await;
+    assert_eq!(
+        failure(a.call("n1", "echo", "").timeout(secs(1)).await),
+        Some((true, CallError::NoReply))
+    );
+    until(|| a.member(b.id()).is_some_and(|member| !member.is_live())).await;
+    assert_eq!(failure(a.call(b.id(), "echo", "").await), Some((false, CallError::Unreachable)));
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_by_name_follows_a_restart() -> Result {
+    let network = MemoryNetwork::new(22);
+    let [a, old, _c] = cluster(&network).await?;
+    old.respond("life", |_| async { Ok("old") })?;
+    assert_eq!(a.call("n1", "life", "").await?, "old");
+    old.abort().await;
+    let builder = rumormill_tokio::cluster::Cluster::builder().network(&network);
+    let new = builder.name("n1").seed(a.address()).join().await?;
+    new.respond("life", |_| async { Ok("new") })?;
+    until(|| a.member(new.id()).is_some_and(|member| member.name() == "n1")).await;
+    assert_eq!(a.call("n1", "life", "").timeout(secs(20)).await?, "new");
     Ok(())
 }

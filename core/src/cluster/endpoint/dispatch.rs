@@ -139,11 +139,11 @@ impl Endpoint {
     }
 
     pub(super) fn request(&mut self, request: Request) {
-        self.call(request, |_| None::<()>);
+        self.request_for(request, |_| None::<()>);
     }
 
     /// Passes a request to the machine. Returns the reply that `pick` finds among its notices.
-    pub(super) fn call<T>(
+    pub(super) fn request_for<T>(
         &mut self,
         request: Request,
         pick: impl Fn(&Notice) -> Option<T>,

@@ -11,7 +11,7 @@ use super::Endpoint;
 use crate::SocketPeer;
 use crate::cluster::confirm::check_list;
 use crate::cluster::gauges::CollectionId;
-use crate::cluster::queries::{Query, QueryId, Reply, RequestId};
+use crate::cluster::queries::{CallError, Callee, Query, QueryId, Reply, RequestId};
 use crate::cluster::services::search;
 use crate::cluster::topics::{Delivery, Overflow, PublicationId, SubscriptionId};
 #[cfg(doc)]
@@ -121,14 +121,14 @@ impl Endpoint {
     ) -> Result<SearchId, Failure> {
         let (services, cx) = &mut self.at(now);
         let (id, request) = services.search.start(cx, query.into(), mode)?;
-        self.call(request, search::failure).map_or(Ok(id), Err)
+        self.request_for(request, search::failure).map_or(Ok(id), Err)
     }
 
     /// Answers an [`Event::SearchRequest`]; one without results needs no answer. Returns how many
     /// results were left out because they are too many, too long or too late.
     pub fn answer_search(&mut self, now: Duration, id: Id<SocketPeer>, results: Vec<Bytes>) -> u32 {
         self.view.advance(now);
-        self.call(Request::matches(id, results), search::left_out).unwrap_or_default()
+        self.request_for(Request::matches(id, results), search::left_out).unwrap_or_default()
     }
 
     /// Subscribes to the topics that match a [pattern](crate::subject). This includes the messages
@@ -310,6 +310,25 @@ impl Endpoint {
     ) -> Result<QueryId, ServiceError> {
         let (services, cx) = &mut self.at(now);
         services.queries.ask(cx, name, payload.into(), to, timeout)
+    }
+
+    /// Asks one member to run its handler of this name, at a cost that does not grow with the cluster.
+    /// It is a [query](Self::query) with one reply; see [`Reply::into_result`].
+    ///
+    /// # Errors
+    /// If nothing was sent. After a [transient](CallError::is_transient) error, try again when the
+    /// node has handled a datagram or a timeout.
+    pub fn call(
+        &mut self,
+        now: Duration,
+        to: &Callee,
+        name: &str,
+        payload: impl Into<Bytes>,
+        timeout: Duration,
+    ) -> Result<QueryId, CallError> {
+        let (services, cx) = &mut self.at(now);
+        let to = services.queries.resolve(cx.standing, to)?;
+        services.queries.call(cx, to, name, payload.into(), timeout)
     }
 
     /// A query of this node that had no unread reply, and has one now.

@@ -125,14 +125,19 @@ pub(super) fn check_listed(standing: Standing<'_>) -> Result<(), ServiceError> {
     if is_unlisted && !standing.is_unjoined() { Err(ServiceError::Unlisted) } else { Ok(()) }
 }
 
+/// Whether the node can expect answers from its members.
+pub(super) fn check_askable(standing: Standing<'_>) -> Result<(), ServiceError> {
+    check_usable(standing)?;
+    check_joined(standing)?;
+    check_listed(standing)
+}
+
 /// The members that a query or a collection addresses.
 pub(super) fn addressees(
     standing: Standing<'_>,
     to: &Recipients,
 ) -> Result<Vec<Member>, ServiceError> {
-    check_usable(standing)?;
-    check_joined(standing)?;
-    check_listed(standing)?;
+    check_askable(standing)?;
     let members: Vec<_> = to.among(standing, &standing.view.members()).cloned().collect();
     if to.is_one_member() && standing.is_ambiguous(&members) {
         return Err(ServiceError::AmbiguousName);

@@ -25,6 +25,8 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+mod call;
+
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -33,14 +35,16 @@ use core::time::Duration;
 
 use bytes::Bytes;
 
+pub use self::call::{CallError, Callee};
+use self::call::{LEAVING, failure};
 use super::Service;
-use super::error::{ServiceError, addressees, check_usable};
+use super::error::{ServiceError, addressees, check_askable, check_usable};
 use super::hosted::Hosted;
 use crate::cluster::config::{TICK, ticks};
 use crate::cluster::context::Cx;
 use crate::cluster::lifecycle::Standing;
 use crate::cluster::view::View;
-use crate::cluster::{Capability, Config, Member, Recipients};
+use crate::cluster::{Capability, Config, Member, Recipients, SendError};
 pub use crate::protocols::queries::{Answer, QueryId};
 use crate::protocols::queries::{MAX_PAYLOAD, Message, Notice, Queries, Request};
 use crate::rumor::PayloadTooLong;
@@ -48,8 +52,6 @@ use crate::subject::Subject;
 use crate::transport::frame::Frame;
 use crate::transport::path::Class;
 use crate::{Change, Event, SocketPeer};
-
-const LEAVING: &str = "the member is leaving, so its handler has not run";
 
 /// A query that a handler of this node has to answer.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -90,6 +92,8 @@ pub(crate) struct Querying {
     pub(crate) received: VecDeque<Query>,
     /// Until when the latest answer may have to be sent again. A node that leaves waits for that.
     answers_until: Duration,
+    /// The names that were called since a member last changed.
+    resolved: BTreeMap<String, SocketPeer>,
 }
 
 impl Querying {
@@ -101,6 +105,7 @@ impl Querying {
             readable,
             received,
             answers_until: Duration::ZERO,
+            resolved: BTreeMap::new(),
         }
     }
 
@@ -112,13 +117,64 @@ impl Querying {
         to: &Recipients,
         timeout: Duration,
     ) -> Result<QueryId, ServiceError> {
-        let name = Subject::new(name)?;
-        PayloadTooLong::check(&payload, MAX_PAYLOAD as u32)?;
+        let name = validate(name, &payload)?;
         let addressees = addressees(cx.standing, to)?;
         cx.report_lacking(addressees.iter().map(Member::id), Capability::Queries);
         let can_answer = |id: &_| cx.view.is_live(*id) && !cx.view.lacks(*id, Capability::Queries);
         let (members, failed) = addressees.iter().map(Member::id).partition(can_answer);
         let request = Request::Ask { name, payload, members, failed, timeout: ticks(timeout) };
+        self.open(cx, request, timeout)
+    }
+
+    pub(crate) fn call(
+        &mut self,
+        cx: &mut Cx<'_>,
+        to: SocketPeer,
+        name: &str,
+        payload: Bytes,
+        timeout: Duration,
+    ) -> Result<QueryId, CallError> {
+        let name = validate(name, &payload)?;
+        check_askable(cx.standing)?;
+        if !cx.view.is_live(to) {
+            return Err(CallError::Unreachable);
+        }
+        if cx.view.lacks(to, Capability::Queries) {
+            return Err(CallError::NoHandler);
+        }
+        let (members, failed) = ([to].into(), Vec::new());
+        let request = Request::Ask { name, payload, members, failed, timeout: ticks(timeout) };
+        Ok(self.open(cx, request, timeout)?)
+    }
+
+    pub(crate) fn resolve(
+        &mut self,
+        standing: Standing<'_>,
+        callee: &Callee,
+    ) -> Result<SocketPeer, CallError> {
+        let name = match callee {
+            Callee::Id(id) => return Ok(*id),
+            Callee::Name(name) => name,
+        };
+        if let Some(id) = self.resolved.get(name) {
+            return Ok(*id);
+        }
+        match addressees(standing, &Recipients::live().with_member(name)).as_deref() {
+            // An empty name matches the members without one.
+            _ if name.is_empty() => Err(CallError::Unreachable),
+            Ok([member]) => Ok(*self.resolved.entry(name.clone()).or_insert(member.id())),
+            Ok(_) => Err(ServiceError::AmbiguousName.into()),
+            Err(ServiceError::Members(SendError::NoRecipients)) => Err(CallError::Unreachable),
+            Err(why) => Err(CallError::NotSent(*why)),
+        }
+    }
+
+    fn open(
+        &mut self,
+        cx: &mut Cx<'_>,
+        request: Request<SocketPeer>,
+        timeout: Duration,
+    ) -> Result<QueryId, ServiceError> {
         let Some(Notice::Opened(id)) = self.request(cx, request) else {
             return Err(ServiceError::Blocked);
         };
@@ -172,7 +228,7 @@ impl Querying {
         self.answers_until = cx.now + cx.view.config.gossip_interval;
         self.request(
             cx,
-            Request::Answer { to, id, answer: result.map_or_else(Answer::Error, Answer::Value) },
+            Request::Answer { to, id, answer: result.map_or_else(failure, Answer::Value) },
         );
     }
 
@@ -234,6 +290,7 @@ impl Service for Querying {
     }
 
     fn on_member(&mut self, cx: &mut Cx<'_>, id: SocketPeer) {
+        self.resolved.clear();
         if !cx.view.is_live(id) {
             self.hosted.on_neighbor(cx, Change::Down(id));
             self.drain(cx);
@@ -257,6 +314,12 @@ impl Service for Querying {
     fn close(&mut self, cx: &mut Cx<'_>, _: bool) {
         self.expire(cx, Duration::MAX);
     }
+}
+
+fn validate(name: &str, payload: &Bytes) -> Result<Subject, ServiceError> {
+    let name = Subject::new(name)?;
+    PayloadTooLong::check(payload, MAX_PAYLOAD as u32)?;
+    Ok(name)
 }
 
 fn send(cx: &mut Cx<'_>, to: &[SocketPeer], mut message: Message) {

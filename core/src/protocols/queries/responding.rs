@@ -6,11 +6,10 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::protocols::queries::{Answer, Message, Notice, Queries, QueryId, Timer};
+use crate::protocols::queries::{Answer, BUSY, Message, Notice, Queries, QueryId, Timer};
 use crate::subject::Subject;
 use crate::{Context, Peer, Ticks};
 
-const BUSY: &str = "the member has too many queries in progress, so its handler has not run";
 const NO_MEMORY: &str = "the handler has run, but the member holds too many long replies";
 
 /// The queries of one member.

@@ -165,8 +165,8 @@ impl World<'_> {
         if pid % 4 == 2 { Err(format!("{pid} {index}")) } else { Ok(value) }
     }
 
-    fn judge_reply(&mut self, index: usize, Reply { from, answer, .. }: &Reply) -> Verdict {
-        let from = self.pid(from.id())?;
+    fn judge_reply(&mut self, index: usize, reply: &Reply) -> Verdict {
+        let (from, answer) = (self.pid(reply.from.id())?, &reply.answer);
         let (asked, name) = (&self.queries.asked[index], &self.processes[from].name);
         let (has_run, result) = (asked.handled.contains(&from), self.result(from, index));
         let is_tiny = self.scenario.config.limits.shrink_services > 0;
@@ -189,7 +189,8 @@ impl World<'_> {
         };
         let shown =
             if let Answer::Value(_) = answer { "a value".into() } else { format!("{answer:?}") };
-        ensure!(is_true, Queries, "query {index} wrongly yields {shown} for {name}");
+        let is_denied = has_run && reply.clone().into_result().is_err_and(|it| !it.may_have_run());
+        ensure!(is_true && !is_denied, Queries, "query {index} wrongly yields {shown} for {name}");
         ensure!(
             self.queries.asked[index].replied.insert(from),
             Queries,

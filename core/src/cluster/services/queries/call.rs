@@ -1,0 +1,124 @@
+//! A call: a query to one member, with one result.
+
+use alloc::format;
+use alloc::string::{String, ToString};
+use core::net::SocketAddr;
+
+use bytes::Bytes;
+
+use super::{Answer, Reply};
+use crate::SocketPeer;
+use crate::cluster::{Member, ServiceError};
+use crate::protocols::queries::BUSY;
+
+/// Part of the wire format, like [`BUSY`].
+pub(super) const LEAVING: &str = "the member is leaving, so its handler has not run";
+
+/// The member that a call goes to. It converts from a [`Member`], an identity, an address and a string.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub enum Callee {
+    /// This very process. After a restart, it is [unreachable](CallError::Unreachable).
+    Id(SocketPeer),
+    /// The process that has this name or address at the time of the call.
+    Name(String),
+}
+
+/// Why a call to a member has no value. Repeating it is safe unless it [may have run](Self::may_have_run).
+#[derive(Clone, PartialEq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum CallError {
+    /// This node has refused the call.
+    #[error(transparent)]
+    NotSent(#[from] ServiceError),
+    /// The member is not on the list, has failed or has left.
+    #[error("the member is unknown, has failed or has left, so nothing was sent")]
+    Unreachable,
+    /// The member has no handler of that name.
+    #[error("the member has no handler of this name")]
+    NoHandler,
+    /// The member has too many queries in progress.
+    #[error("the member is overloaded and has refused the call; try again later")]
+    Busy,
+    /// The member is leaving the cluster.
+    #[error("the member is leaving and has refused the call; call another")]
+    Leaving,
+    /// The handler has failed, or its reply could not be sent. The text comes from the network.
+    #[error("the handler has failed: {0}")]
+    Failed(String),
+    /// The timeout has passed, or one of the two nodes has stopped meanwhile.
+    #[error("the member has not replied in time, or has failed or left; the handler may have run")]
+    NoReply,
+}
+
+impl CallError {
+    /// Returns `false` if the handler has not run for this call, and never will.
+    #[must_use]
+    pub fn may_have_run(&self) -> bool {
+        matches!(self, Self::Failed(_) | Self::NoReply)
+    }
+
+    /// Whether this node has refused the call for a [transient](ServiceError::is_transient) reason.
+    #[must_use]
+    pub fn is_transient(&self) -> bool {
+        matches!(self, Self::NotSent(why) if why.is_transient())
+    }
+}
+
+impl Reply {
+    /// Returns the value of the handler.
+    ///
+    /// # Errors
+    /// For every other answer.
+    pub fn into_result(self) -> Result<Bytes, CallError> {
+        match self.answer {
+            Answer::Value(value) => Ok(value),
+            Answer::Error(text) => Err(refusal(&text).unwrap_or(CallError::Failed(text))),
+            Answer::NoHandler => Err(CallError::NoHandler),
+            Answer::Silent => Err(CallError::NoReply),
+        }
+    }
+}
+
+fn refusal(text: &str) -> Option<CallError> {
+    match text {
+        BUSY => Some(CallError::Busy),
+        LEAVING => Some(CallError::Leaving),
+        _ => None,
+    }
+}
+
+/// The answer of a handler that has failed. If it passes on another member's refusal, it has still run.
+pub(super) fn failure(text: String) -> Answer {
+    Answer::Error(if refusal(&text).is_some() { format!("another member: {text}") } else { text })
+}
+
+impl From<SocketPeer> for Callee {
+    fn from(id: SocketPeer) -> Self {
+        Self::Id(id)
+    }
+}
+
+impl From<&Member> for Callee {
+    fn from(member: &Member) -> Self {
+        Self::Id(member.id())
+    }
+}
+
+impl From<SocketAddr> for Callee {
+    fn from(address: SocketAddr) -> Self {
+        Self::Name(address.to_string())
+    }
+}
+
+impl From<String> for Callee {
+    fn from(name: String) -> Self {
+        Self::Name(name)
+    }
+}
+
+impl From<&str> for Callee {
+    fn from(name: &str) -> Self {
+        Self::Name(name.into())
+    }
+}

@@ -1,0 +1,61 @@
+//! A call: a query to one member, with one result.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use super::{CallError, Callee, Replies};
+use crate::cluster::Cluster;
+use crate::cluster::shared::TIMEOUT;
+use crate::cluster::waiters::BoxFuture;
+
+/// A call; see [`Cluster::call`]. Await it for the handler's value. If it is dropped meanwhile, the handler may still run.
+#[derive(Debug)]
+#[must_use = "nothing is sent unless this is awaited"]
+pub struct PendingCall {
+    cluster: Cluster,
+    to: Callee,
+    name: String,
+    payload: Bytes,
+    timeout: Duration,
+}
+
+impl Cluster {
+    /// Asks one member to run its [handler](Self::respond) of this name on a payload of up to 1 MiB.
+    ///
+    /// The handler runs at most once. An error says whether it [may have run](CallError::may_have_run).
+    pub fn call(
+        &self,
+        to: impl Into<Callee>,
+        name: impl Into<String>,
+        payload: impl Into<Bytes>,
+    ) -> PendingCall {
+        let (to, name, payload) = (to.into(), name.into(), payload.into());
+        PendingCall { cluster: self.clone(), to, name, payload, timeout: TIMEOUT }
+    }
+}
+
+impl PendingCall {
+    /// Limits the whole time: for the join, for the handler, and for the reply. Default: ten seconds.
+    pub fn timeout(self, timeout: Duration) -> Self {
+        Self { timeout, ..self }
+    }
+}
+
+impl IntoFuture for PendingCall {
+    type Output = Result<Bytes, CallError>;
+    type IntoFuture = BoxFuture<Self::Output>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(async move {
+            let Self { cluster: Cluster { shared, .. }, to, name, payload, timeout } = &self;
+            let calling =
+                shared.retry_within(*timeout, CallError::is_transient, |state, now, left| {
+                    state.endpoint.call(now, to, name, payload.clone(), left)
+                });
+            let mut replies = Replies { id: calling.await?, shared: Arc::clone(shared) };
+            replies.next().await.ok_or(CallError::NoReply)?.into_result()
+        })
+    }
+}
