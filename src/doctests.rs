@@ -13,6 +13,7 @@ pages! {
     Map: "docs/map.md",
     Services: "docs/services.md",
     Writing: "docs/writing.md",
+    Durable: "docs/durable.md",
     Checking: "docs/checking.md",
     Stress: "docs/stress.md",
     Simulating: "docs/simulating.md",

@@ -10,7 +10,7 @@ use crate::{Peer, Protocol};
 /// A protocol that answers calls. A call is a request, and its answer is a notice with the same [`CallId`].
 ///
 /// A [host](crate::cluster::hosting) passes each answer to its caller, and never to the readers of notices. It drops
-/// an answer for which nobody waits. The protocol does not learn that a caller has given up.
+/// one that comes too late. The protocol does not learn that a caller has given up.
 pub trait Callable<P: Peer>: Protocol<P> {
     /// What a caller asks for.
     type Operation: Clone + Eq + Hash + Debug + Send + Sync + 'static;
@@ -27,6 +27,6 @@ pub trait Callable<P: Peer>: Protocol<P> {
 /// Identifies a call among those of one run of a node.
 ///
 /// A host counts up from a 63-bit hash of its address and epoch. So the answer to a call of another node, or to one
-/// from before a restart, finds no caller.
+/// from before a restart, finds no caller, and stays a notice.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct CallId(pub u64);

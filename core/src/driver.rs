@@ -64,6 +64,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Driver<X> {
         secret: &[u8; 32],
         now: Duration,
     ) -> Result<Self, DriverError> {
+        const { assert!(!X::IS_DURABLE, "the low-level driver has no storage; host the protocol") };
         let datagrams = Datagrams::new(config, node.me(), secret)?;
         let mut driver = Self { node, host: Host::new(config.tick, config.rng_seed), datagrams };
         driver.host.record(config.recording.as_ref(), &driver.node);

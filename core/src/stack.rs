@@ -253,6 +253,8 @@ macro_rules! stack {
             type Request = Request<$P>;
             type Notice = $Notice;
 
+            const IS_DURABLE: bool = $(<$Layer as $crate::Protocol<$P>>::IS_DURABLE)||+;
+
             fn on_start(&mut self, context: &mut $crate::Context<'_, $P, Self>) {
                 let pending = &mut $crate::Pending::new();
                 $($crate::stack!(

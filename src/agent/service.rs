@@ -148,6 +148,7 @@ impl Service {
                     | NotReady::SeedNotJoined
                     | NotReady::AddressLost(_)
                     | NotReady::Founding
+                    | NotReady::StoreFailed
             )
         });
         let forward_secrecy =

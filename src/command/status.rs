@@ -20,7 +20,7 @@ use super::numbers::{bytes, count, counted};
 use super::output::{Output, printable};
 use super::signals::exit_on_signal;
 
-/// Print the status of a local node; exits with 1 if it does not reach its cluster, or a hosted protocol has panicked
+/// Print the status of a local node; exits with 1 if it does not reach its cluster, or a hosted protocol has failed
 #[derive(Args)]
 pub(crate) struct Arguments {
     #[command(flatten)]
@@ -83,7 +83,11 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     };
     let shown = Shown::deserialize(&status)?;
     if !arguments.json {
-        let state = if shown.ready { "ready" } else { "not connected" };
+        let state = match shown.ready {
+            true => "ready",
+            false if shown.protocols.values().any(|it| it.store_error.is_some()) => "not ready",
+            false => "not connected",
+        };
         let since = duration(now().saturating_sub(shown.started));
         let (address, cluster) = (node.node, &shown.cluster);
         let secrecy = match shown.encrypted {
@@ -132,7 +136,8 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
         }
     }
     output.document(&status)?;
-    Ok(Outcome::of(shown.ready && shown.protocols.values().all(|it| it.panic.is_none())))
+    let works = |it: &Protocol| it.panic.is_none() && it.store_error.is_none();
+    Ok(Outcome::of(shown.ready && shown.protocols.values().all(works)))
 }
 
 fn members(members: &[Member]) -> String {
@@ -257,13 +262,18 @@ fn services(counts: &Services, gauges: &BTreeMap<String, f64>) -> Vec<String> {
 
 fn protocol(protocol: &Protocol) -> String {
     let traffic = protocol.traffic;
-    let state = match &protocol.panic {
-        Some(message) => format!("stopped by a panic: {}", printable(message)),
-        None => if protocol.running { "running" } else { "not running" }.into(),
+    let state = match (&protocol.panic, &protocol.store_error) {
+        (Some(message), _) => format!("stopped by a panic: {}", printable(message)),
+        (None, Some(why)) => {
+            let state = if protocol.running { "paused" } else { "stopped" };
+            format!("{state}, since its state cannot be stored: {}", printable(why))
+        }
+        (None, None) => if protocol.running { "running" } else { "not running" }.into(),
     };
     let [sent, received] = [traffic.sent, traffic.received].map(count);
     let [out, in_] = [traffic.sent_bytes, traffic.received_bytes].map(bytes);
     let mut text = format!("{state}; {sent} sent ({out}), {received} received ({in_})");
+    text.extend(protocol.stored_bytes.map(|it| format!(", {} stored", bytes(it))));
     let dropped =
         protocol.dropped().into_iter().chain([("unread notices", traffic.dropped_notices)]);
     for (reason, number) in dropped.filter(|(_, number)| *number > 0) {

@@ -8,7 +8,8 @@ use core::time::Duration;
 use sha2::{Digest, Sha256};
 
 use super::config::TICK;
-use super::hosting::{Guard, ProtocolError, Registry};
+use super::hosting::record::Codec;
+use super::hosting::{Guard, ProtocolError, Registry, Storage};
 use super::lifecycle::{Lifecycle, StoredMembers};
 use super::map::{Replication, Snapshot};
 use super::roll_call::RollCall;
@@ -23,7 +24,7 @@ use crate::protocols::lifecycle::Trust;
 use crate::trace::Title;
 use crate::transport::Transport;
 use crate::wire::{Label, Wire};
-use crate::{Bias, Peer, Protocol, SocketPeer};
+use crate::{Bias, Durable, Peer, Protocol, SocketPeer};
 
 /// What an [`Endpoint`] needs besides its [`Config`]; see [`Endpoint::builder`].
 #[derive(Clone, Debug, Default)]
@@ -122,12 +123,52 @@ impl EndpointBuilder {
 
     /// [Hosts](super::hosting) a protocol, which starts in this state. Its neighbours are the live members that
     /// host one with the same name and version. Change the version whenever its messages change.
-    pub fn protocol<X>(mut self, name: &str, version: u32, protocol: X) -> Self
+    pub fn protocol<X>(self, name: &str, version: u32, protocol: X) -> Self
     where
         X: Protocol<SocketPeer, Message: Wire>,
     {
-        self.protocols.add(name, version, protocol);
+        self.protocol_with(name, version, protocol, None)
+    }
+
+    /// As [`protocol`](Self::protocol), for one that recovers from the [storage](Self::protocol_storage). Its record
+    /// belongs to its name, whatever the version.
+    pub fn durable_protocol<X>(self, name: &str, version: u32, protocol: X) -> Self
+    where
+        X: Durable<SocketPeer, Message: Wire>,
+    {
+        self.protocol_with(name, version, protocol, Some(Codec::of::<SocketPeer>()))
+    }
+
+    /// Shared with the stress test; not part of the public API.
+    #[doc(hidden)]
+    pub fn protocol_with<X>(
+        mut self,
+        name: &str,
+        version: u32,
+        protocol: X,
+        codec: Option<Codec<X>>,
+    ) -> Self
+    where
+        X: Protocol<SocketPeer, Message: Wire>,
+    {
+        self.protocols.add(name, version, protocol, codec);
         self
+    }
+
+    /// Provides the latest record of each name that [`Endpoint::poll_protocol_commit`] has yielded; none for a new node.
+    pub fn protocol_storage(
+        mut self,
+        records: impl IntoIterator<Item = (String, Vec<u8>)>,
+    ) -> Self {
+        self.protocols.storage = Some(Storage::new(records.into_iter().collect()));
+        self
+    }
+
+    /// Shared with the tokio adapter; not part of the public API.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn needs_protocol_storage(&self) -> bool {
+        self.protocols.needs_storage
     }
 
     /// Shared with the tokio adapter; not part of the public API.

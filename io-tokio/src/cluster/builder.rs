@@ -10,7 +10,7 @@ use rumormill_core::cluster::{Config, EndpointBuilder, NotReady, Preset, StartEr
 use rumormill_core::endpoint::Mismatch;
 use rumormill_core::unstable::lifecycle;
 use rumormill_core::wire::Wire;
-use rumormill_core::{Bias, Protocol, SocketPeer};
+use rumormill_core::{Bias, Durable, Protocol, SocketPeer};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -221,8 +221,8 @@ impl ClusterBuilder {
         Self { store_keys: Some(Arc::new(move |keys| Box::pin(store(keys)))), ..self }
     }
 
-    /// Stores the [map](Cluster::map) and the members in this directory, which is created if necessary. Only one node can
-    /// use it at a time.
+    /// Stores the [map](Cluster::map), the members and [durable protocols](Self::durable_protocol) in this directory, which
+    /// is created if necessary. Only one node can use it at a time.
     ///
     /// After a restart the node joins through the members that it remembers, so it needs no seed. Until they are
     /// [back](Cluster::absent_members), it confirms nothing for "all members". Give it a fixed address, or a name, so that
@@ -277,6 +277,17 @@ impl ClusterBuilder {
         X: Protocol<SocketPeer, Message: Wire>,
     {
         Self { endpoint: self.endpoint.protocol(name, version, protocol), ..self }
+    }
+
+    /// As [`protocol`](Self::protocol), for one that keeps its state in the [data directory](Self::data_dir). Without
+    /// that, the node does not start. The state belongs to the name, whatever the version.
+    ///
+    /// Never restore or copy such a directory: the node would break the promises that it has made since.
+    pub fn durable_protocol<X>(self, name: &str, version: u32, protocol: X) -> Self
+    where
+        X: Durable<SocketPeer, Message: Wire>,
+    {
+        Self { endpoint: self.endpoint.durable_protocol(name, version, protocol), ..self }
     }
 
     /// Runs on an in-memory network instead of a socket.
@@ -426,8 +437,8 @@ impl ClusterBuilder {
 
         let mut data = None;
         if let Some(directory) = self.data_dir.clone() {
-            let (store, snapshot) = Store::open(directory, &self.network).await?;
-            (endpoint, data) = (endpoint.storage(snapshot), Some(store));
+            let (store, loaded) = Store::open(directory, endpoint, &self.network).await?;
+            (endpoint, data) = (loaded, Some(store));
         }
 
         let (mut resolver, advertise) = (self.resolver()?, self.parsed_advertise()?);

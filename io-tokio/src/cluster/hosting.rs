@@ -26,6 +26,8 @@
 //! # }
 //! ```
 
+mod call;
+
 use std::fmt;
 use std::marker::PhantomData;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -34,7 +36,9 @@ use std::task::{Poll, Waker};
 
 pub use rumormill_core::cluster::hosting::*;
 use rumormill_core::{Protocol, SocketPeer};
+use tokio::sync::Mutex;
 
+pub use self::call::ProtocolCall;
 use super::shared::Shared;
 use super::stream::impl_stream;
 use super::{Cluster, Endpoint};
@@ -46,6 +50,8 @@ const CHECKED: &str = "the name and the type were checked, and do not change";
 pub struct ProtocolHandle<X> {
     cluster: Cluster,
     name: Arc<str>,
+    /// Calls wait for capacity in FIFO order, so that a caller that has just been answered starves no other.
+    turn: Arc<Mutex<()>>,
     protocol: PhantomData<fn() -> X>,
 }
 
@@ -70,7 +76,8 @@ impl Cluster {
         name: &str,
     ) -> Result<ProtocolHandle<X>, ProtocolError> {
         self.shared.lock().endpoint.protocol::<X>(name)?;
-        Ok(ProtocolHandle { cluster: self.clone(), name: name.into(), protocol: PhantomData })
+        let turn = Arc::clone(self.shared.lock().waiters.turns.entry(name.into()).or_default());
+        Ok(ProtocolHandle { cluster: self.clone(), name: name.into(), turn, protocol: PhantomData })
     }
 
     /// The members and the traffic of each hosted protocol.
@@ -87,18 +94,25 @@ impl Cluster {
 
 impl<X: Protocol<SocketPeer>> ProtocolHandle<X> {
     /// Waits until the protocol has started and has capacity, and lets it handle a request. If the future is dropped
-    /// before, the request was not made.
+    /// before, the request was not made. If the protocol is [durable](rumormill_core::Durable), it then waits until
+    /// that step is stored.
     ///
     /// # Errors
-    /// If the protocol has panicked, in this step or before, or the node has left.
+    /// If the protocol has stopped, in this step or before, or the node has left.
     pub async fn request(&self, request: X::Request) -> Result<(), ProtocolError> {
-        let retrying = self.cluster.shared.retry(ProtocolError::is_transient, |state, now| {
-            state.endpoint.protocol_request::<X>(now, &self.name, &request)
+        let (shared, name) = (&self.cluster.shared, &self.name);
+        let retrying = shared.retry(ProtocolError::is_transient, |state, now| {
+            state.endpoint.protocol_request::<X>(now, name, &request)?;
+            if X::IS_DURABLE { state.endpoint.durable_steps(name).map(Some) } else { Ok(None) }
         });
-        retrying.await
+        let Some(steps) = retrying.await? else { return Ok(()) };
+        let storing = shared.wait(|state, _| {
+            state.endpoint.has_stored_steps(name, steps).map(|it| it.then_some(())).transpose()
+        });
+        storing.await
     }
 
-    /// Reads the state between two steps, or as a panic has left it.
+    /// Reads the state between two steps, or as a panic has left it. It may not be stored yet.
     ///
     /// The node is locked meanwhile, so `read` should be brief.
     ///
@@ -135,7 +149,7 @@ impl<T> Notices<T> {
         let mut state = self.shared.lock();
         match (self.poll)(&mut state.endpoint, &self.key.0) {
             Ok(None) if !state.is_closed() => state.waiters.notices.wait(self.key.clone(), waker),
-            Err(ProtocolError::Panicked(_)) => Poll::Ready(None),
+            Err(ProtocolError::Panicked(_) | ProtocolError::Unstorable(_)) => Poll::Ready(None),
             result => Poll::Ready(result.transpose()),
         }
     }

@@ -12,6 +12,7 @@ use std::time::Duration;
 use std::{mem, ptr};
 
 use rumormill_core::SocketPeer;
+use rumormill_core::cluster::hosting::ProtocolCommit;
 use rumormill_core::cluster::{Endpoint, Event, Requirement};
 use rumormill_core::protocols::key_rotation::OperationId;
 use tokio::sync::{self, Notify, watch};
@@ -68,6 +69,8 @@ pub(super) struct State {
     pub(super) key_operations: BTreeMap<OperationId, Option<Event>>,
     pub(super) catalogue_metrics: QueryCounters,
     pub(super) seeds: Seeds,
+    /// On its way from the task to the store.
+    pub(super) protocol_commit: Option<ProtocolCommit>,
 }
 
 #[derive(Default)]
@@ -109,6 +112,7 @@ impl Shared {
                 key_operations: BTreeMap::new(),
                 catalogue_metrics: QueryCounters::default(),
                 seeds: Seeds::default(),
+                protocol_commit: None,
             }),
             subscribers: Mutex::default(),
             turn: sync::Mutex::default(),

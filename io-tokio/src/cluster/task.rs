@@ -105,6 +105,9 @@ impl Task {
         let (mut state, has_more) = self.receive(shared, state, now);
         shared.latest_turn.store(now.as_millis() as u64, Relaxed);
         state.endpoint.handle_timeout(now);
+        if let Some(commit) = state.endpoint.poll_protocol_commit() {
+            state.protocol_commit = Some(commit);
+        }
         let State { endpoint, handlers, .. } = &mut *state;
         self.queries.extend(iter::from_fn(|| poll_query(handlers, endpoint, now)));
         let mut state = self.transmit(shared, state);

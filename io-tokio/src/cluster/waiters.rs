@@ -6,14 +6,14 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Poll, Waker};
 
-use rumormill_core::SocketPeer;
 use rumormill_core::cluster::gauges::{CollectionId, Stats};
 use rumormill_core::cluster::map::{WatchId, WriteId};
 use rumormill_core::cluster::queries::QueryId;
 use rumormill_core::cluster::topics::{PublicationId, SubscriptionId};
 use rumormill_core::cluster::{Endpoint, Event, Hit, Outcome, SearchId};
 use rumormill_core::reach::{Millionths, Reach};
-use tokio::sync::{mpsc, oneshot, watch};
+use rumormill_core::{CallId, SocketPeer};
+use tokio::sync::{Mutex, mpsc, oneshot, watch};
 
 use crate::sent::Reporter;
 
@@ -41,6 +41,9 @@ pub(super) struct Waiters {
     pub(super) collections: Calls<CollectionId, Stats>,
     /// By the name of the protocol, and the number of the stream.
     pub(super) notices: Streams<(Arc<str>, u64)>,
+    pub(super) answers: Streams<(Arc<str>, CallId)>,
+    /// The queue of the calls to each protocol.
+    pub(super) turns: BTreeMap<String, Arc<Mutex<()>>>,
     numbered: u64,
 }
 
@@ -105,6 +108,9 @@ impl Waiters {
         while let Some(name) = endpoint.poll_notified() {
             let notified = self.notices.0.extract_if(.., |key, _| name == &*key.0);
             notified.for_each(|(_, waker)| waker.wake());
+        }
+        while let Some((name, call)) = endpoint.poll_answered() {
+            self.answers.remove((name.as_str().into(), call)).into_iter().for_each(Waker::wake);
         }
         while let Some(id) = endpoint.poll_changed() {
             self.watches.remove(id).into_iter().for_each(Waker::wake);

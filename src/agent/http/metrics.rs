@@ -158,6 +158,8 @@ fn protocols(text: &mut Text, protocols: &BTreeMap<String, Protocol>) {
     };
     family("running", "Whether a hosted protocol runs.", |it| it.running.into());
     family("neighbors", "Other live members that run it.", |it| it.neighbors.len() as u64);
+    family("stored_bytes", "Size of its stored state.", |it| it.stored_bytes.unwrap_or(0));
+    family("store_failed", "Whether that cannot be stored.", |it| it.store_error.is_some().into());
     family("sent_messages_total", "Messages that it sent.", |it| it.traffic.sent);
     family("sent_bytes_total", "Bytes of these messages.", |it| it.traffic.sent_bytes);
     family("received_messages_total", "Messages that it handled.", |it| it.traffic.received);

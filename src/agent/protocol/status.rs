@@ -265,6 +265,12 @@ pub struct Protocol {
     /// The message of the panic that has stopped it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub panic: Option<String>,
+    /// The length of its latest record, if it is durable.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stored_bytes: Option<u64>,
+    /// Why its state cannot be stored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub store_error: Option<String>,
     /// The other live members that run it.
     pub neighbors: Vec<String>,
     /// The live members that do not.
@@ -274,10 +280,11 @@ pub struct Protocol {
 
 impl Protocol {
     pub fn new(status: ProtocolStatus) -> Self {
-        let ProtocolStatus { version, running, panic, traffic, .. } = status;
+        let ProtocolStatus { version, running, panic, stored_bytes, store_error, traffic, .. } =
+            status;
         let neighbors = status.neighbors.iter().map(|it| it.id().to_string()).collect();
         let others = status.others.iter().map(|(it, why)| (it.id().to_string(), *why)).collect();
-        Self { version, running, panic, neighbors, others, traffic }
+        Self { version, running, panic, stored_bytes, store_error, neighbors, others, traffic }
     }
 
     /// The messages that were dropped, by reason.

@@ -21,8 +21,9 @@ impl Service {
             return Ok(());
         }
         match self.cluster.readiness() {
+            Ok(()) | Err(NotReady::StoreFailed) => {}
             // A node of an overlay returns to its seeds when all others have left.
-            Ok(()) | Err(NotReady::Joining | NotReady::SeedNotJoined | NotReady::Founding) => {}
+            Err(NotReady::Joining | NotReady::SeedNotJoined | NotReady::Founding) => {}
             Err(cause) => return Err(CutOff::NotReady(cause)),
         }
         match self.cluster.check_members(&Recipients::live().into()) {

@@ -1,15 +1,16 @@
 //! The calls about [hosted protocols](crate::cluster::hosting).
 
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::Endpoint;
-use crate::cluster::hosting::{ProtocolError, ProtocolStatus};
+use crate::cluster::hosting::{ProtocolCommit, ProtocolError, ProtocolStatus};
 use crate::subject::Subject;
-use crate::{Protocol, SocketPeer};
+use crate::{CallId, Callable, Protocol, SocketPeer};
 
 impl Endpoint {
-    /// The state of a [hosted protocol](crate::cluster::hosting), even if it has stopped.
+    /// The state of a [hosted protocol](crate::cluster::hosting), even if it has stopped. It may not be stored yet.
     ///
     /// # Errors
     /// If the node hosts none of this name and type.
@@ -30,14 +31,99 @@ impl Endpoint {
     ) -> Result<(), ProtocolError> {
         self.protocol::<X>(name)?;
         let (services, cx) = &mut self.at(now);
-        services.hosting.request(cx, name, request)
+        services.hosting.enter(cx, name, |runner, cx| runner.request(cx, request))
+    }
+
+    /// Begins a call to a hosted protocol. Within the timeout, [`poll`](Self::poll) or
+    /// [`poll_answered`](Self::poll_answered) reports its end. It occupies a slot until you
+    /// [take its answer](Self::take_answer), or [abandon](Self::abandon_call) it.
+    ///
+    /// # Errors
+    /// As for a [request](Self::protocol_request).
+    pub fn protocol_call<X: Callable<SocketPeer>>(
+        &mut self,
+        now: Duration,
+        name: &str,
+        operation: &X::Operation,
+        timeout: Duration,
+    ) -> Result<CallId, ProtocolError> {
+        let request = |call| X::request(call, operation.clone());
+        self.protocol_call_with::<X>(now, name, &request, |it| Some(X::answer(it)?.0), timeout)
+    }
+
+    /// Shared with the stress test; not part of the public API.
+    #[doc(hidden)]
+    pub fn protocol_call_with<X: Protocol<SocketPeer>>(
+        &mut self,
+        now: Duration,
+        name: &str,
+        request: &dyn Fn(CallId) -> X::Request,
+        call_of: fn(&X::Notice) -> Option<CallId>,
+        timeout: Duration,
+    ) -> Result<CallId, ProtocolError> {
+        let (services, cx) = &mut self.at(now);
+        services
+            .hosting
+            .enter(cx, name, |runner, cx| runner.call::<X>(cx, request, call_of, timeout))
+    }
+
+    /// A [call](Self::protocol_call) that has ended, and the name of its protocol.
+    pub fn poll_answered(&mut self) -> Option<(Subject, CallId)> {
+        self.services.hosting.poll_answered()
+    }
+
+    /// The result of a [call](Self::protocol_call), once. `None` while it is open.
+    pub fn take_answer<X: Callable<SocketPeer>>(
+        &mut self,
+        name: &str,
+        call: CallId,
+    ) -> Option<Result<X::Answer, ProtocolError>> {
+        let notice = self.take_answer_notice::<X>(name, call)?;
+        Some(notice.map(|it| X::answer(&it).expect("it has ended this call").1))
+    }
+
+    /// Shared with the stress test; not part of the public API.
+    #[doc(hidden)]
+    pub fn take_answer_notice<X: Protocol<SocketPeer>>(
+        &mut self,
+        name: &str,
+        call: CallId,
+    ) -> Option<Result<X::Notice, ProtocolError>> {
+        self.services.hosting.take_answer::<X>(name, call).transpose()
+    }
+
+    /// Drops the result of a [call](Self::protocol_call), now or when it comes. It may still take effect.
+    pub fn abandon_call(&mut self, name: &str, call: CallId) {
+        self.services.hosting.abandon(name, call);
+    }
+
+    /// The next states of [durable protocols](crate::cluster::EndpointBuilder::durable_protocol) to store. Replace each
+    /// record atomically, flush them to the disk, and call [`protocol_commit_finished`](Self::protocol_commit_finished).
+    /// Until then there is no further commit, and the node can go on.
+    ///
+    /// Unless you use [`poll`](Self::poll), call this after each batch of input, before you poll other output: it also
+    /// releases the output that needs no commit.
+    pub fn poll_protocol_commit(&mut self) -> Option<ProtocolCommit> {
+        if !self.services.hosting.needs_commit() || self.is_closed() {
+            return None;
+        }
+        let (services, cx) = &mut self.parts();
+        services.hosting.poll_commit(cx)
+    }
+
+    /// Reports the result of the latest [commit](Self::poll_protocol_commit). After an error, also between commits, the
+    /// durable protocols pause, and the node is not ready. It then yields all records every second, until they are stored.
+    pub fn protocol_commit_finished(&mut self, now: Duration, result: Result<(), String>) {
+        let (services, cx) = &mut self.at(now);
+        services.hosting.commit_finished(cx, result);
     }
 
     /// The next notice of a hosted protocol.
     ///
     /// # Errors
     /// [`Lagged`](ProtocolError::Lagged) stands for notices that were dropped, and later ones follow it.
-    /// [`Panicked`](ProtocolError::Panicked) follows the last notice. Also if there is no such protocol.
+    /// [`Panicked`](ProtocolError::Panicked) or [`Unstorable`](ProtocolError::Unstorable) follows the last
+    /// notice. Also if there is no such protocol.
     pub fn poll_notice<X: Protocol<SocketPeer>>(
         &mut self,
         name: &str,
@@ -54,6 +140,25 @@ impl Endpoint {
     #[must_use]
     pub fn protocols(&self) -> Vec<ProtocolStatus> {
         self.services.hosting.status(&self.view)
+    }
+
+    /// All records, for a store that has lost its file; not part of the public API.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn protocol_image(&self) -> ProtocolCommit {
+        self.services.hosting.storage.image()
+    }
+
+    /// The steps of a durable protocol so far; not part of the public API.
+    #[doc(hidden)]
+    pub fn durable_steps(&self, name: &str) -> Result<u64, ProtocolError> {
+        Ok(self.services.hosting.runner(name)?.steps())
+    }
+
+    /// Whether that many are stored; not part of the public API.
+    #[doc(hidden)]
+    pub fn has_stored_steps(&self, name: &str, steps: u64) -> Result<bool, ProtocolError> {
+        self.services.hosting.runner(name)?.has_stored(steps)
     }
 
     /// Shared with the tokio adapter; not part of the public API.

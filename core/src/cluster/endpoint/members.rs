@@ -197,6 +197,7 @@ impl Endpoint {
     pub fn readiness(&self) -> Result<(), NotReady> {
         self.standing().readiness()?;
         match self.services.broadcast.history.is_known() {
+            true if self.services.hosting.storage.error().is_some() => Err(NotReady::StoreFailed),
             true => Ok(()),
             false if self.standing().machine.seeds.is_founder() => Err(NotReady::Founding),
             false => Err(NotReady::Joining),

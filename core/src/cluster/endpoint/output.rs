@@ -6,7 +6,9 @@ use core::ops::Bound::{Excluded, Unbounded};
 use core::time::Duration;
 
 use super::Endpoint;
+use crate::CallId;
 use crate::cluster::Event;
+use crate::cluster::hosting::ProtocolCommit;
 use crate::cluster::map::{Change, Commit, WatchId};
 use crate::cluster::queries::{Query, QueryId, Reply};
 use crate::cluster::topics::{Delivery, SubscriptionId};
@@ -32,6 +34,11 @@ pub enum Output {
     /// The [hosted protocol](crate::cluster::hosting) of this name has new notices. Only the application
     /// knows their type: call [`Endpoint::poll_notice`] until it has none.
     Notices(Subject),
+    /// A [call](Endpoint::protocol_call) to the protocol of this name has ended. Call [`Endpoint::take_answer`].
+    Answer(Subject, CallId),
+    /// [States of durable protocols](Endpoint::poll_protocol_commit). Store them, and call
+    /// [`Endpoint::protocol_commit_finished`].
+    ProtocolCommit(ProtocolCommit),
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,6 +50,7 @@ enum Source {
     Subscription(SubscriptionId),
     Watch(WatchId),
     Protocol(Subject),
+    Answers,
 }
 
 /// The sources that may have output, served round-robin.
@@ -68,6 +76,12 @@ impl Endpoint {
     /// To read each service at its own pace, use [`poll_event`](Self::poll_event),
     /// [`poll_readable`](Self::poll_readable) and the like instead. This call takes their output.
     pub fn poll(&mut self, now: Duration) -> Option<Output> {
+        // This may release other output. Ended calls go first, so that their successors share a commit.
+        if !self.services.hosting.has_answered()
+            && let Some(commit) = self.poll_protocol_commit()
+        {
+            return Some(Output::ProtocolCommit(commit));
+        }
         self.find_sources();
         loop {
             let source = self.turns.pop()?;
@@ -80,6 +94,7 @@ impl Endpoint {
                     self.poll_subscription(now, id).map(|it| Output::Delivery(id, it))
                 }
                 Source::Watch(id) => self.poll_watch(id).map(|it| Output::Change(id, it)),
+                Source::Answers => self.poll_answered().map(|(name, id)| Output::Answer(name, id)),
                 Source::Protocol(name) => return Some(Output::Notices(name)),
             };
             if output.is_some() {
@@ -107,5 +122,6 @@ impl Endpoint {
         waiting
             .extend(iter::from_fn(|| services.map.watches.readable.pop_first()).map(Source::Watch));
         waiting.extend(iter::from_fn(|| services.hosting.poll_notified()).map(Source::Protocol));
+        waiting.extend(services.hosting.has_answered().then_some(Source::Answers));
     }
 }

@@ -71,6 +71,9 @@ pub enum NotReady {
     /// [`Mismatch`](Self::Mismatch), the node may still join through those.
     #[error("the setting `{}` differs from that of the seeds that answer: {}", .1.setting(), .1.describe(*.0))]
     PartialMismatch(SocketAddr, Mismatch),
+    /// The node reaches its cluster, but its [durable](crate::Durable) protocols wait for a failing disk.
+    #[error("the state of its protocols cannot be stored; check the disk and its free space")]
+    StoreFailed,
 }
 
 /// What the node has observed of the network.

@@ -10,7 +10,8 @@
 //!   protocol is not told. They can come from a peer that is no neighbour, and never change the view.
 //!   One to a [contact](crate::Peer::to_contact) is dropped with a warning.
 //! - **It ends** when the node leaves, as soon as it [is flushed](Protocol::is_flushed), and has no timer
-//!   within a probe interval of its latest request. The node then waits for the messages that are on their way. The state is not stored.
+//!   within a probe interval of its latest request. The node then waits for the messages that are on their way.
+//! - **Its state** is stored only if it is [`Durable`](crate::Durable). Its output then waits for the disk.
 //!
 //! Each protocol has this quota. [`Traffic`] counts what is dropped.
 //!
@@ -21,28 +22,37 @@
 //! | messages to be sent | 2 MiB for each member, 32 MiB in all | requests wait long before; then the newest are dropped |
 //! | messages to be handled | 16 MiB | the newest are dropped |
 //! | unread notices | 16 MiB | the oldest are dropped |
+//! | [calls](crate::Callable) whose results are not taken | 65,536 | calls wait |
+//! | output that waits for the disk | 512 KiB | timers, messages and requests wait |
+//! | the stored state | 1 MiB | the protocol is stopped |
 //!
-//! Nothing limits the size of the state, or the time of a step: a handler that blocks stops the whole node.
+//! Nothing limits the state in memory, or the time of a step: a handler that blocks stops the whole node.
 
+mod barrier;
+mod calls;
 mod error;
 mod instance;
 mod mailbox;
 mod queue;
 mod quota;
+pub(crate) mod record;
 mod registry;
 mod runner;
 mod status;
+mod storage;
 
+use alloc::string::String;
 use alloc::vec::Vec;
-use core::any::Any;
 use core::time::Duration;
 
 use bytes::Bytes;
 
-pub use self::error::{Problem, ProtocolError};
+pub use self::error::{Problem, ProtocolError, RecoveryError};
 pub(crate) use self::registry::{Guard, Registry};
 use self::runner::Runner;
 pub use self::status::{Exclusion, ProtocolStatus, Traffic};
+pub use self::storage::ProtocolCommit;
+pub(crate) use self::storage::Storage;
 use super::Service;
 use super::hosted::Hosted;
 use crate::cluster::Capability;
@@ -56,20 +66,21 @@ use crate::subject::Subject;
 use crate::trace::Section;
 use crate::transport::frame::Frame;
 use crate::transport::path::Class;
-use crate::{Event, Protocol, SocketPeer};
+use crate::{CallId, Event, Protocol, SocketPeer};
 
 pub(crate) struct Hosting {
     negotiation: Hosted<Negotiation<SocketPeer>>,
     runners: Vec<Runner>,
+    pub(crate) storage: Storage,
     /// When the protocols start even though a member is silent.
     start_by: Option<Duration>,
 }
 
 impl Hosting {
-    fn new(view: &View, runners: Vec<Runner>) -> Self {
+    fn new(view: &View, runners: Vec<Runner>, storage: Storage) -> Self {
         let table = runners.iter().map(|it| it.id().clone()).collect();
         let machine = Negotiation::new(table, ticks(view.config.gossip_interval));
-        Self { negotiation: Hosted::new(machine, send, 0), runners, start_by: None }
+        Self { negotiation: Hosted::new(machine, send, 0), runners, storage, start_by: None }
     }
 
     pub(crate) fn is_starting(&self) -> bool {
@@ -77,21 +88,64 @@ impl Hosting {
     }
 
     pub(crate) fn state<X: Protocol<SocketPeer>>(&self, name: &str) -> Result<&X, ProtocolError> {
-        self.runners[self.find(name)?].state()
+        self.runner(name)?.state()
     }
 
-    pub(crate) fn request(
+    pub(crate) fn runner(&self, name: &str) -> Result<&Runner, ProtocolError> {
+        Ok(&self.runners[self.find(name)?])
+    }
+
+    pub(crate) fn has_answered(&self) -> bool {
+        self.runners.iter().any(|it| it.calls.has_ended())
+    }
+
+    pub(crate) fn poll_answered(&mut self) -> Option<(Subject, CallId)> {
+        self.runners
+            .iter_mut()
+            .find_map(|it| it.calls.poll_ended().map(|call| (it.id().name.clone(), call)))
+    }
+
+    pub(crate) fn take_answer<X: Protocol<SocketPeer>>(
+        &mut self,
+        name: &str,
+        call: CallId,
+    ) -> Result<Option<X::Notice>, ProtocolError> {
+        let index = self.state::<X>(name).and(self.find(name))?;
+        let answer = self.runners[index].calls.take(call).transpose()?;
+        Ok(answer.map(|it| *it.downcast().expect("the protocol has this type")))
+    }
+
+    pub(crate) fn abandon(&mut self, name: &str, call: CallId) {
+        if let Ok(index) = self.find(name) {
+            self.runners[index].calls.abandon(call);
+        }
+    }
+
+    pub(crate) fn needs_commit(&self) -> bool {
+        self.storage.error().is_some() || self.runners.iter().any(Runner::awaits_commit)
+    }
+
+    pub(crate) fn poll_commit(&mut self, cx: &mut Cx<'_>) -> Option<ProtocolCommit> {
+        self.storage.poll(cx, &mut self.runners)
+    }
+
+    pub(crate) fn commit_finished(&mut self, cx: &mut Cx<'_>, result: Result<(), String>) {
+        self.storage.finish(cx, &mut self.runners, result);
+    }
+
+    /// Lets the application cause a step, after those that are due.
+    pub(crate) fn enter<T>(
         &mut self,
         cx: &mut Cx<'_>,
         name: &str,
-        request: &dyn Any,
-    ) -> Result<(), ProtocolError> {
+        step: impl FnOnce(&mut Runner, &mut Cx<'_>) -> Result<T, ProtocolError>,
+    ) -> Result<T, ProtocolError> {
         if cx.standing.is_leaving() {
             return Err(ProtocolError::Closed);
         }
         let index = self.find(name)?;
         self.advance(cx);
-        let result = self.runners[index].request(cx, request);
+        let result = step(&mut self.runners[index], cx);
         self.advance(cx);
         result
     }
@@ -110,7 +164,7 @@ impl Hosting {
 
     pub(crate) fn status(&self, view: &View) -> Vec<ProtocolStatus> {
         let status = |runner: &Runner| {
-            let mut status = runner.status();
+            let mut status = runner.status(&self.storage);
             for id in view.ids().filter(|id| view.is_live(*id) && *id != view.id()) {
                 match exclusion(&self.negotiation.machine, view, id, runner.id()) {
                     None => status.neighbors.push(view.describe(id)),
@@ -188,7 +242,7 @@ impl Hosting {
         }
         for runner in &mut self.runners {
             runner.run(cx);
-            if runner.panic().is_some() && self.negotiation.machine.table.contains(runner.id()) {
+            if runner.failure().is_some() && self.negotiation.machine.table.contains(runner.id()) {
                 self.negotiation.step(cx, Event::Request(Request::Withdraw(runner.id().clone())));
             }
         }
@@ -199,7 +253,8 @@ impl Service for Hosting {
     fn deadline(&self, view: &View) -> Option<Duration> {
         let runners = self.runners.iter().filter_map(|it| it.deadline(view.now));
         let start = self.start_by.filter(|_| self.is_starting());
-        runners.chain(start).chain(self.negotiation.host.deadline()).min()
+        let retry = self.storage.deadline(view.now);
+        runners.chain(start).chain(retry).chain(self.negotiation.host.deadline()).min()
     }
 
     fn on_timeout(&mut self, cx: &mut Cx<'_>) {
@@ -223,6 +278,7 @@ impl Service for Hosting {
 
     fn review(&mut self, cx: &mut Cx<'_>) {
         if !self.runners.is_empty() {
+            self.storage.review(cx, &mut self.runners);
             self.advance(cx);
         }
     }

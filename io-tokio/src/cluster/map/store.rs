@@ -1,9 +1,10 @@
-//! The data directory: the records of the map in a [redb] file, and a lock.
+//! The data directory: a [redb] file for the map, one for durable protocols if there are any, and a lock.
 //!
-//! While the node runs, the replica in memory is the authority. A file that is lost or damaged is written anew from it,
+//! While the node runs, its memory is the authority. A file that is lost or damaged is written anew from it,
 //! before the commit that has met the loss counts as stored.
 
 mod backup;
+mod contents;
 mod copy_on_write;
 mod directory;
 mod disk;
@@ -13,16 +14,21 @@ mod header;
 mod place;
 mod retry;
 
+use std::fs::TryLockError;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use rumormill_core::cluster::EndpointBuilder;
 use rumormill_core::cluster::map::{Commit, LoadError, Snapshot};
 use tokio::time::timeout;
 
 pub use self::backup::read_data_dir;
+use self::contents::Contents;
+use self::directory::Directory;
 use self::disk::{Disk, Failure, Outcome};
+use self::file::Records;
 use crate::cluster::network::Network;
 use crate::cluster::shared::Shared;
 use crate::system::lock;
@@ -71,6 +77,19 @@ pub enum StoreError {
         /// The cause.
         source: io::Error,
     },
+    /// The file of the durable protocols is damaged.
+    #[error(
+        "{} is damaged: {cause}; removing it or restoring a backup erases votes and acknowledged writes, so remove it \
+         only if the protocols can take this node for a new one; check the disk, too",
+        path.display()
+    )]
+    #[non_exhaustive]
+    DamagedProtocols {
+        /// The file.
+        path: PathBuf,
+        /// What is wrong with it.
+        cause: String,
+    },
 }
 
 impl StoreError {
@@ -95,67 +114,121 @@ impl StoreError {
 }
 
 pub(in crate::cluster) struct Store {
+    map: Writer,
+    protocols: Option<Writer>,
+}
+
+/// Keeps one file up to date.
+struct Writer {
+    contents: Contents,
     /// Shared with one blocking task at a time, so that the directory stays locked however that ends.
     disk: Arc<Mutex<Disk>>,
 }
 
 impl Store {
-    /// Creates the directory if there is none.
+    /// Gives a node what is stored for it. Creates the directory if there is none.
     pub(in crate::cluster) async fn open(
         directory: PathBuf,
+        node: EndpointBuilder,
         network: &Network,
-    ) -> Result<(Self, Snapshot), StoreError> {
+    ) -> Result<(Self, EndpointBuilder), StoreError> {
         let path = directory.clone();
-        let opened = network.unblock(move || Disk::open(&directory)).await;
-        let (disk, snapshot) = opened.map_err(|source| StoreError::Io { path, source })??;
-        Ok((Self { disk: Arc::new(Mutex::new(disk)) }, snapshot))
+        let opened = network.unblock(move || Self::load(&directory, node)).await;
+        opened.map_err(|source| StoreError::Io { path, source })?
+    }
+
+    fn load(path: &Path, mut node: EndpointBuilder) -> Result<(Self, EndpointBuilder), StoreError> {
+        let directory = Directory::lock(path).map_err(|error| match error {
+            TryLockError::WouldBlock => StoreError::InUse(path.into()),
+            TryLockError::Error(source) => StoreError::Io { path: path.into(), source },
+        })?;
+        let (map, snapshot) =
+            Writer::open(&directory, path, Contents::Map, |it| Snapshot::load(it))?;
+        let file = path.join(Contents::Map.file());
+        node = node.storage(snapshot.map_err(|error| StoreError::of_records(error, &file))?);
+        if !node.needs_protocol_storage() {
+            return Ok((Self { map, protocols: None }, node));
+        }
+        let (protocols, node) = Writer::open(&directory, path, Contents::Protocols, |records| {
+            node.protocol_storage(
+                records.map(|(key, it)| (String::from_utf8_lossy(&key).into(), it)),
+            )
+        })?;
+        Ok((Self { map, protocols: Some(protocols) }, node))
     }
 
     /// Stores the commits of a node until it has stopped, and then its last changes.
     pub(in crate::cluster) async fn run(self, shared: &Shared) {
-        let (mut is_last, mut had_failed) = (false, false);
+        match self.protocols {
+            Some(protocols) => _ = tokio::join!(self.map.run(shared), protocols.run(shared)),
+            None => self.map.run(shared).await,
+        }
+    }
+}
+
+impl Writer {
+    /// Errors name the directory by `path`, as it was given.
+    fn open<T>(
+        directory: &Directory,
+        path: &Path,
+        contents: Contents,
+        load: impl FnOnce(Records<'_>) -> T,
+    ) -> Result<(Self, T), StoreError> {
+        let (disk, loaded) =
+            Disk::open(directory.entry(contents.file()), load).map_err(|error| {
+                match (contents, StoreError::of_redb(error, path, &path.join(contents.file()))) {
+                    (Contents::Protocols, StoreError::Damaged { path, cause }) => {
+                        StoreError::DamagedProtocols { path, cause }
+                    }
+                    (_, error) => error,
+                }
+            })?;
+        Ok((Self { contents, disk: Arc::new(Mutex::new(disk)) }, loaded))
+    }
+
+    async fn run(self, shared: &Shared) {
+        let (contents, mut is_last, mut had_failed) = (self.contents, false, false);
         while !is_last {
             let next = shared.wait(|state, _| {
                 is_last = state.is_closed();
-                state.endpoint.poll_commit().map(Some).or(is_last.then_some(None))
+                contents.poll(state).map(Some).or(is_last.then_some(None))
             });
             let commit = timeout(CHECK, next).await.unwrap_or_default();
-            let (status, is_check) = (shared.lock().endpoint.map_status(), commit.is_none());
-            if is_check && status.store_error.is_some() {
+            let is_check = commit.is_none();
+            if is_check && had_failed {
                 // The endpoint repeats the failed commit.
                 continue;
             }
-            let result = self.store(shared, commit, status.bytes, is_last).await;
+            let result = self.store(shared, commit, is_last).await;
             match &result {
                 Err(error) if is_last => {
-                    tracing::warn!("cannot store the last changes of the map: {error}");
+                    tracing::warn!("cannot store the last changes of {contents}: {error}");
                 }
                 // At the level of the failure, so that a log has both or neither.
-                Ok(()) if had_failed => tracing::warn!("the map can be stored again"),
+                Ok(()) if had_failed => tracing::warn!("{contents} can be stored again"),
                 // The endpoint warns of other failures.
                 _ => {}
             }
             had_failed = result.is_err();
             if !is_check || had_failed {
-                let result = result.as_ref().map_err(|it| it as _).copied();
-                shared.update(|state, now| state.endpoint.commit_finished(now, result));
+                shared.update(|state, now| contents.report(state, now, result.as_ref().copied()));
             }
         }
         drop(shared.network.unblock(move || drop(self)).await);
     }
 
-    /// Without a commit, it only makes sure that the earlier ones are still stored. `map` is the size of the map.
+    /// Without a commit, it only makes sure that the earlier ones are still stored.
     async fn store(
         &self,
         shared: &Shared,
         commit: Option<Commit>,
-        map: u64,
         is_last: bool,
     ) -> Result<(), Failure> {
-        match self.on_disk(shared, move |disk| disk.commit(commit.as_ref(), map, is_last)).await? {
+        let size = self.contents.size(&shared.lock().endpoint);
+        match self.on_disk(shared, move |disk| disk.commit(commit.as_ref(), size, is_last)).await? {
             Outcome::Stored => Ok(()),
             Outcome::Lost => {
-                let image = shared.lock().endpoint.map_image().expect("it has a storage");
+                let image = self.contents.image(&shared.lock().endpoint);
                 self.on_disk(shared, move |disk| disk.rewrite(&image)).await
             }
         }

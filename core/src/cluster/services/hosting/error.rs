@@ -36,7 +36,8 @@ pub enum ProtocolError {
     /// The node has not joined, or the members have yet to name their protocols.
     #[error("the protocol waits for its first neighbours; try again later")]
     Starting,
-    /// Backpressure: the protocol [has no room](crate::Protocol::has_room), or earlier requests have used up its quota.
+    /// Backpressure: the protocol [has no room](crate::Protocol::has_room), earlier requests have used up its quota,
+    /// or it waits for its disk.
     #[error("the protocol has no capacity for the request; try again later")]
     Blocked,
     /// This number of notices was dropped.
@@ -48,13 +49,49 @@ pub enum ProtocolError {
     /// The node is leaving, or has stopped.
     #[error("the node has left the cluster; start a new one")]
     Closed,
+    /// The protocol has got the call or request, and then the timeout has passed, or the node has stopped.
+    #[error("the protocol has not answered in time; the operation may still take effect")]
+    Unanswered,
+    /// The protocol of this name is [durable](crate::Durable), and would lose its state.
+    #[error(
+        "the protocol `{0}` is durable; add it with `durable_protocol`, and give the node a `data_dir`, or an \
+         `Endpoint` its `protocol_storage`"
+    )]
+    NoStorage(String),
+    /// The stored state of the protocol of this name cannot be used. It is left as it is.
+    #[error("the stored state of the protocol `{0}` {1}")]
+    Recovery(String, RecoveryError),
+    /// The protocol is stopped for this reason, and its last stored state is kept.
+    #[error("the protocol is stopped, since its state cannot be stored: {0}")]
+    Unstorable(String),
+}
+
+/// Why a stored state cannot be used.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum RecoveryError {
+    /// It has this [format](crate::Durable::FORMAT), which is later than that of the protocol.
+    #[error("has the later format {0}; run the program that has written it")]
+    LaterFormat(u32),
+    /// It has this earlier format, and [`migrate`](crate::Durable::migrate) has returned `None`.
+    #[error("has the earlier format {0}; convert it in `Durable::migrate`")]
+    NoMigration(u32),
+    /// It is damaged, or of another type.
+    #[error("cannot be decoded; if its type has changed, raise `Durable::FORMAT`, and migrate it")]
+    Undecodable,
 }
 
 impl ProtocolError {
-    /// Whether the same request may succeed after the node has handled a datagram or a timeout.
+    /// Whether the same request may succeed after the node has handled a datagram, a timeout or a commit.
     #[must_use]
     pub fn is_transient(&self) -> bool {
         matches!(self, Self::Starting | Self::Blocked)
+    }
+
+    /// Whether the call or request may take effect in spite of this error.
+    #[must_use]
+    pub fn may_have_run(&self) -> bool {
+        matches!(self, Self::Unanswered | Self::Panicked(_) | Self::Unstorable(_))
     }
 }
 
@@ -101,4 +138,10 @@ pub enum Problem {
          sender of a message"
     )]
     Contact(SocketAddr),
+    /// The disk fails with this error. The node keeps trying.
+    #[error("is paused until its state can be stored: {0}")]
+    StoreFailed(String),
+    /// It is stopped for this reason, such as a state beyond the limit.
+    #[error("is stopped, since its state cannot be stored: {0}")]
+    Unstorable(String),
 }

@@ -1,5 +1,6 @@
-//! Erases the types of a protocol. Only this file is compiled for each.
+//! Erases the types of a protocol. Little else is compiled for each.
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::any::{Any, type_name};
 use core::mem;
@@ -8,14 +9,16 @@ use core::time::Duration;
 use bytes::Bytes;
 use postcard::ser_flavors::Size;
 
-use super::ProtocolError;
+use super::calls::Calls;
 use super::queue::Queue;
+use super::record::{Codec, Update};
+use super::{ProtocolError, RecoveryError};
 use crate::budget::MemoryBudget;
 use crate::cluster::config::TICK;
 use crate::driver::{Host, Input, Recordable, Work};
 use crate::trace::{Budget, Section};
 use crate::wire::{Malformed, Reader, Wire, encode_message};
-use crate::{Change, Event, Neighborhood, Protocol, SocketPeer};
+use crate::{CallId, Change, Event, Neighborhood, Protocol, SocketPeer};
 
 /// The cause of a step.
 #[derive(Clone, Copy)]
@@ -31,6 +34,12 @@ pub(super) enum Cause<'a> {
 /// Takes an encoded message and its destinations.
 type Sink<'a> = &'a mut dyn FnMut(&[SocketPeer], Vec<u8>);
 
+/// The notices that are not released yet.
+pub(super) struct Held {
+    pub(super) notices: usize,
+    pub(super) bytes: usize,
+}
+
 pub(super) trait Instance: Recordable + Any + Send + Sync {
     fn step(
         &mut self,
@@ -39,6 +48,14 @@ pub(super) trait Instance: Recordable + Any + Send + Sync {
         cause: Cause<'_>,
         send: Sink<'_>,
     ) -> Result<(), Malformed>;
+    fn held(&self) -> Held;
+    /// Passes the oldest held notices on. Returns whether one is for the readers of notices.
+    fn release(&mut self, notices: usize, calls: &mut Calls) -> bool;
+    /// The record of its state, unless that is the `former` one.
+    fn update(&self, former: Option<&[u8]>) -> Update;
+    fn recover(&mut self, record: &[u8]) -> Result<(), RecoveryError>;
+    fn is_durable(&self) -> bool;
+    fn has_codec(&self) -> bool;
     fn deadline(&self) -> Option<Duration>;
     fn has_room(&self, request: &dyn Any) -> bool;
     fn is_flushed(&self, view: &Neighborhood<SocketPeer>) -> bool;
@@ -49,14 +66,31 @@ pub(super) trait Instance: Recordable + Any + Send + Sync {
 pub(super) struct Typed<X: Protocol<SocketPeer>> {
     pub(super) machine: X,
     host: Host<X>,
+    codec: Option<Codec<X>>,
+    /// The call that a notice answers. The first call sets this.
+    pub(super) call_of: fn(&X::Notice) -> Option<CallId>,
+    held: Queue<(X::Notice, Option<CallId>)>,
     notices: Queue<X::Notice>,
     /// The dropped notices that the application has learned of.
     reported: u64,
 }
 
 impl<X: Protocol<SocketPeer>> Typed<X> {
-    pub(super) fn new(machine: X, seed: u64, budget: MemoryBudget) -> Self {
-        Self { machine, host: Host::new(TICK, seed), notices: Queue::new(budget), reported: 0 }
+    pub(super) fn new(
+        machine: X,
+        codec: Option<Codec<X>>,
+        seed: u64,
+        budget: MemoryBudget,
+    ) -> Self {
+        Self {
+            machine,
+            host: Host::new(TICK, seed),
+            codec,
+            call_of: |_| None,
+            held: Queue::new(budget),
+            notices: Queue::new(budget),
+            reported: 0,
+        }
     }
 
     pub(super) fn poll_notice(&mut self) -> Result<Option<X::Notice>, ProtocolError> {
@@ -67,14 +101,19 @@ impl<X: Protocol<SocketPeer>> Typed<X> {
         }
     }
 
-    fn keep_notices(&mut self) {
+    fn hold_notices(&mut self) {
         while let Some(notice) = self.host.poll_notice() {
-            while self.notices.is_full() && self.notices.pop().is_some() {
-                self.host.work.missed += 1;
-            }
             let length = postcard::serialize_with_flavor(&notice, Size::default());
-            self.notices.push(notice, length.unwrap_or_default());
+            let call = (self.call_of)(&notice);
+            self.held.push((notice, call), length.unwrap_or_default());
         }
+    }
+
+    fn keep(&mut self, notice: X::Notice, length: usize) {
+        while self.notices.is_full() && self.notices.pop().is_some() {
+            self.host.work.missed += 1;
+        }
+        self.notices.push(notice, length);
     }
 
     fn request(request: &dyn Any) -> &X::Request {
@@ -102,8 +141,42 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Instance for Typed<X> {
             encode_message(&message, &mut encoded);
             send(&to, encoded);
         }
-        self.keep_notices();
+        self.hold_notices();
         Ok(())
+    }
+
+    fn held(&self) -> Held {
+        Held { notices: self.held.len(), bytes: self.held.bytes() }
+    }
+
+    fn release(&mut self, notices: usize, calls: &mut Calls) -> bool {
+        let mut is_notified = false;
+        for _ in 0..notices {
+            let Some(((notice, call), length)) = self.held.pop_with_length() else { break };
+            if let Some(call) = call.filter(|it| calls.has_issued(*it)) {
+                calls.end(call, Ok(Box::new(notice)));
+            } else {
+                self.keep(notice, length);
+                is_notified = true;
+            }
+        }
+        is_notified
+    }
+
+    fn update(&self, former: Option<&[u8]>) -> Update {
+        self.codec.as_ref().map_or(Ok(None), |codec| (codec.update)(&self.machine, former))
+    }
+
+    fn recover(&mut self, record: &[u8]) -> Result<(), RecoveryError> {
+        self.codec.as_ref().map_or(Ok(()), |codec| (codec.recover)(&mut self.machine, record))
+    }
+
+    fn is_durable(&self) -> bool {
+        X::IS_DURABLE
+    }
+
+    fn has_codec(&self) -> bool {
+        self.codec.is_some()
     }
 
     fn deadline(&self) -> Option<Duration> {

@@ -58,19 +58,29 @@ impl Mailbox {
         self.traffic.received_bytes += length as u64;
     }
 
-    pub(super) fn send(&mut self, cx: &mut Cx<'_>, to: &[SocketPeer], message: Vec<u8>) {
-        let length = message.len();
-        let Some(message) = self.quota.admit(cx.now, message, to.len()) else {
-            return self.note_excess(cx, to.len());
-        };
-        if length > MAX_HOSTED {
-            self.traffic.too_long += to.len() as u64;
-            return self.warn(cx, Problem::TooLong(length));
+    /// Counts a message against the quota. `None` if it is dropped.
+    pub(super) fn admit(
+        &mut self,
+        cx: &mut Cx<'_>,
+        to: &[SocketPeer],
+        message: Vec<u8>,
+    ) -> Option<Bytes> {
+        match self.quota.admit(cx.now, message, to.len()) {
+            None => self.note_excess(cx, to.len()),
+            Some(message) if message.len() > MAX_HOSTED => {
+                self.traffic.too_long += to.len() as u64;
+                self.warn(cx, Problem::TooLong(message.len()));
+            }
+            admitted => return admitted,
         }
+        None
+    }
+
+    pub(super) fn send(&mut self, cx: &mut Cx<'_>, to: &[SocketPeer], message: &Bytes) {
         let frame = Bulk::of(self.header.clone(), message.clone());
         for &peer in to {
             let is_queued = if peer == cx.view.id() {
-                self.enqueue(peer, &message)
+                self.enqueue(peer, message)
             } else if is_reachable(cx.view, peer) {
                 cx.transport.send_in_lane(cx.now, peer, self.lane, &frame)
             } else {
@@ -82,7 +92,7 @@ impl Mailbox {
             };
             if is_queued {
                 self.traffic.sent += 1;
-                self.traffic.sent_bytes += length as u64;
+                self.traffic.sent_bytes += message.len() as u64;
             } else {
                 self.note_excess(cx, 1);
             }
@@ -92,7 +102,8 @@ impl Mailbox {
     /// Only the problems that can recur are rate-limited.
     pub(super) fn warn(&self, cx: &mut Cx<'_>, problem: Problem) {
         let subject = Subject::Protocol(self.lane, mem::discriminant(&problem));
-        let is_final = matches!(problem, Problem::Panicked(_) | Problem::Unflushed);
+        let is_final =
+            matches!(problem, Problem::Panicked(_) | Problem::Unstorable(_) | Problem::Unflushed);
         let warning = Warning::Protocol { name: self.id.name.as_str().into(), problem };
         match is_final {
             true => cx.events.warn(warning),

@@ -25,6 +25,14 @@ impl<T> Queue<T> {
         self.items.is_empty()
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.items.len()
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     pub(super) fn is_full(&self) -> bool {
         self.bytes >= self.capacity
     }
@@ -35,8 +43,12 @@ impl<T> Queue<T> {
     }
 
     pub(super) fn pop(&mut self) -> Option<T> {
+        self.pop_with_length().map(|(item, _)| item)
+    }
+
+    pub(super) fn pop_with_length(&mut self) -> Option<(T, usize)> {
         let (item, length) = self.items.pop_front()?;
         self.bytes -= length + OVERHEAD;
-        Some(item)
+        Some((item, length))
     }
 }

@@ -11,8 +11,9 @@ use siphasher::sip::SipHasher13;
 
 use super::instance::{Instance, Typed};
 use super::mailbox::Mailbox;
+use super::record::Codec;
 use super::runner::Runner;
-use super::{Hosting, ProtocolError};
+use super::{Hosting, ProtocolError, Storage};
 use crate::budget::MemoryBudget;
 use crate::cluster::view::View;
 use crate::protocols::negotiation::ProtocolId;
@@ -31,17 +32,21 @@ type Factory = Arc<dyn Fn(u64, MemoryBudget) -> Box<dyn Instance> + Send + Sync 
 pub(crate) struct Registry {
     protocols: Vec<(String, u32, Factory)>,
     pub(crate) guard: Guard,
+    pub(crate) needs_storage: bool,
+    pub(crate) storage: Option<Storage>,
 }
 
 impl Registry {
-    pub(crate) fn add<X>(&mut self, name: &str, version: u32, initial: X)
+    pub(crate) fn add<X>(&mut self, name: &str, version: u32, initial: X, codec: Option<Codec<X>>)
     where
         X: Protocol<SocketPeer, Message: Wire>,
     {
+        self.needs_storage |= codec.is_some();
         // It is only ever cloned.
         let initial = AssertUnwindSafe(initial);
-        let factory: Factory =
-            Arc::new(move |seed, budget| Box::new(Typed::new(X::clone(&initial), seed, budget)));
+        let factory: Factory = Arc::new(move |seed, budget| {
+            Box::new(Typed::new(X::clone(&initial), codec, seed, budget))
+        });
         self.protocols.push((name.into(), version, factory));
     }
 
@@ -54,22 +59,41 @@ impl Registry {
                 return Err(ProtocolError::Duplicate(text));
             }
             // Its draws do not depend on the other protocols.
-            let instance = factory(
+            let mut instance = factory(
                 SipHasher13::new_with_keys(seed, 0).hash(text.as_bytes()),
                 view.config.budget(),
             );
+            if instance.is_durable() {
+                recover(&mut *instance, &text, self.storage.as_ref(), self.guard)?;
+            }
             let name = Subject::new(&text).map_err(|why| ProtocolError::InvalidName(text, why))?;
             let (id, lane) =
                 (ProtocolId { name, version }, lanes.next().ok_or(ProtocolError::TooMany)?);
             runners.push(Runner::new(
-                view.id(),
+                view,
                 Mailbox::new(id, lane, view.config.budget()),
                 instance,
                 self.guard,
             ));
         }
-        Ok(Hosting::new(view, runners))
+        Ok(Hosting::new(view, runners, self.storage.unwrap_or_default()))
     }
+}
+
+fn recover(
+    instance: &mut dyn Instance,
+    name: &str,
+    storage: Option<&Storage>,
+    guard: Guard,
+) -> Result<(), ProtocolError> {
+    let Some(storage) = storage.filter(|_| instance.has_codec()) else {
+        return Err(ProtocolError::NoStorage(name.into()));
+    };
+    let mut result = Ok(());
+    if let Some(record) = storage.record(name) {
+        guard(&mut || result = instance.recover(record)).map_err(ProtocolError::Panicked)?;
+    }
+    result.map_err(|why| ProtocolError::Recovery(name.into(), why))
 }
 
 impl Default for Registry {
@@ -78,7 +102,7 @@ impl Default for Registry {
             code();
             Ok(())
         };
-        Self { protocols: Vec::new(), guard }
+        Self { protocols: Vec::new(), guard, needs_storage: false, storage: None }
     }
 }
 

@@ -1,7 +1,8 @@
 //! The life of one hosted protocol: when it steps, with which neighbours, and when it ends.
 
+mod storing;
+
 use alloc::boxed::Box;
-use alloc::string::String;
 use core::any::Any;
 use core::mem;
 use core::panic::AssertUnwindSafe;
@@ -9,24 +10,30 @@ use core::time::Duration;
 
 use bytes::Bytes;
 
+use super::barrier::Barrier;
+use super::calls::Calls;
 use super::instance::{Cause, Instance, Typed};
 use super::mailbox::Mailbox;
 use super::quota::{BURST, STEP};
-use super::{Exclusion, Guard, Problem, ProtocolError, ProtocolStatus, Traffic};
+use super::{Exclusion, Guard, Problem, ProtocolError, ProtocolStatus, Storage, Traffic};
 use crate::cluster::MAX_MEMBERS;
 use crate::cluster::context::Cx;
+use crate::cluster::view::View;
 use crate::driver::Recordable;
 use crate::protocols::negotiation::ProtocolId;
 use crate::subject::Subject;
 use crate::trace::Section;
-use crate::{Change, Neighborhood, Protocol, SocketPeer};
+use crate::{CallId, Change, Neighborhood, Protocol, SocketPeer};
 
-pub(super) struct Runner {
+pub(crate) struct Runner {
     /// A protocol that has panicked takes no further step.
     instance: AssertUnwindSafe<Box<dyn Instance>>,
     guard: Guard,
     view: Neighborhood<SocketPeer>,
     mailbox: Mailbox,
+    pub(super) calls: Calls,
+    /// Only a durable protocol has one.
+    barrier: Option<Barrier>,
     phase: Phase,
     /// The work of the requests since backpressure was last found to be off. Up to a burst they do not wait,
     /// so that a protocol that keeps itself busy can still be told to stop.
@@ -44,17 +51,21 @@ enum Phase {
     /// The node leaves, and waits for the last messages.
     Draining,
     Ended,
-    Panicked(String),
+    /// As after a crash, its state is not stored, and what it holds never leaves.
+    Failed(ProtocolError),
 }
 
 impl Runner {
     pub(super) fn new(
-        me: SocketPeer,
+        view: &View,
         mailbox: Mailbox,
         instance: Box<dyn Instance>,
         guard: Guard,
     ) -> Self {
+        let (me, budget) = (view.id(), view.config.budget());
         Self {
+            calls: Calls::new(me, budget),
+            barrier: instance.is_durable().then(|| Barrier::new(budget)),
             instance: AssertUnwindSafe(instance),
             guard,
             view: Neighborhood::new(me, MAX_MEMBERS),
@@ -76,21 +87,29 @@ impl Runner {
     }
 
     pub(super) fn has_ended(&self) -> bool {
-        matches!(self.phase, Phase::Ended | Phase::Panicked(_))
+        matches!(self.phase, Phase::Ended | Phase::Failed(_))
     }
 
-    pub(super) fn panic(&self) -> Option<&String> {
-        if let Phase::Panicked(message) = &self.phase { Some(message) } else { None }
+    pub(super) fn failure(&self) -> Option<&ProtocolError> {
+        if let Phase::Failed(error) = &self.phase { Some(error) } else { None }
     }
 
     /// The status without the members.
-    pub(super) fn status(&self) -> ProtocolStatus {
-        let work = self.instance.work();
+    pub(super) fn status(&self, storage: &Storage) -> ProtocolStatus {
+        let (work, name) = (self.instance.work(), self.id().name.as_str());
+        let storage = self.barrier.is_some().then_some(storage);
+        let (panic, store_error) = match self.failure() {
+            Some(ProtocolError::Panicked(message)) => (Some(message), None),
+            Some(ProtocolError::Unstorable(why)) => (None, Some(why)),
+            _ => (None, storage.and_then(Storage::error)),
+        };
         ProtocolStatus {
-            name: self.id().name.as_str().into(),
+            name: name.into(),
             version: self.id().version,
             running: self.phase == Phase::Running,
-            panic: self.panic().cloned(),
+            panic: panic.cloned(),
+            store_error: store_error.cloned(),
+            stored_bytes: storage.map(|it| it.record(name).map_or(0, |it| it.len() as u64)),
             traffic: Traffic {
                 dropped_notices: work.missed,
                 refused: work.overflows,
@@ -105,15 +124,16 @@ impl Runner {
         Ok(&typed.ok_or(ProtocolError::OtherType(self.instance.type_name()))?.machine)
     }
 
+    fn typed<X: Protocol<SocketPeer>>(&mut self) -> Result<&mut Typed<X>, ProtocolError> {
+        let other = ProtocolError::OtherType(self.instance.type_name());
+        <dyn Any>::downcast_mut(&mut **self.instance).ok_or(other)
+    }
+
     pub(super) fn poll_notice<X: Protocol<SocketPeer>>(
         &mut self,
     ) -> Result<Option<X::Notice>, ProtocolError> {
-        let other = ProtocolError::OtherType(self.instance.type_name());
-        match <dyn Any>::downcast_mut::<Typed<X>>(&mut **self.instance)
-            .ok_or(other)?
-            .poll_notice()?
-        {
-            None => self.check_panic().map(|()| None),
+        match self.typed::<X>()?.poll_notice()? {
+            None => self.check().map(|()| None),
             notice => Ok(notice),
         }
     }
@@ -127,11 +147,15 @@ impl Runner {
     }
 
     pub(super) fn deadline(&self, now: Duration) -> Option<Duration> {
+        self.next_step(now).into_iter().chain(self.calls.deadline()).min()
+    }
+
+    fn next_step(&self, now: Duration) -> Option<Duration> {
         let Mailbox { inbox, quota, .. } = &self.mailbox;
         let may_block_request = self.requested >= BURST && now < quota.resumes_at();
         let due =
             if may_block_request || !inbox.is_empty() { now } else { self.instance.deadline()? };
-        (self.phase == Phase::Running).then(|| due.max(quota.resumes_at()))
+        self.may_step().then(|| due.max(quota.resumes_at()))
     }
 
     pub(super) fn start(&mut self, cx: &mut Cx<'_>) {
@@ -139,7 +163,7 @@ impl Runner {
         self.step(cx, Cause::Start);
     }
 
-    pub(super) fn request(
+    pub(crate) fn request(
         &mut self,
         cx: &mut Cx<'_>,
         request: &dyn Any,
@@ -151,15 +175,29 @@ impl Runner {
             self.requested = Duration::ZERO;
         }
         if self.requested >= BURST
+            || self.is_behind()
             || self.guarded(cx, |it, _| it.instance.has_room(request)) != Some(true)
         {
-            return self.check_panic().and(Err(ProtocolError::Blocked));
+            return self.check().and(Err(ProtocolError::Blocked));
         }
         let before = self.mailbox.quota.debt(cx.now);
         self.step(cx, Cause::Request(request));
         self.requested += self.mailbox.quota.debt(cx.now) - before;
         self.lingers_until = cx.now + cx.view.config.probe_interval();
-        self.check_panic()
+        self.check()
+    }
+
+    pub(crate) fn call<X: Protocol<SocketPeer>>(
+        &mut self,
+        cx: &mut Cx<'_>,
+        request: &dyn Fn(CallId) -> X::Request,
+        call_of: fn(&X::Notice) -> Option<CallId>,
+        timeout: Duration,
+    ) -> Result<CallId, ProtocolError> {
+        self.typed::<X>()?.call_of = call_of;
+        let call = self.calls.begin(cx.now.saturating_add(timeout))?;
+        let result = self.request(cx, &request(call));
+        result.map(|()| call).inspect_err(|_| self.calls.abandon(call))
     }
 
     pub(super) fn receive(&mut self, cx: &mut Cx<'_>, from: SocketPeer, message: &Bytes) {
@@ -195,6 +233,7 @@ impl Runner {
                 self.step(cx, Cause::Message(from, &message));
             }
         }
+        self.calls.fail_until(cx.now, &ProtocolError::Unanswered);
         self.note_throttling(cx);
         if cx.standing.is_leaving() {
             self.flush(cx);
@@ -204,11 +243,25 @@ impl Runner {
     pub(super) fn close(&mut self, cx: &mut Cx<'_>, after_flush: bool) {
         self.flush(cx);
         if !self.has_ended() {
-            self.phase = Phase::Ended;
+            self.end();
             if after_flush {
                 self.mailbox.warn(cx, Problem::Unflushed);
             }
         }
+    }
+
+    fn end(&mut self) {
+        self.calls.fail_until(Duration::MAX, &ProtocolError::Unanswered);
+        self.phase = Phase::Ended;
+    }
+
+    fn fail(&mut self, error: ProtocolError) {
+        self.calls.fail_until(Duration::MAX, &error);
+        (self.phase, self.is_notified) = (Phase::Failed(error), true);
+    }
+
+    fn may_step(&self) -> bool {
+        self.phase == Phase::Running && !self.is_behind()
     }
 
     fn is_timer_due(&self, now: Duration) -> bool {
@@ -216,7 +269,7 @@ impl Runner {
     }
 
     fn has_work(&self, now: Duration) -> bool {
-        self.phase == Phase::Running && (self.is_timer_due(now) || !self.mailbox.inbox.is_empty())
+        self.may_step() && (self.is_timer_due(now) || !self.mailbox.inbox.is_empty())
     }
 
     fn note_throttling(&mut self, cx: &mut Cx<'_>) {
@@ -239,8 +292,11 @@ impl Runner {
             self.phase = Phase::Draining;
         }
         let is_flushed = |peer: &SocketPeer| cx.transport.paths.is_flushed(*peer);
-        if self.phase == Phase::Draining && self.view.peers().iter().all(is_flushed) {
-            self.phase = Phase::Ended;
+        if self.phase == Phase::Draining
+            && !self.awaits_commit()
+            && self.view.peers().iter().all(is_flushed)
+        {
+            self.end();
         }
     }
 
@@ -250,14 +306,21 @@ impl Runner {
         !self.mailbox.quota.allows_step(cx.now) || self.view.peers().iter().any(is_congested)
     }
 
-    fn check_panic(&self) -> Result<(), ProtocolError> {
-        self.panic().map_or(Ok(()), |message| Err(ProtocolError::Panicked(message.clone())))
+    fn check(&self) -> Result<(), ProtocolError> {
+        self.failure().cloned().map_or(Ok(()), Err)
     }
 
     fn step(&mut self, cx: &mut Cx<'_>, cause: Cause<'_>) {
         let before = self.instance.work();
-        let Some(result) = self.guarded(cx, |Self { instance, view, mailbox, .. }, cx| {
-            instance.step(cx.now, view, cause, &mut |to, message| mailbox.send(cx, to, message))
+        let Some(result) = self.guarded(cx, |Self { instance, view, mailbox, barrier, .. }, cx| {
+            instance.step(cx.now, view, cause, &mut |to, message| match (
+                mailbox.admit(cx, to, message),
+                &mut *barrier,
+            ) {
+                (Some(message), Some(barrier)) => barrier.hold(to, message),
+                (Some(message), None) => mailbox.send(cx, to, &message),
+                (None, _) => {}
+            })
         }) else {
             return;
         };
@@ -265,25 +328,34 @@ impl Runner {
         if let Cause::Message(from, message) = cause {
             self.mailbox.on_handled(cx, from, message.len(), result);
         }
-        let after = self.instance.work();
-        self.is_notified |= after.notices > before.notices;
-        if after.overflows > before.overflows {
+        match &mut self.barrier {
+            Some(barrier) => barrier.steps += 1,
+            None => self.is_notified |= self.instance.release(usize::MAX, &mut self.calls),
+        }
+        if self.instance.work().overflows > before.overflows {
             self.mailbox.warn(cx, Problem::Refused);
         }
     }
 
-    /// Calls code of the protocol if that is running, and stops it if the code panics.
+    /// Calls code of the protocol if that is running.
     fn guarded<T>(
         &mut self,
         cx: &mut Cx<'_>,
         code: impl Fn(&mut Self, &mut Cx<'_>) -> T,
     ) -> Option<T> {
+        (self.phase == Phase::Running).then(|| self.catching(cx, code))?
+    }
+
+    /// Stops the protocol if its code panics.
+    fn catching<T>(
+        &mut self,
+        cx: &mut Cx<'_>,
+        code: impl Fn(&mut Self, &mut Cx<'_>) -> T,
+    ) -> Option<T> {
         let (guard, mut result) = (self.guard, None);
-        if self.phase == Phase::Running
-            && let Err(message) = guard(&mut || result = Some(code(self, cx)))
-        {
+        if let Err(message) = guard(&mut || result = Some(code(self, cx))) {
             self.mailbox.warn(cx, Problem::Panicked(message.clone()));
-            (self.phase, self.is_notified) = (Phase::Panicked(message), true);
+            self.fail(ProtocolError::Panicked(message));
         }
         result
     }

@@ -26,6 +26,10 @@ pub struct ProtocolStatus {
     pub others: Vec<(Member, Exclusion)>,
     /// Its counters.
     pub traffic: Traffic,
+    /// The length of its latest record, if it is [durable](crate::Durable).
+    pub stored_bytes: Option<u64>,
+    /// Why its state cannot be stored. If it is still `running`, it waits for the disk.
+    pub store_error: Option<String>,
 }
 
 /// Why a live member is no neighbour of a protocol.

@@ -14,6 +14,7 @@ use super::format::{self, Record, Snapshot};
 use crate::SocketPeer;
 use crate::cluster::Warning;
 use crate::cluster::events::Events;
+use crate::cluster::hosting::ProtocolCommit;
 use crate::cluster::lifecycle::{Standing, StoredMembers};
 use crate::protocols::map::{Interval, Message, Replica, Seen};
 
@@ -39,6 +40,14 @@ impl Commit {
     /// The keys, each with its new value; `None` removes a key.
     pub fn records(&self) -> impl Iterator<Item = (&[u8], Option<&[u8]>)> {
         self.records.iter().map(|(key, value)| (&key[..], value.as_deref()))
+    }
+}
+
+/// For a store that writes both kinds. Keep these records apart from those of the map.
+impl From<ProtocolCommit> for Commit {
+    fn from(commit: ProtocolCommit) -> Self {
+        let records = commit.records.into_iter().map(|(name, it)| (name.into(), Some(it.into())));
+        Self { replaces_all: false, records: records.collect() }
     }
 }
 

@@ -7,7 +7,7 @@ use std::path::Path;
 use rumormill_core::cluster::map::Snapshot;
 
 use super::StoreError;
-use super::directory::FILE;
+use super::contents::Contents;
 use super::file::read_unchanged;
 
 /// Reads the map in a data directory, or in a copy of its file `map.redb`, also after a crash. This blocks, needs only
@@ -19,7 +19,7 @@ use super::file::read_unchanged;
 /// If there is no map, if it is damaged, or if a node runs on it.
 pub fn read_data_dir(path: impl AsRef<Path>) -> Result<Snapshot, StoreError> {
     let path = path.as_ref();
-    let name = if path.is_dir() { path.join(FILE) } else { path.into() };
+    let name = if path.is_dir() { path.join(Contents::Map.file()) } else { path.into() };
     let file = open(&name).map_err(|source| StoreError::Io { path: path.into(), source })?;
     let snapshot = read_unchanged(file).map_err(|error| StoreError::of_redb(error, path, &name))?;
     snapshot.map_err(|error| StoreError::of_records(error, &name))

@@ -3,19 +3,28 @@
 use std::fs::{self, DirBuilder, File, Metadata, TryLockError};
 use std::io::{self, ErrorKind};
 use std::path::{self, Path, PathBuf};
+use std::sync::{Arc, Mutex};
 
 use super::TARGET;
 use super::place::{self, Place};
+use crate::system;
 
-pub(super) const FILE: &str = "map.redb";
 const LOCK: &str = "lock";
 
+/// It is unlocked when its last clone is dropped.
+#[derive(Clone)]
 pub(super) struct Directory {
     /// Absolute, so that it does not move with the working directory.
     path: PathBuf,
     /// The locked file, and which one it is.
-    lock: (File, Identity),
-    /// Where the map's file has led at the start, if it was a symbolic link.
+    lock: Arc<Mutex<(File, Identity)>>,
+}
+
+/// The name of a file in a directory.
+pub(super) struct Entry {
+    pub(super) directory: Directory,
+    name: &'static str,
+    /// Where the file has led at the start, if it was a symbolic link.
     target: Option<PathBuf>,
 }
 
@@ -41,17 +50,22 @@ impl Directory {
     /// Creates the directory if there is none.
     pub(super) fn lock(path: &Path) -> Result<Self, TryLockError> {
         let path = path::absolute(path).map_err(TryLockError::Error)?;
-        let (lock, target) = (lock(&path)?, place::target(&path.join(FILE)));
-        let directory = Self { path, lock, target };
-        directory.place().remove_draft();
-        Ok(directory)
+        Ok(Self { lock: Arc::new(Mutex::new(lock(&path)?)), path })
+    }
+
+    pub(super) fn entry(&self, name: &'static str) -> Entry {
+        let target = place::target(&self.path.join(name));
+        let entry = Entry { directory: self.clone(), name, target };
+        entry.place().remove_draft();
+        entry
     }
 
     /// Locks the directory again if it, or its lock file, was removed.
-    pub(super) fn keep_locked(&mut self) -> Result<(), TryLockError> {
+    pub(super) fn keep_locked(&self) -> Result<(), TryLockError> {
+        let mut held = system::lock(&self.lock);
         let found = find(&self.path.join(LOCK)).map_err(TryLockError::Error)?;
-        if found.as_ref().map(Identity::of) != Some(self.lock.1) {
-            self.lock = lock(&self.path)?;
+        if found.as_ref().map(Identity::of) != Some(held.1) {
+            *held = lock(&self.path)?;
             let path = self.path.display();
             tracing::warn!(target: TARGET, "the lock of {path} was removed; the node has locked it again");
         }
@@ -61,10 +75,12 @@ impl Directory {
     pub(super) fn path(&self) -> &Path {
         &self.path
     }
+}
 
-    /// The path of the map's file.
+impl Entry {
+    /// The path of the file.
     pub(super) fn file(&self) -> PathBuf {
-        self.path.join(FILE)
+        self.directory.path.join(self.name)
     }
 
     /// What is at that path.
@@ -81,7 +97,7 @@ impl Directory {
         }
     }
 
-    /// Makes a draft the map's file, and warns if that ends the use of a link.
+    /// Makes a draft the file, and warns if that ends the use of a link.
     pub(super) fn install_draft(&mut self, place: &Place) -> io::Result<()> {
         let file = self.file();
         let had_link = self.target.is_some() || file.is_symlink();

@@ -1,18 +1,18 @@
-//! Keeps the map's file in its directory. Everything here blocks.
+//! Keeps a file in its directory. Everything here blocks.
 
 use std::fs::{File, Metadata, TryLockError};
 use std::io;
 use std::iter;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use rumormill_core::cluster::map::{Commit, Snapshot};
+use rumormill_core::cluster::map::Commit;
 use tokio::time::Instant;
 
-use super::directory::{Directory, FILE, Identity};
-use super::file::{Fault, MapFile};
+use super::TARGET;
+use super::directory::{Entry, Identity};
+use super::file::{Fault, RecordFile, Records};
 use super::place::Place;
 use super::retry::{Retry, Space};
-use super::{StoreError, TARGET};
 
 const ADVICE: &str = "check the disk and its free space";
 
@@ -22,7 +22,7 @@ pub(super) enum Outcome {
     Lost,
 }
 
-/// Why a running node cannot store the map.
+/// Why a running node cannot store its records.
 #[derive(Clone, Debug, thiserror::Error)]
 pub(super) enum Failure {
     #[error("another node has taken the data directory {}; stop one of the two", .0.display())]
@@ -63,7 +63,7 @@ impl Loss {
 }
 
 enum State {
-    Open(MapFile, Identity),
+    Open(RecordFile, Identity),
     /// The file is closed, so that a removed one takes no space. This was its metadata then.
     Lost(Loss, Option<Metadata>),
 }
@@ -71,31 +71,25 @@ enum State {
 pub(super) struct Disk {
     state: State,
     failure: Option<(Failure, Retry)>,
-    /// Unlocked after the file is closed.
-    directory: Directory,
+    /// Its directory is unlocked after the file is closed.
+    entry: Entry,
 }
 
 impl Disk {
-    pub(super) fn open(path: &Path) -> Result<(Self, Snapshot), StoreError> {
-        let failed = |source| StoreError::Io { path: path.into(), source };
-        let mut directory = Directory::lock(path).map_err(|error| match error {
-            TryLockError::WouldBlock => StoreError::InUse(path.into()),
-            TryLockError::Error(error) => failed(error),
-        })?;
-
-        let name = path.join(FILE);
-        let read = open_or_create(&mut directory).and_then(|mut file| Ok((file.read()?, file)));
-        let (snapshot, file) = read.map_err(|error| StoreError::of_redb(error, path, &name))?;
-        let snapshot = snapshot.map_err(|error| StoreError::of_records(error, &name))?;
-        let state = State::open(file).map_err(failed)?;
-        Ok((Self { state, failure: None, directory }, snapshot))
+    pub(super) fn open<T>(
+        mut entry: Entry,
+        load: impl FnOnce(Records<'_>) -> T,
+    ) -> Result<(Self, T), redb::Error> {
+        let mut file = open_or_create(&mut entry)?;
+        let loaded = file.read(load)?;
+        Ok((Self { state: State::open(file)?, failure: None, entry }, loaded))
     }
 
-    /// Without a commit, it only checks the file. `map` is the size of the map. The last attempt waits for no pause.
+    /// Without a commit, it only checks the file. `size` is that of all records. The last attempt waits for no pause.
     pub(super) fn commit(
         &mut self,
         commit: Option<&Commit>,
-        map: u64,
+        size: u64,
         is_last: bool,
     ) -> Result<Outcome, Failure> {
         self.check_names()?;
@@ -106,7 +100,7 @@ impl Disk {
             return Err(failure.clone());
         }
         if let State::Open(file, _) = &mut self.state {
-            match file.commit(commit, map) {
+            match file.commit(commit, size) {
                 Ok(()) => self.check_names()?,
                 Err(Fault::Full(error)) => return Err(self.pause_after(error.into())),
                 Err(Fault::Overwritten) => self.lose(Loss::Overwritten),
@@ -123,9 +117,9 @@ impl Disk {
     /// Replaces a lost file, atomically.
     pub(super) fn rewrite(&mut self, image: &Commit) -> Result<(), Failure> {
         let State::Lost(loss, former) = &self.state else { return Ok(()) };
-        let (place, loss) = (self.directory.place(), loss.clone());
+        let (place, loss) = (self.entry.place(), loss.clone());
         let path = place.file().to_owned();
-        match replace(&mut self.directory, &place, image, &loss, former.as_ref()) {
+        match replace(&mut self.entry, &place, image, &loss, former.as_ref()) {
             Ok(state) => (self.state, self.failure) = (state, None),
             Err(error) => {
                 place.remove_draft();
@@ -140,12 +134,12 @@ impl Disk {
 
     /// What is written to a file that has lost its name would be gone after a restart.
     fn check_names(&mut self) -> Result<(), Failure> {
-        self.directory.keep_locked().map_err(|error| match error {
-            TryLockError::WouldBlock => Failure::Taken(self.directory.path().into()),
+        self.entry.directory.keep_locked().map_err(|error| match error {
+            TryLockError::WouldBlock => Failure::Taken(self.entry.directory.path().into()),
             TryLockError::Error(error) => error.into(),
         })?;
         let State::Open(_, identity) = self.state else { return Ok(()) };
-        match self.directory.find_file()? {
+        match self.entry.find_file()? {
             Some(found) if Identity::of(&found) == identity => {}
             Some(_) => self.lose(Loss::Replaced),
             None => self.lose(Loss::Removed),
@@ -168,30 +162,30 @@ impl Disk {
     }
 
     fn space(&self) -> Option<Space> {
-        Space::at(self.directory.place().directory())
+        Space::at(self.entry.place().directory())
     }
 }
 
 impl State {
-    fn open(file: MapFile) -> io::Result<Self> {
+    fn open(file: RecordFile) -> io::Result<Self> {
         let identity = Identity::of(&file.metadata()?);
         Ok(Self::Open(file, identity))
     }
 }
 
-fn open_or_create(directory: &mut Directory) -> Result<MapFile, redb::Error> {
-    if directory.find_file()?.is_some() {
-        return MapFile::open(File::options().read(true).write(true).open(directory.file())?);
+fn open_or_create(entry: &mut Entry) -> Result<RecordFile, redb::Error> {
+    if entry.find_file()?.is_some() {
+        return RecordFile::open(File::options().read(true).write(true).open(entry.file())?);
     }
-    let place = directory.place();
-    let file = MapFile::create(place.create_draft()?, iter::empty())?;
-    directory.install_draft(&place)?;
+    let place = entry.place();
+    let file = RecordFile::create(place.create_draft()?, iter::empty())?;
+    entry.install_draft(&place)?;
     Ok(file)
 }
 
 /// Keeps what it finds in the place of the `former` file, unless that is the node's own, and damaged.
 fn replace(
-    directory: &mut Directory,
+    entry: &mut Entry,
     place: &Place,
     image: &Commit,
     loss: &Loss,
@@ -202,11 +196,11 @@ fn replace(
         // Some file systems have none.
         let _ = draft.set_permissions(former.permissions());
     }
-    let file = MapFile::create(draft, image.records())?;
+    let file = RecordFile::create(draft, image.records())?;
 
     let version = |file: &Metadata| (Identity::of(file), file.len(), file.modified().ok());
     let worthless = former.filter(|_| matches!(loss, Loss::Damaged(_))).map(version);
-    if directory.find_file()?.is_some_and(|found| Some(version(&found)) != worthless) {
+    if entry.find_file()?.is_some_and(|found| Some(version(&found)) != worthless) {
         let aside = place.set_aside()?;
         tracing::warn!(
             target: TARGET,
@@ -214,6 +208,6 @@ fn replace(
             aside.display()
         );
     }
-    directory.install_draft(place)?;
+    entry.install_draft(place)?;
     Ok(State::open(file)?)
 }

@@ -19,8 +19,11 @@ const RECORDS: TableDefinition<'_, &[u8], &[u8]> = TableDefinition::new("records
 /// The bytes of redb's cache. The node reads the file only when it starts.
 const CACHE: usize = 16 << 20;
 
-/// The file is compacted when it exceeds four times the map by this many bytes. Our choice: the tombstones fit.
+/// The file is compacted when it exceeds four times its records by this many bytes. Our choice: the tombstones fit.
 const SLACK: u64 = 40 << 20;
+
+/// The keys and values of a file.
+pub(super) type Records<'a> = &'a mut dyn Iterator<Item = (Vec<u8>, Vec<u8>)>;
 
 /// Why a commit has failed.
 pub(super) enum Fault {
@@ -32,16 +35,16 @@ pub(super) enum Fault {
     Damaged(redb::Error),
 }
 
-pub(super) struct MapFile {
+pub(super) struct RecordFile {
     guard: Guard,
     /// `None` when redb must open the file again, which reads and verifies all of it.
     database: Option<Database>,
     was_touched: bool,
-    /// The length of the file and the size of the map after the latest compaction.
+    /// The length of the file and the size of its records after the latest compaction.
     compacted: (u64, u64),
 }
 
-impl MapFile {
+impl RecordFile {
     /// Fills an empty file.
     pub(super) fn create<'a>(
         file: File,
@@ -66,18 +69,21 @@ impl MapFile {
         self.guard.metadata()
     }
 
-    pub(super) fn read(&mut self) -> Result<Result<Snapshot, LoadError>, redb::Error> {
-        self.with(|database| read(database))
+    pub(super) fn read<T>(
+        &mut self,
+        load: impl FnOnce(Records<'_>) -> T,
+    ) -> Result<T, redb::Error> {
+        self.with(|database| read(database, load))
     }
 
-    /// Without a commit, it only checks the file. `map` is the size of the map.
-    pub(super) fn commit(&mut self, commit: Option<&Commit>, map: u64) -> Result<(), Fault> {
+    /// Without a commit, it only checks the file. `size` is that of all records.
+    pub(super) fn commit(&mut self, commit: Option<&Commit>, size: u64) -> Result<(), Fault> {
         self.check()?;
         let Some(commit) = commit else { return Ok(()) };
         self.with(|database| write(database, commit.replaces_all(), commit.records()))
             .map_err(|error| self.diagnose(error))?;
         self.check()?;
-        match self.compact(map).map_err(|error| self.diagnose(error)) {
+        match self.compact(size).map_err(|error| self.diagnose(error)) {
             Err(Fault::Full(_)) => Ok(()),
             result => result,
         }
@@ -115,14 +121,14 @@ impl MapFile {
         }
     }
 
-    fn compact(&mut self, map: u64) -> Result<(), redb::Error> {
-        let (length, (compacted, former_map)) = (self.metadata()?.len(), self.compacted);
-        let is_worthwhile = length >= 2 * compacted || 2 * map < former_map;
-        if length > SLACK + 4 * map && is_worthwhile {
+    fn compact(&mut self, size: u64) -> Result<(), redb::Error> {
+        let (length, (compacted, former_size)) = (self.metadata()?.len(), self.compacted);
+        let is_worthwhile = length >= 2 * compacted || 2 * size < former_size;
+        if length > SLACK + 4 * size && is_worthwhile {
             // It is not tried again at once if it fails.
-            self.compacted = (length, map);
+            self.compacted = (length, size);
             self.with(|database| Ok(database.compact(CompactionMode::Balanced)?))?;
-            self.compacted = (self.metadata()?.len(), map);
+            self.compacted = (self.metadata()?.len(), size);
         }
         Ok(())
     }
@@ -152,7 +158,7 @@ impl MapFile {
     }
 }
 
-impl Drop for MapFile {
+impl Drop for RecordFile {
     fn drop(&mut self) {
         self.close();
     }
@@ -163,7 +169,7 @@ pub(super) fn read_unchanged(file: File) -> Result<Result<Snapshot, LoadError>, 
     let file = CopyOnWrite::new(file)?;
     catch(|| {
         select_newest_commit(&file)?;
-        read(&builder().create_with_backend(file)?)
+        read(&builder().create_with_backend(file)?, |it| Snapshot::load(it))
     })
 }
 
@@ -201,15 +207,15 @@ fn select_newest_commit(file: &(impl StorageBackend + Clone)) -> Result<(), redb
     Ok(file.write(0, &bytes)?)
 }
 
-fn read(database: &Database) -> Result<Result<Snapshot, LoadError>, redb::Error> {
+fn read<T>(database: &Database, load: impl FnOnce(Records<'_>) -> T) -> Result<T, redb::Error> {
     let table = database.begin_read()?.open_table(RECORDS)?;
     let mut error = None;
-    let records = table
+    let mut records = table
         .iter()?
         .map_while(|record| record.map_err(|it| error = Some(it)).ok())
         .map(|(key, value)| (key.value().to_vec(), value.value().to_vec()));
-    let snapshot = Snapshot::load(records);
-    error.map_or(Ok(snapshot), |error| Err(error.into()))
+    let loaded = load(&mut records);
+    error.map_or(Ok(loaded), |error| Err(error.into()))
 }
 
 /// With one phase, redb would take a damaged commit for an interrupted one, and silently return to the previous.

@@ -1,4 +1,4 @@
-//! Where a new file of the map is written: in the data directory, or at the target of a symbolic link there.
+//! Where a new file is written: in the data directory, or at the target of a symbolic link there.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -41,7 +41,7 @@ impl Place {
         let _ = fs::remove_file(&self.draft);
     }
 
-    /// Gives what has the name of the map's file another name, which it returns.
+    /// Gives what has the name of the file another name, which it returns.
     pub(super) fn set_aside(&self) -> io::Result<PathBuf> {
         let mut names = (1_u64..).map(|it| with_suffix(&self.file, &format!(".found-{it}")));
         let aside = names.find(|it| it.symlink_metadata().is_err()).expect("they do not end");
@@ -50,7 +50,7 @@ impl Place {
         Ok(aside)
     }
 
-    /// Makes the draft the map's file.
+    /// Makes the draft the file.
     pub(super) fn install_draft(&self) -> io::Result<()> {
         fs::rename(&self.draft, &self.file)?;
         if cfg!(unix) {

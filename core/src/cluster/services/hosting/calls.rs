@@ -1,0 +1,93 @@
+//! The calls to one protocol, from their start until their results are taken.
+
+use alloc::boxed::Box;
+use alloc::collections::{BTreeMap, BTreeSet};
+use core::any::Any;
+use core::ops::Range;
+use core::panic::AssertUnwindSafe;
+use core::time::Duration;
+
+use siphasher::sip::SipHasher13;
+
+use super::ProtocolError;
+use crate::budget::{self, MemoryBudget};
+use crate::{CallId, SocketPeer};
+
+/// The most calls at a time. Our choice: a few megabytes.
+const CAPACITY: usize = 1 << 16;
+
+/// The notice that answers a call.
+pub(super) type Answer = Box<dyn Any + Send + Sync>;
+
+pub(super) struct Calls {
+    issued: Range<u64>,
+    capacity: usize,
+    open: BTreeMap<CallId, Duration>,
+    deadlines: BTreeSet<(Duration, CallId)>,
+    /// An answer is only ever moved.
+    results: AssertUnwindSafe<BTreeMap<CallId, Result<Answer, ProtocolError>>>,
+    unreported: BTreeSet<CallId>,
+}
+
+impl Calls {
+    pub(super) fn new(me: SocketPeer, budget: MemoryBudget) -> Self {
+        let me = postcard::to_allocvec(&me).expect("its length is known");
+        let first = SipHasher13::new().hash(&me) >> 1;
+        let capacity = budget.cap(budget::REQUESTS, CAPACITY);
+        let (open, deadlines, results, unreported) = Default::default();
+        Self { issued: first..first, capacity, open, deadlines, results, unreported }
+    }
+
+    pub(super) fn begin(&mut self, deadline: Duration) -> Result<CallId, ProtocolError> {
+        if self.open.len() + self.results.len() >= self.capacity {
+            return Err(ProtocolError::Blocked);
+        }
+        let call = CallId(self.issued.end);
+        self.issued.end += 1;
+        self.open.insert(call, deadline);
+        self.deadlines.insert((deadline, call));
+        Ok(call)
+    }
+
+    pub(super) fn has_issued(&self, call: CallId) -> bool {
+        self.issued.contains(&call.0)
+    }
+
+    /// Only the first result of an open call counts.
+    pub(super) fn end(&mut self, call: CallId, result: Result<Answer, ProtocolError>) {
+        if let Some(deadline) = self.open.remove(&call) {
+            self.deadlines.remove(&(deadline, call));
+            self.results.insert(call, result);
+            self.unreported.insert(call);
+        }
+    }
+
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.deadlines.first().map(|(at, _)| *at)
+    }
+
+    /// Ends the calls whose deadlines are no later than this.
+    pub(super) fn fail_until(&mut self, time: Duration, error: &ProtocolError) {
+        while let Some(&(_, call)) = self.deadlines.first().filter(|(at, _)| *at <= time) {
+            self.end(call, Err(error.clone()));
+        }
+    }
+
+    pub(super) fn has_ended(&self) -> bool {
+        !self.unreported.is_empty()
+    }
+
+    pub(super) fn poll_ended(&mut self) -> Option<CallId> {
+        self.unreported.pop_first()
+    }
+
+    pub(super) fn take(&mut self, call: CallId) -> Option<Result<Answer, ProtocolError>> {
+        self.unreported.remove(&call);
+        self.results.remove(&call)
+    }
+
+    pub(super) fn abandon(&mut self, call: CallId) {
+        self.end(call, Err(ProtocolError::Unanswered));
+        self.take(call);
+    }
+}

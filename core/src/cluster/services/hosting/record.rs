@@ -1,0 +1,74 @@
+//! The stored form of a protocol: its [format](Durable::FORMAT) as a varint, and then its state in postcard.
+
+use alloc::format;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use super::RecoveryError;
+use crate::durable::assert_durable;
+use crate::{Durable, Encoded, Peer};
+
+/// The longest record. Our choice: each commit writes all of it.
+const MAX_RECORD: usize = 1 << 20;
+
+/// A record if it has changed, or why there can be none.
+pub(super) type Update = Result<Option<Vec<u8>>, String>;
+
+/// Lets code for any protocol use a [`Durable`] one.
+#[derive(Debug)]
+pub struct Codec<X> {
+    pub(super) update: fn(&X, Option<&[u8]>) -> Update,
+    pub(super) recover: fn(&mut X, &[u8]) -> Result<(), RecoveryError>,
+}
+
+impl<X> Codec<X> {
+    /// The codec of a protocol.
+    #[must_use]
+    pub fn of<P: Peer>() -> Self
+    where
+        X: Durable<P>,
+    {
+        assert_durable::<P, X>();
+        Self { update: update::<P, X>, recover: recover::<P, X> }
+    }
+}
+
+impl<X> Clone for Codec<X> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<X> Copy for Codec<X> {}
+
+fn update<P: Peer, X: Durable<P>>(machine: &X, former: Option<&[u8]>) -> Update {
+    let state = machine.stored();
+    let record = postcard::to_allocvec(&(X::FORMAT, &state))
+        .map_err(|why| format!("postcard cannot encode it ({why}); simplify its type"))?;
+    if former == Some(&record) {
+        Ok(None)
+    } else if record.len() > MAX_RECORD {
+        Err(format!("it takes {} bytes, and the limit is 1 MiB; store less", record.len()))
+    } else if decode::<P, X>(&record) != Ok(state) {
+        // Otherwise this would show only after a restart.
+        Err("it would not be read back as it is; avoid serde's `skip` and `untagged`".into())
+    } else {
+        Ok(Some(record))
+    }
+}
+
+fn recover<P: Peer, X: Durable<P>>(machine: &mut X, record: &[u8]) -> Result<(), RecoveryError> {
+    decode::<P, X>(record).map(|state| machine.recover(state))
+}
+
+fn decode<P: Peer, X: Durable<P>>(record: &[u8]) -> Result<X::Stored, RecoveryError> {
+    let (format, bytes) = postcard::take_from_bytes(record).or(Err(RecoveryError::Undecodable))?;
+    let encoded = Encoded { format, bytes };
+    if format > X::FORMAT {
+        Err(RecoveryError::LaterFormat(format))
+    } else if format < X::FORMAT {
+        X::migrate(encoded).ok_or(RecoveryError::NoMigration(format))
+    } else {
+        encoded.decode(format).ok_or(RecoveryError::Undecodable)
+    }
+}

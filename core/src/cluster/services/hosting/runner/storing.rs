@@ -1,0 +1,67 @@
+//! The part of a protocol in a commit. None of this concerns one that is not durable.
+
+use alloc::vec::Vec;
+
+use super::Runner;
+use crate::cluster::context::Cx;
+use crate::cluster::hosting::{Problem, ProtocolError};
+
+impl Runner {
+    /// The steps so far that have needed the disk.
+    pub(crate) fn steps(&self) -> u64 {
+        self.barrier.as_ref().map_or(0, |it| it.steps)
+    }
+
+    /// Whether that many are stored. An error if the node will never know.
+    pub(crate) fn has_stored(&self, steps: u64) -> Result<bool, ProtocolError> {
+        match self.barrier.as_ref().is_none_or(|it| it.stored >= steps) {
+            false if self.has_ended() => self.check().and(Err(ProtocolError::Unanswered)),
+            is_stored => Ok(is_stored),
+        }
+    }
+
+    pub(crate) fn awaits_commit(&self) -> bool {
+        self.barrier.as_ref().is_some_and(|it| !it.is_clear()) && !self.has_ended()
+    }
+
+    pub(super) fn is_behind(&self) -> bool {
+        self.barrier.as_ref().is_some_and(|it| it.is_behind(self.instance.held().bytes))
+    }
+
+    /// The record of the current state, unless that is the `former` one.
+    pub(crate) fn begin_commit(
+        &mut self,
+        cx: &mut Cx<'_>,
+        former: Option<&[u8]>,
+    ) -> Option<Vec<u8>> {
+        let barrier = self.barrier.as_mut()?;
+        barrier.cover(self.instance.held().notices);
+        // What the node has read at its start may never have been flushed.
+        let former = former.filter(|_| barrier.stored > 0);
+        self.mailbox.quota.charge_bytes(cx.now, former.map_or(0, <[u8]>::len));
+        self.catching(cx, |it, _| it.instance.update(former))?.unwrap_or_else(|why| {
+            self.mailbox.warn(cx, Problem::Unstorable(why.clone()));
+            self.fail(ProtocolError::Unstorable(why));
+            None
+        })
+    }
+
+    /// This takes no step, so that commits cannot keep a caller's loop busy for ever.
+    pub(crate) fn on_stored(&mut self, cx: &mut Cx<'_>) {
+        let (false, Some(barrier)) = (self.has_ended(), &mut self.barrier) else { return };
+        barrier.is_disk_failing = false;
+        let (messages, notices) = barrier.release();
+        messages.for_each(|(to, message)| self.mailbox.send(cx, &to, &message));
+        self.is_notified |= self.instance.release(notices, &mut self.calls);
+        if cx.standing.is_leaving() {
+            self.flush(cx);
+        }
+    }
+
+    pub(crate) fn on_disk_failure(&mut self, cx: &mut Cx<'_>, error: &str) {
+        if let Some(barrier) = self.barrier.as_mut().filter(|it| !it.is_disk_failing) {
+            barrier.is_disk_failing = true;
+            self.mailbox.warn(cx, Problem::StoreFailed(error.into()));
+        }
+    }
+}

@@ -1,0 +1,68 @@
+//! How the two files of a data directory differ.
+
+use std::fmt;
+use std::time::Duration;
+
+use rumormill_core::cluster::Endpoint;
+use rumormill_core::cluster::map::Commit;
+
+use super::disk::Failure;
+use crate::cluster::shared::State;
+
+#[derive(Clone, Copy)]
+pub(super) enum Contents {
+    Map,
+    /// Release 0.1.2 would take these records in the map's file for damage.
+    Protocols,
+}
+
+impl Contents {
+    pub(super) fn file(self) -> &'static str {
+        match self {
+            Self::Map => "map.redb",
+            Self::Protocols => "protocols.redb",
+        }
+    }
+
+    pub(super) fn poll(self, state: &mut State) -> Option<Commit> {
+        match self {
+            Self::Map => state.endpoint.poll_commit(),
+            Self::Protocols => state.protocol_commit.take().map(Commit::from),
+        }
+    }
+
+    /// The size for which the file may grow beyond its slack.
+    pub(super) fn size(self, endpoint: &Endpoint) -> u64 {
+        match self {
+            Self::Map => endpoint.map_status().bytes,
+            Self::Protocols => 0,
+        }
+    }
+
+    pub(super) fn image(self, endpoint: &Endpoint) -> Commit {
+        match self {
+            Self::Map => endpoint.map_image().expect("it has a storage"),
+            Self::Protocols => endpoint.protocol_image().into(),
+        }
+    }
+
+    pub(super) fn report(self, state: &mut State, now: Duration, result: Result<(), &Failure>) {
+        match self {
+            Self::Map => state.endpoint.commit_finished(now, result.map_err(|it| it as _)),
+            Self::Protocols => {
+                // The failure of a check also ends a commit that has begun meanwhile.
+                state.protocol_commit = None;
+                state.endpoint.protocol_commit_finished(now, result.map_err(Failure::to_string));
+            }
+        }
+    }
+}
+
+impl fmt::Display for Contents {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Map => "the map",
+            Self::Protocols => "the state of the protocols",
+        })
+    }
+}
