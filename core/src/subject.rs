@@ -70,6 +70,28 @@ impl Subject {
         Self(Bytes::copy_from_slice(&self.0))
     }
 
+    /// Its text, without the check for UTF-8.
+    #[must_use]
+    #[inline]
+    pub fn as_bytes(&self) -> &[u8] {
+        &self.0
+    }
+
+    /// Checks a text, and shares its buffer. Unstable: it is for batches.
+    #[doc(hidden)]
+    #[must_use]
+    #[inline]
+    pub fn from_bytes(text: Bytes) -> Option<Self> {
+        Self::is_valid(&text).then_some(Self(text))
+    }
+
+    /// Unstable: it is for batches.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_valid(text: &[u8]) -> bool {
+        is_plain(text) || str::from_utf8(text).is_ok_and(|text| Self::check(text).is_ok())
+    }
+
     fn check(text: &str) -> Result<(), InvalidSubject> {
         check(text, |token, _| match token.contains(['*', '>']) {
             true => Err(InvalidSubject::Wildcard),
@@ -82,11 +104,18 @@ impl Pattern {
     /// Whether a subscription with this pattern gets the messages of a subject.
     #[must_use]
     pub fn matches(&self, subject: &Subject) -> bool {
-        let mut tokens = subject.as_str().split('.');
-        for expected in self.as_str().split('.') {
+        self.matches_bytes(&subject.0)
+    }
+
+    /// The same for the text of a subject. Unstable: it is for batches.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn matches_bytes(&self, subject: &[u8]) -> bool {
+        let mut tokens = subject.split(|it| *it == b'.');
+        for expected in self.0.split(|it| *it == b'.') {
             match tokens.next() {
-                Some(_) if expected == ">" => return true,
-                Some(token) if expected == "*" || expected == token => {}
+                Some(_) if expected == b">" => return true,
+                Some(token) if expected == b"*" || expected == token => {}
                 _ => return false,
             }
         }
@@ -104,12 +133,24 @@ impl Pattern {
     }
 }
 
+/// Whether it is a valid subject in ASCII, as most are. This takes one pass.
+fn is_plain(text: &[u8]) -> bool {
+    let last = text.iter().try_fold(b'.', |previous, &byte| match byte {
+        b'?'..=b'~' | b'/'..=b'=' => Some(byte),
+        b'.' => (previous != b'.').then_some(byte),
+        _ => matches!(byte, b'!'..=b')' | b'+'..=b'-').then_some(byte),
+    });
+    last.is_some_and(|last| last != b'.') && text.len() <= MAX_SUBJECT
+}
+
 /// `check_token` also learns whether the token is the last one.
 fn check(
     text: &str,
     check_token: impl Fn(&str, bool) -> Result<(), InvalidSubject>,
 ) -> Result<(), InvalidSubject> {
-    if text.is_empty() {
+    if is_plain(text.as_bytes()) {
+        return Ok(());
+    } else if text.is_empty() {
         return Err(InvalidSubject::Empty);
     } else if text.len() > MAX_SUBJECT {
         return Err(InvalidSubject::TooLong(text.len()));
@@ -199,3 +240,19 @@ macro_rules! checked_text {
 }
 
 checked_text!(Subject, Pattern);
+
+#[cfg(test)]
+mod tests {
+    use alloc::format;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn the_check_of_ascii_agrees_with_the_general_one(text in r"([a.*>]|[\x00-\x7f]){0,5}") {
+            prop_assert_eq!(is_plain(text.as_bytes()), Subject::new(&format!("é.{text}")).is_ok());
+        }
+    }
+}

@@ -252,10 +252,10 @@ fn the_map_topics_queries_and_statistics_work_across_releases() -> Result {
             let members = asker.call(&["members"], "");
             let line = members.lines().find(|it| it.starts_with(&format!("{} ", other.address)));
             assert!(line.is_some_and(|it| it.contains(version.trim())), "{members}");
-            assert!(
-                !members.replace("lacks hosting, relaying)", "").contains("lacks"),
-                "{members}"
-            );
+            let lacking =
+                members.lines().filter_map(|it| it.split_once("lacks ")?.1.split_once(')'));
+            let is_later = |it| ["hosting", "multiplexing", "relaying"].contains(&it);
+            assert!(lacking.flat_map(|it| it.0.split(", ")).all(is_later), "{members}");
         }
         let [one, other] = agents.each_ref().map(|agent| agent.call(&["--version"], ""));
         assert_eq!(one == other, old == fs::canonicalize(&new)?, "each release has its version");
@@ -291,6 +291,39 @@ fn use_services(asker: &Agent, other: &Agent, payload: &str) -> Result {
     assert_eq!(stats["total"]["sum"], 3.0, "{stats}");
     assert!(confirmed(&["send", "hello", "--processed"], "").contains("2 of 2"));
     Ok(())
+}
+
+/// Of the releases with zones, two members share a tree. Another, of this release, gets the batches whole.
+#[test]
+fn released_nodes_get_a_stream_on_many_topics_in_order() -> Result {
+    if !has_services(&released()) {
+        return Ok(());
+    }
+    let (homes, zone) = (homes::<3>("mixed-topics"), ["--zone=far"]);
+    let zone = if accepts(&released(), &["run", zone[0]]) { &zone[..] } else { &[] };
+    let seed = Agent::start(THIS_COMMAND.into(), &homes[0], zone);
+    let flags = [zone, &["--join", &seed.address]].concat();
+    let [one, other] = [1, 2].map(|home| Agent::start(released(), &homes[home], &flags));
+    let node = Cluster::builder().key_file(homes[0].join("group.key")).seed(&seed.address);
+    let (runtime, mut agents) = (Runtime::new()?, [seed, one, other]);
+    let node = runtime.block_on(node.join())?;
+    let mut subscribers = agents.each_mut().map(|agent| {
+        agent.node.says_aside("has 4 nodes");
+        let mut subscriber = agent.begin(&["subscribe", "orders.*"]);
+        subscriber.says_aside("subscribed to");
+        subscriber
+    });
+    let messages = (0..600).map(|it| (format!("orders.{}", it * 2 / 3), format!("{it:0200}")));
+    runtime.block_on(async {
+        for (topic, payload) in messages.clone() {
+            assert_eq!(node.publish(topic, payload).await?, 3);
+        }
+        Result::Ok(())
+    })?;
+    for line in messages.map(|(topic, payload)| format!("{topic}\t{payload}")) {
+        subscribers.iter_mut().for_each(|it| assert!(it.says("\t").contains(&line), "{line}"));
+    }
+    agents.iter().try_for_each(Agent::has_understood_all)
 }
 
 /// Only release f6fc386 has no map.

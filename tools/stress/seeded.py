@@ -138,7 +138,7 @@ BUGS = {
     ),
     "a-gap-goes-unreported": Bug(
         "protocols/topics/publishing.rs",
-        "link.outbox.skip(Some(&it.topic), version, it.batch.count)",
+        "link.outbox.skip(gap)",
         "()",
     ),
     "a-publisher-does-not-learn": Bug(

@@ -1,6 +1,6 @@
 //! Members announce their release and its capabilities in a tag, such as `rumormill=0.1.0/1f`: a version, and a bit
 //! for each capability in hexadecimal. A member with a zone or a memory limit appends its zone, which may be empty, and
-//! with the limit `leaf` and the window of publications that it takes: `0.1.3/7f/eu-west-1a/leaf/6500`. Later releases may
+//! with the limit `leaf` and the window of publications that it takes: `0.1.3/ff/eu-west-1a/leaf/6500`. Later releases may
 //! append further fields.
 //!
 //! A member without the tag has none of them, as early 0.1.0. But the tag never displaces those of the application,
@@ -42,11 +42,13 @@ pub enum Capability {
     Hosting,
     /// It reads and forwards the batches of topics and of the map. A member without it gets direct copies.
     Relaying,
+    /// It reads batches that hold several topics. A member without it gets one for each topic.
+    Multiplexing,
 }
 
 impl Capability {
     /// In the order of their bits. New ones go to the end.
-    const ALL: [Self; 7] = [
+    const ALL: [Self; 8] = [
         Self::Processing,
         Self::Map,
         Self::Topics,
@@ -54,6 +56,7 @@ impl Capability {
         Self::Statistics,
         Self::Hosting,
         Self::Relaying,
+        Self::Multiplexing,
     ];
 
     fn bit(self) -> u64 {
@@ -71,6 +74,7 @@ impl fmt::Display for Capability {
             Self::Statistics => "statistics",
             Self::Hosting => "hosting",
             Self::Relaying => "relaying",
+            Self::Multiplexing => "multiplexing",
         })
     }
 }

@@ -131,6 +131,10 @@ pub struct Config {
     /// waits for it. The node keeps at most four times as many for all subscribers. A `memory_limit` reduces it to a 128th
     /// of that limit. Default: 8 MiB.
     pub lag_allowance: u64,
+    /// The interval between the batches of a stream of publications to ten or more subscribers, up to 1 s. Its messages
+    /// wait for at most that long, and can then share a tree of relays. Zero turns pacing off. Default: 10 ms.
+    #[serde(with = "duration")]
+    pub pacing_interval: Duration,
     #[doc(hidden)]
     #[serde(skip)]
     pub limits: Limits,
@@ -240,6 +244,7 @@ impl From<Preset> for Config {
             skip_history: false,
             memory_limit: None,
             lag_allowance: ALLOWANCE,
+            pacing_interval: layers::BATCHING_DELAY,
             limits: Limits::default(),
             map_fanout: FANOUT as u8,
         }
@@ -282,6 +287,7 @@ impl Config {
             ("probe_interval", is_interval(self.probe_interval()), "1 ms to 49 days"),
             ("gossip_interval", is_interval(self.gossip_interval), "1 ms to 49 days"),
             ("stall_timeout", self.stall_timeout >= TICK, "at least 1 ms"),
+            ("pacing_interval", self.pacing_interval <= Duration::from_secs(1), "0 to 1 s"),
             ("fanout_margin", self.fanout_margin.abs() <= 32.0, "-32 to 32"),
             ("max_datagram", Self::DATAGRAMS.contains(&self.max_datagram), "233 to 65507 bytes"),
             (

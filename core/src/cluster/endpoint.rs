@@ -209,7 +209,7 @@ impl Endpoint {
     pub fn poll_transmit(&mut self, max_datagrams: usize) -> Option<Transmit<'_>> {
         if !self.is_closed() {
             let (services, cx) = &mut self.parts();
-            services.topics.end_batch(cx);
+            services.topics.end_due_batches(cx);
             self.flush_paths(true);
         }
         let transmit = self.transport.datagrams.poll_transmit(max_datagrams)?;

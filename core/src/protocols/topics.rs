@@ -28,7 +28,8 @@
 //!   On any other network it is still safe, but reports or resends more.
 //! - **Batches and relays.** An `Endpoint` names the members that support them. For those, a publication
 //!   can be a batch of messages, the log keeps its payload, and a stream to many takes a tree of
-//!   subscribers. The others get each message directly, and once.
+//!   subscribers. The others get each message directly, and once. A batch can hold several topics. It is split
+//!   where their subscribers differ, where only some are paused, and for a member that reads one topic in a batch.
 //! - **Backpressure.** A publication waits while one of its subscribers has a full log, or a
 //!   subscription that has asked for a pause. No other topic waits for that subscription, and nothing
 //!   waits for one that is not read, or for a stalled member. While the other subscribers keep up, an
@@ -47,8 +48,10 @@ use serde::{Deserialize, Serialize};
 use crate::subject::Subject;
 use crate::{Change, Context, Peer, Protocol};
 
+mod audience;
 mod backlog;
 mod batch;
+mod deliveries;
 mod early;
 mod hops;
 mod inbox;
@@ -64,6 +67,7 @@ mod settings;
 mod subscribing;
 mod tally;
 
+pub(crate) use crate::protocols::topics::audience::Audience;
 use crate::protocols::topics::backlog::Backlogs;
 use crate::protocols::topics::inboxes::Inboxes;
 use crate::protocols::topics::index::Index;
@@ -80,7 +84,8 @@ use crate::protocols::topics::unstable::{Batch, Deliveries, Relayed};
 /// For the suites and the tokio adapter. Any release may change it.
 #[doc(hidden)]
 pub mod unstable {
-    pub use crate::protocols::topics::batch::{Batch, BatchBuilder, Deliveries};
+    pub use crate::protocols::topics::batch::{Batch, BatchBuilder};
+    pub use crate::protocols::topics::deliveries::Deliveries;
     pub use crate::protocols::topics::message::Relayed;
 }
 
@@ -253,8 +258,12 @@ impl<P: Peer> Topics<P> {
 }
 
 /// The size of a message in a log or a queue.
-pub(crate) fn size(topic: Option<&Subject>, payload: &[u8]) -> u64 {
-    OVERHEAD + (topic.map_or(0, |topic| topic.as_str().len()) + payload.len()) as u64
+pub(crate) fn size(topic: &[u8], payload: &[u8]) -> u64 {
+    OVERHEAD + (topic.len() + payload.len()) as u64
+}
+
+fn size_of_gap(topic: Option<&Subject>) -> u64 {
+    size(topic.map_or(&[], Subject::as_bytes), &[])
 }
 
 impl<P: Peer> Protocol<P> for Topics<P> {
@@ -311,10 +320,9 @@ impl<P: Peer> Protocol<P> for Topics<P> {
             Request::Subscribe(pattern) | Request::SubscribeToLatest(pattern) => {
                 self.can_subscribe(pattern)
             }
-            Request::PublishOrDrop(topic, ..) => self.admits(topic, Overflow::Drop),
-            Request::Publish { topic, .. } | Request::PublishBatch(topic, _) => {
-                self.can_publish(topic)
-            }
+            Request::Publish { topic, .. } => self.can_publish(topic),
+            Request::PublishOrDrop(batch, _) => self.admits(&batch.topic, Overflow::Drop),
+            Request::PublishBatch(_) => self.has_learned(),
             _ => true,
         }
     }
@@ -334,18 +342,19 @@ impl<P: Peer> Protocol<P> for Topics<P> {
             }
             Request::Learn => self.learn(context),
             Request::Publish { topic, payload, ticket } => {
-                self.publish(context, topic, Batch::of(payload), ticket, Overflow::Wait);
+                self.publish(context, Batch::of(topic, payload), ticket, Overflow::Wait);
             }
-            Request::PublishBatch(topic, batch) => {
-                self.publish(context, topic, batch, None, Overflow::Wait)
-            }
-            Request::PublishOrDrop(topic, batch, ticket) => {
-                self.publish(context, topic, batch, ticket, Overflow::Drop)
+            Request::PublishBatch(batch) => self.publish(context, batch, None, Overflow::Wait),
+            Request::PublishOrDrop(batch, ticket) => {
+                self.publish(context, batch, ticket, Overflow::Drop)
             }
             Request::Flush => self.flush(context),
             Request::Progress(peer) => _ = self.links.entry(peer).and_modify(Link::on_progress),
             Request::Relays(peer, zone) => {
                 self.links.entry(peer).and_modify(|link| link.zone = Some(zone));
+            }
+            Request::Multiplexes(peer) => {
+                self.links.entry(peer).and_modify(|link| link.multiplexes = true);
             }
             Request::Window(peer, bytes) => {
                 self.links.entry(peer).and_modify(|link| link.outbox.limit = Some(bytes));

@@ -2,13 +2,14 @@
 
 mod batches;
 mod lagging;
+mod multiplexing;
 mod properties;
 mod relays;
 mod user;
 
 use std::collections::VecDeque;
 
-use rumormill_core::protocols::topics::Settings;
+use rumormill_core::protocols::topics::{Overflow, Settings};
 use rumormill_core::{Effect, Effects, Event, Protocol, Script, Ticks};
 use rumormill_models::ModelPeer;
 use rumormill_models::world::{Fault, Scheduler, Setting, group};
@@ -110,6 +111,7 @@ pub(super) fn suites() -> Vec<Suite> {
     direct
         .into_iter()
         .chain(batches::suites())
+        .chain(multiplexing::suites())
         .chain(relays::suites())
         .chain(lagging::suites())
         .collect()
@@ -175,6 +177,10 @@ fn subscribe(pattern: &str) -> Step {
 
 fn publish<const N: usize>(topics: [&str; N]) -> Vec<Step> {
     topics.map(|topic| Publish(topic.parse().expect("it is valid"))).into()
+}
+
+fn pair(topics: [&str; 2], overflow: Overflow) -> Step {
+    Step::PublishPair(topics.map(|topic| topic.parse().expect("it is valid")), overflow)
 }
 
 fn lossy<X: Protocol<ModelPeer>>() -> World<X> {

@@ -333,6 +333,8 @@ fn config(flags: &Flags, file: &Flags, errors: &mut Errors) -> Config {
     config.expected_size = flags.expected_size.or(file.expected_size);
     config.member_retention = flags.member_retention.or(file.member_retention);
     config.map_capacity = flags.map_capacity.or(file.map_capacity).unwrap_or(config.map_capacity);
+    config.pacing_interval =
+        flags.pacing_interval.or(file.pacing_interval).unwrap_or(config.pacing_interval);
     config.lag_allowance =
         flags.lag_allowance.or(file.lag_allowance).unwrap_or(config.lag_allowance);
     config.skip_history = flags.skip_history || file.skip_history;

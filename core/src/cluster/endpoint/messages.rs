@@ -220,7 +220,8 @@ impl Endpoint {
     /// Sends a message to the members that subscribe to a [topic](crate::subject), and returns their
     /// number. Without any, the message is dropped.
     ///
-    /// Consecutive messages of one topic travel as a batch, so publish all that are ready before you transmit.
+    /// Messages for the same members travel as a batch, so publish all that are ready before you transmit. A stream
+    /// to many is [paced](crate::cluster::Config::pacing_interval).
     ///
     /// # Errors
     /// After a [transient](ServiceError::is_transient) error, try again when the node has handled a
@@ -249,6 +250,19 @@ impl Endpoint {
     ) -> Result<u32, ServiceError> {
         let (services, cx) = &mut self.at(now);
         services.topics.publish(cx, topic, payload.into(), overflow)
+    }
+
+    /// As `publish_with`, if an open batch takes the message. That needs no time, and no further timeout. Unstable: it
+    /// is for the tokio adapter.
+    #[doc(hidden)]
+    pub fn append_to_batch(
+        &mut self,
+        topic: &str,
+        payload: &[u8],
+        overflow: Overflow,
+    ) -> Option<u32> {
+        let (services, cx) = &mut self.parts();
+        services.topics.append(cx, topic, payload, overflow)
     }
 
     /// Whether a publisher still has to wait for a subscriber of this topic. Unstable: it is for the tokio adapter.

@@ -25,6 +25,7 @@
 
 mod batching;
 mod draining;
+mod pacing;
 
 use alloc::collections::btree_map::Entry;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -34,7 +35,7 @@ use core::time::Duration;
 
 use bytes::Bytes;
 
-use self::batching::OpenBatch;
+use self::batching::{Batches, OpenBatch};
 use self::draining::Draining;
 use super::Service;
 use super::bottlenecks::Bottlenecks;
@@ -48,7 +49,7 @@ use crate::cluster::view::View;
 use crate::cluster::{
     Capability, Config, Event, Member, MemberState, Metrics, Recipients, Requirement, Warning,
 };
-use crate::protocols::topics::unstable::{Batch, Deliveries};
+use crate::protocols::topics::unstable::{Batch, BatchBuilder, Deliveries};
 use crate::protocols::topics::{self, MAX_PAYLOAD, Message, Notice, Request, Topics};
 pub use crate::protocols::topics::{MAX_PATTERNS, MAX_SUBSCRIPTIONS, Overflow, SubscriptionId};
 use crate::rumor::PayloadTooLong;
@@ -72,9 +73,7 @@ pub(crate) struct Messaging {
     /// Whether the machine follows the member list. It does from its first use on.
     is_started: bool,
     readable: BTreeSet<SubscriptionId>,
-    /// The topic of the latest publication. A batch begins when it is repeated.
-    latest: Option<Subject>,
-    batch: Option<OpenBatch>,
+    batches: Batches,
     /// The ticket of the next publication.
     published: u64,
     confirming: Tracker,
@@ -97,8 +96,7 @@ impl Messaging {
             hosted,
             is_started,
             readable,
-            latest: None,
-            batch: None,
+            batches: Batches::new(config.pacing_interval),
             published,
             confirming,
             blocked,
@@ -176,7 +174,7 @@ impl Messaging {
     }
 
     pub(crate) fn poll_readable(&mut self, cx: &mut Cx<'_>) -> Option<SubscriptionId> {
-        self.end_batch(cx);
+        self.end_due_batches(cx);
         self.readable.pop_first()
     }
 
@@ -187,17 +185,13 @@ impl Messaging {
         id: SubscriptionId,
         is_whole: bool,
     ) -> Option<Deliveries<Member>> {
-        // The end of a pause lets the node's backlog for itself move.
-        if self.machine().is_congested(id) {
-            self.end_batch(cx);
-        }
         let read = if is_whole { Request::ReadBatch } else { Request::Read };
         let entry = match self.step(cx, read(id)) {
             Some(Notice::Read(_, delivery)) => delivery.into(),
             Some(Notice::ReadBatch(_, entry)) => entry,
-            _ if self.batch.is_none() => return None,
+            _ if self.batches.deadline(cx.now) != Some(cx.now) => return None,
             _ => {
-                self.end_batch(cx);
+                self.end_due_batches(cx);
                 return self.read(cx, id, is_whole);
             }
         };
@@ -218,20 +212,31 @@ impl Messaging {
         payload: Bytes,
         overflow: Overflow,
     ) -> Result<u32, ServiceError> {
-        if let Some(batch) = self.batch.as_mut().filter(|it| it.takes(topic, &payload, overflow)) {
-            check_usable(cx.standing)?;
-            batch.push(payload);
-            cx.metrics.published += 1;
-            return Ok(batch.members);
+        if let Some(members) = self.append(cx, topic, &payload, overflow) {
+            return Ok(members);
         }
         let topic = self.admit(cx, topic, &payload)?;
-        if self.latest.replace(topic.clone()).is_some_and(|latest| latest == topic)
-            && let Some(batch) = OpenBatch::new(self.machine(), &topic, &payload, overflow)
-        {
-            cx.metrics.published += 1;
-            return Ok(self.batch.insert(batch).members);
+        self.make_way(cx, &topic, overflow)?;
+        if payload.len() > BatchBuilder::MAX_PAYLOAD {
+            return Ok(self.send(cx, topic, payload, None, overflow));
         }
-        self.send(cx, topic, payload, None, overflow)
+        cx.metrics.published += 1;
+        Ok(self.batches.begin((&self.hosted.machine, cx.view.id()), topic, payload, overflow))
+    }
+
+    /// Publishes a message if an open batch takes it.
+    pub(crate) fn append(
+        &mut self,
+        cx: &mut Cx<'_>,
+        topic: &str,
+        payload: &[u8],
+        overflow: Overflow,
+    ) -> Option<u32> {
+        check_usable(cx.standing).ok()?;
+        let members =
+            self.batches.append(&self.hosted.machine, topic.as_bytes(), payload, overflow)?;
+        cx.metrics.published += 1;
+        Some(members)
     }
 
     pub(crate) fn is_blocked(&mut self, cx: &Cx<'_>, topic: &str) -> bool {
@@ -245,11 +250,53 @@ impl Messaging {
         self.blocked.extend((self.blocked.len() < BLOCKED_TOPICS).then_some(topic));
     }
 
-    /// Passes the open batch to the machine. This comes before any other step but a read.
-    pub(crate) fn end_batch(&mut self, cx: &mut Cx<'_>) {
-        if let Some(batch) = self.batch.take() {
-            let reply = self.step(cx, batch.finish());
-            assert!(matches!(reply, Some(Notice::Published { .. })), "the batch was admitted");
+    pub(crate) fn end_due_batches(&mut self, cx: &mut Cx<'_>) {
+        let now = cx.now;
+        while let Some(batch) = self.batches.take(now, |it| it.is_due(now)) {
+            self.submit(cx, batch);
+        }
+    }
+
+    /// Comes before each step that may change a table or a pause, with the batches that this concerns.
+    fn end_batches(&mut self, cx: &mut Cx<'_>, must_end: impl Fn(&OpenBatch) -> bool) {
+        while let Some(batch) = self.batches.take(cx.now, &must_end) {
+            self.submit(cx, batch);
+        }
+        self.batches.forget_audience();
+    }
+
+    /// Ends the batches that a message must follow, and checks that it need not wait. One that is blocked anyway
+    /// leaves them their pace.
+    fn make_way(
+        &mut self,
+        cx: &mut Cx<'_>,
+        topic: &Subject,
+        overflow: Overflow,
+    ) -> Result<(), ServiceError> {
+        if self.batches.are_waiting(cx.now) {
+            self.check_room(topic, overflow)?;
+        }
+        while let Some(batch) = self.batches.take_obstacle(cx.now, &self.hosted.machine, topic) {
+            self.submit(cx, batch);
+        }
+        self.check_room(topic, overflow)
+    }
+
+    fn check_room(&mut self, topic: &Subject, overflow: Overflow) -> Result<(), ServiceError> {
+        if self.machine().admits(topic, overflow) {
+            return Ok(());
+        } else if !self.machine().has_learned() {
+            self.check_tables()?;
+        }
+        self.note_blocked(topic.clone());
+        Err(ServiceError::Blocked)
+    }
+
+    /// Passes a publication to the machine, and returns the number of its subscribers.
+    fn submit(&mut self, cx: &mut Cx<'_>, publication: Request<SocketPeer>) -> u32 {
+        match self.step(cx, publication) {
+            Some(Notice::Published { members }) => members,
+            _ => unreachable!("it was admitted"),
         }
     }
 
@@ -265,16 +312,21 @@ impl Messaging {
             return Err(ServiceError::Processed);
         }
         let (topic, ticket) = (self.admit(cx, topic, &payload)?, self.published);
-        self.confirming.start(ticket, self.await_subscribers(cx.standing, &topic, requirement)?);
-        self.send(cx, topic, payload, Some(ticket), overflow)
-            .inspect_err(|_| _ = self.confirming.pending.remove(&ticket))?;
+        let pending = self.await_subscribers(cx.standing, &topic, requirement)?;
+        self.make_way(cx, &topic, overflow)?;
+        self.confirming.start(ticket, pending);
+        self.send(cx, topic, payload, Some(ticket), overflow);
         Ok(PublicationId(ticket))
     }
 
     pub(super) fn on_message(&mut self, cx: &mut Cx<'_>, from: SocketPeer, message: Message) {
         if self.is_started || cx.view.serves(from) {
             self.start(cx);
-            self.end_batch(cx);
+            if let Message::Table { .. } = message {
+                self.end_batches(cx, |_| true);
+            } else if let Some(pattern) = self.machine().pattern_in(from, &message).cloned() {
+                self.end_batches(cx, |it| it.concerns(&pattern));
+            }
             if self.refused.contains(&from)
                 && let Some(lost) = self.machine().lost_before(from, &message)
             {
@@ -309,7 +361,6 @@ impl Messaging {
         PayloadTooLong::check(payload, MAX_PAYLOAD as u32)?;
         check_usable(cx.standing)?;
         check_listed(cx.standing)?;
-        self.end_batch(cx);
         if !self.machine().has_learned() {
             check_joined(cx.standing)?;
             self.start(cx);
@@ -331,21 +382,14 @@ impl Messaging {
         payload: Bytes,
         ticket: Option<u64>,
         overflow: Overflow,
-    ) -> Result<u32, ServiceError> {
+    ) -> u32 {
         let request = match overflow {
-            Overflow::Wait => Request::Publish { topic: topic.clone(), payload, ticket },
-            Overflow::Drop => Request::PublishOrDrop(topic.clone(), Batch::of(payload), ticket),
-        };
-        let Some(Notice::Published { members }) = self.request(cx, request) else {
-            if !self.machine().has_learned() {
-                self.check_tables()?;
-            }
-            self.note_blocked(topic);
-            return Err(ServiceError::Blocked);
+            Overflow::Wait => Request::Publish { topic, payload, ticket },
+            Overflow::Drop => Request::PublishOrDrop(Batch::of(topic, payload), ticket),
         };
         self.published += 1;
         cx.metrics.published += 1;
-        Ok(members)
+        self.submit(cx, request)
     }
 
     fn await_subscribers(
@@ -417,7 +461,7 @@ impl Messaging {
         cx: &mut Cx<'_>,
         request: Request<SocketPeer>,
     ) -> Option<Notice<SocketPeer>> {
-        self.end_batch(cx);
+        self.end_batches(cx, |_| true);
         self.step(cx, request)
     }
 
@@ -448,13 +492,14 @@ impl Messaging {
 
 impl Service for Messaging {
     fn deadline(&self, view: &View) -> Option<Duration> {
-        let batch = self.batch.as_ref().map(|_| view.now);
+        let batch = self.batches.deadline(view.now);
         [batch, self.hosted.host.deadline(), self.confirming.deadline()].into_iter().flatten().min()
     }
 
     fn on_timeout(&mut self, cx: &mut Cx<'_>) {
-        self.end_batch(cx);
+        self.end_due_batches(cx);
         if self.hosted.host.deadline().is_some_and(|at| at <= cx.now) {
+            self.end_batches(cx, |_| true);
             // On a slow link, an acknowledgement request waits behind the publications.
             for peer in Vec::from_iter(
                 self.machine().lagging().filter(|it| cx.transport.paths.is_draining(*it)),
@@ -472,7 +517,7 @@ impl Service for Messaging {
 
     fn on_member(&mut self, cx: &mut Cx<'_>, id: SocketPeer) {
         if self.is_started {
-            self.end_batch(cx);
+            self.end_batches(cx, |_| true);
             self.confirming.on_member(cx.view, id);
             let is_up = cx.view.is_live(id) && !cx.view.lacks(id, Capability::Topics);
             self.hosted.on_neighbor(cx, if is_up { Change::Up(id) } else { Change::Down(id) });
@@ -480,6 +525,12 @@ impl Service for Messaging {
             let relays = is_up && cx.view.relays(id) && cx.view.relays(cx.view.id());
             if relays && self.machine().zone_of(id) != Some(cx.view.zone_of(id)) {
                 self.request(cx, Request::Relays(id, cx.view.zone_of(id)));
+            }
+            if relays
+                && !self.machine().multiplexes(id)
+                && !cx.view.lacks(id, Capability::Multiplexing)
+            {
+                self.request(cx, Request::Multiplexes(id));
             }
             if let Some(window) = cx.view.get(id).and_then(Member::window) {
                 self.request(cx, Request::Window(id, window));
@@ -511,11 +562,11 @@ impl Service for Messaging {
     }
 
     fn is_flushed(&self, _: Standing<'_>) -> bool {
-        self.batch.is_none() && self.machine().lagging().next().is_none()
+        self.batches.is_empty() && self.machine().lagging().next().is_none()
     }
 
     fn close(&mut self, cx: &mut Cx<'_>, after_flush: bool) {
-        self.end_batch(cx);
+        self.end_batches(cx, |_| true);
         for id in self.hosted.machine.lagging().filter(|_| after_flush) {
             self.unflushed.push(cx.view.describe(id));
             cx.events.warn(Warning::UnconfirmedPublications(cx.view.describe(id)));

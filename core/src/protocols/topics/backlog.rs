@@ -3,11 +3,11 @@
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::mem;
 
 use serde::{Deserialize, Serialize};
 
 use crate::Peer;
-use crate::protocols::topics::batch::size_of_batch;
 use crate::protocols::topics::tally::TOPICS;
 use crate::protocols::topics::{Batch, Gap, OVERHEAD, Overflow};
 use crate::subject::Subject;
@@ -15,20 +15,20 @@ use crate::subject::Subject;
 /// The allowances that all backlogs take together. Our choice: one member leaves most to the others.
 const ALLOWANCES: u64 = 4;
 
-/// A batch that the node has accepted.
+/// A batch that the node has accepted. All of its messages have the same subscribers.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub(super) struct Accepted {
     /// How many messages the node has published before.
     pub(super) index: u64,
-    pub(super) topic: Subject,
     pub(super) batch: Batch,
+    pub(super) size: u64,
     pub(super) ticket: Option<u64>,
     pub(super) overflow: Overflow,
 }
 
 impl Accepted {
-    pub(super) fn size(&self) -> u64 {
-        size_of_batch(&self.topic, self.batch.count, &self.batch.bytes)
+    pub(super) fn new(index: u64, batch: Batch, ticket: Option<u64>, overflow: Overflow) -> Self {
+        Self { index, size: batch.records().size(), batch, ticket, overflow }
     }
 
     pub(super) fn key(&self) -> (u64, u64) {
@@ -37,8 +37,19 @@ impl Accepted {
 
     /// A batch for each of its messages.
     pub(super) fn singles(&self) -> impl Iterator<Item = Self> {
-        let batches = self.batch.clone().map(Batch::of).zip(self.index..);
-        batches.map(|(batch, index)| Self { index, batch, topic: self.topic.clone(), ..*self })
+        self.divide(self.batch.singles())
+    }
+
+    /// A batch for each run of one topic.
+    pub(super) fn runs(&self) -> impl Iterator<Item = Self> {
+        self.divide(self.batch.clone().split(|_| true))
+    }
+
+    fn divide(&self, parts: impl Iterator<Item = Batch>) -> impl Iterator<Item = Self> {
+        parts.scan(self.index, |next, part| {
+            let index = mem::replace(next, *next + part.count);
+            Some(Self::new(index, part, self.ticket, self.overflow))
+        })
     }
 }
 
@@ -80,29 +91,35 @@ pub(super) enum Waiting<'a> {
     Gap(&'a Gap),
 }
 
-impl Waiting<'_> {
-    pub(super) fn topic(&self) -> Option<&Subject> {
-        match self {
-            Self::Batch(it, _) => Some(&it.topic),
-            Self::Gap(gap) => gap.topic.as_ref(),
-        }
-    }
-}
-
 impl Backlog {
     fn next(&self) -> Option<(&u64, &Entry)> {
         self.entries.range(self.parked..).next()
     }
 
     /// As in a tally, too many gaps become one without a topic.
-    fn add_to_gap(&mut self, it: &Accepted, version: u64) {
-        let key = (Some(it.topic.clone()), version);
-        let fits = self.open_gaps.len() < TOPICS || self.open_gaps.contains_key(&key);
-        let (topic, version) = if fits { key } else { (None, u64::MAX) };
-        let index = *self.open_gaps.entry((topic.clone(), version)).or_insert(it.index);
-        let new = || Entry::Gap(Box::new(Gap { version, topic, count: 0 }));
-        if let Entry::Gap(gap) = self.entries.entry(index).or_insert_with(new) {
-            gap.count += it.batch.count;
+    fn add_to_gaps(&mut self, it: &Accepted, version: u64) {
+        let mut next = it.index;
+        for Gap { topic, count, .. } in it.batch.gaps(version) {
+            let key = (topic, version);
+            let fits = self.open_gaps.len() < TOPICS || self.open_gaps.contains_key(&key);
+            let (topic, version) = if fits { key } else { (None, u64::MAX) };
+            let index = *self.open_gaps.entry((topic.clone(), version)).or_insert(next);
+            let new = || Entry::Gap(Box::new(Gap { version, topic, count: 0 }));
+            if let Entry::Gap(gap) = self.entries.entry(index).or_insert_with(new) {
+                gap.count += count;
+            }
+            next += count;
+        }
+    }
+
+    fn close_gaps(&mut self, batch: &Batch) {
+        let mut topics = batch.records().runs().map(|run| run.subject());
+        while !self.open_gaps.is_empty()
+            && let Some(topic) = topics.next()
+        {
+            self.open_gaps
+                .extract_if((topic.clone(), 0)..=(topic, u64::MAX), |_, _| true)
+                .for_each(drop);
         }
     }
 }
@@ -137,18 +154,22 @@ impl<P: Peer> Backlogs<P> {
         if it.overflow == Overflow::Drop {
             backlog.is_dropping = !has_room || backlog.is_dropping && backlog.bytes > allowance / 2;
             if backlog.is_dropping {
-                backlog.add_to_gap(it, version);
+                backlog.add_to_gaps(it, version);
                 return false;
             }
         }
-        let of_topic = (Some(it.topic.clone()), 0)..=(Some(it.topic.clone()), u64::MAX);
-        backlog.open_gaps.extract_if(of_topic, |_, _| true).for_each(drop);
-        backlog.entries.insert(it.index, Entry::Batch { count: it.batch.count, version });
-        backlog.bytes += it.size();
-        let (_, entries) = self.batches.entry(it.key()).or_insert_with(|| (it.clone(), 0));
-        self.bytes += OVERHEAD + if *entries == 0 { it.size() } else { 0 };
-        *entries += 1;
+        backlog.close_gaps(&it.batch);
+        self.insert(peer, it, version);
         true
+    }
+
+    fn insert(&mut self, peer: P, it: &Accepted, version: u64) {
+        let backlog = self.members.entry(peer).or_default();
+        backlog.entries.insert(it.index, Entry::Batch { count: it.batch.count, version });
+        backlog.bytes += it.size;
+        let (_, entries) = self.batches.entry(it.key()).or_insert_with(|| (it.clone(), 0));
+        self.bytes += OVERHEAD + if *entries == 0 { it.size } else { 0 };
+        *entries += 1;
     }
 
     /// The first entry that is not parked.
@@ -163,15 +184,31 @@ impl<P: Peer> Backlogs<P> {
 
     /// Removes that entry.
     pub(super) fn pop(&mut self, peer: P) {
+        self.remove_next(peer);
+        if self.members[&peer].entries.is_empty() {
+            self.members.remove(&peer);
+        }
+    }
+
+    /// Replaces that entry by one for each run of a topic.
+    pub(super) fn split(&mut self, peer: P) {
+        if let Some(Waiting::Batch(it, version)) = self.peek(peer) {
+            let it = it.clone();
+            self.remove_next(peer);
+            it.runs().for_each(|run| self.insert(peer, &run, version));
+        }
+    }
+
+    fn remove_next(&mut self, peer: P) {
         let backlog = self.members.get_mut(&peer).expect("it has an entry");
         let next = backlog.entries.extract_if(backlog.parked.., |_, _| true).next();
         match next.expect("it has an entry") {
             (index, Entry::Batch { count, .. }) => {
                 let (it, entries) = self.batches.get_mut(&(index, count)).expect("it is stored");
-                backlog.bytes -= it.size();
+                backlog.bytes -= it.size;
                 (*entries, self.bytes) = (*entries - 1, self.bytes - OVERHEAD);
                 if *entries == 0 {
-                    self.bytes -= it.size();
+                    self.bytes -= it.size;
                     self.batches.remove(&(index, count));
                 }
             }
@@ -181,9 +218,6 @@ impl<P: Peer> Backlogs<P> {
                     backlog.open_gaps.remove(&key);
                 }
             }
-        }
-        if backlog.entries.is_empty() {
-            self.members.remove(&peer);
         }
     }
 

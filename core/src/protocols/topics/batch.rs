@@ -1,73 +1,210 @@
-//! Consecutive messages of one topic, in one buffer.
+//! Consecutive messages in one buffer.
+//!
+//! ```text
+//! each message but the last:   length, payload      2 bytes, little-endian; the top bit announces a topic
+//!                              length, topic        1 byte; only if the next message has another one
+//! the last:                    payload
+//! ```
+//!
+//! The first topic stands beside the buffer, so a single payload is a batch as it is.
 
 use alloc::vec::Vec;
-use core::mem;
+use core::ops::Range;
+use core::{iter, mem};
 
 use bytes::{Buf, Bytes};
 use serde::{Deserialize, Serialize};
 
-use crate::protocols::topics::{Delivery, size};
+use crate::protocols::topics::{Gap, size};
 use crate::subject::Subject;
 
-/// The bytes of a length, which is little-endian.
+/// The bytes of the length of a payload, and its bit for a change of the topic.
 const PREFIX: usize = size_of::<u16>();
+const NEW_TOPIC: u16 = 1 << 15;
 
-/// Payloads, each after its length. The last has none, so a single payload is a batch as it is.
+/// One message or more, in the order of their publication.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Batch {
+    /// That of the first message.
+    pub(super) topic: Subject,
     pub(super) count: u64,
     pub(super) bytes: Bytes,
 }
 
 impl Batch {
-    pub(crate) fn of(payload: Bytes) -> Self {
-        Self { count: 1, bytes: payload }
+    /// A single message.
+    #[must_use]
+    pub fn of(topic: Subject, payload: Bytes) -> Self {
+        Self { topic, count: 1, bytes: payload }
     }
 
-    /// Whether the bytes hold that many payloads.
-    pub(super) fn is_valid(count: u64, bytes: &[u8]) -> bool {
-        let last = (1..count).try_fold(bytes, |rest, _| Some(&rest[PREFIX + length(rest)?..]));
-        count > 0 && last.is_some()
+    pub(super) fn records(&self) -> Records<'_> {
+        Records::new(&self.topic, self.count, &self.bytes)
+    }
+
+    /// Whether it has several topics.
+    pub(super) fn is_mixed(&self) -> bool {
+        self.records().runs().nth(1).is_some()
+    }
+
+    /// What to report if it is lost.
+    pub(super) fn gaps(&self, version: u64) -> impl Iterator<Item = Gap> {
+        self.records().runs().map(move |run| run.gap(version))
+    }
+
+    /// A batch for each of its messages.
+    pub(super) fn singles(&self) -> impl Iterator<Item = Self> {
+        let (mut rest, whole) = (self.records(), (self.count == 1).then(|| self.clone()));
+        let parts = iter::from_fn(move || rest.split_to((self.count > 1).into()).to_batch());
+        parts.chain(whole)
+    }
+
+    /// Divides it before each topic that `differs` from the one that it was given before.
+    ///
+    /// The parts are copies, so that one which waits does not keep the others in memory.
+    pub(super) fn split(self, mut differs: impl FnMut(&[u8]) -> bool) -> Parts {
+        let (mut parts, mut rest, mut count) = (Vec::new(), self.records(), 0);
+        for run in self.records().runs().filter(|run| run.count < self.count) {
+            if differs(run.topic) {
+                parts.extend(rest.split_to(mem::take(&mut count)).to_batch());
+            }
+            count += run.count;
+        }
+        let last = if parts.is_empty() { Some(self) } else { rest.to_batch() };
+        parts.into_iter().chain(last)
     }
 }
 
-impl Iterator for Batch {
-    type Item = Bytes;
+pub(super) type Parts = iter::Chain<alloc::vec::IntoIter<Batch>, core::option::IntoIter<Batch>>;
 
-    fn next(&mut self) -> Option<Bytes> {
-        take(&mut self.count, &mut self.bytes)
+/// The first of several messages in a buffer.
+struct Record<'a> {
+    payload: &'a [u8],
+    next_topic: Option<&'a [u8]>,
+    rest: &'a [u8],
+}
+
+impl<'a> Record<'a> {
+    #[inline]
+    fn read(bytes: &'a [u8]) -> Option<Self> {
+        let (prefix, rest) = bytes.split_first_chunk()?;
+        let prefix = u16::from_le_bytes(*prefix);
+        let (payload, rest) = rest.split_at_checked((prefix & !NEW_TOPIC).into())?;
+        if prefix & NEW_TOPIC == 0 {
+            return Some(Self { payload, next_topic: None, rest });
+        }
+        let (length, rest) = rest.split_first()?;
+        let (topic, rest) = rest.split_at_checked((*length).into())?;
+        Some(Self { payload, next_topic: Some(topic), rest })
     }
 }
 
-/// The size of the messages of a batch in a log or a queue.
-pub(super) fn size_of_batch(topic: &Subject, count: u64, bytes: &[u8]) -> u64 {
-    count * size(Some(topic), &[]) + bytes.len() as u64 - count.saturating_sub(1) * PREFIX as u64
+/// Whether the bytes hold that many messages.
+pub(super) fn is_valid(count: u64, bytes: &[u8]) -> bool {
+    let last = (1..count).try_fold(bytes, |rest, _| {
+        Some(Record::read(rest).filter(|it| it.next_topic.is_none_or(Subject::is_valid))?.rest)
+    });
+    count > 0 && last.is_some()
 }
 
-/// The length of the first of several payloads, if it is complete.
+/// Takes the first of several messages without a copy, and leaves the batch of the others.
 #[inline]
-fn length(bytes: &[u8]) -> Option<usize> {
-    let (prefix, rest) = bytes.split_first_chunk()?;
-    Some(u16::from_le_bytes(*prefix).into()).filter(|length| *length <= rest.len())
+pub(super) fn take_first(topic: &mut Subject, bytes: &mut Bytes) -> Option<(Subject, Bytes)> {
+    let Record { payload, next_topic, rest } = Record::read(bytes)?;
+    let next = match next_topic {
+        Some(next) => Subject::from_bytes(bytes.slice_ref(next))?,
+        None => topic.clone(),
+    };
+    let payload = bytes.slice_ref(payload);
+    bytes.advance(bytes.len() - rest.len());
+    Some((mem::replace(topic, next), payload))
 }
 
-#[inline]
-fn take(count: &mut u64, bytes: &mut Bytes) -> Option<Bytes> {
-    *count = count.checked_sub(1)?;
-    if *count == 0 {
-        return Some(mem::take(bytes));
+/// The topics and payloads of a batch, or of a part of it.
+#[derive(Clone)]
+pub(super) struct Records<'a> {
+    pub(super) topic: &'a [u8],
+    pub(super) count: u64,
+    /// The messages in the buffer that follow these.
+    beyond: u64,
+    bytes: &'a [u8],
+}
+
+impl<'a> Records<'a> {
+    pub(super) fn new(topic: &'a Subject, count: u64, bytes: &'a [u8]) -> Self {
+        Self { topic: topic.as_bytes(), count, beyond: 0, bytes }
     }
-    let length = length(bytes)?;
-    bytes.advance(PREFIX);
-    Some(bytes.split_to(length))
+
+    /// Their size in a log or a queue.
+    pub(super) fn size(self) -> u64 {
+        self.map(|(topic, payload)| size(topic, payload)).sum()
+    }
+
+    /// The parts in which the topic does not change.
+    pub(super) fn runs(mut self) -> impl Iterator<Item = Self> {
+        iter::from_fn(move || {
+            let start = self.clone();
+            self.next()?;
+            while core::ptr::eq(self.topic, start.topic) && self.next().is_some() {}
+            Some(start.until(&self))
+        })
+    }
+
+    /// The report of a run.
+    pub(super) fn gap(&self, version: u64) -> Gap {
+        Gap { version, topic: self.subject(), count: self.count }
+    }
+
+    /// A copy of the first topic.
+    pub(super) fn subject(&self) -> Option<Subject> {
+        Subject::from_bytes(Bytes::copy_from_slice(self.topic))
+    }
+
+    fn split_to(&mut self, count: u64) -> Self {
+        let start = self.clone();
+        self.take(count as usize).for_each(drop);
+        start.until(self)
+    }
+
+    fn until(self, rest: &Self) -> Self {
+        Self { count: self.count - rest.count, beyond: self.beyond + rest.count, ..self }
+    }
+
+    /// A copy, unless there are none.
+    fn to_batch(&self) -> Option<Batch> {
+        let mut records = self.clone();
+        let first = Bytes::copy_from_slice(records.next()?.1);
+        let mut builder = BatchBuilder::new(self.subject()?, first);
+        records.for_each(|(topic, payload)| builder.push(topic, payload));
+        Some(builder.finish())
+    }
 }
 
-/// A batch that can still grow. A payload is copied only when another joins it.
+impl<'a> Iterator for Records<'a> {
+    type Item = (&'a [u8], &'a [u8]);
+
+    #[inline]
+    fn next(&mut self) -> Option<Self::Item> {
+        self.count = self.count.checked_sub(1)?;
+        if self.count + self.beyond == 0 {
+            return Some((self.topic, self.bytes));
+        }
+        let (Record { payload, next_topic, rest }, topic) = (Record::read(self.bytes)?, self.topic);
+        (self.topic, self.bytes) = (next_topic.unwrap_or(topic), rest);
+        Some((topic, payload))
+    }
+}
+
+/// A batch that can still grow. The first payload is copied only when another joins it.
 #[derive(Debug)]
 pub struct BatchBuilder {
+    first: Batch,
     count: u64,
-    earlier: Vec<u8>,
-    last: Bytes,
+    /// The last payload has a length, too.
+    buffer: Vec<u8>,
+    /// The positions of that length, and of the last topic unless it is the first.
+    last: usize,
+    topic: Option<Range<usize>>,
 }
 
 impl BatchBuilder {
@@ -76,112 +213,123 @@ impl BatchBuilder {
 
     /// Begins with a payload of at most [`MAX_PAYLOAD`](Self::MAX_PAYLOAD) bytes.
     #[must_use]
-    pub fn new(first: Bytes) -> Self {
-        Self { count: 1, earlier: Vec::new(), last: first }
+    pub fn new(topic: Subject, first: Bytes) -> Self {
+        Self { first: Batch::of(topic, first), count: 1, buffer: Vec::new(), last: 0, topic: None }
     }
 
     /// Avoids regrowth for this many more bytes.
     pub(crate) fn reserve(&mut self, bytes: usize) {
         if self.count == 1 {
-            self.earlier.reserve(bytes + 2 * (PREFIX + self.last.len()));
+            self.buffer.reserve(bytes + 2 * (PREFIX + self.first.bytes.len()));
         }
     }
 
-    /// Appends another such payload.
-    pub fn push(&mut self, payload: Bytes) {
-        self.earlier.extend_from_slice(&(self.last.len() as u16).to_le_bytes());
-        self.earlier.extend_from_slice(&mem::replace(&mut self.last, payload));
+    fn last_topic(&self) -> &[u8] {
+        self.topic.clone().map_or(self.first.topic.as_bytes(), |range| &self.buffer[range])
+    }
+
+    pub(crate) fn topics(&self) -> impl Iterator<Item = &[u8]> {
+        Records::new(&self.first.topic, self.count, &self.buffer).runs().map(|run| run.topic)
+    }
+
+    /// Appends another such payload, with a valid topic.
+    pub fn push(&mut self, topic: &[u8], payload: &[u8]) {
+        if self.count == 1 {
+            let first = mem::take(&mut self.first.bytes);
+            self.write(&first);
+        }
+        if topic != self.last_topic() {
+            self.buffer[self.last + 1] |= NEW_TOPIC.to_le_bytes()[1];
+            self.buffer.push(topic.len() as u8);
+            self.topic = Some(self.buffer.len()..self.buffer.len() + topic.len());
+            self.buffer.extend_from_slice(topic);
+        }
+        self.write(payload);
         self.count += 1;
+    }
+
+    fn write(&mut self, payload: &[u8]) {
+        self.last = self.buffer.len();
+        self.buffer.extend_from_slice(&(payload.len() as u16).to_le_bytes());
+        self.buffer.extend_from_slice(payload);
     }
 
     /// Ends the batch.
     #[must_use]
     pub fn finish(mut self) -> Batch {
         if self.count == 1 {
-            return Batch::of(self.last);
+            return self.first;
         }
-        self.earlier.extend_from_slice(&self.last);
-        Batch { count: self.count, bytes: self.earlier.into_boxed_slice().into() }
-    }
-}
-
-/// An entry in the queue of a subscription: the messages of a batch, or one gap.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
-pub struct Deliveries<P> {
-    pub(super) count: u64,
-    /// The payload of a message holds the bytes of the batch.
-    pub(super) all: Delivery<P>,
-}
-
-impl<P> Deliveries<P> {
-    pub(super) fn size(&self) -> u64 {
-        match &self.all {
-            Delivery::Message { topic, payload, .. } => size_of_batch(topic, self.count, payload),
-            Delivery::Missed { topic, .. } => size(topic.as_ref(), &[]),
-        }
-    }
-
-    /// The number of messages that it yields, and of those that it reports as missed.
-    pub(crate) fn counts(&self) -> (u64, u64) {
-        match self.all {
-            Delivery::Message { .. } => (self.count, 0),
-            Delivery::Missed { count, .. } => (0, count),
-        }
-    }
-
-    pub(crate) fn map_publisher<Q>(self, convert: impl FnOnce(P) -> Q) -> Deliveries<Q> {
-        Deliveries { count: self.count, all: self.all.map(convert) }
-    }
-}
-
-impl<P: Clone> Deliveries<P> {
-    /// Takes the first delivery, unless it is the last.
-    #[inline]
-    pub(super) fn split_first(&mut self) -> Option<Delivery<P>> {
-        match &mut self.all {
-            Delivery::Message { from, topic, payload } if self.count > 1 => {
-                let payload = take(&mut self.count, payload)?;
-                Some(Delivery::Message { from: from.clone(), topic: topic.clone(), payload })
-            }
-            _ => None,
-        }
-    }
-
-    /// Takes the first delivery. After the last one, `rest` is `None`.
-    #[inline]
-    pub fn pop(rest: &mut Option<Self>) -> Option<Delivery<P>> {
-        rest.as_mut()?.split_first().or_else(|| Some(rest.take()?.all))
-    }
-}
-
-impl<P> From<Delivery<P>> for Deliveries<P> {
-    fn from(delivery: Delivery<P>) -> Self {
-        Self { count: 1, all: delivery }
+        self.buffer.drain(self.last..self.last + PREFIX);
+        Batch { count: self.count, bytes: self.buffer.into_boxed_slice().into(), ..self.first }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use alloc::string::String;
+
     use proptest::collection::vec;
     use proptest::prelude::*;
 
     use super::*;
 
+    /// Lengths, with and without a topic, and topics.
+    const PIECES: &[&[u8]] = &[b"\0\0", b"\0\x80\x01", b"\x01", b"a", b"*"];
+
+    fn build(messages: &[(String, Vec<u8>)]) -> Batch {
+        let (topic, first) = messages[0].clone();
+        let mut builder = BatchBuilder::new(topic.parse().expect("it is valid"), first.into());
+        messages[1..].iter().for_each(|(topic, payload)| builder.push(topic.as_bytes(), payload));
+        let runs = messages.chunk_by(|one, next| one.0 == next.0);
+        assert!(builder.topics().eq(runs.map(|run| run[0].0.as_bytes())));
+        builder.finish()
+    }
+
+    fn read(Batch { mut topic, count, mut bytes }: Batch) -> Option<Vec<(String, Vec<u8>)>> {
+        let earlier: Vec<_> =
+            (1..count).map(|_| take_first(&mut topic, &mut bytes)).collect::<Option<_>>()?;
+        Some(
+            earlier
+                .into_iter()
+                .chain([(topic, bytes)])
+                .map(|it| (it.0.into(), it.1.into()))
+                .collect(),
+        )
+    }
+
+    #[test]
+    fn a_batch_of_one_topic_has_the_bytes_of_release_0_1_2() {
+        let bytes = |topics: [&str; 3]| build(&topics.map(|it| (it.into(), b"x".into()))).bytes;
+        assert_eq!(bytes(["a", "a", "a"]), b"\x01\0x\x01\0xx"[..]);
+        assert_eq!(bytes(["a", "b", "b"]), b"\x01\x80x\x01b\x01\0xx"[..]);
+    }
+
     proptest! {
         #[test]
-        fn a_batch_yields_its_payloads_and_has_their_size(payloads in vec(vec(any::<u8>(), 0..300), 1..9)) {
-            let (topic, mut builder) = (Subject::new("a")?, BatchBuilder::new(payloads[0].clone().into()));
-            payloads[1..].iter().for_each(|it| builder.push(it.clone().into()));
-            let (batch, sizes) = (builder.finish(), payloads.iter().map(|it| size(Some(&topic), it)));
-            prop_assert!(Batch::is_valid(batch.count, &batch.bytes));
-            prop_assert_eq!(size_of_batch(&topic, batch.count, &batch.bytes), sizes.sum::<u64>());
-            prop_assert_eq!(Vec::from_iter(batch), payloads);
+        fn a_batch_and_its_parts_yield_its_messages(
+            messages in vec(("a|b|a\\.é|x{255}", vec(any::<u8>(), 0..300)), 1..9),
+        ) {
+            let (batch, mut initial) = (build(&messages), 0);
+            let sizes = messages.iter().map(|(topic, payload)| size(topic.as_bytes(), payload));
+            prop_assert!(is_valid(batch.count, &batch.bytes));
+            prop_assert_eq!(batch.records().size(), sizes.sum::<u64>());
+            prop_assert!(batch.singles().eq(messages.chunks(1).map(build)));
+            let runs = messages.chunk_by(|one, next| one.0 == next.0);
+            let gaps = runs.map(|run| (run[0].0.parse().ok(), run.len() as u64));
+            prop_assert!(batch.gaps(0).map(|it| (it.topic, it.count)).eq(gaps));
+            let parts = batch.clone().split(|topic| mem::replace(&mut initial, topic[0]) != topic[0]);
+            prop_assert!(parts.eq(messages.chunk_by(|one, next| one.0[..1] == next.0[..1]).map(build)));
+            prop_assert_eq!(read(batch), Some(messages));
         }
 
         #[test]
-        fn any_bytes_are_refused_or_yield_their_count(count in 1..5_u64, bytes in vec(0..2_u8, 0..12)) {
-            let is_valid = Batch::is_valid(count, &bytes);
-            prop_assert_eq!(Batch { count, bytes: bytes.into() }.count() as u64 == count, is_valid);
+        fn any_bytes_are_refused_or_yield_their_count(
+            count in 1..5_u64,
+            pieces in vec(prop::sample::select(PIECES), 0..9),
+        ) {
+            let batch = Batch { topic: Subject::new("a")?, count, bytes: pieces.concat().into() };
+            prop_assert_eq!(is_valid(count, &batch.bytes), read(batch).is_some());
         }
     }
 }

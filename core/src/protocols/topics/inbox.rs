@@ -8,6 +8,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::Peer;
+use crate::protocols::topics::batch::Records;
 use crate::protocols::topics::tally::Tally;
 use crate::protocols::topics::{Deliveries, Delivery, Overflow, Settings};
 use crate::subject::Pattern;
@@ -93,8 +94,10 @@ impl<P: Peer> Inbox<P> {
 
     fn count_dropped(&mut self, entry: &Deliveries<P>) {
         match entry.all {
-            Delivery::Message { from, ref topic, .. } => {
-                self.dropped.add((from, true), Some(topic), entry.count);
+            Delivery::Message { from, ref topic, ref payload } => {
+                for run in Records::new(topic, entry.count, payload).runs() {
+                    self.dropped.add((from, true), run.subject().as_ref(), run.count);
+                }
             }
             Delivery::Missed { from, ref topic, count, lagged } => {
                 self.dropped.add((from, lagged), topic.as_ref(), count);

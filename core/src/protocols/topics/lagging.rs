@@ -6,7 +6,7 @@
 //! 3:   append the batch to that backlog     ▷ A publisher that never waits may append a gap instead
 //! 4: function Refill(q)                     ▷ After an ACK, and when a pause ends
 //! 5:   while q's window has room do
-//! 6:     number and send the first of its backlog that q has not paused
+//! 6:     number and send the first of its backlog that q has not paused   ▷ A batch that is paused in part is split
 //! 7: when q is stalled, its backlog counts as skipped
 //! ```
 //!
@@ -74,7 +74,7 @@ impl<P: Peer> Topics<P> {
         it: &Accepted,
     ) -> bool {
         let link = &self.links[&peer];
-        if !self.is_full(peer, link) && !link.has_paused(&it.topic) {
+        if !self.is_full(peer, link) && !link.has_paused_any(&it.batch) {
             return false;
         }
         if !self.backlogs.push(peer, it, link.known, self.settings.allowance) {
@@ -91,9 +91,16 @@ impl<P: Peer> Topics<P> {
             && let Some(link) = self.links.get_mut(&peer)
             && link.outbox.has_room(&self.settings)
         {
-            let is_paused = next.topic().is_some_and(|topic| link.has_paused(topic));
+            let is_paused = self.backlogs.obeys_pauses(peer)
+                && match next {
+                    Waiting::Batch(it, _) => link.has_paused_any(&it.batch),
+                    Waiting::Gap(gap) => gap.topic.iter().any(|it| link.has_paused(it.as_bytes())),
+                };
             match next {
-                _ if is_paused && self.backlogs.obeys_pauses(peer) => self.backlogs.park(peer),
+                Waiting::Batch(it, _) if is_paused && !link.has_paused_all(&it.batch) => {
+                    self.backlogs.split(peer)
+                }
+                _ if is_paused => self.backlogs.park(peer),
                 Waiting::Gap(_) if link.outbox.can_resend() => {
                     needs_ack = true;
                     break;
@@ -160,14 +167,14 @@ impl<P: Peer> Topics<P> {
     pub(super) fn skip_backlog(&mut self, context: &mut Context<'_, P, Self>, peer: P) {
         self.backlogs.unpark(peer);
         while let Some(next) = self.backlogs.peek(peer) {
-            let (version, count) = match next {
+            let mut skip = |gap| _ = self.links.entry(peer).and_modify(|it| it.outbox.skip(gap));
+            match next {
                 Waiting::Batch(it, version) => {
                     report_skipped(context, peer, it);
-                    (version, it.batch.count)
+                    it.batch.gaps(version).for_each(skip);
                 }
-                Waiting::Gap(gap) => (gap.version, gap.count),
-            };
-            self.links.entry(peer).and_modify(|it| it.outbox.skip(next.topic(), version, count));
+                Waiting::Gap(gap) => skip(gap.clone()),
+            }
             self.backlogs.pop(peer);
         }
     }

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use crate::protocols::topics::early::Early;
 use crate::protocols::topics::hops::{Bypass, Detour};
 use crate::protocols::topics::outbox::Outbox;
-use crate::protocols::topics::{Message, SubscriptionId};
-use crate::subject::{Pattern, Subject};
+use crate::protocols::topics::{Batch, Message, SubscriptionId};
+use crate::subject::Pattern;
 use crate::unstable::fanout::Zone;
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
@@ -16,6 +16,8 @@ pub(super) struct Link {
     pub(super) is_up: bool,
     /// Its zone, if it reads batches and routes.
     pub(super) zone: Option<Zone>,
+    /// Whether such a batch may have several topics.
+    pub(super) multiplexes: bool,
     /// The periods for which an acknowledgement is overdue.
     pub(super) silence: u8,
     /// Whether nothing waits for the member, and it is sent no publications.
@@ -68,8 +70,16 @@ impl Link {
         self.announced == Some(self.known)
     }
 
-    pub(super) fn has_paused(&self, topic: &Subject) -> bool {
-        self.paused.keys().filter_map(|id| self.table.get(id)).any(|it| it.matches(topic))
+    pub(super) fn has_paused(&self, topic: &[u8]) -> bool {
+        self.paused.keys().filter_map(|id| self.table.get(id)).any(|it| it.matches_bytes(topic))
+    }
+
+    pub(super) fn has_paused_any(&self, batch: &Batch) -> bool {
+        !self.paused.is_empty() && batch.records().runs().any(|run| self.has_paused(run.topic))
+    }
+
+    pub(super) fn has_paused_all(&self, batch: &Batch) -> bool {
+        batch.records().runs().all(|run| self.has_paused(run.topic))
     }
 
     pub(super) fn receive(&mut self, count: u64, is_queued: bool) {

@@ -7,7 +7,7 @@ use core::cmp::Ordering;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::protocols::topics::batch::size_of_batch;
+use crate::protocols::topics::batch::{self, Records};
 use crate::protocols::topics::{Batch, MAX_PAYLOAD, MAX_SUBSCRIPTIONS, SubscriptionId};
 use crate::subject::{Pattern, Subject};
 use crate::unstable::fanout::Route;
@@ -49,6 +49,7 @@ pub enum Message {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Publication {
     pub(super) head: Head,
+    /// That of the first message.
     pub(super) topic: Subject,
     /// The payload is a batch of this many messages, with consecutive numbers.
     pub(super) count: u64,
@@ -209,12 +210,12 @@ impl Wire for Message {
 }
 
 impl Publication {
-    pub(super) fn new(head: Head, topic: &Subject, batch: &Batch) -> Self {
-        Self { head, topic: topic.clone(), count: batch.count, payload: batch.bytes.clone() }
+    pub(super) fn new(head: Head, batch: &Batch) -> Self {
+        Self { head, topic: batch.topic.clone(), count: batch.count, payload: batch.bytes.clone() }
     }
 
     pub(super) fn size(&self) -> u64 {
-        size_of_batch(&self.topic, self.count, &self.payload)
+        Records::new(&self.topic, self.count, &self.payload).size()
     }
 
     fn encode(&self, frame: &mut Writer<'_>) {
@@ -227,7 +228,7 @@ impl Publication {
     fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
         let (head, topic) = (Head::decode(frame)?, Subject::decode(frame)?);
         let (count, payload) = (frame.number()?, frame.tail(MAX_PAYLOAD)?);
-        let is_valid = Batch::is_valid(count, &payload);
+        let is_valid = batch::is_valid(count, &payload);
         is_valid.then_some(Self { head, topic, count, payload }).ok_or(Malformed::Garbled)
     }
 }

@@ -7,10 +7,10 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::protocols::topics::backlog::Accepted;
+use crate::protocols::topics::batch::Records;
 use crate::protocols::topics::message::Head;
 use crate::protocols::topics::tally::Tally;
-use crate::protocols::topics::{Batch, Gap, Message, Publication, Settings, size};
-use crate::subject::Subject;
+use crate::protocols::topics::{Batch, Gap, Message, Publication, Settings, size_of_gap};
 
 /// The acknowledgements in a window. Our choice: a publisher rarely waits for one.
 pub(super) const ACKS: u64 = 4;
@@ -34,7 +34,7 @@ pub(super) struct Outbox {
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 struct Logged {
-    /// What to report if it is lost.
+    /// What to report if it is lost. While the payload is kept, the topic is only the first.
     gap: Gap,
     size: u64,
     ticket: Option<u64>,
@@ -87,8 +87,8 @@ impl Outbox {
     /// Numbers the messages of a batch.
     pub(super) fn log(&mut self, it: &Accepted, version: u64, settings: &Settings) -> Head {
         let (number, is_first) = (self.next, self.log.is_empty());
-        let (size, ticket) = (it.size(), it.ticket);
-        let gap = Gap { version, topic: Some(it.topic.clone()), count: it.batch.count };
+        let (size, ticket) = (it.size, it.ticket);
+        let gap = Gap { version, topic: Some(it.batch.topic.clone()), count: it.batch.count };
         self.push(Logged { gap, size, ticket });
         let asks = ticket.is_some() || self.unasked + size >= self.window(settings) / ACKS;
         self.unasked = if asks { 0 } else { self.unasked + size };
@@ -105,8 +105,20 @@ impl Outbox {
         self.kept.push_back((Head { may_overtake: true, ..head }, batch.bytes.clone()));
     }
 
+    /// Their topics remain, as an entry for each run.
     pub(super) fn drop_payloads(&mut self) {
-        self.kept = VecDeque::new();
+        let logged = self.log.split_off(self.log.len() - self.kept.len());
+        for (Logged { gap, ticket, .. }, (_, bytes)) in
+            logged.into_iter().zip(mem::take(&mut self.kept))
+        {
+            let runs =
+                gap.topic.iter().flat_map(|first| Records::new(first, gap.count, &bytes).runs());
+            self.log.extend(runs.map(|run| Logged {
+                gap: run.gap(gap.version),
+                size: run.size(),
+                ticket,
+            }));
+        }
     }
 
     pub(super) fn can_resend(&self) -> bool {
@@ -122,9 +134,9 @@ impl Outbox {
     }
 
     /// What no longer fits has no topic, so it concerns the subscriptions of any version.
-    pub(super) fn skip(&mut self, topic: Option<&Subject>, version: u64, count: u64) {
+    pub(super) fn skip(&mut self, Gap { version, topic, count }: Gap) {
         let version = if self.skipped.is_full() { u64::MAX } else { version };
-        self.skipped.add(version, topic, count);
+        self.skipped.add(version, topic.as_ref(), count);
     }
 
     pub(super) fn log_skipped(&mut self) {
@@ -135,7 +147,7 @@ impl Outbox {
 
     /// Numbers messages that are not sent. No payload may be kept.
     pub(super) fn log_gap(&mut self, gap: Gap) {
-        self.push(Logged { size: size(gap.topic.as_ref(), &[]), gap, ticket: None });
+        self.push(Logged { size: size_of_gap(gap.topic.as_ref()), gap, ticket: None });
     }
 
     fn push(&mut self, logged: Logged) {

@@ -7,6 +7,7 @@ use core::ops::Range;
 
 use crate::protocols::topics::backlog::Accepted;
 use crate::protocols::topics::lagging::report_skipped;
+use crate::protocols::topics::link::Link;
 use crate::protocols::topics::{
     Batch, MAX_SUBSCRIPTIONS, Message, Notice, Overflow, Publication, Role, SubscriptionId, Topics,
 };
@@ -29,22 +30,19 @@ impl<P: Peer> Topics<P> {
         self.matching(topic).into_iter().collect()
     }
 
-    /// The same in order. A member may have several matching subscriptions.
+    /// The same in order.
     pub(super) fn matching(&self, topic: &Subject) -> Vec<P> {
         let mut subscribers = Vec::new();
-        self.remote.visit(topic, &mut |(peer, _)| subscribers.push(*peer));
-        subscribers.sort_unstable();
-        subscribers.dedup();
+        self.find_subscribers(topic.as_bytes(), &mut subscribers);
         subscribers
     }
 
-    /// If a batch can be published now: the number of its subscribers, and the size at which it must end.
-    pub(crate) fn capacity(&self, topic: &Subject, overflow: Overflow) -> Option<(u32, u64)> {
-        let subscribers = self.admits(topic, overflow).then(|| self.matching(topic))?;
+    /// The size at which a batch for these members must end.
+    pub(crate) fn capacity(&self, subscribers: &[P]) -> u64 {
         let links = subscribers.iter().map(|peer| (*peer, &self.links[peer]));
         let open = links.filter(|(peer, it)| !it.is_stalled && !self.is_full(*peer, it));
         let capacities = open.map(|(_, link)| link.outbox.capacity(&self.settings));
-        Some((subscribers.len() as u32, capacities.fold(self.settings.window / BATCHES, u64::min)))
+        capacities.fold(self.settings.window / BATCHES, u64::min)
     }
 
     /// Whether the copy of a member's table is current, as far as this node has heard.
@@ -63,7 +61,7 @@ impl<P: Peer> Topics<P> {
     /// another is not. If all logs are full, the publisher is just faster than the network.
     pub(crate) fn slowest_subscribers(&self, topic: &Subject) -> BTreeSet<P> {
         let (mut paused, mut full, mut is_uneven) = (BTreeSet::new(), BTreeSet::new(), false);
-        self.remote.visit(topic, &mut |(peer, id)| match &self.links[peer] {
+        self.remote.visit(topic.as_bytes(), &mut |(peer, id)| match &self.links[peer] {
             it if it.is_stalled => {}
             it if it.paused.contains_key(id) => _ = paused.insert(*peer),
             it if !self.is_full(*peer, it) => is_uneven = true,
@@ -87,7 +85,7 @@ impl<P: Peer> Topics<P> {
         }
     }
 
-    pub(super) fn admits(&self, topic: &Subject, overflow: Overflow) -> bool {
+    pub(crate) fn admits(&self, topic: &Subject, overflow: Overflow) -> bool {
         match overflow {
             Overflow::Wait => self.can_publish(topic),
             Overflow::Drop => self.has_learned(),
@@ -96,47 +94,81 @@ impl<P: Peer> Topics<P> {
 
     pub(crate) fn can_publish(&self, topic: &Subject) -> bool {
         let (mut is_paused, mut is_full) = (false, false);
-        self.remote.visit(topic, &mut |(peer, id)| {
+        self.remote.visit(topic.as_bytes(), &mut |(peer, id)| {
             let link = &self.links[peer];
-            is_paused |= !link.is_stalled && link.paused.contains_key(id);
+            is_paused |= is_pausing(link, id);
             is_full |= !link.is_stalled && self.is_full(*peer, link);
         });
         self.has_learned() && !is_paused && (!is_full || self.may_run_ahead(topic))
     }
 
-    /// Lines 4 to 7.
+    pub(crate) fn is_paused(&self, topic: &[u8]) -> bool {
+        let mut is_paused = false;
+        self.remote.visit(topic, &mut |(peer, id)| is_paused |= is_pausing(&self.links[peer], id));
+        is_paused
+    }
+
+    /// Lines 4 to 7. Of several audiences, the notice counts the largest.
     pub(super) fn publish(
         &mut self,
         context: &mut Context<'_, P, Self>,
-        topic: Subject,
         batch: Batch,
         ticket: Option<u64>,
         overflow: Overflow,
     ) {
-        let it = Accepted { index: self.published, topic, batch, ticket, overflow };
-        (self.published, self.is_flushing) = (self.published + it.batch.count, false);
-        let (subscribers, mut ready) = (self.matching(&it.topic), Vec::new());
-        for &peer in &subscribers {
+        let mut members = 0;
+        for part in self.split_by_audience(batch) {
+            let it = Accepted::new(self.published, part, ticket, overflow);
+            (self.published, self.is_flushing) = (self.published + it.batch.count, false);
+            let subscribers = self.matching(&it.batch.topic);
+            members = members.max(subscribers.len() as u32);
+            self.distribute(context, &it, subscribers);
+        }
+        if members > 0 {
+            self.tick(context);
+        }
+        context.notify(Notice::Published { members });
+    }
+
+    /// Lines 5 to 7. Each member gets the batch in the largest parts that it reads.
+    fn distribute(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        it: &Accepted,
+        subscribers: Vec<P>,
+    ) {
+        let (mut singles, mut runs, mut whole) = (Vec::new(), Vec::new(), Vec::new());
+        for peer in subscribers {
             let link = self.link(peer);
             let version = link.known;
             if link.is_stalled {
-                link.outbox.skip(Some(&it.topic), version, it.batch.count);
-                report_skipped(context, peer, &it);
+                it.batch.gaps(version).for_each(|gap| link.outbox.skip(gap));
+                report_skipped(context, peer, it);
             } else if link.zone.is_none() {
-                for single in it.singles() {
-                    if !self.defer(context, peer, &single) {
-                        self.send(context, &single, &[(peer, version)]);
-                    }
-                }
-            } else if !self.defer(context, peer, &it) {
-                ready.push((peer, version));
+                singles.push((peer, version));
+            } else if !link.multiplexes && it.batch.is_mixed() {
+                runs.push((peer, version));
+            } else {
+                whole.push((peer, version));
             }
         }
-        self.send(context, &it, &ready);
-        if !subscribers.is_empty() {
-            self.tick(context);
+        if !singles.is_empty() {
+            it.singles().for_each(|part| self.send_or_defer(context, &part, singles.clone()));
         }
-        context.notify(Notice::Published { members: subscribers.len() as u32 });
+        if !runs.is_empty() {
+            it.runs().for_each(|part| self.send_or_defer(context, &part, runs.clone()));
+        }
+        self.send_or_defer(context, it, whole);
+    }
+
+    fn send_or_defer(
+        &mut self,
+        context: &mut Context<'_, P, Self>,
+        it: &Accepted,
+        mut recipients: Vec<(P, u64)>,
+    ) {
+        recipients.retain(|(peer, _)| !self.defer(context, *peer, it));
+        self.send(context, it, &recipients);
     }
 
     /// Line 7, for members whose windows have room, each with the version of its table.
@@ -146,7 +178,7 @@ impl<P: Peer> Topics<P> {
         it: &Accepted,
         recipients: &[(P, u64)],
     ) {
-        let (tree, mut relayed) = (self.tree(context.me(), recipients, it.size()), Vec::new());
+        let (tree, mut relayed) = (self.tree(context.me(), recipients, it.size), Vec::new());
         for &(peer, version) in recipients {
             let link = self.links.get_mut(&peer).expect("each table has its link");
             let mut head = link.outbox.log(it, version, &self.settings);
@@ -157,7 +189,7 @@ impl<P: Peer> Topics<P> {
             if tree.get(relayed.len()) == Some(&peer) {
                 relayed.push((peer, head));
             } else {
-                let publication = Publication::new(head, &it.topic, &it.batch);
+                let publication = Publication::new(head, &it.batch);
                 context.send(Message::Publication(publication), &[peer]);
             }
         }
@@ -289,4 +321,8 @@ impl<P: Peer> Topics<P> {
             self.tick(context);
         }
     }
+}
+
+fn is_pausing(link: &Link, id: &SubscriptionId) -> bool {
+    !link.is_stalled && link.paused.contains_key(id)
 }

@@ -51,6 +51,11 @@ impl<P: Peer> Topics<P> {
         self.links.get(&peer)?.zone
     }
 
+    /// Whether a member is known to read batches of [several topics](super::Request::Multiplexes).
+    pub(crate) fn multiplexes(&self, peer: P) -> bool {
+        self.links.get(&peer).is_some_and(|it| it.multiplexes)
+    }
+
     /// Whether these members are worth a tree.
     pub(super) fn is_large(&self, me: P, members: impl Iterator<Item = P>) -> bool {
         let zones = members.filter(|it| *it != me).filter_map(|it| self.zone_of(it));
@@ -94,9 +99,9 @@ impl<P: Peer> Topics<P> {
             )
         });
         let children = Vec::from_iter(Route::new(zone(me), recipients).split(self.settings.fanout));
-        self.expect(None, &children, it.size());
+        self.expect(None, &children, it.size);
         for (child, route) in children {
-            let publication = Publication::new(child.head, &it.topic, &it.batch);
+            let publication = Publication::new(child.head, &it.batch);
             context.send(relayed(Bytes::new(), route, publication), decode(&child.peer).as_slice());
         }
     }

@@ -116,9 +116,10 @@ pub enum Request<P> {
     /// A member reads batches and routes, and is in this zone.
     #[doc(hidden)]
     Relays(P, Zone),
-    /// As `Publish`, for several messages.
+    /// As `Publish`, for several messages that the driver has admitted. If a window has filled since, or a
+    /// pause has begun, they join the backlog.
     #[doc(hidden)]
-    PublishBatch(Subject, Batch),
+    PublishBatch(Batch),
     /// As `Read`, for all that is left of the next batch.
     #[doc(hidden)]
     ReadBatch(SubscriptionId),
@@ -127,10 +128,13 @@ pub enum Request<P> {
     Window(P, u64),
     /// As `PublishBatch` with a ticket, and with [`Overflow::Drop`].
     #[doc(hidden)]
-    PublishOrDrop(Subject, Batch, Option<u64>),
+    PublishOrDrop(Batch, Option<u64>),
     /// As `Subscribe`, with [`Overflow::Drop`].
     #[doc(hidden)]
     SubscribeToLatest(Pattern),
+    /// A member that reads batches also reads those of several topics.
+    #[doc(hidden)]
+    Multiplexes(P),
 }
 
 /// What the application learns.

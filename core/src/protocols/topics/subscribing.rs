@@ -7,7 +7,7 @@ use core::mem;
 use crate::protocols::topics::inbox::Inbox;
 use crate::protocols::topics::message::Head;
 use crate::protocols::topics::{
-    Deliveries, Delivery, Gap, MAX_PATTERNS, MAX_SUBSCRIPTIONS, Message, Notice, Overflow,
+    Batch, Deliveries, Delivery, Gap, MAX_PATTERNS, MAX_SUBSCRIPTIONS, Message, Notice, Overflow,
     Publication, SubscriptionId, Topics,
 };
 use crate::subject::Pattern;
@@ -109,10 +109,16 @@ impl<P: Peer> Topics<P> {
         self.accept_early(context, from);
     }
 
+    /// The messages of a batch stay together as long as they match the same subscriptions.
     fn accept(&mut self, context: &mut Context<'_, P, Self>, from: P, publication: Publication) {
         let Publication { head, topic, count, payload } = publication;
-        let all = Delivery::Message { from, topic, payload };
-        let is_queued = self.deliver(context, head.version, &Deliveries { count, all });
+        let (batch, mut class, mut is_queued) =
+            (Batch { topic, count, bytes: payload }, Vec::new(), true);
+        for part in batch.split(|topic| self.local.classify(topic, &mut class)) {
+            let all = Delivery::Message { from, topic: part.topic, payload: part.bytes };
+            is_queued &=
+                self.deliver(context, head.version, &Deliveries { count: part.count, all });
+        }
         self.link(from).receive(count, is_queued);
         if head.asks {
             context.send(self.links[&from].ack(self.version), &[from]);
@@ -201,7 +207,7 @@ impl<P: Peer> Topics<P> {
             }
         };
         match entry.all.topic() {
-            Some(topic) => self.local.visit(topic, &mut queue),
+            Some(topic) => self.local.visit(topic.as_bytes(), &mut queue),
             None => self.local.entries().iter().for_each(|(_, id)| queue(id)),
         }
         if !self.congested.is_empty() {

@@ -130,6 +130,9 @@ fn try_publish(
     overflow: Overflow,
 ) -> Result<u32, Option<watch::Receiver<()>>> {
     let mut state = shared.lock();
+    if let Some(members) = state.endpoint.append_to_batch(topic, payload, overflow) {
+        return Ok(members);
+    }
     let result =
         state.endpoint.publish_with(shared.start.elapsed(), topic, payload.clone(), overflow);
     let Ok(members) = result else {

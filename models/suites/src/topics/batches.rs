@@ -1,6 +1,7 @@
 //! Batches, and a publisher that can resend.
 
 use rumormill_core::Protocol;
+use rumormill_core::protocols::topics::Overflow;
 use rumormill_models::ModelPeer;
 use rumormill_models::world::Fault;
 
@@ -29,7 +30,7 @@ pub(super) fn suites() -> [Suite; 3] {
 }
 
 fn pair() -> Step {
-    Step::PublishPair("a".parse().expect("it is valid"))
+    super::pair(["a"; 2], Overflow::Wait)
 }
 
 fn resent<X: Protocol<ModelPeer>>() -> World<X> {

@@ -1,8 +1,10 @@
 //! The promises of topics, checked against the ground truth of their [users](User).
 
+use std::collections::BTreeSet;
+
 use rumormill_core::Protocol;
 use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::topics::unstable::BatchBuilder;
+use rumormill_core::protocols::topics::unstable::Batch;
 use rumormill_core::protocols::topics::{Message, Request};
 use rumormill_core::subject::Subject;
 use rumormill_models::ModelPeer;
@@ -41,6 +43,8 @@ pub(super) const AHEAD: &str =
     "while a subscriber keeps up, a publisher does not wait for one that is within its allowance";
 pub(super) const BOUNDED: &str = "no subscriber lacks more than its window and its allowance";
 pub(super) const UNHELD: &str = "a publication that may be dropped waits for no subscriber";
+pub(super) const READABLE: &str =
+    "a batch has several topics only for a member that reads such batches";
 
 type At<'a, X> = scripted::At<'a, X, User>;
 
@@ -70,8 +74,8 @@ pub(super) fn properties<X: Protocol<ModelPeer>>(
             users(at).flat_map(|it| &it.subscriptions).all(|it| owed(at) <= it.yielded.len() + 2)
         }),
         Property::new(UNHELD, PropertyKind::Always, |at: &At<'_, X>| {
-            let batch = BatchBuilder::new(Bytes::new()).finish();
-            node(at, 0).would_take(&Request::PublishOrDrop(topic("a"), batch, None))
+            let batch = Batch::of(topic("a"), Bytes::new());
+            node(at, 0).would_take(&Request::PublishOrDrop(batch, None))
                 == can_publish(at, "unsubscribed")
         }),
         Property::new(ACCOUNTED, PropertyKind::AgainIfFair, |at: &At<'_, X>| {
@@ -81,18 +85,16 @@ pub(super) fn properties<X: Protocol<ModelPeer>>(
         Property::new(TRUTHFUL, PropertyKind::Always, is_truthful),
         Property::new(PRIVATE, PropertyKind::Always, |at: &At<'_, X>| {
             at.in_flight().all(|(to, _, message)| {
-                let payload = match recast(message) {
-                    Message::Publication(it) => it.payload,
-                    Message::Relayed(it) => it.publication.payload,
-                    _ => return true,
-                };
-                let (topic, _) = &node(at, 0).script.published[usize::from(payload[0])];
-                node(at, to.0.into())
-                    .script
-                    .subscriptions
+                let subscriptions = &node(at, to.0.into()).script.subscriptions;
+                topics_in(at, message)
                     .iter()
-                    .any(|it| it.pattern.matches(topic))
+                    .all(|topic| subscriptions.iter().any(|it| it.pattern.matches(topic)))
             })
+        }),
+        // Only node 1 reads them.
+        Property::new(READABLE, PropertyKind::Always, |at: &At<'_, X>| {
+            at.in_flight()
+                .all(|(to, _, message)| to == SUBSCRIBER || topics_in(at, message).len() < 2)
         }),
         Property::new(ESTABLISHED, PropertyKind::Always, |at: &At<'_, X>| {
             let (publisher, subscriber) = (node(at, 0).machine(), node(at, 1).machine());
@@ -135,6 +137,17 @@ pub(super) fn properties<X: Protocol<ModelPeer>>(
 
 fn topic(name: &str) -> Subject {
     name.parse().expect("it is valid")
+}
+
+/// Those of one message or a pair, by their payloads. The first of a pair follows two bytes of length.
+fn topics_in<X: Protocol<ModelPeer>>(at: &At<'_, X>, message: &X::Message) -> BTreeSet<Subject> {
+    let bytes = match recast(message) {
+        Message::Publication(it) => it.payload,
+        Message::Relayed(it) => it.publication.payload,
+        _ => Bytes::new(),
+    };
+    let payloads = bytes.get(2).into_iter().chain(bytes.last());
+    payloads.map(|index| node(at, 0).script.published[usize::from(*index)].0.clone()).collect()
 }
 
 fn users<'a, X: Protocol<ModelPeer>>(at: &'a At<'_, X>) -> impl Iterator<Item = &'a User> {

@@ -4,8 +4,10 @@ use std::mem;
 
 use rumormill_core::Change;
 use rumormill_core::bytes::Bytes;
-use rumormill_core::protocols::topics::unstable::{BatchBuilder, Deliveries};
-use rumormill_core::protocols::topics::{Delivery, Notice, Request, SubscriptionId, Topics};
+use rumormill_core::protocols::topics::unstable::{Batch, BatchBuilder, Deliveries};
+use rumormill_core::protocols::topics::{
+    Delivery, Notice, Overflow, Request, SubscriptionId, Topics,
+};
 use rumormill_core::subject::{Pattern, Subject};
 use rumormill_core::unstable::fanout::Zone;
 use rumormill_models::ModelPeer;
@@ -29,9 +31,11 @@ pub(super) enum Step {
     Learn,
     /// A member reads batches and routes.
     Relays(ModelPeer),
+    /// It also reads those of several topics.
+    Multiplexes(ModelPeer),
     Publish(Subject),
     /// Publishes a batch of two.
-    PublishPair(Subject),
+    PublishPair([Subject; 2], Overflow),
     Flush,
     /// The subscriber goes down in the eyes of the publisher, which then publishes; or it comes up again.
     Flap {
@@ -145,20 +149,24 @@ impl Script for User {
             }
             Step::Learn => vec![Request::Learn],
             Step::Relays(peer) => vec![Request::Relays(peer, Zone::default())],
+            Step::Multiplexes(peer) => vec![Request::Multiplexes(peer)],
             Step::Publish(topic) => {
                 let payload = self.offer(&topic);
                 let ticket = self.confirms.then_some(payload[0].into());
                 vec![Request::Publish { topic, payload, ticket }]
             }
-            Step::PublishPair(topic) => {
-                let mut batch = BatchBuilder::new(self.offer(&topic));
-                batch.push(self.offer(&topic));
-                vec![Request::PublishBatch(topic, batch.finish())]
+            Step::PublishPair([first, second], overflow) => {
+                let mut batch = BatchBuilder::new(first.clone(), self.offer(&first));
+                batch.push(second.as_bytes(), &self.offer(&second));
+                vec![match overflow {
+                    Overflow::Drop => Request::PublishOrDrop(batch.finish(), None),
+                    _ => Request::PublishBatch(batch.finish()),
+                }]
             }
             Step::PublishOrDrop(topic) => {
                 let payload = self.offer(&topic);
                 let ticket = self.confirms.then_some(payload[0].into());
-                vec![Request::PublishOrDrop(topic, BatchBuilder::new(payload).finish(), ticket)]
+                vec![Request::PublishOrDrop(Batch::of(topic, payload), ticket)]
             }
             Step::SubscribeToLatest(pattern) => {
                 self.subscribe(pattern.clone(), false);

@@ -58,6 +58,7 @@ fn defaults(settings: &Settings) -> Value {
         "max_datagram": config.max_datagram,
         "overlay": settings.is_overlay(),
         "period_ms": config.gossip_interval.as_millis(),
+        "pacing_interval": in_seconds(config.pacing_interval),
         "preset": config.preset,
         "probe_interval": in_seconds(config.probe_interval()),
         "skip_history": config.skip_history,

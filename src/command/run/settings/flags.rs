@@ -111,6 +111,11 @@ pub(super) struct Flags {
     #[arg(help_heading = NODE, hide_short_help = true)]
     #[serde(default, deserialize_with = "readers::size_or_zero::file")]
     pub(super) lag_allowance: Option<u64>,
+    /// How long a stream of publications to ten or more subscribers waits to form a batch; 0 turns that off [default: 10ms]
+    #[arg(long, value_name = "TIME", value_parser = readers::pacing::flag)]
+    #[arg(help_heading = NODE, hide_short_help = true)]
+    #[serde(default, deserialize_with = "readers::pacing::file", serialize_with = "seconds")]
+    pub(super) pacing_interval: Option<Duration>,
     /// Start without the broadcasts that were sent before the node had joined
     ///
     /// It does not print them, and no confirmation counts it for them.

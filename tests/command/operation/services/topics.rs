@@ -130,7 +130,7 @@ fn a_publisher_waits_for_a_lagging_subscriber_until_a_second_signal_and_names_it
 #[test]
 fn either_side_can_prefer_a_gap_to_waiting() {
     let nodes = Nodes::of("dropping");
-    let [a] = nodes.agents(["lag_allowance = '1MB'"]);
+    let [a] = nodes.agents(["lag_allowance = '1MB'\npacing_interval = 0"]);
     let lines = ("x".repeat(100_000) + "\n").repeat(60);
     for (subscribe, publish, cause) in
         [("a --drop-oldest", "a", "unread"), ("b", "b --skip-lagging", "lost")]

@@ -1,62 +1,178 @@
-//! Collects the publications of one topic that come before the node transmits.
+//! Collects the publications for the same members, until the node transmits and their [pace](super::pacing) allows it.
 //!
-//! The machine has admitted the batch, and takes no step but reads until it gets it. So it is as if all
-//! had been published with the first.
+//! A batch is admitted with its first message, and may take what is left of the windows then. No member is in two
+//! open batches, so each gets its messages in the order of their publication.
+
+use alloc::vec::Vec;
+use core::time::Duration;
 
 use bytes::Bytes;
 
+use super::pacing::Pacer;
 use crate::SocketPeer;
 use crate::protocols::topics::unstable::BatchBuilder;
-use crate::protocols::topics::{Overflow, Request, Topics, size};
-use crate::subject::Subject;
+use crate::protocols::topics::{Audience, Overflow, Request, Topics, size};
+use crate::subject::{Pattern, Subject};
+
+/// The most open batches. Our choice: to search them costs less than a step.
+pub(super) const OPEN: usize = 64;
+
+type Machine = Topics<SocketPeer>;
+
+pub(super) struct Batches {
+    /// The oldest first.
+    open: Vec<OpenBatch>,
+    /// That of the latest topic, and the position of its batch if it has been admitted to one.
+    audience: Audience<SocketPeer>,
+    current: Option<usize>,
+    pacer: Pacer,
+}
 
 pub(super) struct OpenBatch {
-    topic: Subject,
+    members: Vec<SocketPeer>,
     overflow: Overflow,
-    payloads: BatchBuilder,
-    pub(super) members: u32,
-    /// The size of a message besides its payload, and the size that the batch can still take.
-    overhead: u64,
+    messages: BatchBuilder,
+    /// The size that it can still take.
     capacity: u64,
+    /// Only a batch for many members has one, and only until it is full.
+    not_before: Option<Duration>,
 }
 
 impl OpenBatch {
-    /// `None` if the payload is too long for a batch, or has to wait.
-    pub(super) fn new(
-        machine: &Topics<SocketPeer>,
-        topic: &Subject,
-        first: &Bytes,
+    pub(super) fn is_due(&self, now: Duration) -> bool {
+        self.not_before <= Some(now)
+    }
+
+    pub(super) fn concerns(&self, pattern: &Pattern) -> bool {
+        self.messages.topics().any(|topic| pattern.matches_bytes(topic))
+    }
+
+    fn overlaps(&self, members: &[SocketPeer]) -> bool {
+        self.members == members || members.iter().any(|it| self.members.binary_search(it).is_ok())
+    }
+
+    fn charge(&mut self, size: u64) {
+        self.capacity = self.capacity.saturating_sub(size);
+        self.not_before.take_if(|_| self.capacity == 0);
+    }
+}
+
+impl Batches {
+    pub(super) fn new(interval: Duration) -> Self {
+        let (audience, pacer) = (Audience::new(), Pacer::new(interval));
+        Self { open: Vec::new(), audience, current: None, pacer }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.open.is_empty()
+    }
+
+    pub(super) fn are_waiting(&self, now: Duration) -> bool {
+        self.open.iter().any(|it| !it.is_due(now))
+    }
+
+    pub(super) fn deadline(&self, now: Duration) -> Option<Duration> {
+        self.open.iter().map(|it| it.not_before.unwrap_or(now).max(now)).min()
+    }
+
+    /// Adds a message to an open batch if one takes it, and returns the number of its subscribers.
+    pub(super) fn append(
+        &mut self,
+        machine: &Machine,
+        topic: &[u8],
+        payload: &[u8],
         overflow: Overflow,
-    ) -> Option<Self> {
-        let is_short = first.len() <= BatchBuilder::MAX_PAYLOAD;
-        let (members, capacity) = is_short.then(|| machine.capacity(topic, overflow))??;
-        Some(Self {
-            topic: topic.clone(),
-            payloads: BatchBuilder::new(first.clone()),
-            members,
+    ) -> Option<u32> {
+        let batch = self.find(machine, topic).filter(|it| {
+            it.capacity > 0 && it.overflow == overflow && payload.len() <= BatchBuilder::MAX_PAYLOAD
+        })?;
+        batch.messages.reserve(batch.capacity as usize);
+        batch.messages.push(topic, payload);
+        batch.charge(size(topic, payload));
+        Some(batch.members.len() as u32)
+    }
+
+    /// The batch for the subscribers of a topic, unless the topic is invalid or has to wait.
+    fn find(&mut self, machine: &Machine, topic: &[u8]) -> Option<&mut OpenBatch> {
+        if self.current.is_none_or(|it| self.open[it].messages.last_topic() != topic) {
+            if self.open.is_empty() || !Subject::is_valid(topic) {
+                return None;
+            }
+            self.turn_to(machine, topic);
+            self.current = self.current.or_else(|| {
+                let found = self.open.iter().position(|it| it.members == self.audience.members);
+                found.filter(|it| {
+                    self.open[*it].overflow == Overflow::Drop || !machine.is_paused(topic)
+                })
+            });
+        }
+        self.open.get_mut(self.current?)
+    }
+
+    fn turn_to(&mut self, machine: &Machine, topic: &[u8]) {
+        if machine.follow(&mut self.audience, topic) {
+            self.current = None;
+        }
+    }
+
+    /// A table or a pause is about to change.
+    pub(super) fn forget_audience(&mut self) {
+        (self.audience, self.current) = (Audience::new(), None);
+    }
+
+    /// Begins a batch, once none is [in the way](Self::take_obstacle). Returns the number of its subscribers.
+    pub(super) fn begin(
+        &mut self,
+        (machine, me): (&Machine, SocketPeer),
+        topic: Subject,
+        first: Bytes,
+        overflow: Overflow,
+    ) -> u32 {
+        self.turn_to(machine, topic.as_bytes());
+        let (members, size) = (&self.audience.members, size(topic.as_bytes(), &first));
+        let mut batch = OpenBatch {
+            members: members.clone(),
             overflow,
-            overhead: size(Some(topic), &[]),
-            capacity: capacity.saturating_sub(size(Some(topic), first)),
-        })
+            messages: BatchBuilder::new(topic, first),
+            capacity: machine.capacity(members),
+            not_before: machine.are_many(me, members).then(|| self.pacer.next(members)),
+        };
+        batch.charge(size);
+        self.current = Some(self.open.len());
+        self.open.push(batch);
+        members.len() as u32
     }
 
-    pub(super) fn takes(&self, topic: &str, payload: &[u8], overflow: Overflow) -> bool {
-        self.capacity > 0
-            && payload.len() <= BatchBuilder::MAX_PAYLOAD
-            && self.topic == topic
-            && self.overflow == overflow
+    /// Ends a batch that has to go before a message on this topic.
+    pub(super) fn take_obstacle(
+        &mut self,
+        now: Duration,
+        machine: &Machine,
+        topic: &Subject,
+    ) -> Option<Request<SocketPeer>> {
+        self.turn_to(machine, topic.as_bytes());
+        let overlapping = self.open.iter().position(|it| it.overlaps(&self.audience.members));
+        Some(self.finish(now, overlapping.or((self.open.len() == OPEN).then_some(0))?))
     }
 
-    pub(super) fn push(&mut self, payload: Bytes) {
-        self.payloads.reserve(self.capacity as usize);
-        self.capacity = self.capacity.saturating_sub(self.overhead + payload.len() as u64);
-        self.payloads.push(payload);
+    /// Ends the oldest of these batches.
+    pub(super) fn take(
+        &mut self,
+        now: Duration,
+        must_end: impl Fn(&OpenBatch) -> bool,
+    ) -> Option<Request<SocketPeer>> {
+        Some(self.finish(now, self.open.iter().position(must_end)?))
     }
 
-    pub(super) fn finish(self) -> Request<SocketPeer> {
-        match self.overflow {
-            Overflow::Wait => Request::PublishBatch(self.topic, self.payloads.finish()),
-            Overflow::Drop => Request::PublishOrDrop(self.topic, self.payloads.finish(), None),
+    fn finish(&mut self, now: Duration, position: usize) -> Request<SocketPeer> {
+        let OpenBatch { members, overflow, messages, not_before, .. } = self.open.remove(position);
+        self.current = None;
+        if not_before.is_some() {
+            self.pacer.on_sent(now, members);
+        }
+        match overflow {
+            Overflow::Wait => Request::PublishBatch(messages.finish()),
+            Overflow::Drop => Request::PublishOrDrop(messages.finish(), None),
         }
     }
 }

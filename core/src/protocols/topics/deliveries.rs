@@ -1,0 +1,64 @@
+//! The entries in the queue of a subscription.
+
+use serde::{Deserialize, Serialize};
+
+use crate::protocols::topics::batch::{Records, take_first};
+use crate::protocols::topics::{Delivery, size_of_gap};
+
+/// The messages of a batch, or one gap.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub struct Deliveries<P> {
+    pub(super) count: u64,
+    /// A message holds the first topic and the bytes of the batch.
+    pub(super) all: Delivery<P>,
+}
+
+impl<P> Deliveries<P> {
+    pub(super) fn size(&self) -> u64 {
+        match &self.all {
+            Delivery::Message { topic, payload, .. } => {
+                Records::new(topic, self.count, payload).size()
+            }
+            Delivery::Missed { topic, .. } => size_of_gap(topic.as_ref()),
+        }
+    }
+
+    /// The number of messages that it yields, and of those that it reports as missed.
+    pub(crate) fn counts(&self) -> (u64, u64) {
+        match self.all {
+            Delivery::Message { .. } => (self.count, 0),
+            Delivery::Missed { count, .. } => (0, count),
+        }
+    }
+
+    pub(crate) fn map_publisher<Q>(self, convert: impl FnOnce(P) -> Q) -> Deliveries<Q> {
+        Deliveries { count: self.count, all: self.all.map(convert) }
+    }
+}
+
+impl<P: Clone> Deliveries<P> {
+    /// Takes the first delivery, unless it is the last.
+    #[inline]
+    pub(super) fn split_first(&mut self) -> Option<Delivery<P>> {
+        match &mut self.all {
+            Delivery::Message { from, topic, payload } if self.count > 1 => {
+                let (topic, payload) = take_first(topic, payload)?;
+                self.count -= 1;
+                Some(Delivery::Message { from: from.clone(), topic, payload })
+            }
+            _ => None,
+        }
+    }
+
+    /// Takes the first delivery. After the last one, `rest` is `None`.
+    #[inline]
+    pub fn pop(rest: &mut Option<Self>) -> Option<Delivery<P>> {
+        rest.as_mut()?.split_first().or_else(|| Some(rest.take()?.all))
+    }
+}
+
+impl<P> From<Delivery<P>> for Deliveries<P> {
+    fn from(delivery: Delivery<P>) -> Self {
+        Self { count: 1, all: delivery }
+    }
+}
