@@ -89,6 +89,7 @@ counters! {
     PublicationsMissed: "messages of topics reported as lost",
     PublicationsDropped: "messages of topics dropped by an unread subscription",
     PublicationBlocked: "publications held back",
+    MixedBatches: "datagrams with a batch of several topics",
     PublicationMet: "publications confirmed",
     NoSubscribers: "confirmed publications refused: no subscriber",
     IsolationJudged: "rounds of a load judged beside a degraded member",

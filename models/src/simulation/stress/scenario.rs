@@ -34,6 +34,10 @@ pub struct Scenario {
     pub(super) has_small_node: bool,
     /// Whether most publications, and half of the slow subscriptions, choose gaps over waiting.
     pub(super) prefers_gaps: bool,
+    /// Whether a burst of publications takes all topics in turn.
+    pub(super) mixes_topics: bool,
+    /// Whether it is spread over time, so that it is paced.
+    pub(super) trickles: bool,
     /// The nodes take turns among this many zones, of which the first has no name.
     pub(super) zones: usize,
     /// In the order of their times. One that does not apply to the state of its node is skipped.
@@ -188,6 +192,8 @@ impl Scenario {
             disk: None,
             has_small_node: false,
             prefers_gaps: false,
+            mixes_topics: false,
+            trickles: false,
             zones: 1,
             steps: Vec::new(),
         }
@@ -318,6 +324,8 @@ impl fmt::Display for Scenario {
             (self.has_drift, "clocks drift".into()),
             (self.disk.is_some(), format!("a commit takes {:?}", self.disk.unwrap_or_default())),
             (self.prefers_gaps, "topics prefer gaps to waiting".into()),
+            (self.mixes_topics, "publications take all topics in turn".into()),
+            (self.trickles, "two publications in a millisecond".into()),
             (self.has_small_node, "the last node has a small map_capacity".into()),
             (config.preset != usual.preset, format!("preset: {:?}", config.preset)),
             (

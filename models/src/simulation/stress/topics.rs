@@ -101,6 +101,12 @@ fn mark(topic: Topic) -> Vec<u8> {
     [MARK, topic.as_bytes()].concat()
 }
 
+/// Only within a batch do just the two bytes of a length stand between a topic and a payload.
+fn changes_topic(datagram: &[u8]) -> bool {
+    let mut payloads = (2..datagram.len()).filter(|at| datagram[*at..].starts_with(MARK));
+    payloads.any(|at| TOPICS.iter().any(|it| datagram[..at - 2].ends_with(it.as_bytes())))
+}
+
 impl World<'_> {
     pub(super) fn subscribe(&mut self, pid: Pid, pattern: &str, reader: Reader) {
         let process = &mut self.processes[pid];
@@ -290,10 +296,12 @@ impl World<'_> {
     }
 
     /// Only a member that has subscribed to a topic is sent its payloads. They may reach its successor.
-    pub(super) fn judge_carrier(&self, pid: Pid, datagram: &[u8]) -> Verdict {
+    pub(super) fn judge_carrier(&mut self, pid: Pid, datagram: &[u8]) -> Verdict {
         if self.topics.published.is_empty() || self.scenario.is_encrypted {
             return Ok(());
         }
+        let is_mixed = self.scenario.mixes_topics && changes_topic(datagram);
+        self.coverage.add(Counter::MixedBatches, is_mixed.into());
         let node = self.processes[pid].node;
         let is_unwanted = |topic: &Topic| {
             self.topics.subscribers(topic).all(|it| self.processes[it.pid].node != node)

@@ -41,6 +41,8 @@ impl Draw {
         if self.scenario.steps.len().is_multiple_of(4) {
             (self.scenario.prefers_gaps, self.scenario.config.lag_allowance) = (true, 512 << 10);
         }
+        self.scenario.mixes_topics = self.scenario.steps.len() % 5 < 2;
+        self.scenario.trickles = self.scenario.steps.len().is_multiple_of(3);
     }
 
     fn subscription(&mut self) -> Action {

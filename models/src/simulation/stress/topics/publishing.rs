@@ -13,7 +13,7 @@ use crate::simulation::stress::application::{TIMEOUT, requirement};
 use crate::simulation::stress::audience::Pids;
 use crate::simulation::stress::coverage::Counter;
 use crate::simulation::stress::process::{Pid, State};
-use crate::simulation::stress::scenario::{Burst, Quorum, Reader, Topic};
+use crate::simulation::stress::scenario::{Burst, Quorum, Reader, TOPICS, Topic};
 use crate::simulation::stress::violation::{Failure, Verdict, ensure};
 use crate::simulation::stress::world::World;
 
@@ -22,6 +22,8 @@ use crate::simulation::stress::world::World;
 pub(super) struct Outbox {
     pub(super) bursts: VecDeque<(Topic, Burst)>,
     since: Option<Duration>,
+    /// When a burst that trickles goes on.
+    resumes_at: Duration,
 }
 
 impl World<'_> {
@@ -41,8 +43,13 @@ impl World<'_> {
             && let Some(&(topic, burst)) =
                 self.topics.outboxes.get(&pid).and_then(|it| it.bursts.front())
         {
+            let resumes_at = self.topics.outboxes[&pid].resumes_at;
+            if resumes_at > self.now {
+                self.wake(pid, resumes_at);
+                break;
+            }
             let result = self.try_publish(pid, topic, burst)?;
-            let Outbox { bursts, since } =
+            let Outbox { bursts, since, resumes_at } =
                 self.topics.outboxes.get_mut(&pid).expect("it has a message");
             let waited = self.now - *since.get_or_insert(self.now);
             match result {
@@ -60,6 +67,13 @@ impl World<'_> {
                 _ => *since = None,
             }
             bursts[0].1.count -= 1;
+            if self.scenario.mixes_topics && !burst.count.is_multiple_of(4) {
+                let mut following = TOPICS.into_iter().skip_while(|it| *it != topic);
+                bursts[0].0 = following.nth(1).unwrap_or(TOPICS[0]);
+            }
+            if self.scenario.trickles && burst.count.is_multiple_of(2) {
+                *resumes_at = self.now + Duration::from_millis(1);
+            }
             bursts.pop_front_if(|(_, burst)| burst.count == 0 || result.is_err());
         }
         Ok(())
