@@ -5,6 +5,7 @@
 #![forbid(unsafe_code)]
 
 mod arrivals;
+pub mod grid;
 mod identity;
 pub mod idle;
 pub mod load;

@@ -1,5 +1,6 @@
 //! The load on each node while one of them sends to all, in three zones with uplinks of 100 Mbit/s.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::Range;
 use std::time::Duration;
@@ -16,7 +17,7 @@ pub const LENGTH: usize = 1000;
 
 const ZONES: usize = 3;
 const TOPIC: &str = "load";
-const UPLINK: Bottleneck = Bottleneck { rate: 100e6, queue: Duration::from_millis(50) };
+pub(crate) const UPLINK: Bottleneck = Bottleneck { rate: 100e6, queue: Duration::from_millis(50) };
 
 /// What carries the messages.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -38,6 +39,25 @@ pub struct Load {
     pub crossing: f64,
     /// The copies that the map's anti-entropy has sent, on all nodes together.
     pub repair: f64,
+}
+
+impl Load {
+    /// That of a transfer of so many bytes, which has just ended.
+    pub(crate) fn measure(testbed: &mut Testbed, start: Duration, bytes: usize) -> Self {
+        let time = testbed.now() - start;
+        testbed.run_for(Duration::from_millis(500));
+        let (record, copies) = (&testbed.record, |sent| sent as f64 / bytes as f64);
+        let senders = BTreeSet::from_iter(record.links.keys().map(|(from, _)| *from));
+        let crossing = record.links.iter().filter(|((from, to), _)| from % ZONES != to % ZONES);
+        Self {
+            time,
+            busiest: copies(
+                senders.into_iter().map(|node| record.sent_by(node)).max().unwrap_or(0),
+            ),
+            crossing: copies(crossing.map(|(_, bytes)| bytes).sum()),
+            repair: 0.0,
+        }
+    }
 }
 
 /// Node 0 sends to all others.
@@ -94,17 +114,8 @@ impl Transfer {
             }
             assert!(self.testbed.now() < start + Duration::from_secs(600), "messages are stuck");
         }
-        let time = self.testbed.now() - start;
-        self.testbed.run_for(Duration::from_millis(500));
-        let (record, copies) =
-            (&self.testbed.record, |bytes| bytes as f64 / (count * LENGTH) as f64);
-        let crossing = record.links.iter().filter(|((from, to), _)| from % ZONES != to % ZONES);
-        Load {
-            time,
-            busiest: copies((0..self.size).map(|node| record.sent_by(node)).max().unwrap_or(0)),
-            crossing: copies(crossing.map(|(_, bytes)| bytes).sum()),
-            repair: copies(self.repair_bytes() - repaired),
-        }
+        let load = Load::measure(&mut self.testbed, start, count * LENGTH);
+        Load { repair: (self.repair_bytes() - repaired) as f64 / (count * LENGTH) as f64, ..load }
     }
 
     /// Returns how many the node has accepted. Publications share a call, as they share a turn of a `Cluster`.
