@@ -1,7 +1,7 @@
 //! A complete cluster node without I/O.
 //!
 //! [`Endpoint`] is the node that `rumormill run` and the tokio `Cluster` run: membership, reliable
-//! broadcast, confirmations, search, a replicated [`map`], [`topics`], [`queries`] and [`gauges`], over
+//! broadcast, confirmations, search, a replicated [`map`], [`topics`], [`queries`], [`gauges`] and [`placement`], over
 //! the same sessions as a [`Driver`](crate::endpoint::Driver). A [`Config`] configures it, and
 //! it reports flat [`Event`]s. It can [host](hosting) protocols of the application, too.
 //!
@@ -45,7 +45,7 @@ pub use services::error::ServiceError;
 pub use services::keys::{KeyList, KeyUsage, NextKey, RotateOptions, Rotation, RotationError};
 pub use services::search::{Hit, SearchId};
 pub use services::size::{Aggregate, Size};
-pub use services::{Unflushed, gauges, hosting, map, queries, topics};
+pub use services::{Unflushed, gauges, hosting, map, placement, queries, topics};
 
 use crate::protocols::reach;
 use crate::stacks::delivery;

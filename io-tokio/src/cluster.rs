@@ -36,6 +36,7 @@ pub mod map;
 mod memory;
 mod moving;
 mod network;
+pub mod placement;
 pub mod queries;
 mod requirement;
 mod resolver;
@@ -306,14 +307,14 @@ impl Cluster {
         self.shared.lock().endpoint.take_trace()
     }
 
-    /// Flushes what this node has sent for up to ten seconds, announces its departure, and stops it for all
+    /// Flushes what this node has sent and [drains](placement::Placement::drain) its shards for up to ten seconds, announces its departure, and stops it for all
     /// clones. Once polled, the departure goes on even if the future is dropped.
     ///
     /// The flush takes longer while a [lagging](Config::lag_allowance) subscriber is catching up.
     ///
     /// It waits for the handlers of accepted queries, too. So a handler that stops its own node should spawn this call.
     ///
-    /// Unconfirmed writes and publications are no error; see [`unflushed`](Self::unflushed).
+    /// Unconfirmed writes, publications and shards are no error; see [`unflushed`](Self::unflushed).
     /// If the last changes of the map could not be stored, its [status](map::Map::status) has a `store_error` afterwards.
     ///
     /// # Errors
@@ -348,7 +349,7 @@ impl Cluster {
         self.shared.lock().endpoint.catching_up()
     }
 
-    /// After [`leave`](Self::leave): the writes and publications that were unconfirmed, if any.
+    /// After [`leave`](Self::leave): the writes, publications and shards that were unconfirmed, if any.
     #[must_use]
     pub fn unflushed(&self) -> Option<Unflushed> {
         self.shared.lock().endpoint.unflushed()

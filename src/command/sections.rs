@@ -7,6 +7,7 @@ use rumormill::protocols::map::Map;
 use rumormill::protocols::queries::Queries;
 use rumormill::protocols::topics::Topics;
 use rumormill::trace::{Replayed, SectionError};
+use rumormill::unstable::handover::Handover;
 use rumormill::unstable::lifecycle::Lifecycle;
 use rumormill::unstable::trace::{HOSTED, RELEASE, Section};
 use serde::Serialize;
@@ -61,6 +62,8 @@ fn judge(section: &Section) -> Verdict {
     let Section { machine, version, .. } = section;
     let replayed = match BUILT_IN.iter().find(|(name, _)| name == machine) {
         Some((_, replay)) => replay(section, RELEASE),
+        // A trace has one for each placement that its node serves.
+        None if machine == "handover" => section.replay::<Handover<_>>(RELEASE),
         None if machine.starts_with(HOSTED) => {
             let reason = format!(
                 "call `trace::replay_protocol` in a program that has its version {version}"

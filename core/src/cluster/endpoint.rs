@@ -6,6 +6,7 @@ mod map;
 mod members;
 mod messages;
 mod output;
+mod placement;
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -149,6 +150,7 @@ impl Endpoint {
             self.lifecycle.on_dropped(&self.view, &mut self.transport, reason);
         }
         self.drain_transport();
+        self.continue_placements();
         self.continue_lifecycle();
     }
 
@@ -183,6 +185,7 @@ impl Endpoint {
         if self.next_review <= now {
             self.review();
         }
+        self.continue_placements();
         self.continue_lifecycle();
     }
 

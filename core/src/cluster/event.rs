@@ -334,6 +334,15 @@ pub enum Warning {
         "with {0} members this node may exceed its memory_limit; raise it to 25600 bytes for each"
     )]
     TooManyMembers(usize),
+    /// A [placement](super::placement) has a problem. At most once a minute for each kind.
+    #[error("the placement `{name}` {problem}")]
+    #[non_exhaustive]
+    Placement {
+        /// Its name.
+        name: String,
+        /// The problem.
+        problem: super::placement::Problem,
+    },
 }
 
 /// Displays a time in the largest unit of which it has at least two.

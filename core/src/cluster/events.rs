@@ -1,12 +1,13 @@
 //! The events that the application has not polled, and the rate limit of warnings.
 
 use alloc::collections::VecDeque;
+use alloc::string::String;
 use core::mem::Discriminant;
 use core::net::SocketAddr;
 use core::time::Duration;
 
 use super::hosting::Problem;
-use super::{Capability, Event, EventQueue, Warning};
+use super::{Capability, Event, EventQueue, Warning, placement};
 use crate::SocketPeer;
 use crate::budget::{self, MemoryBudget};
 use crate::driver::Mismatch;
@@ -40,6 +41,7 @@ pub(super) enum Subject {
     DoesNotFit,
     Members,
     Protocol(Lane, Discriminant<Problem>),
+    Placement(String, Discriminant<placement::Problem>),
 }
 
 impl Events {

@@ -8,12 +8,15 @@ mod hosted;
 pub mod hosting;
 pub(super) mod keys;
 pub mod map;
+pub mod placement;
 pub mod queries;
 mod relay;
 pub(super) mod search;
 pub(super) mod size;
 pub mod topics;
 
+use alloc::collections::BTreeMap;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -22,6 +25,7 @@ use self::gauges::Monitoring;
 use self::hosting::Hosting;
 use self::keys::KeyJobs;
 use self::map::Replication;
+use self::placement::{Placements, Shard};
 use self::queries::Querying;
 use self::search::Searches;
 use self::size::Estimator;
@@ -63,7 +67,7 @@ pub(crate) trait Service {
     fn close(&mut self, _cx: &mut Cx<'_>, _after_flush: bool) {}
 }
 
-/// The writes and publications that were unconfirmed when a node left; see
+/// The writes, publications and shards that were unconfirmed when a node left; see
 /// [`Endpoint::unflushed`](super::Endpoint::unflushed). They may be lost.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
@@ -73,6 +77,8 @@ pub struct Unflushed {
     pub writes: Option<Vec<Member>>,
     /// The live subscribers that had not confirmed all publications.
     pub publications: Vec<Member>,
+    /// By the name of the [placement]: the shards that no other member is known to have taken.
+    pub shards: BTreeMap<String, Vec<Shard>>,
 }
 
 pub(super) struct Services {
@@ -82,6 +88,7 @@ pub(super) struct Services {
     pub(super) queries: Querying,
     pub(super) gauges: Monitoring,
     pub(super) hosting: Hosting,
+    pub(super) placements: Placements,
     pub(super) keys: KeyJobs,
     pub(super) search: Searches,
     pub(super) size: Estimator,
@@ -94,22 +101,42 @@ impl Services {
         map: Replication,
         hosting: Hosting,
     ) -> Self {
-        let (config, (keys, search, size)) = (&view.config, Default::default());
+        let (config, (placements, keys, search, size)) = (&view.config, Default::default());
         let (topics, queries, gauges) =
             (Messaging::new(config), Querying::new(config), Monitoring::new(config));
-        Self { broadcast, map, topics, queries, gauges, hosting, keys, search, size }
+        Self { broadcast, map, topics, queries, gauges, hosting, placements, keys, search, size }
     }
 
-    pub(super) fn all(&self) -> [&dyn Service; 6] {
-        let Self { broadcast, map, topics, queries, gauges, hosting, keys: _, search: _, size: _ } =
-            self;
-        [broadcast, map, topics, queries, gauges, hosting]
+    pub(super) fn all(&self) -> [&dyn Service; 7] {
+        let Self {
+            broadcast,
+            map,
+            topics,
+            queries,
+            gauges,
+            hosting,
+            placements,
+            keys: _,
+            search: _,
+            size: _,
+        } = self;
+        [broadcast, map, topics, queries, gauges, hosting, placements]
     }
 
-    pub(super) fn all_mut(&mut self) -> [&mut dyn Service; 6] {
-        let Self { broadcast, map, topics, queries, gauges, hosting, keys: _, search: _, size: _ } =
-            self;
-        [broadcast, map, topics, queries, gauges, hosting]
+    pub(super) fn all_mut(&mut self) -> [&mut dyn Service; 7] {
+        let Self {
+            broadcast,
+            map,
+            topics,
+            queries,
+            gauges,
+            hosting,
+            placements,
+            keys: _,
+            search: _,
+            size: _,
+        } = self;
+        [broadcast, map, topics, queries, gauges, hosting, placements]
     }
 
     /// The machines that a trace holds, each with an empty section.
@@ -120,12 +147,13 @@ impl Services {
             (Section::built_in("queries"), &mut self.queries.hosted),
             (Section::built_in("gauges"), &mut self.gauges.hosted),
         ];
-        self.hosting.recordable().chain(built_in)
+        self.hosting.recordable().chain(built_in).chain(self.placements.recordable())
     }
 
     pub(super) fn unflushed(&self) -> Option<Unflushed> {
         let (writes, publications) = (self.map.unflushed(), self.topics.unflushed.clone());
-        Some(Unflushed { writes, publications }).filter(|it| *it != Unflushed::default())
+        let shards = self.placements.unflushed.clone();
+        Some(Unflushed { writes, publications, shards }).filter(|it| *it != Unflushed::default())
     }
 
     /// A frame has not fitted into the memory limit. To the other services it is lost, as on any network.
@@ -150,6 +178,7 @@ impl Services {
             Frame::Topics(message) => self.topics.on_message(cx, from, message),
             Frame::Queries(message) => self.queries.on_message(cx, from, message),
             Frame::Gauges(message) => self.gauges.on_message(cx, from, message),
+            Frame::Handover(name, message) => self.placements.on_message(cx, from, &name, message),
             Frame::Negotiation(message) => self.hosting.on_negotiation(cx, from, message),
             Frame::Hosted(id, message) => self.hosting.on_message(cx, from, &id, message),
             Frame::Extension(Extension::Processing(message)) => {

@@ -126,6 +126,10 @@ impl View {
         self.get(id).is_some_and(Member::is_live)
     }
 
+    pub(super) fn live_at(&self, address: SocketAddr) -> Option<SocketPeer> {
+        self.roster.at(address).filter(|it| it.is_live()).map(Member::id)
+    }
+
     pub(super) fn lacks(&self, id: SocketPeer, capability: Capability) -> bool {
         self.get(id).is_some_and(|member| member.lacks(capability))
     }

@@ -10,8 +10,9 @@ use super::path::Packet;
 use crate::SocketPeer;
 use crate::protocols::lifecycle::Stage;
 use crate::protocols::negotiation::{self, ProtocolId};
-use crate::protocols::{gauges, map, queries, reach, topics};
+use crate::protocols::{gauges, handover, map, queries, reach, topics};
 use crate::stacks::standard::Message;
+use crate::subject::Subject;
 use crate::wire::{Malformed, Reader, Wire, Writer};
 
 /// The number of the ping that announces a node which joins. No probe has it.
@@ -26,6 +27,7 @@ const QUERIES: u8 = 7;
 const GAUGES: u8 = 8;
 const NEGOTIATION: u8 = 9;
 const HOSTED: u8 = 10;
+const HANDOVER: u8 = 11;
 
 /// The longest message of a hosted protocol: a payload of 1 MiB, and its other fields.
 pub(crate) const MAX_HOSTED: usize = (1 << 20) + (64 << 10);
@@ -43,6 +45,8 @@ pub(crate) enum Frame {
     Negotiation(negotiation::Message),
     /// An encoded message of a hosted protocol.
     Hosted(ProtocolId, Bytes),
+    /// With the name of the placement. It goes only to members whose tags say that they serve that.
+    Handover(Subject, handover::Message),
 }
 
 /// What the first bytes of an incomplete frame tell, as far as a memory limit depends on it.
@@ -132,6 +136,10 @@ impl Wire for Frame {
             Self::Queries(message) => tagged(QUERIES, message, frame),
             Self::Gauges(message) => tagged(GAUGES, message, frame),
             Self::Negotiation(message) => tagged(NEGOTIATION, message, frame),
+            Self::Handover(placement, message) => {
+                tagged(HANDOVER, placement, frame);
+                message.encode(frame);
+            }
             Self::Hosted(protocol, message) => {
                 tagged(HOSTED, protocol, frame);
                 frame.tail(message);
@@ -150,6 +158,9 @@ impl Wire for Frame {
             () if frame.take_if(NEGOTIATION) => Wire::decode(frame).map(Self::Negotiation),
             () if frame.take_if(HOSTED) => {
                 Ok(Self::Hosted(Wire::decode(frame)?, frame.tail(MAX_HOSTED)?))
+            }
+            () if frame.take_if(HANDOVER) => {
+                Ok(Self::Handover(Wire::decode(frame)?, Wire::decode(frame)?))
             }
             () => Message::decode(frame).map(Self::Machine),
         }

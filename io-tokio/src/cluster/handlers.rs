@@ -1,4 +1,4 @@
-//! The application's handlers of queries.
+//! The application's handlers of queries and of shards.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rumormill_core::cluster::Endpoint;
+use rumormill_core::cluster::placement::Job;
 use rumormill_core::cluster::queries::Query;
 
 use super::waiters::BoxFuture;
@@ -16,6 +17,9 @@ pub(super) type Handler = Arc<Callback>;
 
 /// A handler may own handles of the node, which take the lock when they are dropped. So none is dropped under the lock.
 pub(super) type Handlers = BTreeMap<String, Handler>;
+
+/// Does the jobs of one placement. Like a handler, it is never dropped under the lock.
+pub(super) type Worker = Arc<dyn Fn(Job) -> BoxFuture<Result<Bytes, String>> + Send + Sync>;
 
 /// The next query, with its handler. One whose handler has just been removed is answered here.
 pub(super) fn poll_query(

@@ -20,7 +20,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::advertise::Advertise;
-use super::handlers::Handlers;
+use super::handlers::{Handlers, Worker};
 use super::network::Network;
 use super::subscribers::Subscribers;
 use super::waiters::Waiters;
@@ -65,6 +65,7 @@ pub(super) struct State {
     pub(super) endpoint: Endpoint,
     pub(super) waiters: Waiters,
     pub(super) handlers: Handlers,
+    pub(super) workers: BTreeMap<String, Worker>,
     /// The key operations that a caller waits for, each with its final event once there is one.
     pub(super) key_operations: BTreeMap<OperationId, Option<Event>>,
     pub(super) catalogue_metrics: QueryCounters,
@@ -109,6 +110,7 @@ impl Shared {
                 endpoint,
                 waiters: Waiters::default(),
                 handlers: Handlers::new(),
+                workers: BTreeMap::new(),
                 key_operations: BTreeMap::new(),
                 catalogue_metrics: QueryCounters::default(),
                 seeds: Seeds::default(),
@@ -234,7 +236,11 @@ impl Shared {
         let mut state = self.lock();
         state.endpoint.abort();
         state.seeds.resolver.abort_all();
-        let ended = (mem::take(&mut state.waiters), mem::take(&mut state.handlers));
+        let ended = (
+            mem::take(&mut state.waiters),
+            mem::take(&mut state.handlers),
+            mem::take(&mut state.workers),
+        );
         drop(state);
         drop(ended);
         lock(&self.subscribers).close();

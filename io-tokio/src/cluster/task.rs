@@ -12,10 +12,11 @@ use rumormill_core::unstable::transmit::Transmits;
 use tokio::task::{coop, yield_now};
 use tokio::time::sleep_until;
 
-use super::handlers::{Handler, poll_query};
+use super::handlers::{Handler, Worker, poll_query};
 use super::keys::KeyStore;
 use super::map::Store;
 use super::network::Socket;
+use super::placement::{Job, serving};
 use super::queries::{self, Query};
 use super::shared::{Shared, State};
 use crate::catalogue::{Catalogue, QueryResponder};
@@ -38,6 +39,7 @@ pub(super) struct Task {
     deferred: Vec<Event>,
     /// The same for the queries, with their handlers.
     queries: Vec<(Handler, Query)>,
+    jobs: Vec<(Worker, Job)>,
     closer: Closer,
 }
 
@@ -59,6 +61,7 @@ impl Task {
             key_store,
             deferred: Vec::new(),
             queries: Vec::new(),
+            jobs: Vec::new(),
             closer: Closer(shared),
         }
     }
@@ -108,8 +111,10 @@ impl Task {
         if let Some(commit) = state.endpoint.poll_protocol_commit() {
             state.protocol_commit = Some(commit);
         }
-        let State { endpoint, handlers, .. } = &mut *state;
+        let State { endpoint, handlers, workers, .. } = &mut *state;
         self.queries.extend(iter::from_fn(|| poll_query(handlers, endpoint, now)));
+        let jobs = iter::from_fn(|| endpoint.poll_job());
+        self.jobs.extend(jobs.map(|job| (Arc::clone(&workers[job.placement.as_str()]), job)));
         let mut state = self.transmit(shared, state);
         self.dispatch(&mut state, shared);
         let deadline = state.endpoint.poll_timeout();
@@ -186,6 +191,9 @@ impl Task {
     fn handle_deferred(&mut self, shared: &Shared) {
         for (handler, query) in self.queries.drain(..) {
             tokio::spawn(queries::handle(Arc::clone(&self.closer.0), handler, query));
+        }
+        for (worker, job) in self.jobs.drain(..) {
+            tokio::spawn(serving::run(Arc::clone(&self.closer.0), worker, job));
         }
         for event in self.deferred.drain(..) {
             if let Event::Warning(warning) = event {

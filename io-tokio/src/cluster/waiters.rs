@@ -6,9 +6,10 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Poll, Waker};
 
+use bytes::Bytes;
 use rumormill_core::cluster::gauges::{CollectionId, Stats};
 use rumormill_core::cluster::map::{WatchId, WriteId};
-use rumormill_core::cluster::queries::QueryId;
+use rumormill_core::cluster::queries::{CallError, QueryId};
 use rumormill_core::cluster::topics::{PublicationId, SubscriptionId};
 use rumormill_core::cluster::{Endpoint, Event, Hit, Outcome, SearchId};
 use rumormill_core::reach::{Millionths, Reach};
@@ -44,6 +45,10 @@ pub(super) struct Waiters {
     pub(super) answers: Streams<(Arc<str>, CallId)>,
     /// The queue of the calls to each protocol.
     pub(super) turns: BTreeMap<String, Arc<Mutex<()>>>,
+    pub(super) shard_calls: Calls<CallId, Result<Bytes, CallError>>,
+    /// By the number of the stream. They have seen the tables of this revision.
+    pub(super) rebalances: Streams<u64>,
+    revision: u64,
     numbered: u64,
 }
 
@@ -112,6 +117,12 @@ impl Waiters {
         while let Some((name, call)) = endpoint.poll_answered() {
             self.answers.remove((name.as_str().into(), call)).into_iter().for_each(Waker::wake);
         }
+        while let Some((id, result)) = endpoint.poll_called() {
+            self.shard_calls.complete(id, result);
+        }
+        if mem::replace(&mut self.revision, endpoint.placement_revision()) != self.revision {
+            mem::take(&mut self.rebalances.0).into_values().for_each(Waker::wake);
+        }
         while let Some(id) = endpoint.poll_changed() {
             self.watches.remove(id).into_iter().for_each(Waker::wake);
         }
@@ -125,7 +136,7 @@ impl<K: Ord, T> Calls<K, T> {
         receiver
     }
 
-    fn complete(&mut self, id: K, result: T) {
+    pub(super) fn complete(&mut self, id: K, result: T) {
         // The application may have dropped the future.
         drop(self.0.remove(&id).map(|call| call.send(result)));
     }

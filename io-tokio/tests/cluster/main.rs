@@ -15,6 +15,7 @@ mod map;
 mod members;
 mod names;
 mod network;
+mod placement;
 mod predecessors;
 mod queries;
 #[cfg(unix)]

@@ -103,10 +103,13 @@ impl Endpoint {
         self.view.advance(now);
         self.request(match config.overlay {
             Some(_) => Request::supply(millionths(value)),
-            None => Request::describe(config.announced_profile()?),
+            None => {
+                Request::describe(self.services.placements.with_tags(&config).announced_profile()?)
+            }
         });
         self.request_lifecycle(lifecycle::Request::Rename(config.name.clone()));
         self.view.config = config;
+        self.services.placements.invalidate();
         Ok(())
     }
 
@@ -204,7 +207,7 @@ impl Endpoint {
         }
     }
 
-    /// Flushes the messages of this node for at most `timeout`, and then leaves the cluster.
+    /// Flushes the messages of this node and drains its shards for at most `timeout`, and then leaves the cluster.
     ///
     /// Keep driving the node until [`poll_timeout`](Self::poll_timeout) returns `None` and all
     /// datagrams are sent. Then check [`flushed`](Self::flushed).
@@ -223,6 +226,7 @@ impl Endpoint {
     /// A later call of `leave` sets a deadline for that.
     pub fn drain_and_leave(&mut self, now: Duration, timeout: Duration) {
         self.view.advance(now);
+        self.drain_placements();
         let flush = self.services.broadcast.to_flush(&self.view, self.services.map.has_written());
         self.request_lifecycle(lifecycle::Request::Leave { flush, timeout: ticks(timeout) });
     }
@@ -255,7 +259,7 @@ impl Endpoint {
         self.services.broadcast.flushed(self.standing())
     }
 
-    /// After [`leave`](Self::leave): the writes and publications that were unconfirmed, if any. They are
+    /// After [`leave`](Self::leave): the writes, publications and shards that were unconfirmed, if any. They are
     /// no error of [`flushed`](Self::flushed).
     #[must_use]
     pub fn unflushed(&self) -> Option<Unflushed> {

@@ -5,12 +5,15 @@ use core::iter;
 use core::ops::Bound::{Excluded, Unbounded};
 use core::time::Duration;
 
+use bytes::Bytes;
+
 use super::Endpoint;
 use crate::CallId;
 use crate::cluster::Event;
 use crate::cluster::hosting::ProtocolCommit;
 use crate::cluster::map::{Change, Commit, WatchId};
-use crate::cluster::queries::{Query, QueryId, Reply};
+use crate::cluster::placement::Job;
+use crate::cluster::queries::{CallError, Query, QueryId, Reply};
 use crate::cluster::topics::{Delivery, SubscriptionId};
 use crate::subject::Subject;
 
@@ -39,6 +42,10 @@ pub enum Output {
     /// [States of durable protocols](Endpoint::poll_protocol_commit). Store them, and call
     /// [`Endpoint::protocol_commit_finished`].
     ProtocolCommit(ProtocolCommit),
+    /// Work on a [shard](Endpoint::serve_shards) of this node. Call [`Endpoint::finish_job`], now or later.
+    Job(Job),
+    /// The result of a [call to a shard](Endpoint::call_shard).
+    Called(CallId, Result<Bytes, CallError>),
 }
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -51,6 +58,8 @@ enum Source {
     Watch(WatchId),
     Protocol(Subject),
     Answers,
+    Jobs,
+    Called,
 }
 
 /// The sources that may have output, served round-robin.
@@ -95,6 +104,8 @@ impl Endpoint {
                 }
                 Source::Watch(id) => self.poll_watch(id).map(|it| Output::Change(id, it)),
                 Source::Answers => self.poll_answered().map(|(name, id)| Output::Answer(name, id)),
+                Source::Jobs => self.poll_job().map(Output::Job),
+                Source::Called => self.poll_called().map(|(id, it)| Output::Called(id, it)),
                 Source::Protocol(name) => return Some(Output::Notices(name)),
             };
             if output.is_some() {
@@ -118,6 +129,8 @@ impl Endpoint {
         }
         let Self { services, turns: Turns { waiting, .. }, .. } = self;
         waiting.extend([Source::Events, Source::Handlers, Source::Storage]);
+        waiting.extend(services.placements.jobs.front().map(|_| Source::Jobs));
+        waiting.extend(services.placements.calling.finished.front().map(|_| Source::Called));
         waiting.extend(iter::from_fn(|| services.queries.readable.pop_first()).map(Source::Query));
         waiting
             .extend(iter::from_fn(|| services.map.watches.readable.pop_first()).map(Source::Watch));

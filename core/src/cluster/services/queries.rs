@@ -26,6 +26,7 @@
 //! ```
 
 mod call;
+mod diverted;
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::string::String;
@@ -37,6 +38,7 @@ use bytes::Bytes;
 
 pub use self::call::{CallError, Callee};
 use self::call::{LEAVING, failure};
+use self::diverted::Diverted;
 use super::Service;
 use super::error::{ServiceError, addressees, check_askable, check_usable};
 use super::hosted::Hosted;
@@ -92,6 +94,7 @@ pub(crate) struct Querying {
     pub(crate) received: VecDeque<Query>,
     /// Until when the latest answer may have to be sent again. A node that leaves waits for that.
     answers_until: Duration,
+    diverted: Diverted,
     /// The names that were called since a member last changed.
     resolved: BTreeMap<String, SocketPeer>,
 }
@@ -105,6 +108,7 @@ impl Querying {
             readable,
             received,
             answers_until: Duration::ZERO,
+            diverted: Diverted::default(),
             resolved: BTreeMap::new(),
         }
     }
@@ -136,6 +140,17 @@ impl Querying {
     ) -> Result<QueryId, CallError> {
         let name = validate(name, &payload)?;
         check_askable(cx.standing)?;
+        self.open_call(cx, to, name, payload, timeout)
+    }
+
+    fn open_call(
+        &mut self,
+        cx: &mut Cx<'_>,
+        to: SocketPeer,
+        name: Subject,
+        payload: Bytes,
+        timeout: Duration,
+    ) -> Result<QueryId, CallError> {
         if !cx.view.is_live(to) {
             return Err(CallError::Unreachable);
         }
@@ -206,6 +221,8 @@ impl Querying {
         self.request(cx, Request::Close(id));
         self.deadlines.remove(&id);
         self.readable.remove(&id);
+        self.diverted.open.remove(&id);
+        self.diverted.readable.remove(&id);
     }
 
     pub(crate) fn add_handler(&mut self, cx: &mut Cx<'_>, name: &str) -> Result<(), ServiceError> {
@@ -260,15 +277,24 @@ impl Querying {
         let mut reply = None;
         while let Some(notice) = self.hosted.host.poll_notice() {
             match notice {
+                Notice::Readable(id) if self.diverted.open.contains(&id) => {
+                    self.diverted.readable.insert(id);
+                }
                 Notice::Readable(id) => _ = self.readable.insert(id),
-                Notice::Asked { from: to, id, .. } if cx.standing.is_leaving() => {
+                Notice::Asked { from: to, id, name, .. }
+                    if cx.standing.is_leaving() && !self.diverted.handlers.contains(&name) =>
+                {
                     let answer = Answer::Error(LEAVING.into());
                     self.hosted.step(cx, Event::Request(Request::Answer { to, id, answer }));
                 }
                 Notice::Asked { from, id, name, payload, timeout } => {
                     let (id, from, timeout) =
                         (RequestId(from, id), cx.view.describe(from), TICK * timeout.0);
-                    self.received.push_back(Query { id, from, name, payload, timeout });
+                    let queue = match self.diverted.handlers.contains(&name) {
+                        true => &mut self.diverted.received,
+                        false => &mut self.received,
+                    };
+                    queue.push_back(Query { id, from, name, payload, timeout });
                     cx.metrics.queries_received += 1;
                 }
                 _ => reply = Some(notice),

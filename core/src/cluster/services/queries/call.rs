@@ -43,6 +43,11 @@ pub enum CallError {
     /// The member is leaving the cluster.
     #[error("the member is leaving and has refused the call; call another")]
     Leaving,
+    /// No member has served the [shard](crate::cluster::placement) within the timeout.
+    #[error(
+        "no member has served the shard in time, so the call has not run; check that at least min_members members serve the placement, and their warnings"
+    )]
+    NoHolder,
     /// The handler has failed, or its reply could not be sent. The text comes from the network.
     #[error("the handler has failed: {0}")]
     Failed(String),

@@ -1,0 +1,155 @@
+//! The calls about [placement](crate::cluster::placement).
+
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use bytes::Bytes;
+
+use super::Endpoint;
+use crate::CallId;
+use crate::cluster::Request;
+use crate::cluster::placement::{Job, JobId, Options, PlacementError, PlacementStatus, Table};
+use crate::cluster::queries::CallError;
+
+impl Endpoint {
+    /// The first `owners` owners of each key, among the members with the tag `placement.NAME`. The table is
+    /// computed anew only after one of them has changed. Pass it to an
+    /// [`Ownership`](crate::cluster::placement::Ownership) for what this node gains and loses.
+    ///
+    /// # Errors
+    /// If the name or the number is invalid, or the node has not joined or has no member list.
+    pub fn placement_table(
+        &mut self,
+        name: &str,
+        owners: usize,
+    ) -> Result<Arc<Table>, PlacementError> {
+        let (services, cx) = self.parts();
+        services.placements.table(cx.standing, name, owners)
+    }
+
+    /// The placements whose tags live members have, ordered by name.
+    pub fn placements(&mut self) -> Vec<PlacementStatus> {
+        self.services.placements.status(&self.view)
+    }
+
+    /// Makes this node a participant of a placement. From now on, it gets [jobs](Self::poll_job).
+    ///
+    /// # Errors
+    /// If the options are invalid or differ from those of the other participants, or the node cannot take part.
+    pub fn serve_shards(
+        &mut self,
+        now: Duration,
+        name: &str,
+        options: Options,
+    ) -> Result<(), PlacementError> {
+        let recording = self.host.budget();
+        let (services, cx) = &mut self.at(now);
+        services.placements.serve(cx, &mut services.queries, name, options, recording)?;
+        self.announce_placements();
+        Ok(())
+    }
+
+    /// Changes the weight of this node in a placement that it serves. With 0 it [drains](Self::drained).
+    ///
+    /// # Errors
+    /// If it does not serve the placement, or is leaving.
+    pub fn set_shard_weight(
+        &mut self,
+        now: Duration,
+        name: &str,
+        weight: u8,
+    ) -> Result<(), PlacementError> {
+        let (services, cx) = &mut self.at(now);
+        services.placements.set_weight(cx, name, weight)?;
+        self.announce_placements();
+        Ok(())
+    }
+
+    /// Whether this node has a weight of 0, holds no shard, and none is on its way to it.
+    ///
+    /// # Errors
+    /// What is left.
+    pub fn drained(&self, name: &str) -> Result<(), PlacementError> {
+        self.services.placements.drained(name)
+    }
+
+    /// The next job for a shard of this node. [Finish](Self::finish_job) it, now or later.
+    pub fn poll_job(&mut self) -> Option<Job> {
+        self.services.placements.jobs.pop_front()
+    }
+
+    /// Ends a job with the reply to its call, or with the state of the shard that it has stopped. Other values are ignored.
+    ///
+    /// The error of a call goes to the caller. Any other job that fails must leave the shard as it was: it is reported
+    /// in a warning, and repeated in the next probe interval.
+    pub fn finish_job(&mut self, now: Duration, id: JobId, result: Result<Bytes, String>) {
+        let (services, cx) = &mut self.at(now);
+        services.placements.finish(cx, &mut services.queries, id, result);
+        self.continue_placements();
+    }
+
+    /// Calls the holder of a key's shard, and follows the shard while it moves. The call runs at most once. Key and
+    /// payload together must be shorter than 1 MiB. [`poll_called`](Self::poll_called) yields the result.
+    ///
+    /// # Errors
+    /// If nothing was sent. After a [transient](CallError::is_transient) error, try again when the
+    /// node has handled a datagram or a timeout.
+    pub fn call_shard(
+        &mut self,
+        now: Duration,
+        name: &str,
+        key: &[u8],
+        payload: &[u8],
+        timeout: Duration,
+    ) -> Result<CallId, CallError> {
+        let (services, cx) = self.at(now);
+        let id = services.placements.call(&cx, name, (key, payload), timeout)?;
+        self.continue_placements();
+        Ok(id)
+    }
+
+    /// The result of a [call to a shard](Self::call_shard).
+    pub fn poll_called(&mut self) -> Option<(CallId, Result<Bytes, CallError>)> {
+        self.services.placements.calling.finished.pop_front()
+    }
+
+    /// Ends a call to a shard that has no result yet. It may still run.
+    pub fn abandon_shard_call(&mut self, now: Duration, id: CallId) {
+        if let Some(query) = self.services.placements.calling.remove(id) {
+            self.close_query(now, query);
+        }
+    }
+
+    /// Grows whenever a table may have changed. Shared with the tokio adapter; not part of the public API.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn placement_revision(&self) -> u64 {
+        self.services.placements.revision
+    }
+
+    pub(super) fn drain_placements(&mut self) {
+        for name in self.services.placements.served() {
+            let _is_leaving_already = self.set_shard_weight(self.view.now, &name, 0);
+        }
+    }
+
+    pub(super) fn continue_placements(&mut self) {
+        if self.services.placements.is_active() {
+            let (services, cx) = &mut self.parts();
+            services.placements.advance(cx, &mut services.queries);
+        }
+    }
+
+    /// Shards move only between members whose lists agree. So this repeats the profile, which makes the list send
+    /// it at once, ahead of the gossip.
+    fn announce_placements(&mut self) {
+        let config = self.services.placements.with_tags(&self.view.config);
+        let profile = config.announced_profile().expect("the tags have space");
+        self.request(Request::describe(profile.clone()));
+        self.request(Request::describe(profile));
+        self.services.placements.invalidate();
+        self.continue_placements();
+    }
+}

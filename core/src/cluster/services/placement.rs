@@ -1,0 +1,367 @@
+//! Placement: which member owns a key, and state that moves with it.
+//!
+//! A key belongs to a fixed *shard*. The member list names its *owner*, among the members with the tag
+//! `placement.NAME=WEIGHT`; see [`Table`]. In a placement that is *served*, the *holder* of a shard handles its calls, and
+//! hands it to the owner with its state. This is no lock, and it replicates nothing: after a crash a shard starts
+//! empty, and after any failure it can have two holders for a while.
+//!
+//! ```
+//! # use rumormill_core as rumormill;
+//! use std::time::Duration;
+//! use rumormill::cluster::placement::{Options, Task};
+//! use rumormill::cluster::{Config, Endpoint, Output};
+//! use rumormill::{Epoch, SocketPeer};
+//!
+//! let (id, now) = (SocketPeer::new("192.0.2.1:7101".parse()?, Epoch(1)), Duration::ZERO);
+//! let mut config = Config::default();
+//! (config.name, config.expected_size) = ("a".into(), Some(1));
+//! let mut node = Endpoint::builder().config(config).start(id, &[1; 32], now)?;
+//! node.serve_shards(now, "echo", Options::default().shards(16))?;
+//! node.call_shard(now, "echo", b"alice", b"hello", Duration::from_secs(5))?;
+//!
+//! let reply = loop {
+//!     match node.poll(now).expect("it holds all shards itself") {
+//!         Output::Job(job) => match job.task {
+//!             Task::Call(call) => node.finish_job(now, job.id, Ok(call.payload)),
+//!             Task::Start(_) | Task::Merge(_) | Task::Stop => node.finish_job(now, job.id, Ok("".into())),
+//!         },
+//!         Output::Called(_, result) => break result?,
+//!         _ => {}
+//!     }
+//! };
+//! assert_eq!(reply, "hello");
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+
+mod calling;
+mod directory;
+mod error;
+mod jobs;
+mod options;
+mod ownership;
+mod serving;
+mod status;
+mod survey;
+mod table;
+mod wire;
+
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::mem;
+use core::time::Duration;
+
+use bytes::Bytes;
+
+use self::calling::Calling;
+use self::directory::{Directory, refusal};
+pub use self::error::{Obstacle, PlacementError, Problem, Refusal};
+pub use self::jobs::{Call, Job, JobId, Task};
+pub use self::options::Options;
+use self::options::{PREFIX, Tag};
+pub use self::ownership::{Ownership, Rebalance};
+use self::serving::Server;
+pub use self::status::{PlacementStatus, ServingStatus, Share};
+pub use self::table::{Candidate, MAX_OWNERS, Table};
+use self::table::{check_owners, check_shards, shard_of};
+use super::Service;
+use super::error::{ServiceError, check_askable, check_usable};
+use super::queries::Querying;
+use crate::cluster::context::Cx;
+use crate::cluster::lifecycle::Standing;
+use crate::cluster::view::View;
+use crate::cluster::{Config, Member, SendError, Warning, events};
+use crate::driver::Recordable;
+pub use crate::protocols::handover::{MAX_SHARDS, MAX_STATE, Shard};
+use crate::protocols::handover::{Message, Request};
+use crate::subject::Subject;
+use crate::trace::{Budget, Section};
+use crate::{CallId, Event, SocketPeer};
+
+/// The name of the machine in a trace.
+const MACHINE: &str = "handover";
+
+#[derive(Default)]
+pub(crate) struct Placements {
+    directory: Directory,
+    /// Grows whenever a table may have changed.
+    pub(crate) revision: u64,
+    has_joined: bool,
+    servers: BTreeMap<String, Server>,
+    pub(crate) calling: Calling,
+    /// The jobs that the application has not polled, and all that it has not finished.
+    pub(crate) jobs: VecDeque<Job>,
+    unfinished: BTreeMap<JobId, (Subject, Shard)>,
+    numbered: u64,
+    is_closed: bool,
+    pub(super) unflushed: BTreeMap<String, Vec<Shard>>,
+}
+
+impl Placements {
+    pub(crate) fn table(
+        &mut self,
+        standing: Standing<'_>,
+        name: &str,
+        owners: usize,
+    ) -> Result<Arc<Table>, PlacementError> {
+        check_owners(owners)?;
+        if !self.directory.known.contains_key(name) {
+            wire::handler(name)?;
+        }
+        match () {
+            () if standing.view.is_overlay() => Err(ServiceError::Overlay.into()),
+            () if standing.is_unjoined() => Err(ServiceError::from(SendError::NotJoined).into()),
+            () => Ok(Arc::clone(self.directory.get(standing.view, name).table(owners))),
+        }
+    }
+
+    /// The node then has to announce its [tags](Self::with_tags).
+    pub(crate) fn serve(
+        &mut self,
+        cx: &mut Cx<'_>,
+        queries: &mut Querying,
+        name: &str,
+        options: Options,
+        recording: Option<Budget>,
+    ) -> Result<(), PlacementError> {
+        let (handler, layout, config) = (wire::handler(name)?, options.tag.layout, &cx.view.config);
+        check_shards(layout.shards)?;
+        check_usable(cx.standing)?;
+        match () {
+            () if config.name.is_empty() => return Err(PlacementError::Unnamed),
+            () if config.budget().is_limited() => return Err(PlacementError::MemoryLimit),
+            () if self.servers.contains_key(name) => return Err(PlacementError::AlreadyServing),
+            () => self.check_space(config, name, options)?,
+        }
+        let others = self.directory.get(cx.view, name);
+        if let Some((member, _)) = others.live().next()
+            && others.layout.is_served
+            && others.layout != layout
+        {
+            return Err(PlacementError::Mismatch(refusal(member, name, layout).into()));
+        }
+        queries.add_handler(cx, handler.as_str())?;
+        let mut server = Server::new(Subject::new(name).expect("it was checked"), handler, options);
+        recording.inspect(|budget| server.record(Section::built_in(MACHINE), budget));
+        self.servers.insert(name.into(), server);
+        Ok(())
+    }
+
+    /// The node then has to announce its [tags](Self::with_tags).
+    pub(crate) fn set_weight(
+        &mut self,
+        cx: &mut Cx<'_>,
+        name: &str,
+        weight: u8,
+    ) -> Result<(), PlacementError> {
+        check_usable(cx.standing)?;
+        let options =
+            self.servers.get(name).ok_or(PlacementError::NotServing)?.options.weight(weight);
+        self.check_space(&cx.view.config, name, options)?;
+        let server = self.servers.get_mut(name).expect("it was found");
+        server.options = options;
+        server.request(cx, Request::Retry);
+        Ok(())
+    }
+
+    fn check_space(
+        &self,
+        config: &Config,
+        name: &str,
+        options: Options,
+    ) -> Result<(), PlacementError> {
+        let mut config = self.with_tags(config);
+        config.tags.insert(Tag::key(name), options.tag.text());
+        Ok(config.announced_profile().map(drop)?)
+    }
+
+    /// Adds the tags of the served placements, which the application can thus neither replace nor remove.
+    pub(crate) fn with_tags(&self, config: &Config) -> Config {
+        let mut config = config.clone();
+        config
+            .tags
+            .extend(self.servers.iter().map(|(name, it)| (Tag::key(name), it.options.tag.text())));
+        config
+    }
+
+    pub(crate) fn served(&self) -> Vec<String> {
+        self.servers.keys().cloned().collect()
+    }
+
+    pub(crate) fn drained(&self, name: &str) -> Result<(), PlacementError> {
+        self.servers.get(name).ok_or(PlacementError::NotServing)?.drained()
+    }
+
+    pub(crate) fn call(
+        &mut self,
+        cx: &Cx<'_>,
+        name: &str,
+        (key, payload): (&[u8], &[u8]),
+        timeout: Duration,
+    ) -> Result<CallId, ServiceError> {
+        let handler = wire::handler(name)?;
+        check_askable(cx.standing)?;
+        let shard = shard_of(key, self.directory.get(cx.view, name).layout.shards);
+        self.calling.begin(cx, (handler, shard), (key, payload), timeout)
+    }
+
+    pub(crate) fn finish(
+        &mut self,
+        cx: &mut Cx<'_>,
+        queries: &mut Querying,
+        id: JobId,
+        result: Result<Bytes, String>,
+    ) {
+        if let Some((name, shard)) = self.unfinished.remove(&id) {
+            self.servers
+                .get_mut(name.as_str())
+                .expect("it has a job")
+                .finish(cx, queries, shard, result);
+        }
+    }
+
+    pub(super) fn on_message(
+        &mut self,
+        cx: &mut Cx<'_>,
+        from: SocketPeer,
+        name: &Subject,
+        message: Message,
+    ) {
+        if let Some(server) = self.servers.get_mut(name.as_str()).filter(|_| !self.is_closed) {
+            server.step(cx, Event::Message { from, message });
+        }
+    }
+
+    /// The member list may have changed.
+    pub(crate) fn invalidate(&mut self) {
+        self.revision += 1;
+        self.directory.invalidate();
+        self.servers.values_mut().for_each(|server| server.is_stale = true);
+    }
+
+    pub(crate) fn is_active(&self) -> bool {
+        !self.is_closed && (!self.servers.is_empty() || !self.calling.is_idle())
+    }
+
+    /// Does all that involves queries. It follows each input.
+    pub(crate) fn advance(&mut self, cx: &mut Cx<'_>, queries: &mut Querying) {
+        loop {
+            self.advance_servers(cx, queries);
+            if let Some(query) = queries.poll_diverted_query() {
+                let server = self.servers.get_mut(wire::placement(&query.name));
+                server.expect("it has diverted the name").on_query(cx, queries, query);
+            } else if let Some((query, result)) = queries.poll_diverted_reply(cx) {
+                self.servers.values_mut().for_each(|server| server.on_reply(query, &result));
+                self.calling.on_reply(cx, query, result);
+            } else if let Some((id, name)) = self.calling.due(cx.now) {
+                let (participants, server) =
+                    (self.directory.get(cx.view, name), self.servers.get(name));
+                let is_held_here = |shard| server.is_some_and(|it| it.serves(shard));
+                self.calling.attempt(cx, queries, id, participants, is_held_here);
+            } else {
+                return;
+            }
+        }
+    }
+
+    fn advance_servers(&mut self, cx: &mut Cx<'_>, queries: &mut Querying) {
+        for (name, server) in &mut self.servers {
+            if server.is_stale {
+                server.follow(cx, queries, self.directory.get(cx.view, name));
+            }
+            while let Some((shard, task)) = server.next_task(cx, queries) {
+                self.numbered += 1;
+                let (id, placement) = (JobId(self.numbered), server.name.clone());
+                self.unfinished.insert(id, (placement.clone(), shard));
+                self.jobs.push_back(Job { id, placement, shard, task });
+            }
+        }
+    }
+
+    pub(crate) fn status(&mut self, view: &View) -> Vec<PlacementStatus> {
+        let members = view.members();
+        let tags =
+            members.iter().filter(|it| it.is_live() || it.id() == view.id()).flat_map(Member::tags);
+        let names = BTreeSet::from_iter(tags.filter_map(|(key, _)| key.strip_prefix(PREFIX)));
+        let status = |name: &str| {
+            let participants = self.directory.get(view, name);
+            let table = Arc::clone(participants.table(1));
+            let share = |(member, shards): (&Member, _)| {
+                let (member, weight) = participants.members[&member.id()].clone();
+                Share { member, weight, shards }
+            };
+            PlacementStatus {
+                name: name.into(),
+                shards: table.shards(),
+                shares: table.shares().map(share).collect(),
+                refused: participants.refused.iter().map(|it| it.member.clone()).collect(),
+                serving: self.servers.get(name).map(|it| it.status(view.id())),
+            }
+        };
+        names.into_iter().filter(|name| wire::handler(name).is_ok()).map(status).collect()
+    }
+
+    pub(super) fn recordable(&mut self) -> impl Iterator<Item = (Section, &mut dyn Recordable)> {
+        self.servers.values_mut().map(|it| (Section::built_in(MACHINE), it as &mut dyn Recordable))
+    }
+}
+
+impl Service for Placements {
+    fn deadline(&self, view: &View) -> Option<Duration> {
+        let servers = self.servers.values().filter_map(|it| it.deadline(view.now));
+        servers.chain(self.calling.deadline()).min().filter(|_| !self.is_closed)
+    }
+
+    fn on_timeout(&mut self, cx: &mut Cx<'_>) {
+        self.servers.values_mut().filter(|_| !self.is_closed).for_each(|it| it.on_timeout(cx));
+    }
+
+    fn on_member(&mut self, _: &mut Cx<'_>, _: SocketPeer) {
+        self.invalidate();
+    }
+
+    fn review_members(&mut self, _: &mut Cx<'_>) {
+        self.invalidate();
+    }
+
+    fn review(&mut self, cx: &mut Cx<'_>) {
+        if mem::replace(&mut self.has_joined, !cx.standing.is_unjoined()) != self.has_joined {
+            self.invalidate();
+        }
+        self.directory.refresh(cx.view);
+        for (name, participants) in &self.directory.known {
+            if let Some(refusal) = participants.refused.first() {
+                warn(cx, name, Problem::Refused(refusal.clone().into()));
+            }
+        }
+        self.directory.known.retain(|_, it| !it.members.is_empty());
+        self.servers.values_mut().for_each(|server| server.review(cx));
+    }
+
+    fn flush(&mut self, _: &mut Cx<'_>) {
+        self.invalidate();
+    }
+
+    fn is_flushed(&self, standing: Standing<'_>) -> bool {
+        self.calling.is_idle() && self.servers.values().all(|it| it.may_leave(standing))
+    }
+
+    fn close(&mut self, cx: &mut Cx<'_>, after_flush: bool) {
+        self.is_closed = true;
+        self.calling.close();
+        (self.jobs, self.unfinished) = Default::default();
+        for (name, server) in self.servers.iter().filter(|_| after_flush) {
+            let shards = server.remaining();
+            if !shards.is_empty() {
+                warn(cx, name, Problem::Abandoned(shards.len()));
+                self.unflushed.insert(name.clone(), shards);
+            }
+        }
+    }
+}
+
+fn warn(cx: &mut Cx<'_>, name: &str, problem: Problem) {
+    let subject = events::Subject::Placement(name.into(), mem::discriminant(&problem));
+    cx.events.warn_about(cx.now, subject, Warning::Placement { name: name.into(), problem });
+}

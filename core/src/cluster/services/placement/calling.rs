@@ -1,0 +1,185 @@
+//! The calls of this node to shards.
+//!
+//! ```text
+//! ask the owner, or this node if it holds the shard
+//! while the handler has certainly not run, and time is left
+//!     follow a redirect; or pause, and begin again
+//! ```
+
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use core::mem;
+use core::time::Duration;
+
+use bytes::Bytes;
+
+use super::directory::Participants;
+use super::table::shard_of;
+use super::{Shard, wire};
+use crate::cluster::ServiceError;
+use crate::cluster::context::Cx;
+use crate::cluster::queries::{CallError, QueryId, Querying};
+use crate::subject::Subject;
+use crate::{CallId, SocketPeer};
+
+/// The pause doubles from the first to the last. Our choices: a transfer takes a few round trips.
+const FIRST_PAUSE: Duration = Duration::from_millis(5);
+const LAST_PAUSE: Duration = Duration::from_millis(200);
+
+/// From a former owner to the owner, and from there to the holder.
+const REDIRECTS: u8 = 2;
+
+/// The calls to one shard take at most this fraction of the node's queries, so that a slow one blocks no other.
+const SHARD_SHARE: u32 = 32;
+
+#[derive(Default)]
+pub(crate) struct Calling {
+    open: BTreeMap<CallId, Open>,
+    /// Each open call is in one of these two.
+    asking: BTreeMap<QueryId, CallId>,
+    pausing: BTreeSet<(Duration, CallId)>,
+    by_shard: BTreeMap<(Subject, Shard), u32>,
+    pub(crate) finished: VecDeque<(CallId, Result<Bytes, CallError>)>,
+    numbered: u64,
+}
+
+struct Open {
+    handler: Subject,
+    /// As of the start, when the number of shards may have been unknown.
+    shard: Shard,
+    request: Bytes,
+    deadline: Duration,
+    query: Option<QueryId>,
+    /// When the latest attempt began, or the next one will.
+    attempt_at: Duration,
+    redirect: Option<SocketPeer>,
+    redirects: u8,
+    pauses: u32,
+}
+
+impl Calling {
+    /// The first attempt is due at once.
+    pub(super) fn begin(
+        &mut self,
+        cx: &Cx<'_>,
+        (handler, shard): (Subject, Shard),
+        (key, payload): (&[u8], &[u8]),
+        timeout: Duration,
+    ) -> Result<CallId, ServiceError> {
+        let (slot, limit) =
+            ((handler.clone(), shard), cx.view.config.queries().queries / SHARD_SHARE);
+        if self.by_shard.get(&slot).is_some_and(|open| *open >= limit) {
+            return Err(ServiceError::Blocked);
+        }
+        let open = Open {
+            handler,
+            shard,
+            request: wire::write_call(key, payload)?,
+            deadline: cx.now.saturating_add(timeout),
+            query: None,
+            attempt_at: cx.now,
+            redirect: None,
+            redirects: 0,
+            pauses: 0,
+        };
+        *self.by_shard.entry(slot).or_default() += 1;
+        self.numbered += 1;
+        let id = CallId(self.numbered);
+        self.open.insert(id, open);
+        self.pausing.insert((cx.now, id));
+        Ok(id)
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
+        self.open.is_empty()
+    }
+
+    pub(super) fn deadline(&self) -> Option<Duration> {
+        self.pausing.first().map(|(at, _)| *at)
+    }
+
+    /// A call that needs an [attempt](Self::attempt), and its placement.
+    pub(super) fn due(&self, now: Duration) -> Option<(CallId, &str)> {
+        let (_, id) = self.pausing.first().filter(|(at, _)| *at <= now)?;
+        Some((*id, wire::placement(&self.open[id].handler)))
+    }
+
+    pub(super) fn attempt(
+        &mut self,
+        cx: &mut Cx<'_>,
+        queries: &mut Querying,
+        id: CallId,
+        participants: &mut Participants,
+        is_held_here: impl Fn(Shard) -> bool,
+    ) {
+        let open = self.open.get_mut(&id).expect("it is due");
+        self.pausing.remove(&(mem::replace(&mut open.attempt_at, cx.now), id));
+        let (key, _) = wire::read_call(&open.request).expect("this node wrote it");
+        let shard = shard_of(&key, participants.layout.shards);
+        let known = is_held_here(shard).then(|| cx.view.id()).or(open.redirect.take());
+        // While all participants drain, there is no owner, and any of them may be the holder.
+        let to = known.or_else(|| participants.owner(shard)).or_else(|| {
+            participants.live().cycle().nth(open.pauses as usize).map(|(member, _)| member.id())
+        });
+        let left = open.deadline.saturating_sub(cx.now);
+        let ask =
+            |to| queries.call_diverted(cx, to, open.handler.clone(), open.request.clone(), left);
+        match to.ok_or(CallError::NoHolder).and_then(ask) {
+            Ok(query) => _ = self.asking.insert(*open.query.insert(query), id),
+            Err(error) => self.on_error(cx, id, error),
+        }
+    }
+
+    pub(super) fn on_reply(
+        &mut self,
+        cx: &Cx<'_>,
+        query: QueryId,
+        result: Result<Bytes, CallError>,
+    ) {
+        let Some(id) = self.asking.remove(&query) else { return };
+        match result {
+            Ok(_) => self.finish(id, result),
+            Err(error) => self.on_error(cx, id, error),
+        }
+    }
+
+    fn on_error(&mut self, cx: &Cx<'_>, id: CallId, error: CallError) {
+        let (error, redirect) = wire::read_error(error);
+        let open = self.open.get_mut(&id).expect("it has made an attempt");
+        let pause = FIRST_PAUSE.saturating_mul(2_u32.saturating_pow(open.pauses)).min(LAST_PAUSE);
+        let round_trip = (cx.now - open.attempt_at).min(LAST_PAUSE);
+        // An attempt without time for its reply would turn "has not run" into "may have run".
+        if error.may_have_run() || cx.now + 2 * (pause + round_trip) >= open.deadline {
+            return self.finish(id, Err(error));
+        }
+        open.query = None;
+        open.redirect =
+            redirect.filter(|_| open.redirects < REDIRECTS).and_then(|it| cx.view.live_at(it));
+        (open.attempt_at, open.redirects, open.pauses) = match open.redirect {
+            Some(_) => (cx.now, open.redirects + 1, open.pauses),
+            None => (cx.now + pause, 0, open.pauses + 1),
+        };
+        self.pausing.insert((open.attempt_at, id));
+    }
+
+    /// Ends a call without a result. Returns its query, if one is in flight.
+    pub(crate) fn remove(&mut self, id: CallId) -> Option<QueryId> {
+        let Open { handler, shard, query, attempt_at, .. } = self.open.remove(&id)?;
+        self.pausing.remove(&(attempt_at, id));
+        if let Some((slot, open @ 2..)) = self.by_shard.remove_entry(&(handler, shard)) {
+            self.by_shard.insert(slot, open - 1);
+        }
+        query.filter(|it| self.asking.remove(it).is_some())
+    }
+
+    fn finish(&mut self, id: CallId, result: Result<Bytes, CallError>) {
+        self.remove(id);
+        self.finished.push_back((id, result));
+    }
+
+    pub(super) fn close(&mut self) {
+        while let Some((&id, open)) = self.open.first_key_value() {
+            let error = open.query.map_or(ServiceError::Closed.into(), |_| CallError::NoReply);
+            self.finish(id, Err(error));
+        }
+    }
+}

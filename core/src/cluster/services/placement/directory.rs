@@ -1,0 +1,148 @@
+//! Who takes part in a placement, according to the member list.
+
+use alloc::collections::BTreeMap;
+use alloc::collections::btree_map::Entry;
+use alloc::string::String;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+use core::cmp::Reverse;
+use core::mem;
+
+use siphasher::sip::SipHasher13;
+
+use super::options::{Layout, Tag};
+use super::{Candidate, Refusal, Shard, Table};
+use crate::SocketPeer;
+use crate::cluster::view::View;
+use crate::cluster::{Member, MemberState};
+
+/// The placements that this node has looked at.
+#[derive(Default)]
+pub(super) struct Directory {
+    pub(super) known: BTreeMap<String, Participants>,
+    is_stale: bool,
+}
+
+pub(super) struct Participants {
+    pub(super) layout: Layout,
+    /// With their weights. Of several with one name, only the latest has any.
+    pub(super) members: BTreeMap<SocketPeer, (Member, u8)>,
+    pub(super) refused: Vec<Refusal>,
+    /// By the number of owners.
+    tables: BTreeMap<usize, Arc<Table>>,
+}
+
+impl Directory {
+    pub(super) fn invalidate(&mut self) {
+        self.is_stale = true;
+    }
+
+    pub(super) fn get(&mut self, view: &View, name: &str) -> &mut Participants {
+        self.refresh(view);
+        if !self.known.contains_key(name) {
+            self.known.insert(name.into(), Participants::read(view.id(), &view.members(), name));
+        }
+        self.known.get_mut(name).expect("it was inserted")
+    }
+
+    /// A table outlasts the changes of members that take no part.
+    pub(super) fn refresh(&mut self, view: &View) {
+        if !mem::take(&mut self.is_stale) || self.known.is_empty() {
+            return;
+        }
+        let members = view.members();
+        for (name, known) in &mut self.known {
+            let former = mem::replace(known, Participants::read(view.id(), &members, name));
+            if former.members == known.members {
+                known.tables = former.tables;
+            }
+        }
+    }
+}
+
+impl Participants {
+    fn read(me: SocketPeer, all: &[Member], name: &str) -> Self {
+        let (key, mut latest) = (Tag::key(name), BTreeMap::new());
+        let age = |it: &Member| (it.id().epoch(), it.id());
+        for it in all {
+            let known = latest.entry(it.name()).or_insert(age(it));
+            *known = age(it).max(*known);
+        }
+        let counts = |member: &Member, tag: Option<Tag>| match member.state() {
+            MemberState::Failed => {
+                tag.is_some_and(|it| it.layout.waits_for_failed)
+                    && latest[member.name()] == age(member)
+            }
+            _ => member.is_live(),
+        };
+        let mut tagged =
+            Vec::from_iter(all.iter().filter_map(|it| Some((it, Tag::read(it.tag(&key)?)))));
+        tagged.retain(|(member, tag)| counts(member, *tag));
+        tagged.sort_by_key(|(it, _)| (it.name(), Reverse((it.is_live(), age(it)))));
+
+        let layout = prevailing(me, &tagged);
+        let (mut members, mut refused, mut previous) = (BTreeMap::new(), Vec::new(), "");
+        for (member, tag) in tagged {
+            let tag = tag.filter(|it| it.layout == layout);
+            if tag.is_none() || member.name().is_empty() {
+                refused.push(refusal(member, name, layout));
+            }
+            // One that has lost its name may still hold shards, so it drains.
+            if let Some(Tag { weight, .. }) = tag {
+                let has_name = mem::replace(&mut previous, member.name()) != member.name();
+                members.insert(member.id(), (member.clone(), if has_name { weight } else { 0 }));
+            }
+        }
+        Self { layout, members, refused, tables: BTreeMap::new() }
+    }
+
+    /// The number of owners must be valid.
+    pub(super) fn table(&mut self, owners: usize) -> &Arc<Table> {
+        let vacant = match self.tables.entry(owners) {
+            Entry::Occupied(known) => return known.into_mut(),
+            Entry::Vacant(vacant) => vacant,
+        };
+        let members = self.members.values().map(|(member, _)| member.clone());
+        let table = Table::new(members, self.layout.shards, owners, |it| {
+            let zone = it.tag_or_zone("zone").unwrap_or_default();
+            Candidate::new(it.name()).zone(zone).weight(self.members[&it.id()].1)
+        });
+        vacant.insert(Arc::new(table.expect("both numbers were checked")))
+    }
+
+    pub(super) fn owner(&mut self, shard: Shard) -> Option<SocketPeer> {
+        self.table(1).owners_of(shard).next().map(Member::id)
+    }
+
+    pub(super) fn live(&self) -> impl Iterator<Item = &(Member, u8)> + Clone {
+        self.members.values().filter(|(member, _)| member.is_live())
+    }
+
+    /// Covers all that the first owners depend on. It is part of the wire format.
+    pub(super) fn fingerprint(&self) -> u64 {
+        let members = self.members.iter().map(|(id, (it, weight))| (id, it.name(), weight));
+        let encoded = postcard::to_allocvec(&(self.layout.shards, Vec::from_iter(members)));
+        SipHasher13::new().hash(&encoded.expect("a vector grows"))
+    }
+}
+
+/// A node that serves keeps to its own layout. The others follow those that serve, then the most, then the oldest.
+fn prevailing(me: SocketPeer, tagged: &[(&Member, Option<Tag>)]) -> Layout {
+    let mut votes = BTreeMap::new();
+    for (member, tag) in tagged {
+        let Some(Tag { layout, .. }) = *tag else { continue };
+        if member.id() == me && layout.is_served {
+            return layout;
+        }
+        let age = Reverse(member.id().epoch());
+        let (count, oldest) = votes.entry(layout).or_insert((0, age));
+        (*count, *oldest) = (*count + u32::from(member.is_live()), age.max(*oldest));
+    }
+    let winner = votes.into_iter().max_by_key(|(layout, votes)| (layout.is_served, *votes));
+    winner.map(|(layout, _)| layout).unwrap_or_default()
+}
+
+pub(super) fn refusal(member: &Member, placement: &str, layout: Layout) -> Refusal {
+    let tag = member.tag(&Tag::key(placement)).unwrap_or_default().into();
+    Refusal { member: member.clone(), tag, expected: Tag { weight: 1, layout }.text() }
+}

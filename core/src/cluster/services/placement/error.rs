@@ -1,0 +1,107 @@
+//! What can go wrong with a placement.
+
+use alloc::boxed::Box;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+use super::{MAX_OWNERS, MAX_SHARDS, MAX_STATE, Shard};
+use crate::cluster::{ConfigError, Member, ServiceError};
+
+/// Why a call about a placement was refused, or a drain has not ended.
+#[derive(Clone, PartialEq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum PlacementError {
+    /// The name is invalid, or the node has no member list, has not joined or has left.
+    #[error(transparent)]
+    Service(#[from] ServiceError),
+    /// A placement cannot have this number of shards.
+    #[error("a placement cannot have {0} shards; give a power of two up to {MAX_SHARDS}")]
+    InvalidShards(u32),
+    /// This number of owners cannot be looked up.
+    #[error("cannot look up {0} owners of a key; give a number from 1 to {MAX_OWNERS}")]
+    InvalidOwners(usize),
+    /// The node has no name.
+    #[error("shards are placed by the names of the members; give this node a name")]
+    Unnamed,
+    /// The node has a [memory limit](crate::cluster::Config::memory_limit).
+    #[error("the states of shards do not fit into a memory_limit; serve them on other nodes")]
+    MemoryLimit,
+    /// The node cannot announce the tag of the placement.
+    #[error("cannot add the tag of the placement: {0}")]
+    Tag(#[from] ConfigError),
+    /// Another member serves the placement with other options.
+    #[error("{0}")]
+    Mismatch(Box<Refusal>),
+    /// The node serves the placement already.
+    #[error("this node serves the placement already; set its weight instead")]
+    AlreadyServing,
+    /// The node does not serve the placement.
+    #[error("this node does not serve the placement")]
+    NotServing,
+    /// The node still holds or sends this number of shards. With none, it waits for the other participants to confirm
+    /// that none is on its way.
+    #[error(
+        "the drain has not ended, with {0} shards left; allow more time, and check the handlers and the other participants"
+    )]
+    Draining(usize),
+    /// The node holds this number of shards, and no live member has a weight.
+    #[error("no other member takes the {0} shards of this node; start one")]
+    NoTaker(usize),
+    /// The node has handed over all shards but these, whose states exceed [`MAX_STATE`].
+    #[error(
+        "the shards {0:?} stay here, since their states exceed {MAX_STATE} bytes; shrink them, and drain again"
+    )]
+    TooLarge(Vec<Shard>),
+}
+
+/// A member that has the tag of a placement, but no name or other options.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[error(
+    "{member} has the tag {tag:?}, where a member with a name and a tag like {expected:?} is expected; give all \
+     participants names, and the same number of shards and options"
+)]
+#[non_exhaustive]
+pub struct Refusal {
+    /// The member.
+    pub member: Member,
+    /// The value of its tag: its weight, its number of shards and its options.
+    pub tag: String,
+    /// A value that agrees with this node.
+    pub expected: String,
+}
+
+/// Why a node starts no empty shard. It still serves those that it holds or receives.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Obstacle {
+    /// It has not joined, has just started or resumed, or lacks both a majority and members that it expects.
+    #[error("this node cannot vouch for its member list; check its seeds and its expected size")]
+    UncertainList,
+    /// It sees fewer live participants than this [minimum](super::Options::min_members).
+    #[error("fewer than {0} participants are live; start more, or lower min_members")]
+    TooFewMembers(u32),
+    /// This member has not confirmed that it does not serve the placement.
+    #[error("{0} does not answer, or serves the placement with other options")]
+    Unconfirmed(Member),
+}
+
+/// The subject of a [warning](crate::cluster::Warning::Placement).
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Problem {
+    /// A member gets no shards.
+    #[error("refuses a member: {0}")]
+    Refused(Box<Refusal>),
+    /// This node has lacked shards for five probe intervals, and may not start them.
+    #[error("starts no empty shard: {0}")]
+    Waiting(Obstacle),
+    /// A state of this number of bytes exceeds [`MAX_STATE`].
+    #[error("keeps shard {0} here, since its state has {1} bytes; shrink it to {MAX_STATE}")]
+    TooLarge(Shard, u64),
+    /// The application has failed to start, merge or stop a shard. The job is repeated after a probe interval.
+    #[error("cannot start, merge or stop shard {0}, and keeps trying: {1}")]
+    JobFailed(Shard, String),
+    /// The node has left with this number of shards.
+    #[error("has left with {0} shards that no member has taken; their states may be lost")]
+    Abandoned(usize),
+}

@@ -1,0 +1,165 @@
+//! What the application does for a shard, one job at a time.
+
+use alloc::collections::VecDeque;
+use alloc::string::String;
+use core::mem;
+use core::time::Duration;
+
+use bytes::Bytes;
+
+use super::Shard;
+use crate::cluster::Member;
+use crate::cluster::queries::RequestId;
+use crate::protocols::queries::Settings;
+use crate::subject::Subject;
+
+/// The calls that wait for one shard take at most this fraction of the node's capacity for queries.
+const SHARD_SHARE: u32 = 16;
+
+/// Work on a shard that this node holds. The shard gets no other until this is
+/// [finished](crate::cluster::Endpoint::finish_job).
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Job {
+    /// Identifies it.
+    pub id: JobId,
+    /// The name of the placement.
+    pub placement: Subject,
+    /// The shard.
+    pub shard: Shard,
+    /// What to do.
+    pub task: Task,
+}
+
+/// Identifies a [`Job`].
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub struct JobId(pub(super) u64);
+
+/// What a [`Job`] asks for. An application has to handle all of them, so there will be no others.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Task {
+    /// Start the shard. Without a state it is new, or was lost.
+    Start(Option<Bytes>),
+    /// The shard has had a second holder. Merge its state, which may be older or newer.
+    Merge(Bytes),
+    /// Handle a call, and finish with the reply.
+    Call(Call),
+    /// Drop the shard, and finish with its state.
+    Stop,
+}
+
+/// A call to the shard of a key.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Call {
+    /// The caller.
+    pub from: Member,
+    /// The key.
+    pub key: Bytes,
+    /// The input.
+    pub payload: Bytes,
+}
+
+pub(super) struct Queued {
+    pub(super) id: RequestId,
+    pub(super) call: Call,
+    pub(super) deadline: Duration,
+}
+
+/// The work of one shard.
+#[derive(Default)]
+pub(super) struct Mailbox {
+    running: Option<Running>,
+    is_started: bool,
+    is_released: bool,
+    /// After a failed job, only calls run until the next probe interval.
+    is_paused: bool,
+    /// The states that the application has yet to take.
+    pub(super) states: VecDeque<Bytes>,
+    calls: VecDeque<Queued>,
+}
+
+enum Running {
+    StartEmpty,
+    TakeState,
+    Call(RequestId),
+    Stop,
+}
+
+/// What follows from a job.
+pub(super) enum Outcome {
+    Done,
+    Answer(RequestId, Result<Bytes, String>),
+    Released(Bytes),
+    Failed(String),
+}
+
+impl Mailbox {
+    /// A shard that fails to stop is served until the next attempt.
+    pub(super) fn takes_calls(&self) -> bool {
+        if self.is_paused { self.is_started } else { !self.is_released }
+    }
+
+    /// Returns `false` if the queue is full.
+    pub(super) fn push(&mut self, queued: Queued, limits: &Settings) -> bool {
+        let bytes: usize =
+            self.calls.iter().map(|it| it.call.key.len() + it.call.payload.len()).sum();
+        let fits = self.calls.len() as u32 <= limits.queries / SHARD_SHARE
+            && bytes as u64 <= limits.store / u64::from(SHARD_SHARE);
+        self.calls.extend(fits.then_some(queued));
+        fits
+    }
+
+    pub(super) fn release(&mut self) {
+        (self.is_released, self.is_paused) = (true, false);
+    }
+
+    pub(super) fn resume(&mut self) {
+        self.is_paused = false;
+    }
+
+    /// The waiting calls, if they are not going to run here.
+    pub(super) fn take_refused(&mut self) -> VecDeque<Queued> {
+        if self.takes_calls() { VecDeque::new() } else { mem::take(&mut self.calls) }
+    }
+
+    pub(super) fn next_task(&mut self, now: Duration) -> Option<Task> {
+        let (running, task) = match self.states.front().cloned() {
+            _ if self.running.is_some() => return None,
+            _ if self.is_paused => self.next_call(now)?,
+            Some(state) if self.is_started => (Running::TakeState, Task::Merge(state)),
+            Some(state) => (Running::TakeState, Task::Start(Some(state))),
+            None if !self.is_started => (Running::StartEmpty, Task::Start(None)),
+            None if self.is_released => (Running::Stop, Task::Stop),
+            None => self.next_call(now)?,
+        };
+        self.running = Some(running);
+        Some(task)
+    }
+
+    fn next_call(&mut self, now: Duration) -> Option<(Running, Task)> {
+        self.calls.retain(|it| now < it.deadline);
+        let Queued { id, call, .. } = self.calls.pop_front()?;
+        Some((Running::Call(id), Task::Call(call)))
+    }
+
+    pub(super) fn finish(&mut self, result: Result<Bytes, String>) -> Outcome {
+        match (self.running.take().expect("it has a job"), result) {
+            (Running::Call(id), result) => Outcome::Answer(id, result),
+            (Running::Stop, Ok(state)) => Outcome::Released(state),
+            (running, Ok(_)) => {
+                self.states.pop_front_if(|_| matches!(running, Running::TakeState));
+                self.is_started = true;
+                Outcome::Done
+            }
+            // The next holder may be able to read it.
+            (_, Err(_)) if self.is_released && !self.is_started && self.states.len() == 1 => {
+                Outcome::Released(mem::take(&mut self.states[0]))
+            }
+            (_, Err(text)) => {
+                self.is_paused = true;
+                Outcome::Failed(text)
+            }
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! How a member takes part in a placement, and the tag that says so: `placement.NAME=WEIGHT[/SHARDS[/serve][/wait]]`.
+
+use alloc::format;
+use alloc::string::String;
+
+use super::table::check_shards;
+
+/// The beginning of the tag's key.
+pub(super) const PREFIX: &str = "placement.";
+
+/// How a node serves a placement.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[must_use]
+pub struct Options {
+    pub(super) tag: Tag,
+    pub(super) min_members: Option<u32>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct Tag {
+    pub(super) weight: u8,
+    pub(super) layout: Layout,
+}
+
+/// What all participants agree on.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(super) struct Layout {
+    pub(super) shards: u32,
+    /// Whether they run the handover.
+    pub(super) is_served: bool,
+    pub(super) waits_for_failed: bool,
+}
+
+impl Options {
+    /// The number of shards: a power of two up to 65,536, and the same on all participants. Default: 4,096.
+    pub fn shards(mut self, shards: u32) -> Self {
+        self.tag.layout.shards = shards;
+        self
+    }
+
+    /// The share of this node is proportional to its weight. Default: 1.
+    pub fn weight(mut self, weight: u8) -> Self {
+        self.tag.weight = weight;
+        self
+    }
+
+    /// The node starts no empty shard while it sees fewer live participants, itself included. Default: 2, since a
+    /// restarted founder is alone at first; or 1 with an [expected size](crate::cluster::Config::expected_size) of 1.
+    pub fn min_members(self, members: u32) -> Self {
+        Self { min_members: Some(members), ..self }
+    }
+
+    /// Whether a failed member keeps its shards until it is back, restarted or forgotten, or drops off the list.
+    /// Meanwhile their calls fail, no shard starts empty, and no drain ends. The same on all participants.
+    pub fn wait_for_failed(mut self, waits: bool) -> Self {
+        self.tag.layout.waits_for_failed = waits;
+        self
+    }
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        let layout = Layout { is_served: true, ..Layout::default() };
+        Self { tag: Tag { weight: 1, layout }, min_members: None }
+    }
+}
+
+impl Default for Layout {
+    fn default() -> Self {
+        Self { shards: 4096, is_served: false, waits_for_failed: false }
+    }
+}
+
+impl Tag {
+    pub(super) fn key(placement: &str) -> String {
+        format!("{PREFIX}{placement}")
+    }
+
+    pub(super) fn read(text: &str) -> Option<Self> {
+        let mut fields = text.split('/').peekable();
+        let weight = fields.next()?.parse().ok()?;
+        let shards = fields.next().map_or(Ok(Layout::default().shards), str::parse).ok()?;
+        check_shards(shards).ok()?;
+        let [is_served, waits_for_failed] =
+            ["serve", "wait"].map(|it| fields.next_if_eq(&it).is_some());
+        let layout = Layout { shards, is_served, waits_for_failed };
+        fields.next().is_none().then_some(Self { weight, layout })
+    }
+
+    pub(super) fn text(self) -> String {
+        let serve = if self.layout.is_served { "/serve" } else { "" };
+        let wait = if self.layout.waits_for_failed { "/wait" } else { "" };
+        format!("{}/{}{serve}{wait}", self.weight, self.layout.shards)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn a_tag_reads_back(text in "(0|1|255)/(1|64|65536)(/serve)?(/wait)?") {
+            prop_assert_eq!(Tag::read(&text).map(Tag::text), Some(text));
+        }
+
+        #[test]
+        fn any_other_text_is_refused(text in "(|256|-1|x.*)(/64)?|1/(|0|3|131072|wait)|1/64/[^sw]*") {
+            prop_assert_eq!(Tag::read(&text), None);
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! The shards that a member gains and loses from one table to the next.
+
+use alloc::collections::BTreeSet;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use super::{Shard, Table};
+use crate::SocketPeer;
+
+/// Follows the shards of which one member is an owner.
+#[derive(Clone, Debug)]
+pub struct Ownership {
+    member: SocketPeer,
+    table: Option<Arc<Table>>,
+    owned: BTreeSet<Shard>,
+}
+
+/// A change of the shards of which a member is an owner. If the number of shards has changed, it loses all former
+/// ones, so apply the losses first.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct Rebalance {
+    /// The shards that it now owns, in ascending order.
+    pub gained: Vec<Shard>,
+    /// The shards that it no longer owns, in ascending order.
+    pub lost: Vec<Shard>,
+    /// The owners after the change.
+    pub table: Arc<Table>,
+}
+
+impl Ownership {
+    /// Begins without shards.
+    #[must_use]
+    pub fn new(member: SocketPeer) -> Self {
+        Self { member, table: None, owned: BTreeSet::new() }
+    }
+
+    /// Returns what has changed since the previous table. For the same table this compares one pointer, so it can follow
+    /// each input of an [`Endpoint`](crate::cluster::Endpoint::placement_table).
+    pub fn update(&mut self, table: Arc<Table>) -> Option<Rebalance> {
+        let former = self.table.replace(Arc::clone(&table));
+        if former.as_ref().is_some_and(|it| Arc::ptr_eq(it, &table)) {
+            return None;
+        }
+        let is_resharded = former.is_some_and(|it| it.shards() != table.shards());
+        let owns = |shard| table.owners_of(shard).any(|it| it.id() == self.member);
+        let lost = Vec::from_iter(self.owned.extract_if(.., |it| is_resharded || !owns(*it)));
+        let gained =
+            Vec::from_iter((0..table.shards()).filter(|it| owns(*it) && self.owned.insert(*it)));
+        (gained.len() + lost.len() > 0).then_some(Rebalance { gained, lost, table })
+    }
+}

@@ -1,0 +1,340 @@
+//! A placement that this node serves: it runs the handover, and turns its notices and the calls into jobs.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::mem;
+use core::time::Duration;
+
+use bytes::Bytes;
+
+use super::directory::Participants;
+use super::jobs::{Mailbox, Outcome, Queued};
+use super::survey::Survey;
+use super::table::shard_of;
+use super::{
+    Call, Obstacle, Options, PlacementError, Problem, ServingStatus, Shard, Task, warn, wire,
+};
+use crate::cluster::config::TICK;
+use crate::cluster::context::Cx;
+use crate::cluster::lifecycle::Standing;
+use crate::cluster::queries::{CallError, Query, QueryId, Querying};
+use crate::cluster::services::error::{check_joined, check_listed};
+use crate::driver::{Host, Input, Recordable};
+use crate::protocols::handover::{Handover, Notice, Origin, Request, Settings, View};
+use crate::subject::Subject;
+use crate::trace::{Budget, Section};
+use crate::transport::frame::Frame;
+use crate::transport::path::Class;
+use crate::{Event, SocketPeer};
+
+type Machine = Handover<SocketPeer>;
+
+/// The probe intervals for which an obstacle is part of any start, and needs no warning.
+const GRACE_INTERVALS: u32 = 5;
+
+pub(super) struct Server {
+    pub(super) name: Subject,
+    handler: Subject,
+    pub(super) options: Options,
+    machine: Machine,
+    host: Host<Machine>,
+    /// Whether the view of the machine may be outdated.
+    pub(super) is_stale: bool,
+    /// Until the node has finished it, or has a shard from one that has.
+    survey: Option<Survey>,
+    has_taker: bool,
+    /// The probe intervals in a row with an obstacle.
+    obstructed: u32,
+    drained_at: Duration,
+    mailboxes: BTreeMap<Shard, Mailbox>,
+    /// The shards that may have a job, now and in the next probe interval.
+    touched: BTreeSet<Shard>,
+    paused: Vec<Shard>,
+    /// The members that have offered shards to this node.
+    holders: BTreeMap<Shard, SocketPeer>,
+    /// The counters and the obstacle.
+    status: ServingStatus,
+}
+
+impl Server {
+    pub(super) fn new(name: Subject, handler: Subject, options: Options) -> Self {
+        Self {
+            name,
+            handler,
+            options,
+            machine: Handover::new(Settings::default()),
+            host: Host::new(TICK, 0),
+            is_stale: true,
+            survey: Some(Survey::default()),
+            has_taker: false,
+            obstructed: 0,
+            drained_at: Duration::ZERO,
+            mailboxes: BTreeMap::new(),
+            touched: BTreeSet::new(),
+            paused: Vec::new(),
+            holders: BTreeMap::new(),
+            status: ServingStatus::default(),
+        }
+    }
+
+    pub(super) fn deadline(&self, now: Duration) -> Option<Duration> {
+        if self.is_stale || !self.touched.is_empty() { Some(now) } else { self.host.deadline() }
+    }
+
+    pub(super) fn on_timeout(&mut self, cx: &mut Cx<'_>) {
+        while let Some(timer) = self.host.pop_due(cx.now) {
+            self.step(cx, timer);
+        }
+    }
+
+    pub(super) fn review(&mut self, cx: &mut Cx<'_>) {
+        self.is_stale |= self.status.obstacle.is_some() || !can_vouch(cx.standing);
+        self.survey.iter_mut().for_each(|it| it.review(cx));
+        for shard in mem::take(&mut self.paused) {
+            self.touched.insert(shard);
+            self.mailboxes.entry(shard).and_modify(Mailbox::resume);
+        }
+        let obstacle = self.status.obstacle.clone().filter(|_| !self.machine.missing().is_empty());
+        self.obstructed = if obstacle.is_some() { self.obstructed.saturating_add(1) } else { 0 };
+        if let Some(obstacle) = obstacle.filter(|_| self.obstructed > GRACE_INTERVALS) {
+            warn(cx, self.name.as_str(), Problem::Waiting(obstacle));
+        }
+    }
+
+    /// Brings the view of the machine up to date.
+    pub(super) fn follow(
+        &mut self,
+        cx: &mut Cx<'_>,
+        queries: &mut Querying,
+        participants: &mut Participants,
+    ) {
+        self.is_stale = false;
+        self.has_taker = participants.live().any(|(_, weight)| *weight > 0);
+        // Calls would keep a node from leaving, to change states that it is about to lose.
+        queries.divert(&self.handler, self.has_taker || !cx.standing.is_leaving());
+        self.status.obstacle = self.find_obstacle(cx, queries, participants);
+        let (fingerprint, may_create) =
+            (participants.fingerprint(), self.status.obstacle.is_none());
+        let (known, me) = (self.machine.view(), cx.view.id());
+        if (known.fingerprint, known.may_create) == (fingerprint, may_create) {
+            return;
+        }
+        let table = participants.table(1);
+        let owners =
+            (0..table.shards()).flat_map(|it| table.owners_of(it)).map(|it| it.id()).collect();
+        let others = participants.members.keys().copied().filter(|id| *id != me).collect();
+        let is_draining = participants.members.get(&me).is_none_or(|(_, weight)| *weight == 0);
+        self.request(
+            cx,
+            Request::View(View { others, owners, fingerprint, is_draining, may_create }),
+        );
+    }
+
+    fn find_obstacle(
+        &mut self,
+        cx: &mut Cx<'_>,
+        queries: &mut Querying,
+        participants: &Participants,
+    ) -> Option<Obstacle> {
+        let default = if cx.view.config.expected_size == Some(1) { 1 } else { 2 };
+        let least = self.options.min_members.unwrap_or(default);
+        if participants.live().count() < least as usize {
+            return Some(Obstacle::TooFewMembers(least));
+        }
+        if !can_vouch(cx.standing) {
+            return Some(Obstacle::UncertainList);
+        }
+        let unconfirmed = self.survey.as_mut()?.advance(cx, queries, &self.handler, participants);
+        self.survey.take_if(|_| unconfirmed.is_none());
+        unconfirmed.map(|id| Obstacle::Unconfirmed(cx.view.describe(id)))
+    }
+
+    pub(super) fn on_reply(&mut self, query: QueryId, result: &Result<Bytes, CallError>) {
+        self.is_stale |= self.survey.as_mut().is_some_and(|it| it.on_reply(query, result));
+    }
+
+    pub(super) fn request(&mut self, cx: &mut Cx<'_>, request: Request<SocketPeer>) {
+        self.step(cx, Event::Request(request));
+    }
+
+    pub(super) fn step(&mut self, cx: &mut Cx<'_>, event: Event<SocketPeer, Machine>) {
+        let (Self { name, machine, host, .. }, input) = (&mut *self, Input::Event(event));
+        for (to, mut message) in host.step_beside(cx.now, machine, cx.view.neighborhood(), input) {
+            let payload = message.take_payload();
+            cx.send_bulk(&to, Class::Plain, &Frame::Handover(name.clone(), message), payload);
+        }
+        while let Some(notice) = self.host.poll_notice() {
+            self.count(&notice);
+            self.on_notice(cx, notice);
+        }
+    }
+
+    fn on_notice(&mut self, cx: &mut Cx<'_>, notice: Notice<SocketPeer>) {
+        use Origin::{Empty, Kept, Received, Returned};
+        match notice {
+            Notice::Start(shard, Empty) => _ = self.touch(shard),
+            Notice::Start(shard, Received(state) | Kept(state) | Returned(state))
+            | Notice::Merge(shard, state) => {
+                self.is_stale |= self.survey.take().is_some();
+                self.holders.remove(&shard);
+                self.touch(shard).states.push_back(state);
+            }
+            Notice::Release(shard) => self.touch(shard).release(),
+            Notice::TooLarge { shard, bytes } => {
+                warn(cx, self.name.as_str(), Problem::TooLarge(shard, bytes))
+            }
+            Notice::HeldBy(holder, shards) => {
+                self.holders.extend(shards.into_iter().map(|shard| (shard, holder)));
+            }
+            Notice::Drained => self.drained_at = cx.now,
+            Notice::Sent { .. } => {}
+        }
+    }
+
+    fn count(&mut self, notice: &Notice<SocketPeer>) {
+        let it = &mut self.status;
+        let (count, total, bytes) = match notice {
+            Notice::Start(_, Origin::Empty) => (&mut it.created, &mut 0, 0),
+            Notice::Start(_, Origin::Received(state)) => {
+                (&mut it.received, &mut it.bytes_received, state.len() as u64)
+            }
+            Notice::Merge(_, state) => (&mut it.merged, &mut it.bytes_received, state.len() as u64),
+            Notice::Sent { bytes, .. } => (&mut it.sent, &mut it.bytes_sent, *bytes),
+            _ => return,
+        };
+        (*count, *total) = (*count + 1, *total + bytes);
+    }
+
+    fn touch(&mut self, shard: Shard) -> &mut Mailbox {
+        self.touched.insert(shard);
+        self.mailboxes.entry(shard).or_default()
+    }
+
+    pub(super) fn serves(&self, shard: Shard) -> bool {
+        self.mailboxes.get(&shard).is_some_and(Mailbox::takes_calls)
+    }
+
+    /// The holder serves a call, whatever its list says.
+    pub(super) fn on_query(&mut self, cx: &mut Cx<'_>, queries: &mut Querying, query: Query) {
+        let Query { id, from, payload, timeout, .. } = query;
+        // That of a survey has no key.
+        let Some((key, payload)) = wire::read_call(&payload) else {
+            return queries.answer(cx, id, Err(wire::not_held(None)));
+        };
+        let shard = shard_of(&key, self.options.tag.layout.shards);
+        let queued = Queued { id, call: Call { from, key, payload }, deadline: cx.now + timeout };
+        if !self.serves(shard) {
+            queries.answer(cx, id, Err(self.redirect(cx, shard)));
+        } else if !self.touch(shard).push(queued, &cx.view.config.queries()) {
+            queries.answer(cx, id, Err(wire::QUEUE_FULL.into()));
+        }
+    }
+
+    fn redirect(&self, cx: &Cx<'_>, shard: Shard) -> String {
+        let known = [self.machine.view().owners.get(shard as usize), self.holders.get(&shard)];
+        let other =
+            known.into_iter().flatten().find(|id| **id != cx.view.id() && cx.view.is_live(**id));
+        wire::not_held(other.map(|id| id.address()))
+    }
+
+    pub(super) fn next_task(
+        &mut self,
+        cx: &mut Cx<'_>,
+        queries: &mut Querying,
+    ) -> Option<(Shard, Task)> {
+        loop {
+            let shard = self.touched.pop_first()?;
+            let Some(mailbox) = self.mailboxes.get_mut(&shard) else { continue };
+            let (refused, task) = (mailbox.take_refused(), mailbox.next_task(cx.now));
+            for Queued { id, .. } in refused {
+                queries.answer(cx, id, Err(self.redirect(cx, shard)));
+            }
+            if let Some(task) = task {
+                return Some((shard, task));
+            }
+        }
+    }
+
+    pub(super) fn finish(
+        &mut self,
+        cx: &mut Cx<'_>,
+        queries: &mut Querying,
+        shard: Shard,
+        result: Result<Bytes, String>,
+    ) {
+        match self.touch(shard).finish(result) {
+            Outcome::Done => {}
+            Outcome::Answer(id, result) => {
+                queries.answer(cx, id, result.map_err(|it| wire::failed(&it)))
+            }
+            Outcome::Released(state) => {
+                self.mailboxes.remove(&shard);
+                self.request(cx, Request::Released(shard, state));
+            }
+            Outcome::Failed(text) => {
+                self.paused.push(shard);
+                warn(cx, self.name.as_str(), Problem::JobFailed(shard, text));
+            }
+        }
+    }
+
+    pub(super) fn drained(&self) -> Result<(), PlacementError> {
+        let (held, sending) = (self.machine.held(), self.machine.sending().count());
+        Err(match () {
+            () if self.machine.is_drained() => return Ok(()),
+            () if held.is_empty() || sending > 0 => PlacementError::Draining(held.len() + sending),
+            () if !self.has_taker => PlacementError::NoTaker(held.len()),
+            () if held.is_subset(self.machine.oversized()) => {
+                PlacementError::TooLarge(self.remaining())
+            }
+            () => PlacementError::Draining(held.len()),
+        })
+    }
+
+    /// A caller takes the departure for silence. So a node that has drained goes on redirecting for a probe interval,
+    /// in which the members that only call learn of its weight.
+    pub(super) fn may_leave(&self, Standing { view, .. }: Standing<'_>) -> bool {
+        match self.drained() {
+            Ok(()) => !self.has_taker || self.drained_at + view.config.probe_interval() <= view.now,
+            Err(why) => !matches!(why, PlacementError::Draining(_)),
+        }
+    }
+
+    /// The shards that no other member is known to have.
+    pub(super) fn remaining(&self) -> Vec<Shard> {
+        let sending = BTreeSet::from_iter(self.machine.sending().map(|(shard, ..)| shard));
+        self.machine.held().union(&sending).copied().collect()
+    }
+
+    pub(super) fn status(&self, me: SocketPeer) -> ServingStatus {
+        let Self { machine, .. } = self;
+        let is_misplaced =
+            |shard: &&Shard| machine.view().owners.get(**shard as usize) != Some(&me);
+        ServingStatus {
+            held: machine.held().len() as u32,
+            missing: machine.missing().len() as u32,
+            misplaced: machine.held().iter().filter(is_misplaced).count() as u32,
+            sending: machine.sending().count() as u32,
+            oversized: machine.oversized().iter().copied().collect(),
+            ..self.status.clone()
+        }
+    }
+}
+
+impl Recordable for Server {
+    fn record(&mut self, section: Section, budget: &Budget) {
+        self.host.record_beside(section, budget, &self.machine);
+    }
+
+    fn take_section(&mut self) -> Option<Section> {
+        self.host.take_section(&self.machine)
+    }
+}
+
+/// Whether the list has a live majority of the members, or all of them.
+fn can_vouch(standing: Standing<'_>) -> bool {
+    check_joined(standing).and(check_listed(standing)).is_ok()
+        && (standing.reviewed_uncertainty().is_none()
+            || standing.uncertainty(false, &standing.view.members()).is_none())
+}

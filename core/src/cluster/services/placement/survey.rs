@@ -1,0 +1,66 @@
+//! Nodes that begin to serve at the same time have not seen each other's tags, and would each start all shards. So a node
+//! first asks the members that it does not list as participants whether they serve. Of any two, the later finds the earlier.
+
+use alloc::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+
+use super::directory::Participants;
+use crate::SocketPeer;
+use crate::cluster::context::Cx;
+use crate::cluster::queries::{CallError, QueryId, Querying};
+use crate::subject::Subject;
+
+/// The queries in flight, and their timeout in probe intervals.
+const WINDOW: usize = 64;
+const TIMEOUT: u32 = 10;
+
+#[derive(Default)]
+pub(super) struct Survey {
+    asking: BTreeMap<QueryId, SocketPeer>,
+    /// The members that are not asked again in this probe interval.
+    asked: BTreeSet<SocketPeer>,
+    /// The members that did not serve after this node had begun to.
+    bystanders: BTreeSet<SocketPeer>,
+}
+
+impl Survey {
+    /// Returns a member that may serve, and is no participant.
+    pub(super) fn advance(
+        &mut self,
+        cx: &mut Cx<'_>,
+        queries: &mut Querying,
+        handler: &Subject,
+        participants: &Participants,
+    ) -> Option<SocketPeer> {
+        let (view, mut unconfirmed) = (cx.view, None);
+        for id in view.neighbors().filter(|id| !participants.members.contains_key(id)) {
+            if !self.bystanders.contains(&id) && self.asking.len() < WINDOW && self.asked.insert(id)
+            {
+                let timeout = view.config.probe_interval() * TIMEOUT;
+                match queries.call_diverted(cx, id, handler.clone(), Bytes::new(), timeout) {
+                    Ok(query) => _ = self.asking.insert(query, id),
+                    Err(error) => self.note(id, &Err(error)),
+                }
+            }
+            unconfirmed = unconfirmed.or(Some(id).filter(|id| !self.bystanders.contains(id)));
+        }
+        unconfirmed
+    }
+
+    /// Returns whether the query was one of this survey.
+    pub(super) fn on_reply(&mut self, query: QueryId, result: &Result<Bytes, CallError>) -> bool {
+        self.asking.remove(&query).inspect(|id| self.note(*id, result)).is_some()
+    }
+
+    fn note(&mut self, id: SocketPeer, result: &Result<Bytes, CallError>) {
+        if *result == Err(CallError::NoHandler) {
+            self.bystanders.insert(id);
+        }
+    }
+
+    pub(super) fn review(&mut self, cx: &Cx<'_>) {
+        self.asked = self.asking.values().copied().collect();
+        self.bystanders.retain(|id| cx.view.is_live(*id));
+    }
+}

@@ -1,0 +1,215 @@
+//! The placement function: rendezvous hashing over a fixed number of shards. It never changes.
+//!
+//! Each member walks through all shards in an order of its own, once for each unit of its weight. A shard belongs
+//! to whoever arrives first. An arrival depends on no other member, so a change moves as little as possible.
+
+use alloc::collections::BTreeMap;
+use alloc::vec;
+use alloc::vec::Vec;
+
+use siphasher::sip::SipHasher13;
+
+use super::{MAX_SHARDS, PlacementError, Shard};
+use crate::cluster::Member;
+
+/// The most owners of one key that can be looked up.
+pub const MAX_OWNERS: usize = 32;
+
+/// What the owners depend on, of one member.
+#[derive(Clone, Copy, Debug)]
+pub struct Candidate<'a> {
+    name: &'a str,
+    zone: &'a str,
+    weight: u8,
+}
+
+/// The owners of all keys, for one list of members. A lookup takes no lock, and allocates nothing.
+///
+/// ```
+/// # use rumormill_core as rumormill;
+/// use rumormill::cluster::placement::{Candidate, Table};
+///
+/// let table = Table::new(["a", "b", "c"], 4096, 2, |name| Candidate::new(name))?;
+/// assert_eq!(table.owners("alice").len(), 2);
+/// assert_eq!(table.owners("alice").next(), table.owner("alice"));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Table<M = Member> {
+    members: Vec<M>,
+    shards: u32,
+    /// For each shard, `width` indices of members.
+    rows: Vec<u32>,
+    width: usize,
+}
+
+/// The least one wins.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Arrival {
+    /// The members of its zone that came earlier.
+    rank: u8,
+    step: u32,
+    lot: u32,
+    member: u32,
+}
+
+const VACANT: Arrival = Arrival { rank: u8::MAX, step: u32::MAX, lot: 0, member: u32::MAX };
+
+impl<'a> Candidate<'a> {
+    /// A member of weight 1 without a zone.
+    #[must_use]
+    pub fn new(name: &'a str) -> Self {
+        Self { name, zone: "", weight: 1 }
+    }
+
+    /// Sets its zone. The members without one count as one zone.
+    #[must_use]
+    pub fn zone(self, zone: &'a str) -> Self {
+        Self { zone, ..self }
+    }
+
+    /// Sets its weight, to which its share is proportional.
+    #[must_use]
+    pub fn weight(self, weight: u8) -> Self {
+        Self { weight, ..self }
+    }
+}
+
+impl<M> Table<M> {
+    /// Computes up to `owners` owners for each shard, among any members. Their order does not matter if their names differ.
+    ///
+    /// # Errors
+    /// If one of the two numbers is invalid.
+    pub fn new(
+        members: impl IntoIterator<Item = M>,
+        shards: u32,
+        owners: usize,
+        describe: impl Fn(&M) -> Candidate<'_>,
+    ) -> Result<Self, PlacementError> {
+        check_shards(shards)?;
+        check_owners(owners)?;
+        let mut members = Vec::from_iter(members);
+        members.sort_by(|a, b| describe(a).name.cmp(describe(b).name));
+        let candidates = (0..).zip(members.iter().map(describe));
+        let takers = Vec::from_iter(candidates.filter(|(_, it)| it.weight > 0));
+        let width = owners.min(takers.len());
+        let rows = rows(&takers, shards, width);
+        Ok(Self { members, shards, rows, width })
+    }
+
+    /// The number of shards.
+    #[must_use]
+    pub fn shards(&self) -> u32 {
+        self.shards
+    }
+
+    /// The shard of a key: its SipHash-1-3 with a key of zeros, modulo the number of shards.
+    pub fn shard_of(&self, key: impl AsRef<[u8]>) -> Shard {
+        shard_of(key.as_ref(), self.shards)
+    }
+
+    /// The first owner of a key, which does not depend on zones. `None` if no member has a weight.
+    pub fn owner(&self, key: impl AsRef<[u8]>) -> Option<&M> {
+        self.owners(key).next()
+    }
+
+    /// The owners of a key, in order. No zone has a second one before each has one.
+    pub fn owners(&self, key: impl AsRef<[u8]>) -> impl ExactSizeIterator<Item = &M> {
+        self.owners_of(self.shard_of(key))
+    }
+
+    /// The [owners](Self::owners) of a shard; none if there is no such shard.
+    pub fn owners_of(&self, shard: Shard) -> impl ExactSizeIterator<Item = &M> {
+        let exists = shard < self.shards;
+        let row =
+            if exists { &self.rows[shard as usize * self.width..][..self.width] } else { &[] };
+        row.iter().map(|index| &self.members[*index as usize])
+    }
+
+    /// The members, ordered by name, each with the number of shards of which it is an owner.
+    pub fn shares(&self) -> impl Iterator<Item = (&M, u32)> {
+        let mut counts = vec![0; self.members.len()];
+        self.rows.iter().for_each(|index| counts[*index as usize] += 1);
+        self.members.iter().zip(counts)
+    }
+}
+
+pub(super) fn check_shards(shards: u32) -> Result<(), PlacementError> {
+    let is_valid = shards.is_power_of_two() && shards <= MAX_SHARDS;
+    if is_valid { Ok(()) } else { Err(PlacementError::InvalidShards(shards)) }
+}
+
+pub(super) fn check_owners(owners: usize) -> Result<(), PlacementError> {
+    if matches!(owners, 1..=MAX_OWNERS) {
+        Ok(())
+    } else {
+        Err(PlacementError::InvalidOwners(owners))
+    }
+}
+
+#[inline]
+pub(super) fn shard_of(key: &[u8], shards: u32) -> Shard {
+    SipHasher13::new().hash(key) as u32 & (shards - 1)
+}
+
+/// The members of the least `width` arrivals at each shard.
+fn rows(takers: &[(u32, Candidate<'_>)], shards: u32, width: usize) -> Vec<u32> {
+    let mut zones = BTreeMap::<_, Vec<_>>::new();
+    for &(member, it) in takers {
+        zones.entry(if width > 1 { it.zone } else { "" }).or_default().push((member, it));
+    }
+    let mut best = vec![VACANT; shards as usize * width];
+    for zone in zones.values() {
+        let depth = zone.len().min(width.saturating_sub(zones.len()) + 1);
+        for (row, local) in best.chunks_mut(width).zip(race(zone, shards, depth).chunks(depth)) {
+            (0..).zip(local).for_each(|(rank, it)| enter(row, Arrival { rank, ..*it }));
+        }
+    }
+    best.iter().map(|it| it.member).collect()
+}
+
+/// The first `depth` of these members at each shard.
+fn race(members: &[(u32, Candidate<'_>)], shards: u32, depth: usize) -> Vec<Arrival> {
+    let walks = Vec::from_iter(members.iter().flat_map(|&(member, it)| {
+        let seed = move |unit| SipHasher13::new_with_keys(unit, 1).hash(it.name.as_bytes());
+        (0..u64::from(it.weight)).map(move |unit| (member, seed(unit)))
+    }));
+    let (mut table, mut open, mut step) = (vec![VACANT; shards as usize * depth], shards, 0);
+    while open > 0 {
+        for &(member, seed) in &walks {
+            let shard = visit(seed, step, shards);
+            let row = &mut table[shard as usize * depth..][..depth];
+            let last = row[depth - 1];
+            if step <= last.step {
+                enter(row, Arrival { rank: 0, step, lot: lot(seed, shard), member });
+                open -= u32::from(last == VACANT && row[depth - 1] != VACANT);
+            }
+        }
+        step += 1;
+    }
+    table
+}
+
+/// A row keeps the least arrivals in order, and one of each member.
+fn enter(row: &mut [Arrival], arrival: Arrival) {
+    let slot = row.iter().position(|it| it.member == arrival.member).unwrap_or(row.len() - 1);
+    if arrival < row[slot] {
+        row[slot] = arrival;
+        row.sort_unstable();
+    }
+}
+
+/// A permutation of the shards for each seed: a sum, an odd factor and a xorshift are all invertible.
+fn visit(seed: u64, step: u32, shards: u32) -> Shard {
+    const ROUNDS: [(u32, u32); 4] = [(0, 0x79b1), (16, 0xca6b), (32, 0xae35), (48, 0xeb2f)];
+    let half = shards.ilog2().div_ceil(2);
+    ROUNDS.iter().fold(step, |x, &(shift, odd)| {
+        let x = x.wrapping_add((seed >> shift) as u32).wrapping_mul(odd) & (shards - 1);
+        x ^ x >> half
+    })
+}
+
+/// Decides between walks that arrive in the same step.
+fn lot(seed: u64, shard: Shard) -> u32 {
+    SipHasher13::new_with_keys(seed, shard.into()).hash(&[]) as u32
+}

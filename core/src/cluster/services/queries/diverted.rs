@@ -1,0 +1,56 @@
+//! The queries and the replies that go to [placement](crate::cluster::placement), and not to the application.
+//! They go on while the node leaves.
+
+use alloc::collections::{BTreeSet, VecDeque};
+use core::time::Duration;
+
+use bytes::Bytes;
+
+use super::{CallError, Query, QueryId, Querying};
+use crate::SocketPeer;
+use crate::cluster::context::Cx;
+use crate::subject::Subject;
+
+#[derive(Default)]
+pub(super) struct Diverted {
+    pub(super) handlers: BTreeSet<Subject>,
+    pub(super) received: VecDeque<Query>,
+    pub(super) open: BTreeSet<QueryId>,
+    pub(super) readable: BTreeSet<QueryId>,
+}
+
+impl Querying {
+    pub(crate) fn divert(&mut self, handler: &Subject, is_diverted: bool) {
+        match is_diverted {
+            true => self.diverted.handlers.insert(handler.clone()),
+            false => self.diverted.handlers.remove(handler),
+        };
+    }
+
+    pub(crate) fn call_diverted(
+        &mut self,
+        cx: &mut Cx<'_>,
+        to: SocketPeer,
+        name: Subject,
+        payload: Bytes,
+        timeout: Duration,
+    ) -> Result<QueryId, CallError> {
+        let id = self.open_call(cx, to, name, payload, timeout)?;
+        self.diverted.open.insert(id);
+        // This node may have answered itself already.
+        self.diverted.readable.extend(self.readable.take(&id));
+        Ok(id)
+    }
+
+    pub(crate) fn poll_diverted_query(&mut self) -> Option<Query> {
+        self.diverted.received.pop_front()
+    }
+
+    pub(crate) fn poll_diverted_reply(
+        &mut self,
+        cx: &mut Cx<'_>,
+    ) -> Option<(QueryId, Result<Bytes, CallError>)> {
+        let id = self.diverted.readable.pop_first()?;
+        Some((id, self.poll_reply(cx, id)?.into_result()))
+    }
+}

@@ -1,0 +1,138 @@
+//! Placement: which member owns a key, and state that moves with it.
+//!
+//! A key belongs to a fixed *shard*. The member list names its *owner*, among the members with the tag
+//! `placement.NAME=WEIGHT`. In a placement that is [served](Placement::serve), the *holder* of a shard handles its
+//! [calls](Placement::call), and hands it to the owner with its state. This is no lock, and it replicates nothing: after
+//! a crash a shard starts empty, and after any failure it can have two holders for a while.
+//!
+//! ```
+//! # use rumormill_tokio as rumormill;
+//! use rumormill::cluster::{Cluster, MemoryNetwork};
+//!
+//! # #[tokio::main(flavor = "current_thread", start_paused = true)]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! # let network = MemoryNetwork::new(7);
+//! let cache = Cluster::builder().network(&network).name("a").tag("placement.cache", "1").join().await?;
+//! let web = Cluster::builder().network(&network).seed(cache.address()).join().await?;
+//! let owner = web.placement("cache").owner("alice")?;
+//! assert_eq!(owner.map(|it| it.id()), Some(cache.id()));
+//! # Ok(())
+//! # }
+//! ```
+
+mod calling;
+pub(super) mod serving;
+
+use std::sync::Arc;
+use std::task::{Poll, Waker};
+
+pub use rumormill_core::cluster::placement::*;
+
+pub use self::calling::PendingShardCall;
+pub use self::serving::ShardState;
+use super::shared::Shared;
+use super::stream::impl_stream;
+use super::{Cluster, Member};
+
+/// A handle to one placement; see [`Cluster::placement`]. It keeps the node running, as a clone of its `Cluster` would.
+#[derive(Clone, Debug)]
+pub struct Placement {
+    cluster: Cluster,
+    name: Arc<str>,
+}
+
+/// The shards that this node gains and loses, as a [`Stream`](futures_core::Stream); see [`Placement::watch`]. It does
+/// not keep the node running, and ends with it.
+#[must_use = "a stream does nothing unless it is polled"]
+pub struct Rebalances {
+    shared: Arc<Shared>,
+    name: Arc<str>,
+    owners: usize,
+    ownership: Ownership,
+    number: u64,
+}
+
+impl Cluster {
+    /// A handle to the placement of this name. Any member can look up its owners and call its shards.
+    #[must_use]
+    pub fn placement(&self, name: &str) -> Placement {
+        Placement { cluster: self.clone(), name: name.into() }
+    }
+
+    /// The placements whose tags live members have, ordered by name.
+    #[must_use]
+    pub fn placements(&self) -> Vec<PlacementStatus> {
+        self.shared.lock().endpoint.placements()
+    }
+}
+
+impl Placement {
+    /// A snapshot of the first `owners` owners of each key, for many lookups without the node's lock.
+    ///
+    /// # Errors
+    /// If the name or the number is invalid, or the node has not joined or has no member list.
+    pub fn table(&self, owners: usize) -> Result<Arc<Table>, PlacementError> {
+        self.cluster.shared.lock().endpoint.placement_table(&self.name, owners)
+    }
+
+    /// The owner of a key, by this node's list. `None` if no member has a weight.
+    ///
+    /// # Errors
+    /// As [`table`](Self::table).
+    pub fn owner(&self, key: impl AsRef<[u8]>) -> Result<Option<Member>, PlacementError> {
+        Ok(self.table(1)?.owner(key).cloned())
+    }
+
+    /// The owner of a key and the next members in line, up to `n` in all. No zone has a second one before each has one.
+    ///
+    /// # Errors
+    /// As [`table`](Self::table).
+    pub fn owners<K: AsRef<[u8]>>(
+        &self,
+        key: K,
+        n: usize,
+    ) -> Result<impl ExactSizeIterator<Item = Member> + use<K>, PlacementError> {
+        let table = self.table(n)?;
+        let shard = table.shard_of(key);
+        let ranks = 0..table.owners_of(shard).len();
+        Ok(ranks.map(move |rank| table.owners_of(shard).nth(rank).expect("it was counted").clone()))
+    }
+
+    /// Follows the shards of which this node is one of the first `owners` owners. The first item has all that it
+    /// owns, once it has joined and owns any. A slow reader gets several changes as one.
+    ///
+    /// # Errors
+    /// If the name or the number is invalid, or the node has no member list.
+    pub fn watch(&self, owners: usize) -> Result<Rebalances, PlacementError> {
+        match self.table(owners) {
+            Err(PlacementError::Service(why)) if why.is_transient() => {}
+            other => drop(other?),
+        }
+        let (shared, name) = (Arc::clone(&self.cluster.shared), Arc::clone(&self.name));
+        let (ownership, number) =
+            (Ownership::new(shared.id), shared.lock().waiters.number_stream());
+        Ok(Rebalances { shared, name, owners, ownership, number })
+    }
+}
+
+impl Rebalances {
+    fn pop(&mut self, waker: &Waker) -> Poll<Option<Rebalance>> {
+        let mut state = self.shared.lock();
+        if state.is_closed() {
+            return Poll::Ready(None);
+        }
+        let table = state.endpoint.placement_table(&self.name, self.owners);
+        match table.ok().and_then(|table| self.ownership.update(table)) {
+            Some(change) => Poll::Ready(Some(change)),
+            None => state.waiters.rebalances.wait(self.number, waker),
+        }
+    }
+}
+
+impl_stream!(Rebalances, Rebalance, "change", try_next);
+
+impl Drop for Rebalances {
+    fn drop(&mut self) {
+        self.shared.lock().waiters.rebalances.remove(self.number);
+    }
+}

@@ -1,0 +1,74 @@
+//! Calls to shards.
+
+use std::mem;
+use std::time::Duration;
+
+use bytes::Bytes;
+use rumormill_core::CallId;
+
+use super::Placement;
+use crate::cluster::queries::CallError;
+use crate::cluster::shared::{Shared, TIMEOUT};
+use crate::cluster::waiters::BoxFuture;
+
+/// A call to a shard; see [`Placement::call`]. Await it for the reply. One that is dropped meanwhile may still run.
+#[derive(Debug)]
+#[must_use = "nothing is sent unless this is awaited"]
+pub struct PendingShardCall {
+    placement: Placement,
+    key: Vec<u8>,
+    payload: Bytes,
+    timeout: Duration,
+}
+
+/// Abandons a call when it is dropped.
+struct Abandon<'a>(&'a Shared, CallId);
+
+impl Placement {
+    /// Calls the holder of a key's shard, and follows the shard while it moves. Key and payload together must be shorter
+    /// than 1 MiB. The call runs at most once, and its error says whether it [may have run](CallError::may_have_run).
+    pub fn call(&self, key: impl AsRef<[u8]>, payload: impl Into<Bytes>) -> PendingShardCall {
+        let (placement, key, payload) = (self.clone(), key.as_ref().into(), payload.into());
+        PendingShardCall { placement, key, payload, timeout: TIMEOUT }
+    }
+}
+
+impl PendingShardCall {
+    /// Limits the whole time: for the join, for a handover, and for the handler. Default: ten seconds.
+    pub fn timeout(self, timeout: Duration) -> Self {
+        Self { timeout, ..self }
+    }
+}
+
+impl IntoFuture for PendingShardCall {
+    type Output = Result<Bytes, CallError>;
+    type IntoFuture = BoxFuture<Self::Output>;
+
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(async move {
+            let Self { placement: Placement { cluster, name }, key, payload, timeout } = &self;
+            let calling = cluster.shared.retry_within(
+                *timeout,
+                CallError::is_transient,
+                |state, now, left| {
+                    let id = state.endpoint.call_shard(now, name, key, payload, left)?;
+                    Ok((id, state.waiters.shard_calls.add(id)))
+                },
+            );
+            let (id, reply) = calling.await?;
+            let abandon = Abandon(&cluster.shared, id);
+            let result = reply.await.unwrap_or(Err(CallError::NoReply));
+            mem::forget(abandon);
+            result
+        })
+    }
+}
+
+impl Drop for Abandon<'_> {
+    fn drop(&mut self) {
+        self.0.update(|state, now| {
+            state.endpoint.abandon_shard_call(now, self.1);
+            state.waiters.shard_calls.complete(self.1, Err(CallError::NoReply));
+        });
+    }
+}

@@ -1,0 +1,126 @@
+//! Runs the jobs of shards on the states of the application.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::sync;
+
+use super::{Call, Job, Options, Placement, PlacementError, Shard, Task};
+use crate::cluster::handlers::Worker;
+use crate::cluster::queries::HandlerError;
+use crate::cluster::shared::Shared;
+use crate::system::lock;
+
+/// The state of one shard; see [`Placement::serve`]. The methods can be written as `async fn`.
+///
+/// Those of one shard run one at a time, and those of different shards concurrently. They are cancelled only when the
+/// node stops, which also drops the states that it still holds. A panic counts as an error, and the state is kept.
+pub trait ShardState: Send + 'static {
+    /// Handles a call. The caller gets the reply of at most 1 MiB, or the text of the error.
+    fn call(&mut self, call: Call) -> impl Future<Output = Result<Bytes, HandlerError>> + Send;
+
+    /// Returns the state for the next holder, in at most [`MAX_STATE`](super::MAX_STATE) bytes. The value is then dropped.
+    /// After an error it is served further, and this is repeated.
+    fn stop(&mut self) -> impl Future<Output = Result<Bytes, HandlerError>> + Send;
+
+    /// Takes in the state of a second holder, which a failure has brought about. It may be older or newer, and may share
+    /// its history with this one. After an error this is repeated.
+    fn merge(&mut self, state: Bytes) -> impl Future<Output = Result<(), HandlerError>> + Send;
+}
+
+/// A job borrows the state, so that this outlives its panic.
+type Slot<S> = Arc<sync::Mutex<Option<S>>>;
+
+impl Placement {
+    /// Makes this node a participant, until it stops. `start` gets each shard that the node is to hold, with the state
+    /// from its previous holder. Without one, the shard is new or was lost.
+    ///
+    /// If `start` fails, the node warns, keeps the state, and tries again in each probe interval. A state that needs the
+    /// node should hold a [`weak_clone`](crate::cluster::Cluster::weak_clone).
+    ///
+    /// # Errors
+    /// If the options are invalid or differ from those of the other participants, or the node cannot take part.
+    pub fn serve<S: ShardState, F>(
+        &self,
+        options: Options,
+        start: impl Fn(Shard, Option<Bytes>) -> F + Send + Sync + 'static,
+    ) -> Result<(), PlacementError>
+    where
+        F: Future<Output = Result<S, HandlerError>> + Send + 'static,
+    {
+        let slots = Mutex::new(BTreeMap::<Shard, Slot<S>>::new());
+        let start = Arc::new(start);
+        let worker: Worker = Arc::new(move |Job { shard, task, .. }| {
+            let (slot, start) =
+                (Arc::clone(lock(&slots).entry(shard).or_default()), Arc::clone(&start));
+            Box::pin(async move {
+                let slot = &mut *slot.lock().await;
+                perform(slot, task, |state| start(shard, state)).await.map_err(|it| it.to_string())
+            })
+        });
+        self.cluster.shared.update(|state, now| {
+            state.endpoint.serve_shards(now, &self.name, options)?;
+            state.workers.insert(self.name.to_string(), Arc::clone(&worker));
+            Ok(())
+        })
+    }
+
+    /// Changes the weight of this node. One above 0 calls off a [drain](Self::drain).
+    ///
+    /// # Errors
+    /// If the node does not serve the placement, or is leaving.
+    pub fn set_weight(&self, weight: u8) -> Result<(), PlacementError> {
+        self.cluster
+            .shared
+            .update(|state, now| state.endpoint.set_shard_weight(now, &self.name, weight))
+    }
+
+    /// Sets the weight of this node to 0, and waits until it has handed over all shards. It serves each until then.
+    ///
+    /// # Errors
+    /// What is left at the timeout, after which the drain goes on. States that are too large are reported
+    /// as soon as all others have moved.
+    pub async fn drain(&self, timeout: Duration) -> Result<(), PlacementError> {
+        self.set_weight(0)?;
+        let shared = &self.cluster.shared;
+        let ended = shared.wait(|state, _| {
+            let is_final = matches!(
+                state.endpoint.drained(&self.name),
+                Ok(()) | Err(PlacementError::TooLarge(_))
+            );
+            (is_final || state.is_closed()).then_some(())
+        });
+        let _or_timed_out = shared.runtime.timeout(timeout, ended).await;
+        shared.lock().endpoint.drained(&self.name)
+    }
+}
+
+async fn perform<S: ShardState, F: Future<Output = Result<S, HandlerError>>>(
+    slot: &mut Option<S>,
+    task: Task,
+    start: impl FnOnce(Option<Bytes>) -> F,
+) -> Result<Bytes, HandlerError> {
+    match (task, slot.as_mut()) {
+        (Task::Start(state), _) => *slot = Some(start(state).await?),
+        (Task::Merge(other), Some(state)) => state.merge(other).await?,
+        (Task::Call(call), Some(state)) => return state.call(call).await,
+        (Task::Stop, Some(state)) => return state.stop().await.inspect(|_| *slot = None),
+        (_, None) => return Err("the state has panicked while it was dropped".into()),
+    }
+    Ok(Bytes::new())
+}
+
+/// Runs a job, and finishes it with its result.
+pub(in crate::cluster) async fn run(shared: Arc<Shared>, worker: Worker, job: Job) {
+    let id = job.id;
+    tokio::select! {
+        biased;
+        () = shared.closed() => {}
+        result = shared.runtime.run_callback(worker(job)) => {
+            let result = result.unwrap_or_else(|| Err("the handler has panicked".into()));
+            shared.update(|state, now| state.endpoint.finish_job(now, id, result));
+        }
+    }
+}
