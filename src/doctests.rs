@@ -12,6 +12,7 @@ pages! {
     Embedding: "docs/embedding.md",
     Map: "docs/map.md",
     Services: "docs/services.md",
+    Placement: "docs/placement.md",
     Writing: "docs/writing.md",
     Durable: "docs/durable.md",
     Checking: "docs/checking.md",
