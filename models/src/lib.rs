@@ -23,6 +23,7 @@ mod adjacency;
 pub mod check;
 mod cluster_property;
 mod exploration;
+pub mod linearizability;
 mod markup;
 mod simulation;
 

@@ -10,6 +10,7 @@ mod fairness;
 mod forgeries;
 #[cfg(feature = "stress")]
 mod hosted;
+mod linearizability;
 mod lives;
 mod lockstep;
 mod mongering;
