@@ -1,7 +1,10 @@
 //! Checks a protocol as a cluster [hosts](rumormill_core::cluster::hosting) it. Start with [`ClusterCheck`].
 
+pub(crate) mod calls;
 mod exhaustive;
+mod histories;
 mod report;
+pub(crate) mod start;
 #[cfg(feature = "stress")]
 mod stress;
 
@@ -10,16 +13,17 @@ use std::sync::Arc;
 #[cfg(feature = "stress")]
 use std::time::Duration;
 
-use rumormill_core::{Peer, Protocol};
+use rumormill_core::unstable::hosting::Codec;
+use rumormill_core::{Durable, Peer, Protocol};
 
 pub use report::{CheckError, Counterexample, Summary};
 
 use crate::explore::{Limits, PropertyKind};
+use crate::property::title;
 use crate::world::hosted::Hosting;
 use crate::{ClusterProperty, ClusterState};
-
-/// Derives a node's state after a restart from its state when it stopped.
-pub(crate) type Recover<X> = Arc<dyn Fn(&X) -> X + Send + Sync>;
+use calls::{Calls, LINEARIZABLE};
+use start::Start;
 
 /// A protocol with its requests, its properties and the faults that it must survive.
 ///
@@ -60,12 +64,13 @@ pub(crate) type Recover<X> = Arc<dyn Fn(&X) -> X + Send + Sync>;
 #[derive(Clone)]
 #[must_use = "call `explore` or `stress`"]
 pub struct ClusterCheck<P: Peer, X: Protocol<P>> {
-    protocol: X,
+    start: Start<X>,
     requests: Vec<(u8, X::Request)>,
     properties: Vec<ClusterProperty<P, X>>,
-    recover: Option<Recover<X>>,
+    calls: Calls<P, X>,
     hosting: Hosting,
     limits: Limits,
+    cross_check: bool,
     #[cfg(feature = "stress")]
     settle_within: Duration,
     #[cfg(feature = "stress")]
@@ -76,11 +81,16 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     /// A check of three nodes that each start with a copy of the protocol. It has a cold start, false suspicions,
     /// unlimited loss, one duplicate, one restart, and two messages in flight.
     pub fn new(protocol: X) -> Self {
+        Self::from_fn(move |_| protocol.clone())
+    }
+
+    /// Like [`new`](Self::new), for nodes with settings of their own: the function gets a node's number, from 0.
+    pub fn from_fn(initial: impl Fn(u8) -> X + Send + Sync + 'static) -> Self {
         Self {
-            protocol,
+            start: Start::new(initial),
             requests: Vec::new(),
             properties: Vec::new(),
-            recover: None,
+            calls: Calls::default(),
             hosting: Hosting {
                 nodes: 3,
                 in_flight: 2,
@@ -91,9 +101,12 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
                 restarts: 1,
                 new_addresses: false,
                 requests_in_order: false,
+                recovers: false,
+                calls: 0,
                 lazy_views: false,
             },
             limits: Limits::default(),
+            cross_check: false,
             #[cfg(feature = "stress")]
             settle_within: crate::stress::hosted::MINUTE,
             #[cfg(feature = "stress")]
@@ -174,11 +187,18 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
         self
     }
 
-    /// A node restarts with the state that this derives from its last one, instead of the initial state.
-    ///
-    /// That assumes storage which is written before the messages of a step leave. A hosting node provides none.
-    pub fn recover(mut self, recover: impl Fn(&X) -> X + Send + Sync + 'static) -> Self {
-        self.recover = Some(Arc::new(recover));
+    /// Gives each node a disk, as a [`Durable`] protocol needs. A crash loses the steps that are not yet committed.
+    pub fn durable(mut self) -> Self
+    where
+        X: Durable<P>,
+    {
+        self.start.codec = Some(Codec::of::<P>());
+        self
+    }
+
+    /// Whether each restart finds an empty disk; `false` by default. That shows which properties rest on the storage.
+    pub fn disk_loss(mut self, always: bool) -> Self {
+        self.start.disk_loss = always;
         self
     }
 
@@ -220,6 +240,12 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
         self
     }
 
+    /// For `explore`: whether [stateright](crate::stateright) repeats a check that passes; `false` by default.
+    pub fn cross_check(mut self, repeat: bool) -> Self {
+        self.cross_check = repeat;
+        self
+    }
+
     fn validate(&self, most_nodes: u8) -> Result<(), CheckError> {
         let Hosting { nodes, restarts, new_addresses, .. } = self.hosting;
         within("`nodes`", nodes, 2..=most_nodes)?;
@@ -228,7 +254,11 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
         }
         if new_addresses && restarts == 0 {
             return Err(CheckError::NoRestarts);
-        } else if self.properties.is_empty() {
+        } else if X::IS_DURABLE && self.start.codec.is_none() {
+            return Err(CheckError::NoStorage);
+        } else if self.calls.specification.is_some() && self.calls.operations.is_empty() {
+            return Err(CheckError::NoCalls);
+        } else if self.calls.specification.is_none() && self.properties.is_empty() {
             return Err(CheckError::NoProperties);
         }
         let is_supported =
@@ -252,10 +282,18 @@ impl<P: Peer, X: Protocol<P>> ClusterCheck<P, X> {
     }
 
     fn summary(&self, covered: report::Covered) -> Summary {
+        let linearizable = self
+            .calls
+            .specification
+            .iter()
+            .map(|_| title(LINEARIZABLE, PropertyKind::Always, false));
         Summary {
-            properties: self.properties.iter().map(ClusterProperty::title).collect(),
-            requests: self.requests.len(),
-            recovers: self.recover.is_some(),
+            properties: linearizable
+                .chain(self.properties.iter().map(ClusterProperty::title))
+                .collect(),
+            requests: self.requests.len() - self.calls.operations.len(),
+            calls: self.calls.operations.len(),
+            recovers: self.start.recovers(),
             hosting: self.hosting,
             covered,
         }

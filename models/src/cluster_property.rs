@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rumormill_core::{Peer, Protocol};
+use rumormill_core::{Callable, Peer, Protocol};
 
 use crate::ModelPeer;
 use crate::property::{Property, PropertyKind, title};
@@ -81,7 +81,12 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> From<ClusterProperty<ModelPeer, 
     fn from(property: ClusterProperty<ModelPeer, X>) -> Self {
         property.into_property::<X, A>(|at| {
             let nodes = at.alive().map(|local| (local.node.me(), &local.node.protocol)).collect();
-            ClusterState { nodes, requests: at.requests().collect() }
+            ClusterState {
+                nodes,
+                requests: at.requests().collect(),
+                answers: Vec::new(),
+                waiting_calls: 0,
+            }
         })
     }
 }
@@ -90,6 +95,8 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> From<ClusterProperty<ModelPeer, 
 pub struct ClusterState<'a, P: Peer, X: Protocol<P>> {
     pub(crate) nodes: Vec<(P, &'a X)>,
     pub(crate) requests: Vec<&'a X::Request>,
+    pub(crate) answers: Vec<&'a X::Notice>,
+    pub(crate) waiting_calls: usize,
 }
 
 impl<'a, P: Peer, X: Protocol<P>> ClusterState<'a, P, X> {
@@ -110,9 +117,22 @@ impl<'a, P: Peer, X: Protocol<P>> ClusterState<'a, P, X> {
     }
 
     /// Those of the listed requests that have been made, also to nodes that have since stopped, in
-    /// no particular order.
+    /// no particular order. Calls are not among them.
     pub fn requests(&self) -> impl Iterator<Item = &'a X::Request> + Clone {
         self.requests.iter().copied()
+    }
+}
+
+impl<P: Peer, X: Callable<P>> ClusterState<'_, P, X> {
+    /// The answers that [calls](crate::ClusterCheck::call) have got, in no particular order.
+    pub fn answers(&self) -> impl Iterator<Item = X::Answer> + Clone {
+        self.answers.iter().filter_map(|notice| Some(X::answer(notice)?.1))
+    }
+
+    /// The number of calls that running nodes have accepted, and not yet answered.
+    #[must_use]
+    pub fn waiting_calls(&self) -> usize {
+        self.waiting_calls
     }
 }
 

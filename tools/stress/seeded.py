@@ -180,6 +180,21 @@ HOST_BUGS = {
     "a-request-does-not-wait": Bug(
         "cluster/services/hosting/runner.rs", "it.instance.has_room(request)", "true"
     ),
+    "output-precedes-its-commit": Bug(
+        "cluster/services/hosting/runner/storing.rs",
+        "self.mailbox.quota.charge_bytes(cx.now, former.map_or(0, <[u8]>::len))",
+        "self.on_stored(cx)",
+    ),
+    "an-earlier-commit-releases-an-answer": Bug(
+        "cluster/services/hosting/runner/storing.rs",
+        "self.instance.release(notices, &mut self.calls)",
+        "self.instance.release(usize::MAX, &mut self.calls)",
+    ),
+    "an-earlier-commit-releases-a-message": Bug(
+        "cluster/services/hosting/barrier.rs",
+        "mem::take(&mut self.covered)",
+        "Covered { messages: usize::MAX, ..mem::take(&mut self.covered) }",
+    ),
 }
 
 # For the soak, since `stress` does not measure the heap: 200 bytes with each delivered message.

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use crate::explore::{ExploreError, Report};
+use crate::linearizability::HistoryError;
 use crate::random::count;
 #[cfg(feature = "stress")]
 use crate::stress::hosted::{self, Failure};
@@ -14,6 +15,7 @@ use crate::world::hosted::Hosting;
 pub struct Summary {
     pub(super) properties: Vec<String>,
     pub(super) requests: usize,
+    pub(super) calls: usize,
     pub(super) recovers: bool,
     pub(super) hosting: Hosting,
     pub(super) covered: Covered,
@@ -75,7 +77,14 @@ impl fmt::Display for Summary {
         let Hosting { nodes, in_flight, requests_in_order, .. } = self.hosting;
         let order = if requests_in_order { " in order" } else { "" };
         let storage = if self.recovers { " with stored state" } else { "" };
-        write!(f, "  {nodes} nodes{storage}, {}{order}, ", count(self.requests as u64, "request"))?;
+        let load = match (self.requests as u64, self.calls as u64) {
+            (requests, 0) => count(requests, "request"),
+            (0, calls) => count(calls, "call"),
+            (requests, calls) => {
+                format!("{} and {}", count(requests, "request"), count(calls, "call"))
+            }
+        };
+        write!(f, "  {nodes} nodes{storage}, {load}{order}, ")?;
         match &self.covered {
             Covered::States { states, has_messages } => {
                 write!(f, "{} in flight: {states} states", count(in_flight as u64, "message"))?;
@@ -132,6 +141,28 @@ pub enum CheckError {
     /// In no run does the protocol accept all requests.
     #[error("no run makes all requests, because `has_room` stays false; remove the one that waits")]
     NoRoom,
+    /// No run of the model answers all calls, or no run of the stress test answers any.
+    #[error("no run answers the calls; see `Callable::answer`, or allow more messages in flight")]
+    NoAnswers,
+    /// Nothing shows that the protocol has done anything in the stress test.
+    #[error(
+        "no request was made; add one, or a `sometimes` which shows that the protocol acts without"
+    )]
+    NoRequests,
+    /// Linearizability is asked for, but there are no calls.
+    #[error("`linearizable` needs calls; add them with `call`")]
+    NoCalls,
+    /// The protocol is durable, but its nodes have no disks.
+    #[error("a durable protocol needs storage; add `durable()` to its check")]
+    NoStorage,
+    /// A history of the model could not be judged.
+    #[error(transparent)]
+    History(HistoryError),
+    /// The [cross-check](super::ClusterCheck::cross_check) has failed.
+    #[error(
+        "stateright finds other states or verdicts: a predicate has hidden state, or a checker has a bug"
+    )]
+    Disagreement,
     /// A limit was reached, or a handler is not deterministic.
     #[error(transparent)]
     Explore(#[from] ExploreError),

@@ -8,6 +8,7 @@ use rumormill_core::{Protocol, SocketPeer};
 
 use super::report::Covered;
 use super::{CheckError, ClusterCheck, Summary};
+use crate::property::PropertyKind::Sometimes;
 use crate::stress::hosted::{self, Failure, NODES, StressCheck, Typed};
 
 impl<X: Protocol<SocketPeer, Message: Wire>> ClusterCheck<SocketPeer, X> {
@@ -27,7 +28,8 @@ impl<X: Protocol<SocketPeer, Message: Wire>> ClusterCheck<SocketPeer, X> {
     /// `seed..seed + 1` repeats a failure.
     ///
     /// # Errors
-    /// When a run fails, which is then shrunk; when several runs had no fault; when a setting is invalid.
+    /// When a run fails, which is then shrunk; when several runs had no fault, or no answer; when there is neither a
+    /// request nor a `sometimes`; when a setting is invalid.
     pub fn stress(&self, seeds: Range<u64>) -> Result<Summary, CheckError> {
         self.validate(*NODES.end())?;
         let mut check = StressCheck::new(self.hosting.nodes)
@@ -38,12 +40,18 @@ impl<X: Protocol<SocketPeer, Message: Wire>> ClusterCheck<SocketPeer, X> {
             .settle_within(self.settle_within)
             .observe_for(self.observe_for);
         (check.new_addresses, check.allows_contacts) = (self.hosting.new_addresses, false);
+        check.has_disks = self.start.codec.is_some();
         let runs = accept(check.judge(&Typed {
-            protocol: self.protocol.clone(),
+            start: self.start.clone(),
             requests: self.requests.clone(),
             properties: self.guarded_properties().collect(),
-            recover: self.recover.clone(),
+            calls: self.calls.clone(),
         }))?;
+        if self.requests.is_empty() && self.properties.iter().all(|it| it.kind != Sometimes) {
+            return Err(CheckError::NoRequests);
+        } else if runs.runs > 1 && runs.activity.answers == 0 && !self.calls.operations.is_empty() {
+            return Err(CheckError::NoAnswers);
+        }
         Ok(self.summary(Covered::Runs { runs: runs.into(), observed: self.observe_for }))
     }
 }

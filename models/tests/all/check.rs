@@ -1,5 +1,6 @@
 //! `ClusterCheck`: the hosted world, and the same checks on complete nodes.
 
+mod calls;
 mod convergence;
 mod election;
 mod host;

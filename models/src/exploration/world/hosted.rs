@@ -6,10 +6,13 @@
 //! - A request waits for `has_room`.
 //! - A crash drops the view, the timers and the incoming messages. The next life starts at any time, or never.
 //!   A crash within a step is that step, a crash, and losses.
+//! - A durable protocol recovers what it stored in its last step. Steps whose commit is lost have no output, so they
+//!   equal an earlier crash, except that their requests were made. So a crash can use up requests.
 //!
 //! Liveness is judged on [settled](Hosting::is_settled) states, and on choices that are no mistakes. So
 //! the detector is eventually right, while losses go on.
 
+mod calls;
 pub(crate) mod detector;
 mod host;
 mod moves;
@@ -17,6 +20,7 @@ mod variants;
 
 use rumormill_core::{Neighborhood, Node, Protocol};
 
+pub(crate) use calls::{Call, Caller, MAX_CALLS};
 pub(super) use detector::View;
 pub(crate) use host::{Host, Input, note_contact};
 pub(super) use variants::Variants;
@@ -43,39 +47,53 @@ pub(crate) struct Hosting {
     pub(crate) restarts: u8,
     pub(crate) new_addresses: bool,
     pub(crate) requests_in_order: bool,
+    /// Whether a node restarts with what it has stored.
+    pub(crate) recovers: bool,
+    /// A bit for each request that is a call.
+    pub(crate) calls: u32,
     /// Whether each step chooses its view, which is then no part of the state. The exploration ends with
     /// [`WorldError::OrderMatters`] if the protocol can tell how a view came about.
     pub(crate) lazy_views: bool,
 }
 
 impl Hosting {
+    /// `start` gives the state in which a node starts, from that in which it has crashed.
     pub(crate) fn world<X: Protocol<ModelPeer>>(
         self,
-        protocol: &X,
+        start: impl Fn(u8, Option<&X>) -> X + Send + 'static,
         requests: &[(u8, X::Request)],
-        recover: impl Fn(&X) -> X + Send + 'static,
-    ) -> Result<World<Host<X>, ()>, WorldError> {
+        caller: Caller<X>,
+    ) -> Result<World<Host<X>, Caller<X>>, WorldError> {
         let peers = || (0..self.nodes).map(ModelPeer);
-        let node = |me| {
+        let node = |me: ModelPeer| {
             let view = peers().filter(|it| *it != me && !self.cold_start).collect();
-            Node::new(Neighborhood::new(me, 0), Host::new(protocol.clone(), view, self.lazy_views))
+            let host = Host::new(me.0, start(me.0, None), view, self.lazy_views);
+            Node::new(Neighborhood::new(me, 0), host)
         };
-        let request =
-            |(node, it): &(u8, X::Request)| (ModelPeer(*node), Input::Request(it.clone()));
+        let request = |(index, (node, it))| {
+            let call = Call { index, after: 0, is_waiting: true, answer: None };
+            (
+                ModelPeer(node),
+                if self.is_call(index) { Input::Call(it, call) } else { Input::Request(it) },
+            )
+        };
         let scheduler = Scheduler::Asynchronous { in_flight: self.in_flight };
         let setting = Setting {
             latecomers: peers().filter(|_| self.cold_start).collect(),
-            requests: requests.iter().map(request).collect(),
+            requests: (0..).zip(requests.to_vec()).map(request).collect(),
             faults: Faults {
                 loss: if self.loss { Fault::Unlimited } else { Fault::Never },
                 duplication: Fault::AtMost(self.duplicates),
                 crash: Fault::AtMost(self.restarts),
             },
-            ..Setting::new(peers().map(node).collect(), (), scheduler)
+            ..Setting::new(peers().map(node).collect(), caller, scheduler)
         };
-        let recover =
-            move |it: &Host<X>| Host::new(recover(&it.protocol), Vec::new(), self.lazy_views);
+        let recover = move |it: &Host<X>| it.restarted(&start);
         World::builder(setting).hosted(self, Host::access(), Box::new(recover)).build()
+    }
+
+    fn is_call(&self, request: u8) -> bool {
+        self.calls >> request & 1 == 1
     }
 
     /// The indices of the requests that can be made now.

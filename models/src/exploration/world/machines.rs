@@ -123,6 +123,8 @@ pub(super) struct LocalSummary {
     pub(super) started: bool,
     /// The numbers of its armed timers, in the order of the timers themselves.
     pub(super) timers: Vec<Armed<u32>>,
+    /// A bit for each call that a hosted node has answered.
+    pub(super) answered: u32,
 }
 
 impl LocalSummary {

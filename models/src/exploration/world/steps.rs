@@ -42,6 +42,13 @@ pub(crate) enum Stimulus {
     View(View),
     /// The view of a hosted node changes.
     Change(Change<ModelPeer>),
+    /// The request with this index is a call, and begins after the answers to these.
+    Call {
+        index: u8,
+        after: u32,
+    },
+    /// A hosted node is about to crash before it has stored the request with this index.
+    Lost(u8),
 }
 
 /// One outcome, with its probability.

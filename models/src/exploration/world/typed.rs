@@ -32,11 +32,14 @@ use crate::{ModelPeer, Weight};
 /// Derives a node's state after a restart from its state at the crash.
 pub(super) type Recover<X> = Box<dyn Fn(&X) -> X + Send>;
 
-/// How a hosted world reads and changes the view that a machine keeps.
+/// How a hosted world reads and changes the view and the calls that a machine keeps.
 pub(super) struct HostAccess<X: Protocol<ModelPeer>> {
     pub(super) view: fn(&X) -> &[ModelPeer],
     pub(super) set_view: fn(Vec<ModelPeer>) -> X::Request,
     pub(super) change: fn(Change<ModelPeer>) -> X::Request,
+    pub(super) answered: fn(&X) -> u32,
+    pub(super) call: fn(X::Request, u32) -> X::Request,
+    pub(super) lost: fn(X::Request) -> X::Request,
 }
 
 /// The nodes of a world and its application, with the interners of all values.
@@ -152,6 +155,7 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
         local: &mut Local<X, A::State>,
         stimulus: Stimulus,
     ) -> Option<Event<ModelPeer, X>> {
+        let request = |index: u8| self.requests[usize::from(index)].clone();
         Some(match stimulus {
             Stimulus::Time => {
                 local.wait();
@@ -179,7 +183,11 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
                 (local.alive, local.started) = (true, true);
                 Event::Start
             }
-            Stimulus::Request(which) => Event::Request(self.requests[usize::from(which)].clone()),
+            Stimulus::Request(index) => Event::Request(request(index)),
+            Stimulus::Call { index, after } => {
+                Event::Request((self.host.as_ref()?.call)(request(index), after))
+            }
+            Stimulus::Lost(index) => Event::Request((self.host.as_ref()?.lost)(request(index))),
             Stimulus::First(which) => {
                 Event::Request(self.first_requests[usize::from(which)].clone())
             }
@@ -218,7 +226,8 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> TypedMachines<X, A> {
             let numbered = |armed: &Armed<X::Timer>| armed.with(self.timers.number(armed.timer));
             let timers = mapped(timers, numbered);
             let (me, alive, started) = (node.me(), *alive, *started);
-            self.summaries.push(LocalSummary { me, alive, started, timers });
+            let answered = self.host.as_ref().map_or(0, |host| (host.answered)(&node.protocol));
+            self.summaries.push(LocalSummary { me, alive, started, timers, answered });
         }
         number
     }
@@ -350,7 +359,12 @@ impl<X: Protocol<ModelPeer>, A: Application<X>> Machines for TypedMachines<X, A>
     }
 
     fn words(&mut self, happened: &InternedStep) -> Result<RenderedStep, WorldError> {
-        Ok(RenderedStep::of(&self.scene(happened)?).knowing(happened))
+        let mut step = RenderedStep::of(&self.scene(happened)?).knowing(happened);
+        if let (RenderedStep::Acted(acted), Some(_)) = (&mut step, &self.host) {
+            // In the others, the host notes the answers.
+            acted.steps.truncate(1);
+        }
+        Ok(step)
     }
 
     fn trace(

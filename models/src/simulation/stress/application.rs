@@ -152,8 +152,11 @@ impl World<'_> {
                 Event::Warning(Warning::Protocol { problem: Problem::Contact(_), .. })
                     if self.monitor.as_ref().is_some_and(|it| it.allows_contacts()) => {}
                 Event::Warning(Warning::Protocol { problem, .. }) => {
-                    // A fault can cause these two.
-                    let is_excused = matches!(problem, Problem::OverQuota | Problem::Unflushed);
+                    // A fault can cause these.
+                    let is_excused = matches!(
+                        problem,
+                        Problem::OverQuota | Problem::Unflushed | Problem::StoreFailed(_)
+                    );
                     let name = &self.processes[pid].name;
                     ensure!(is_excused, Hosted, "the protocol of {name} {problem}");
                 }

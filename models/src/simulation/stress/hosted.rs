@@ -15,8 +15,10 @@
 //! a message that is too long or does not decode; and if the node violates an [`Invariant`](super::Invariant) of
 //! its own.
 
+mod callers;
 #[cfg(test)]
 mod conformance;
+mod disks;
 mod monitor;
 mod report;
 mod subject;
@@ -36,7 +38,10 @@ use super::scenario::Action;
 use super::world::World;
 use super::{Run, Scenario};
 use crate::ClusterProperty;
+use crate::check::calls::Calls;
+use crate::check::start::Start;
 use crate::property::PropertyKind;
+use report::Activity;
 use subject::{Claim, Subject};
 
 pub(crate) const NODES: RangeInclusive<u8> = 2..=100;
@@ -51,6 +56,7 @@ pub struct StressCheck {
     seeds: Range<u64>,
     pub(super) restarts: bool,
     pub(crate) new_addresses: bool,
+    pub(crate) has_disks: bool,
     pub(super) requests_in_order: bool,
     /// Whether a message to a contact is only dropped, and no failure.
     pub(crate) allows_contacts: bool,
@@ -63,6 +69,9 @@ struct Finished {
     run: Run,
     /// The index of the property that has ended it.
     violated: Option<usize>,
+    /// Whether it has ended because its history could not be judged.
+    is_undecided: bool,
+    activity: Activity,
     /// For each property, whether it has held.
     held: Vec<bool>,
     states: Vec<String>,
@@ -79,6 +88,7 @@ impl StressCheck {
             seeds: 0..100,
             restarts: true,
             new_addresses: true,
+            has_disks: false,
             requests_in_order: false,
             allows_contacts: true,
             settle_within: MINUTE,
@@ -132,7 +142,8 @@ impl StressCheck {
         properties: impl IntoIterator<Item = ClusterProperty<SocketPeer, X>>,
     ) -> Result<Summary, Failure> {
         let (requests, properties) = (Vec::from_iter(requests), Vec::from_iter(properties));
-        self.judge(&Typed { protocol, requests, properties, recover: None })
+        let start = Start::new(move |_| protocol.clone());
+        self.judge(&Typed { start, requests, properties, calls: Calls::default() })
     }
 
     pub(crate) fn judge(&self, subject: &dyn Subject) -> Result<Summary, Failure> {
@@ -144,11 +155,14 @@ impl StressCheck {
         for seed in self.seeds.clone() {
             let scenario = Scenario::draw_hosted(seed, self, &requests);
             let finished = self.play(subject, &scenario);
-            if finished.run.violation.is_some() {
+            if finished.is_undecided {
+                return Err(Failure::Undecided { seed });
+            } else if finished.run.violation.is_some() {
                 return Err(Failure::Violated(self.shrink(subject, &scenario, &finished)?.into()));
             }
             unseen.retain(|(index, _)| !finished.held[*index]);
             summary.runs += 1;
+            summary.activity += finished.activity;
             summary.coverage += &finished.run.coverage;
         }
         unseen.first().map_or(Ok(summary), |(_, property)| Err(Failure::NeverHeld(property.name)))

@@ -255,8 +255,8 @@ impl World<'_> {
         if let Some(snapshot) = self.mount(node)? {
             builder = builder.storage(snapshot);
         }
-        if let Some(monitor) = &self.monitor {
-            builder = monitor.host(builder, previous.map(|it| &self.processes[it].endpoint));
+        if let Some(monitor) = &mut self.monitor {
+            builder = monitor.host(builder, node);
         }
         let pid = self.spawn(name, node, builder, own);
         if self.scenario.is_mapped(node, count) {

@@ -323,7 +323,9 @@ impl<'a> World<'a> {
         self.use_topics(pid)?;
         self.use_queries(pid)?;
         if let Some(monitor) = &mut self.monitor {
-            monitor.on_turn(self.now, &mut self.processes, pid)?;
+            let disk_fails = self.now < self.nodes[self.processes[pid].node].disk.fails_until;
+            let commits_at = monitor.on_turn(self.now, &mut self.processes, pid, disk_fails)?;
+            self.wake(pid, commits_at);
         }
         self.handle_events(pid)?;
         self.use_searches(pid)?;

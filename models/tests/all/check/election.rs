@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rumormill_core::{Context, Never, Peer, Protocol, Ticks, wire_by_serde};
+use rumormill_core::{Context, Durable, Never, Peer, Protocol, Ticks, wire_by_serde};
 use rumormill_models::ClusterCheck;
 use rumormill_models::check::CheckError;
 use serde::{Deserialize, Serialize};
@@ -31,9 +31,17 @@ impl<P: Peer> Election<P> {
     fn new(size: Option<usize>) -> Self {
         Self { size, voted: None, votes: BTreeSet::new(), leads: false }
     }
+}
 
-    fn stored(&self) -> Self {
-        Self { voted: self.voted, ..Self::new(self.size) }
+impl<P: Peer> Durable<P> for Election<P> {
+    type Stored = Option<P>;
+
+    fn stored(&self) -> Option<P> {
+        self.voted
+    }
+
+    fn recover(&mut self, voted: Option<P>) {
+        self.voted = voted;
     }
 }
 
@@ -42,6 +50,8 @@ impl<P: Peer> Protocol<P> for Election<P> {
     type Timer = ();
     type Request = ();
     type Notice = Never;
+
+    const IS_DURABLE: bool = true;
 
     fn on_request(&mut self, context: &mut Context<'_, P, Self>, (): ()) {
         if *self.voted.get_or_insert(context.me()) == context.me() {
@@ -72,6 +82,8 @@ impl<P: Peer> Protocol<P> for Election<P> {
 
 fn election<P: Peer>(size: Option<usize>) -> ClusterCheck<P, Election<P>> {
     ClusterCheck::new(Election::new(size))
+        .durable()
+        .disk_loss(true)
         .requests([(0, ()), (1, ())])
         .always("one leader", |cluster| cluster.states().filter(|it| it.leads).count() < 2)
         .sometimes("a leader", |cluster| cluster.states().any(|it| it.leads))
@@ -83,7 +95,7 @@ fn a_vote_must_be_stored() -> Result<(), CheckError> {
     assert!(!refuted(election(Some(3)), &parts).contains("Host"));
     let summary = election(Some(3)).restarts(0).explore()?;
     has_parts(summary.to_string(), &["without: restarts, new addresses"]);
-    let summary = election(Some(3)).recover(Election::stored).explore()?;
+    let summary = election(Some(3)).disk_loss(false).cross_check(true).explore()?;
     let covered = [
         "✓ always: one leader\n✓ sometimes: a leader\n",
         "3 nodes with stored state, 2 requests, 2 messages in flight: ",
@@ -106,6 +118,8 @@ fn a_majority_of_the_view_needs_a_warm_start_and_a_perfect_detector() -> Result<
 fn a_quorum_of_addresses_counts_a_moved_node_twice() -> Result<(), CheckError> {
     let check = |votes| {
         ClusterCheck::new(Election::new(Some(9)))
+            .durable()
+            .disk_loss(true)
             .nodes(2)
             .restarts(2)
             .request(0, ())
@@ -125,7 +139,7 @@ fn complete_nodes_give_the_same_verdicts() -> Result<(), CheckError> {
         assert_eq!(error.property(), Some("one leader"));
         has_parts(error.to_string(), &["shrunk to:\n3 nodes"]);
     }
-    let summary = check(Some(3)).recover(Election::stored).stress(0..20)?;
+    let summary = check(Some(3)).disk_loss(false).stress(0..20)?;
     has_parts(summary.to_string(), &["20 runs", " 0  restarts at a new address"]);
     Ok(())
 }

@@ -217,11 +217,4 @@ mod complete_nodes {
         let times = Vec::from_iter(text.lines().filter_map(|it| Some(it.split_once(" s  ")?.0)));
         assert!(times.len() == 3 && times[1] == times[2], "{text}");
     }
-
-    #[test]
-    fn a_restart_recovers_the_state_and_is_listed() {
-        let check =
-            never(&[], |_, it| it.is_busy).recover(|it| Probe { is_busy: true, ..it.clone() });
-        failure(check, &[" starts\n", "': Probe"]);
-    }
 }

@@ -31,6 +31,15 @@ impl<X> Codec<X> {
         assert_durable::<P, X>();
         Self { update: update::<P, X>, recover: recover::<P, X> }
     }
+
+    /// Stores one state, and recovers from its record in another.
+    ///
+    /// # Errors
+    /// With the reason for which a host would fail to.
+    pub fn transfer(&self, from: &X, to: &mut X) -> Result<(), String> {
+        let record = (self.update)(from, None)?.unwrap_or_default();
+        (self.recover)(to, &record).map_err(|why| format!("it {why}"))
+    }
 }
 
 impl<X> Clone for Codec<X> {

@@ -7,9 +7,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use rumormill_core::cluster::MAX_MEMBERS;
 use rumormill_core::cluster::hosting::Problem;
 use rumormill_core::unstable::hosting::run_hosted;
-use rumormill_core::{Change, Context, Effect, Neighborhood, Protocol};
+use rumormill_core::{CallId, Change, Context, Effect, Neighborhood, Protocol};
 use serde::{Deserialize, Serialize};
 
+use super::Call;
 use super::detector::apply;
 use crate::world::typed::HostAccess;
 use crate::{ModelPeer, panic_message};
@@ -28,8 +29,12 @@ const CONTACT: &str = "has called `to_contact`, but a node drops messages to con
 
 /// It prints as its protocol. The view of its `Node` stays empty, since that would follow the epochs of senders.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) struct Host<X> {
+#[serde(bound = "")]
+pub(crate) struct Host<X: Protocol<ModelPeer>> {
+    node: u8,
     pub(crate) protocol: X,
+    /// Ascending, with those of earlier lives.
+    pub(crate) calls: Vec<Call<X::Notice>>,
     /// How the protocol has broken the rules of hosting.
     pub(crate) offence: Option<String>,
     view: Vec<ModelPeer>,
@@ -38,8 +43,13 @@ pub(crate) struct Host<X> {
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub(crate) enum Input<R> {
-    Request(R),
+#[serde(bound = "")]
+pub(crate) enum Input<X: Protocol<ModelPeer>> {
+    Request(X::Request),
+    Call(X::Request, Call<X::Notice>),
+    Answer(CallId, X::Notice),
+    /// A request of which a crash leaves no trace.
+    Lost(Box<Self>),
     /// Replaces the view without a step of the protocol.
     View(Vec<ModelPeer>),
     Change(Change<ModelPeer>),
@@ -48,12 +58,38 @@ pub(crate) enum Input<R> {
 type Cx<'a, X> = Context<'a, ModelPeer, X>;
 
 impl<X: Protocol<ModelPeer>> Host<X> {
-    pub(super) fn new(protocol: X, view: Vec<ModelPeer>, is_lazy: bool) -> Self {
-        Self { protocol, offence: None, view, is_lazy }
+    pub(super) fn new(node: u8, protocol: X, view: Vec<ModelPeer>, is_lazy: bool) -> Self {
+        Self { node, protocol, calls: Vec::new(), offence: None, view, is_lazy }
+    }
+
+    /// Its next life, before the start.
+    pub(super) fn restarted(&self, start: &impl Fn(u8, Option<&X>) -> X) -> Self {
+        let mut next = Self { view: Vec::new(), ..self.clone() };
+        next.calls.iter_mut().for_each(|call| call.is_waiting = false);
+        match catch_unwind(AssertUnwindSafe(|| start(self.node, Some(&self.protocol)))) {
+            Ok(protocol) => next.protocol = protocol,
+            Err(cause) => {
+                let message = panic_message(&*cause).unwrap_or_default();
+                next.offence = Some(format!("has not recovered: {message}"));
+            }
+        }
+        next
     }
 
     pub(super) fn access() -> HostAccess<Self> {
-        HostAccess { view: |host| &host.view, set_view: Input::View, change: Input::Change }
+        HostAccess {
+            view: |host| &host.view,
+            set_view: Input::View,
+            change: Input::Change,
+            answered: |host| {
+                host.calls.iter().map(|it| u32::from(it.answer.is_some()) << it.index).sum()
+            },
+            call: |input, after| match input {
+                Input::Call(request, call) => Input::Call(request, Call { after, ..call }),
+                other => other,
+            },
+            lost: |input| Input::Lost(input.into()),
+        }
     }
 
     fn step(&mut self, context: &mut Cx<'_, Self>, handler: impl FnOnce(&mut X, &mut Cx<'_, X>)) {
@@ -89,7 +125,7 @@ impl<X: Protocol<ModelPeer>> Host<X> {
 impl<X: Protocol<ModelPeer>> Protocol<ModelPeer> for Host<X> {
     type Message = X::Message;
     type Timer = X::Timer;
-    type Request = Input<X::Request>;
+    type Request = Input<X>;
     type Notice = X::Notice;
 
     fn on_start(&mut self, context: &mut Cx<'_, Self>) {
@@ -106,7 +142,7 @@ impl<X: Protocol<ModelPeer>> Protocol<ModelPeer> for Host<X> {
 
     /// A panic lets the request through, and recurs in its step.
     fn has_room(&self, input: &Self::Request) -> bool {
-        let Input::Request(request) = input else { return true };
+        let (Input::Request(request) | Input::Call(request, _)) = input else { return true };
         catch_unwind(AssertUnwindSafe(|| self.protocol.has_room(request))).unwrap_or(true)
     }
 
@@ -117,6 +153,17 @@ impl<X: Protocol<ModelPeer>> Protocol<ModelPeer> for Host<X> {
                     it.on_request(context, request);
                 }
             }),
+            Input::Call(request, call) => {
+                self.calls.insert(self.calls.partition_point(|it| it.index < call.index), call);
+                self.on_request(context, Input::Request(request));
+            }
+            Input::Answer(CallId(id), notice) => {
+                let mut waiting = self.calls.iter_mut().filter(|it| it.is_waiting);
+                if let Some(call) = waiting.find(|it| u64::from(it.index) == id) {
+                    (call.is_waiting, call.answer) = (false, Some(notice));
+                }
+            }
+            Input::Lost(_) => {}
             Input::View(view) => self.view = view,
             Input::Change(change) => {
                 apply(&mut self.view, change);
@@ -126,16 +173,18 @@ impl<X: Protocol<ModelPeer>> Protocol<ModelPeer> for Host<X> {
     }
 }
 
-impl<X: fmt::Debug> fmt::Debug for Host<X> {
+impl<X: Protocol<ModelPeer>> fmt::Debug for Host<X> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.protocol.fmt(f)
     }
 }
 
-impl<R: fmt::Debug> fmt::Debug for Input<R> {
+impl<X: Protocol<ModelPeer>> fmt::Debug for Input<X> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Request(request) => request.fmt(f),
+            Self::Request(request) | Self::Call(request, _) => request.fmt(f),
+            Self::Answer(_, notice) => notice.fmt(f),
+            Self::Lost(request) => write!(f, "{request:?}, whose commit never ends"),
             Self::View(view) => view.fmt(f),
             Self::Change(change) => change.fmt(f),
         }

@@ -101,9 +101,14 @@ impl<'a> Moves<'a> {
             distinct(&state.flights).for_each(|flight| moves.lose(Kind::CrowdOut, flight));
             return Ok(moves);
         }
+        let after = state.locals.iter().map(|&local| steps.summary(local).answered).sum();
         for index in hosting.open_requests(rules, steps, state) {
             let node = rules.requests[usize::from(index)].place();
-            moves.step(steps, Kind::Request(index), node, Stimulus::Request(index))?;
+            let stimulus = match hosting.is_call(index) {
+                true => Stimulus::Call { index, after },
+                false => Stimulus::Request(index),
+            };
+            moves.step(steps, Kind::Request(index), node, stimulus)?;
         }
         for (node, me) in (0..).zip(truth.current.iter()) {
             if truth.running.contains(me) {
@@ -158,10 +163,28 @@ impl<'a> Moves<'a> {
                 after.flights.retain(|flight| flight.to != self.me(node));
                 after.locals[usize::from(node)] =
                     steps.outcomes(self.rules, self.local(node), restart)?[0].local;
-                self.fault(Kind::Crash { node }, after);
+                for issued in self.issued_before_crash(steps, node) {
+                    self.fault(Kind::Crash { node }, State { issued, ..after.clone() });
+                }
             }
         }
         Ok(())
+    }
+
+    /// Each set of requests that can have been made, if the node's last commit is lost. A lost call shows nowhere.
+    fn issued_before_crash(&self, steps: &Steps, node: u8) -> Vec<u32> {
+        let Self { hosting, rules, state, .. } = *self;
+        let mut sets = vec![state.issued];
+        for (index, to) in (0..).zip(&rules.requests) {
+            if hosting.recovers && to.place() == node && !hosting.is_call(index) {
+                for issued in sets.clone() {
+                    let open =
+                        hosting.open_requests(rules, steps, &State { issued, ..state.clone() });
+                    sets.extend(open.contains(&index).then_some(issued | 1 << index));
+                }
+            }
+        }
+        sets
     }
 
     fn deliveries(&mut self, steps: &mut Steps, flight: Flight) -> Result<(), WorldError> {
@@ -210,20 +233,31 @@ impl<'a> Moves<'a> {
         base.encode_after((node, outcome.local), None, sent, bytes);
     }
 
-    /// The step of a move, if that can lead to the goal.
+    /// The steps of a move, if that can lead to the goal.
     fn explain(
         &self,
         steps: &mut Steps,
         &Move { kind, ref result, .. }: &Move,
         goal: &[u8],
-    ) -> Result<Option<InternedStep>, WorldError> {
+    ) -> Result<Vec<InternedStep>, WorldError> {
         let Self { rules, state, .. } = *self;
         match *result {
+            Consequence::State(ref after) if after.encoded() != goal => Ok(Vec::new()),
             Consequence::State(ref after) => {
-                Ok(match rules.resolve(steps, state, kind, Partition::NONE) {
-                    ResolvedAction::Other(mut fault) if after.encoded() == goal => fault.pop(),
-                    _ => None,
-                })
+                let (mut happened, lost) = (Vec::new(), after.issued & !state.issued);
+                for (index, to) in (0_u8..).zip(&rules.requests).filter(|it| lost >> it.0 & 1 == 1)
+                {
+                    let (local, stimulus) = (self.local(to.place()), Stimulus::Lost(index));
+                    let outcomes = steps.outcomes(rules, local, stimulus)?;
+                    let acted = rules.acted(steps, (local, None), stimulus, &outcomes[0]);
+                    happened.push(InternedStep::Acted(acted));
+                }
+                if let ResolvedAction::Other(fault) =
+                    rules.resolve(steps, state, kind, Partition::NONE)
+                {
+                    happened.extend(fault);
+                }
+                Ok(happened)
             }
             Consequence::Step { node, stimulus, variant: Variant { view, ref outcomes } } => {
                 let base = rules.before_step(steps, state, kind)?;
@@ -236,7 +270,8 @@ impl<'a> Moves<'a> {
                     if let Stimulus::Message { from, .. } = stimulus { Some(from) } else { None };
                 let copied = matches!(kind, Kind::DeliverCopy(_));
                 let acted = |it| rules.acted(steps, (self.local(node), from), stimulus, it);
-                Ok(outcome.map(|it| InternedStep::Acted(Acted { view, copied, ..acted(it) })))
+                let step = outcome.map(|it| Acted { view, copied, ..acted(it) });
+                Ok(Vec::from_iter(step.map(InternedStep::Acted)))
             }
         }
     }

@@ -153,7 +153,11 @@ impl Steps {
             | Stimulus::Time
             | Stimulus::Crash
             | Stimulus::Recover => stimulus,
-            Stimulus::Restart(_) | Stimulus::View(_) | Stimulus::Change(_) => {
+            Stimulus::Restart(_)
+            | Stimulus::View(_)
+            | Stimulus::Change(_)
+            | Stimulus::Call { .. }
+            | Stimulus::Lost(_) => {
                 unreachable!("a hosted world has no symmetry reduction")
             }
         };

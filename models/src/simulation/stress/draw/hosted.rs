@@ -44,15 +44,18 @@ impl Scenario {
                 _ => false,
             });
         }
-        for step in &mut draw.scenario.steps {
-            if let Action::Start { moves } = &mut step.action {
-                *moves &= check.new_addresses;
-            }
-        }
         let faults = draw.scenario.steps.len();
         draw.requests(requests, span);
         if check.requests_in_order {
             put_in_order(&mut draw.scenario.steps[faults..]);
+        }
+        if check.has_disks {
+            draw.faults_of_disks(faults, restarts);
+        }
+        for step in &mut draw.scenario.steps {
+            if let Action::Start { moves } = &mut step.action {
+                *moves &= check.new_addresses;
+            }
         }
         draw.scenario.steps.sort_by_key(|step| step.at);
         draw.scenario
@@ -70,6 +73,30 @@ fn put_in_order(requests: &mut [Step]) {
 }
 
 impl Draw {
+    /// Soon after a request, when commits run, a disk fails, or one or all nodes crash. The requests are the steps
+    /// from `first` on.
+    fn faults_of_disks(&mut self, first: usize, restarts: bool) {
+        let (latency, last) = (self.magnitude(1..=300), self.scenario.steps.len() - 1);
+        self.scenario.disk = Some(Duration::from_millis(latency as u64));
+        for _ in 0..self.number(0..=4) {
+            let request = self.number(first.min(last)..=last);
+            let at = self.scenario.steps[request].at + self.uniform_time(2 * latency);
+            let victims = match self.number(0..=if restarts { 2 } else { 0 }) {
+                0 => {
+                    self.step(at, |it| Action::FailDisk(it.length()));
+                    continue;
+                }
+                1 => vec![self.node()],
+                _ => (0..self.scenario.nodes).collect(),
+            };
+            for node in victims {
+                let (back, moves) = (at + self.time(10..=3000), self.sometimes(3));
+                self.push(at, node, Action::Crash);
+                self.push(back, node, Action::Start { moves });
+            }
+        }
+    }
+
     /// Most come close to a fault or to another request, and some race with the one before.
     fn requests(&mut self, requests: &[(u8, String)], span: usize) {
         let (first, mut at) = (self.node(), Duration::ZERO);

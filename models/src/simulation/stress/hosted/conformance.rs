@@ -3,6 +3,7 @@
 
 mod judge;
 mod spy;
+mod storage;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use std::time::Duration;
 use rumormill_core::{Change, SocketPeer};
 
 use super::subject::Subject;
-use super::{StressCheck, Typed};
+use super::{Calls, Start, StressCheck, Typed};
 use crate::ClusterProperty;
 use crate::stress::Scenario;
 use crate::stress::scenario::{Action, Fate, Fault, Step};
@@ -28,8 +29,8 @@ fn subject() -> Typed<Spy> {
             listed == running && spy.heard.is_superset(&running)
         })
     });
-    let (protocol, requests) = (Spy::default(), vec![(0, ()); 4]);
-    Typed { protocol, requests, properties: vec![fairness], recover: None }
+    let (start, requests) = (Start::new(|_| Spy::default()), vec![(0, ()); 4]);
+    Typed { start, requests, properties: vec![fairness], calls: Calls::default() }
 }
 
 fn check() -> StressCheck {

@@ -3,14 +3,19 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use rumormill_core::cluster::{Endpoint, EndpointBuilder};
+use rumormill_core::cluster::EndpointBuilder;
 
+use super::callers::Callers;
+use super::disks::Disks;
+use super::report::Activity;
 use super::subject::{Claim, Seen, Subject};
 use super::timeline::timeline;
 use super::{Finished, MINUTE, StressCheck};
 use crate::cluster_property::state_lines;
+use crate::linearizability::HistoryError;
 use crate::property::PropertyKind;
 use crate::stress::process::{Pid, Process};
+use crate::stress::scenario::Action;
 use crate::stress::violation::Verdict;
 use crate::stress::world::World;
 use crate::stress::{Invariant, Run, Scenario};
@@ -22,7 +27,11 @@ pub(in crate::simulation::stress) struct Monitor<'a> {
     claims: Vec<Claim>,
     /// For each node, the requests that are due.
     waiting: Vec<VecDeque<usize>>,
+    /// Without the calls.
     made: Vec<usize>,
+    callers: Callers<'a>,
+    disks: Disks,
+    activity: Activity,
     /// When each request was made, or has caused a panic.
     made_at: BTreeMap<usize, Duration>,
     /// The nodes on which the protocol runs, as the predicates last saw them.
@@ -34,6 +43,7 @@ pub(in crate::simulation::stress) struct Monitor<'a> {
     /// For each property, whether its predicate was true at a time that counts; if it must last, ever since.
     held: Vec<bool>,
     violated: Option<usize>,
+    is_undecided: bool,
 }
 
 impl<'a> Monitor<'a> {
@@ -51,20 +61,35 @@ impl<'a> Monitor<'a> {
             claims,
             waiting: vec![VecDeque::new(); scenario.nodes],
             made: Vec::new(),
+            callers: Callers::new(subject),
+            disks: Disks::new(scenario),
+            activity: Activity::default(),
             made_at: BTreeMap::new(),
             running: BTreeMap::new(),
             waited: None,
             settled_since: None,
             violated: None,
+            is_undecided: false,
         }
     }
 
     pub(in crate::simulation::stress) fn host(
-        &self,
+        &mut self,
         builder: EndpointBuilder,
-        previous: Option<&Endpoint>,
+        node: usize,
     ) -> EndpointBuilder {
-        self.subject.host(builder, previous)
+        let disk = self.disks.mount(node, &mut self.activity);
+        self.subject.host(builder, self.number_of(node), disk)
+    }
+
+    /// The number by which the check knows a node. Any request shows how the seed has rotated them.
+    fn number_of(&self, node: usize) -> u8 {
+        let Scenario { steps, nodes, .. } = self.scenario;
+        let rotated = steps.iter().find_map(|step| {
+            let Action::Request { index, .. } = step.action else { return None };
+            Some((usize::from(self.subject.requests()[index].0) + nodes + node - step.node) % nodes)
+        });
+        rotated.unwrap_or(node) as u8
     }
 
     pub(in crate::simulation::stress) fn allows_contacts(&self) -> bool {
@@ -75,13 +100,32 @@ impl<'a> Monitor<'a> {
         self.waiting[node].push_back(request);
     }
 
-    /// Judges the state of a process after an input, and after each request that it accepts.
+    /// Serves a process after an input. Returns when its commit ends.
     pub(in crate::simulation::stress) fn on_turn(
         &mut self,
         now: Duration,
         processes: &mut [Process],
         pid: Pid,
-    ) -> Verdict {
+        disk_fails: bool,
+    ) -> Result<Duration, (Invariant, String)> {
+        // A commit makes room for requests, and requests cause commits.
+        self.disks.serve(now, &mut processes[pid], disk_fails, &mut self.activity);
+        self.make_requests(now, processes, pid)?;
+        self.disks.serve(now, &mut processes[pid], disk_fails, &mut self.activity);
+        match self.callers.collect(now, pid, &mut processes[pid].endpoint) {
+            Ok(false) => {}
+            Ok(true) => self.judge(processes)?,
+            Err(error) => {
+                self.is_undecided = error == HistoryError::Undecided;
+                self.violated = (!self.is_undecided).then(|| self.claims.len() - 1);
+                return Err((Invariant::Hosted, error.to_string()));
+            }
+        }
+        Ok(self.disks.deadline(processes[pid].node))
+    }
+
+    /// Judges the state of a process now, and after each request that it accepts.
+    fn make_requests(&mut self, now: Duration, processes: &mut [Process], pid: Pid) -> Verdict {
         let process = &mut processes[pid];
         if !process.is_running_member() || process.endpoint.are_protocols_starting() {
             return Ok(());
@@ -93,11 +137,15 @@ impl<'a> Monitor<'a> {
         }
         while let Some(&request) = self.waiting[node].front() {
             self.made_at.insert(request, now);
-            if self.subject.request(&mut processes[pid].endpoint, clock, request).is_err() {
-                self.made_at.remove(&request);
-                break;
+            match self.subject.request(&mut processes[pid].endpoint, clock, request) {
+                Ok(Some(call)) => self.callers.begin(pid, call, request),
+                Ok(None) => self.made.push(request),
+                Err(_) => {
+                    self.made_at.remove(&request);
+                    break;
+                }
             }
-            self.made.extend(self.waiting[node].pop_front());
+            self.waiting[node].pop_front();
             self.refresh(&processes[pid], pid);
             self.judge(processes)?;
         }
@@ -115,7 +163,9 @@ impl<'a> Monitor<'a> {
         let all_run = nodes.len() == self.waiting.len();
         let is_final =
             all_run && self.waited.is_some() && self.waiting.iter().all(VecDeque::is_empty);
-        for (index, holds) in self.subject.evaluate(&nodes, &self.made).into_iter().enumerate() {
+        let (answers, waiting) = (&self.callers.answers, self.callers.waiting(processes));
+        let values = self.subject.evaluate(&nodes, &self.made, answers, waiting);
+        for (index, holds) in values.into_iter().enumerate() {
             let Claim { kind, must_last, .. } = self.claims[index];
             if must_last && !holds && self.held[index] {
                 self.lapse(index)?;
@@ -151,8 +201,11 @@ impl<'a> Monitor<'a> {
             (name.clone(), processes.iter().fold(self.subject.show(endpoint), with_name))
         }));
         let end = run.violation.as_ref().map_or(Duration::MAX, |it| it.at);
-        let timeline = timeline(self.scenario, processes, &self.made_at, end);
-        Finished { run, violated: self.violated, held: self.held, states, timeline }
+        let timeline =
+            timeline(self.scenario, processes, &self.made_at, &self.callers.answers, end);
+        let activity = Activity { answers: self.callers.answers.len() as u64, ..self.activity };
+        let Self { violated, is_undecided, held, .. } = self;
+        Finished { run, violated, is_undecided, activity, held, states, timeline }
     }
 
     fn refresh(&mut self, process: &Process, pid: Pid) -> bool {

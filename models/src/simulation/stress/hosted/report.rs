@@ -1,9 +1,11 @@
 //! The results of a stress check.
 
 use std::fmt;
+use std::ops::AddAssign;
 
 use super::NODES;
 use super::subject::Claim;
+use crate::linearizability::HistoryError;
 use crate::property::title;
 use crate::random::count;
 use crate::stress::{Coverage, Scenario, Violation};
@@ -16,12 +18,39 @@ pub struct Summary {
     pub runs: u64,
     /// How often each fault occurred in them.
     pub coverage: Coverage,
+    pub(crate) activity: Activity,
+}
+
+/// The calls and the commits of the protocol.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(crate) struct Activity {
+    pub(crate) answers: u64,
+    pub(super) commits: u64,
+    pub(super) failed_commits: u64,
+    pub(super) lost_commits: u64,
+}
+
+impl AddAssign for Activity {
+    fn add_assign(&mut self, other: Self) {
+        self.answers += other.answers;
+        self.commits += other.commits;
+        self.failed_commits += other.failed_commits;
+        self.lost_commits += other.lost_commits;
+    }
 }
 
 impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", count(self.runs, "run"))?;
-        self.coverage.faults().try_for_each(|(fault, times)| write!(f, "\n{times:>10}  {fault}"))
+        let Activity { answers, commits, failed_commits, lost_commits } = self.activity;
+        let of_disks = [
+            ("commits", commits),
+            ("commits failed", failed_commits),
+            ("commits lost in a crash", lost_commits),
+        ];
+        let faults = self.coverage.faults().chain(of_disks.into_iter().filter(|_| commits > 0));
+        let mut counts = faults.chain((answers > 0).then_some(("calls answered", answers)));
+        counts.try_for_each(|(what, times)| write!(f, "\n{times:>10}  {what}"))
     }
 }
 
@@ -92,6 +121,12 @@ pub enum Failure {
     /// The property of this name bounds a probability.
     #[error("`{0}` bounds a probability, which no single run can refute; check it with `explore`")]
     Probability(&'static str),
+    /// The history of a run could not be judged.
+    #[error("with seed {seed}, {}", HistoryError::Undecided)]
+    Undecided {
+        /// The seed of the run.
+        seed: u64,
+    },
 }
 
 impl fmt::Debug for Failure {

@@ -3,15 +3,17 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::callers::{Answer, Answers};
 use crate::stress::Scenario;
 use crate::stress::process::Process;
 use crate::stress::scenario::{Action, Step};
 
-/// The scenario up to the end, with the times at which requests were made, and with the starts of the recovery.
+/// The scenario up to the end, with the times at which requests were made and answered, and with the starts of the recovery.
 pub(super) fn timeline(
     planned: &Scenario,
     processes: &[Process],
     made_at: &BTreeMap<usize, Duration>,
+    answers: &Answers,
     end: Duration,
 ) -> Scenario {
     let initial = (0..planned.nodes).filter(|node| !planned.late.contains(node)).count();
@@ -31,6 +33,9 @@ pub(super) fn timeline(
                 match made_at.get(index) {
                     Some(at) => step.at = *at,
                     None => *text += ", which waits",
+                }
+                if let Some(Answer { text: answer, at, .. }) = answers.get(index) {
+                    *text += &format!(", which returns {answer} at {:.3} s", at.as_secs_f64());
                 }
                 requests.push(step);
             }

@@ -1,0 +1,122 @@
+//! The calls of a check, and their specification.
+
+use std::any::Any;
+use std::collections::BTreeMap;
+use std::hash::Hash;
+use std::sync::Arc;
+
+use rumormill_core::{CallId, Callable, Peer, Protocol};
+
+use super::ClusterCheck;
+use crate::linearizability::{HistoryError, OpenCall, SequentialSpec, Tester};
+
+/// The name of the property.
+pub(crate) const LINEARIZABLE: &str = "the calls are linearizable";
+
+/// What a check knows of a [`Callable`] protocol, for code without that bound.
+#[derive(Clone)]
+pub(crate) struct Calls<P: Peer, X: Protocol<P>> {
+    /// By the index of their requests.
+    pub(crate) operations: BTreeMap<usize, Arc<dyn Operation<P, X>>>,
+    /// The call that a notice ends.
+    pub(crate) answered: fn(&X::Notice) -> Option<CallId>,
+    pub(crate) specification: Option<Arc<dyn Fn() -> Box<dyn Judge> + Send + Sync>>,
+}
+
+#[cfg_attr(not(feature = "stress"), expect(dead_code, reason = "a model only needs `value`"))]
+pub(crate) trait Operation<P: Peer, X: Protocol<P>>: Send + Sync {
+    fn value(&self) -> &dyn Any;
+    fn request(&self, call: CallId) -> X::Request;
+    fn show(&self) -> String;
+    fn show_answer(&self, notice: &X::Notice) -> String;
+}
+
+/// A [`Tester`] that takes operations and notices, and knows a call by the index of its request.
+pub(crate) trait Judge {
+    fn call(&mut self, index: usize, operation: &dyn Any);
+    fn answer(&mut self, index: usize, notice: &dyn Any) -> Result<(), HistoryError>;
+}
+
+impl<P: Peer, X: Callable<P>> ClusterCheck<P, X> {
+    /// Adds a call, which is made like a [request](Self::request). Its caller waits until the node stops.
+    pub fn call(mut self, node: u8, operation: X::Operation) -> Self {
+        let index = self.requests.len();
+        self.calls.answered = |notice| Some(X::answer(notice)?.0);
+        self.calls.operations.insert(index, Arc::new(Typed(operation.clone())));
+        self.request(node, X::request(CallId(index as u64), operation))
+    }
+
+    /// Adds several [calls](Self::call).
+    pub fn calls(self, calls: impl IntoIterator<Item = (u8, X::Operation)>) -> Self {
+        calls.into_iter().fold(self, |check, (node, operation)| check.call(node, operation))
+    }
+
+    /// Sets the invariant that the calls are [linearizable](crate::linearizability), from this initial state of a
+    /// specification. A call without an answer may take effect at any later time, or never.
+    pub fn linearizable<S>(mut self, initial: S) -> Self
+    where
+        S: SequentialSpec<Op = X::Operation, Ret = X::Answer>,
+        S: Clone + PartialEq + Hash + Send + Sync + 'static,
+    {
+        self.calls.specification = Some(Arc::new(move || {
+            Box::new(Judging {
+                tester: Tester::new(initial.clone()),
+                open: BTreeMap::new(),
+                answer: |notice| answer::<P, X>(notice.downcast_ref().expect(OWN_TYPES)),
+            })
+        }));
+        self
+    }
+}
+
+impl<P: Peer, X: Protocol<P>> Default for Calls<P, X> {
+    fn default() -> Self {
+        Self { operations: BTreeMap::new(), answered: |_| None, specification: None }
+    }
+}
+
+const OWN_TYPES: &str = "a check has one protocol";
+
+fn answer<P: Peer, X: Callable<P>>(notice: &X::Notice) -> X::Answer {
+    X::answer(notice).expect("the notice has ended a call").1
+}
+
+struct Typed<T>(T);
+
+impl<P: Peer, X: Callable<P>> Operation<P, X> for Typed<X::Operation> {
+    fn value(&self) -> &dyn Any {
+        &self.0
+    }
+
+    fn request(&self, call: CallId) -> X::Request {
+        X::request(call, self.0.clone())
+    }
+
+    fn show(&self) -> String {
+        format!("{:?}", self.0)
+    }
+
+    fn show_answer(&self, notice: &X::Notice) -> String {
+        format!("{:?}", answer::<P, X>(notice))
+    }
+}
+
+struct Judging<S: SequentialSpec> {
+    tester: Tester<S>,
+    open: BTreeMap<usize, OpenCall>,
+    answer: fn(&dyn Any) -> S::Ret,
+}
+
+impl<S: SequentialSpec<Op: Clone + PartialEq + 'static> + Clone + PartialEq + Hash> Judge
+    for Judging<S>
+{
+    fn call(&mut self, index: usize, operation: &dyn Any) {
+        let operation = operation.downcast_ref::<S::Op>().expect(OWN_TYPES);
+        self.open.insert(index, self.tester.call(operation.clone()));
+    }
+
+    fn answer(&mut self, index: usize, notice: &dyn Any) -> Result<(), HistoryError> {
+        let call = self.open.remove(&index).expect("a call has one answer");
+        self.tester.answer(call, (self.answer)(notice))
+    }
+}

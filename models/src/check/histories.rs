@@ -1,0 +1,46 @@
+//! Judges the histories of the hosted world, each of which many states share.
+
+use std::sync::{Mutex, PoisonError};
+
+use hashbrown::HashMap;
+use rumormill_core::Protocol;
+
+use super::calls::Calls;
+use crate::ModelPeer;
+use crate::linearizability::HistoryError;
+use crate::world::hosted::Call;
+
+type Verdict = Result<(), HistoryError>;
+type History<N> = Vec<Call<N>>;
+
+pub(super) struct Histories<X: Protocol<ModelPeer>> {
+    calls: Calls<ModelPeer, X>,
+    known: Mutex<HashMap<History<X::Notice>, Verdict>>,
+}
+
+impl<X: Protocol<ModelPeer>> Histories<X> {
+    pub(super) fn new(calls: &Calls<ModelPeer, X>) -> Self {
+        Self { calls: calls.clone(), known: Mutex::default() }
+    }
+
+    pub(super) fn verdict(&self, history: History<X::Notice>) -> Verdict {
+        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        *known.entry(history).or_insert_with_key(|history| self.judge(history.clone()))
+    }
+
+    fn judge(&self, mut history: History<X::Notice>) -> Verdict {
+        let Some(specification) = &self.calls.specification else { return Ok(()) };
+        let (mut judge, mut open) = (specification(), Vec::<(usize, X::Notice)>::new());
+        // The answered calls only become more.
+        history.sort_by_key(|call| call.after);
+        for Call { index, after, answer, .. } in history {
+            for (earlier, answer) in open.extract_if(.., |(it, _)| after >> *it & 1 == 1) {
+                judge.answer(earlier, &answer)?;
+            }
+            let index = usize::from(index);
+            judge.call(index, self.calls.operations[&index].value());
+            open.extend(answer.map(|it| (index, it)));
+        }
+        open.iter().try_for_each(|(index, answer)| judge.answer(*index, answer))
+    }
+}

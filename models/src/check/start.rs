@@ -1,0 +1,34 @@
+//! The state in which a node starts.
+
+use std::sync::Arc;
+
+use rumormill_core::unstable::hosting::Codec;
+
+#[derive(Clone)]
+pub(crate) struct Start<X> {
+    /// From the number of the node.
+    pub(crate) initial: Arc<dyn Fn(u8) -> X + Send + Sync>,
+    /// Present if the protocol is durable.
+    pub(crate) codec: Option<Codec<X>>,
+    pub(crate) disk_loss: bool,
+}
+
+impl<X> Start<X> {
+    pub(crate) fn new(initial: impl Fn(u8) -> X + Send + Sync + 'static) -> Self {
+        Self { initial: Arc::new(initial), codec: None, disk_loss: false }
+    }
+
+    pub(crate) fn recovers(&self) -> bool {
+        self.codec.is_some() && !self.disk_loss
+    }
+
+    /// The state of a model's node that has crashed in the state `last`. It passes through a host's record.
+    /// The model reports a panic as a failure to recover.
+    pub(super) fn state(&self, node: u8, last: Option<&X>) -> X {
+        let mut state = (self.initial)(node);
+        if let (Some(codec), Some(last), false) = (&self.codec, last, self.disk_loss) {
+            codec.transfer(last, &mut state).expect("its state cannot be stored");
+        }
+        state
+    }
+}
