@@ -11,6 +11,7 @@ mod counting;
 mod cyclon;
 mod driver;
 mod golden;
+mod handover;
 mod horizon;
 mod hostile_bytes;
 mod key_rotation;

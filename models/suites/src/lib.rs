@@ -22,6 +22,7 @@ mod case;
 mod cyclon;
 mod exact;
 mod gauges;
+mod handover;
 mod handshake;
 mod key_rotation;
 mod lifecycle;
@@ -125,6 +126,7 @@ pub fn catalogue() -> Vec<Suite> {
         topics::suites(),
         queries::suites(),
         gauges::suites(),
+        handover::suites(),
         negotiation::suites(),
         rendezvous::suites(),
         roll_call::suites(),

@@ -7,6 +7,7 @@ mod averaging;
 mod broadcast_stack;
 mod cyclon;
 mod gauges;
+mod handover;
 mod handshake;
 mod key_rotation;
 mod lifecycle;
@@ -74,6 +75,7 @@ const BY_PROTOCOL: &[&[Bug]] = &[
     lifecycle::BUGS,
     roll_call::BUGS,
     negotiation::BUGS,
+    handover::BUGS,
 ];
 
 const COUNT: usize = {

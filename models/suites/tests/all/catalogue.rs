@@ -157,8 +157,9 @@ fn every_protocol_has_a_seeded_bug() {
 
 /// The machines that the node runs beside its stack: where each defines its requests, and where its
 /// suites make them.
-const HOSTED: [(&str, &[&str]); 10] = [
+const HOSTED: [(&str, &[&str]); 11] = [
     ("gauges/settings.rs", &["gauges.rs"]),
+    ("handover/interface.rs", &["handover/host.rs"]),
     ("key_rotation/messages.rs", &["key_rotation.rs"]),
     ("lifecycle/history.rs", &["lifecycle/history.rs"]),
     ("lifecycle/interface.rs", &["lifecycle/host.rs", "lifecycle/list.rs"]),
