@@ -164,6 +164,20 @@ BUGS = {
     "samples-never-collide": Bug(
         "protocols/sample_and_collide.rs", "estimate.seen.contains(&peer)", "false"
     ),
+    "a-suspicion-moves-shards": Bug(
+        "cluster/services/placement/directory.rs",
+        "counts(member, *tag)",
+        "counts(member, *tag) && member.state() != MemberState::Suspected",
+    ),
+    "a-holder-denies-its-shard": Bug(
+        "protocols/handover.rs", "self.view.owner(*shard) == Some(asker)", "false"
+    ),
+    "a-silent-call-is-repeated": Bug(
+        "cluster/services/placement/calling.rs", "error.may_have_run()", "false"
+    ),
+    "a-second-state-is-dropped": Bug(
+        "protocols/handover.rs", "context.notify(Notice::Merge(shard, state))", "()"
+    ),
     "a-burst-is-a-black-hole": Bug(
         "protocols/path.rs", "sent.serial >= self.next_round", "true", search="--seed=19917"
     ),

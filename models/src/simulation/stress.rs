@@ -29,6 +29,8 @@ mod ledger;
 mod membership;
 mod network;
 mod overlay;
+mod owners;
+mod placement;
 mod process;
 mod queries;
 mod recovery;

@@ -177,7 +177,10 @@ impl World<'_> {
                     }
                 }
                 Event::RotationEnded(_, result) => self.judge_rotation(pid, result)?,
-                Event::Failed(_) => self.coverage.count(Counter::Failed),
+                Event::Failed(member) => {
+                    self.coverage.count(Counter::Failed);
+                    self.note_failure(member.id());
+                }
                 Event::Recovered(_) => self.coverage.count(Counter::Recovered),
                 Event::Warning(Warning::SlowConsumer) => self.coverage.count(Counter::Backpressure),
                 Event::Warning(Warning::Separation(_)) => self.coverage.count(Counter::Separation),

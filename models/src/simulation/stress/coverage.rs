@@ -111,6 +111,15 @@ counters! {
     Shuffled: "neighbours replaced in an overlay",
     SizeEstimated: "overlays whose estimates were judged",
     SizeSampled: "sizes estimated by random walks",
+    OwnersJudged: "lists whose owners were judged",
+    ShardsCreated: "shards started empty",
+    ShardsMoved: "shards started with a state",
+    HandoversJudged: "of these, before any failure",
+    ShardsMerged: "states of second holders merged",
+    ShardCalls: "calls run by shards",
+    ShardReplies: "replies of shards",
+    ShardCallsNotRun: "calls to shards that failed, and have not run",
+    ShardCallsUnknown: "calls to shards that failed, and may have run",
 }
 
 /// How often each fault and each rare branch occurred.

@@ -6,6 +6,7 @@ mod hosted;
 mod isolation;
 mod map;
 mod overlay;
+mod placement;
 mod searches;
 mod services;
 
@@ -61,6 +62,10 @@ impl Scenario {
             draw.degrade_one();
             return draw.scenario;
         }
+        if seed % 20 == 15 {
+            draw.scale();
+            return draw.scenario;
+        }
         let is_overlay = seed % 10 == 3;
         let most_nodes = draw.most_nodes(is_overlay);
         draw.settings(most_nodes);
@@ -98,6 +103,9 @@ impl Scenario {
         }
         if !is_overlay && (3..=8).contains(&draw.scenario.nodes) && draw.sometimes(6) {
             draw.permute_addresses();
+        }
+        if seed % 20 == 5 {
+            draw.use_placement();
         }
         draw.scenario.steps.sort_by_key(|step| step.at);
         draw.scenario

@@ -56,6 +56,7 @@ impl World<'_> {
         if config.overlay.is_some() {
             self.await_estimates()?;
         }
+        self.settle_placement(limit)?;
         self.converge(limit)
     }
 

@@ -40,6 +40,8 @@ pub struct Scenario {
     pub(super) trickles: bool,
     /// The nodes take turns among this many zones, of which the first has no name.
     pub(super) zones: usize,
+    /// Present if all nodes serve a placement.
+    pub(super) sharding: Option<Sharding>,
     /// In the order of their times. One that does not apply to the state of its node is skipped.
     pub(super) steps: Vec<Step>,
 }
@@ -118,11 +120,27 @@ pub(super) enum Action {
     },
     /// Estimates the size by random walks.
     SampleSize,
+    /// Calls the shards of so many keys.
+    CallShards(u8),
+    /// In the placement.
+    SetWeight(u8),
     /// One of the requests to a hosted protocol. It waits until the node accepts it.
     Request {
         index: usize,
         text: String,
     },
+}
+
+/// A placement, and its application.
+#[derive(Clone, Copy, PartialEq, Debug)]
+pub(super) struct Sharding {
+    pub(super) shards: u32,
+    /// Whether they wait for a failed member.
+    pub(super) waits: bool,
+    /// The further bytes in the state of the first shard.
+    pub(super) padding: usize,
+    /// The time that each job takes.
+    pub(super) delay: Duration,
 }
 
 /// A search for results of this length, which the applications have after the delay.
@@ -195,6 +213,7 @@ impl Scenario {
             mixes_topics: false,
             trickles: false,
             zones: 1,
+            sharding: None,
             steps: Vec::new(),
         }
     }
@@ -315,6 +334,9 @@ impl fmt::Display for Scenario {
         if let Some(overlay) = config.overlay {
             writeln!(f, "{overlay:?}")?;
         }
+        if let Some(sharding) = self.sharding {
+            writeln!(f, "{sharding:?}")?;
+        }
         let mapped = Vec::from_iter((0..self.nodes).filter(|node| self.is_mapped(*node, 0)));
         for (differs, setting) in [
             (!self.late.is_empty(), format!("not started: {}", names(&self.late))),
@@ -372,6 +394,8 @@ impl fmt::Display for Step {
             Action::Search(search) => write!(f, "{node} {search}"),
             Action::SampleSize => write!(f, "{node} samples the size"),
             Action::Request { text, .. } => write!(f, "{node} gets request {text}"),
+            Action::CallShards(keys) => write!(f, "{node} calls the shards of {keys} keys"),
+            Action::SetWeight(weight) => write!(f, "{node} sets its weight to {weight}"),
             Action::Crash => write!(f, "{node} crashes"),
             Action::Leave => write!(f, "{node} leaves"),
             Action::Start { moves: false } => write!(f, "{node} starts"),

@@ -83,6 +83,8 @@ impl World<'_> {
             (Action::Collect, Some(pid)) => self.collect(pid)?,
             (Action::Search(search), Some(pid)) => self.search(pid, *search)?,
             (Action::SampleSize, Some(pid)) => self.sample_size(pid),
+            (Action::CallShards(keys), Some(pid)) => self.call_shards(pid, *keys),
+            (Action::SetWeight(weight), Some(pid)) => self.set_weight(pid, *weight),
             (Action::Register, Some(pid)) => self.register(pid),
             (Action::SetClock(seconds), Some(pid)) => {
                 let time =
@@ -197,6 +199,7 @@ impl World<'_> {
             let member = self.pid(member.id())?;
             self.audiences.release(member);
             self.topics.forgotten.insert(member);
+            self.placement.give_up(member);
             self.audiences.unsettle(self.now, member);
             self.coverage.count(Counter::Forgotten);
         }
@@ -219,6 +222,7 @@ impl World<'_> {
             own.set_port(own.port() + u16::from(moves));
             self.nodes[node].address = own;
             self.audiences.release(previous);
+            self.placement.give_up(previous);
             match self.addresses.get(&own) {
                 None => self.coverage.count(Counter::Moved),
                 Some(&it) if self.processes[it].node == node => {
@@ -264,6 +268,7 @@ impl World<'_> {
         }
         if self.scenario.config.overlay.is_none() {
             self.offer_services(pid);
+            self.serve_shards(pid);
         }
         self.judge_restored(node, &self.processes[pid].endpoint)?;
         self.processes[pid].map.shown =

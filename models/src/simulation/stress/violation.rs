@@ -55,6 +55,14 @@ pub enum Invariant {
     Isolation,
     /// A completed key rotation leaves out no member that had to count.
     Rotation,
+    /// Equal lists give equal owners, and a change of one member moves only its shards.
+    Owners,
+    /// Until a member fails, or leaves without draining, a shard has at most one holder, and keeps its state.
+    Holders,
+    /// A call to a shard runs at most once, at a holder, and its result is true.
+    Calls,
+    /// After the faults, the owner of each shard is its only holder, and has all that no crash has lost.
+    Shards,
 }
 
 /// An invariant that does not hold.
@@ -111,6 +119,10 @@ impl fmt::Display for Invariant {
             Self::Hosted => "the hosted protocol works",
             Self::Isolation => "a degraded member does not hold up the healthy ones",
             Self::Rotation => "a key rotation locks no member out",
+            Self::Owners => "owners depend only on the list, and change as little as possible",
+            Self::Holders => "without a failure, a shard has one holder, and keeps its state",
+            Self::Calls => "a call to a shard runs at most once, and yields its true result",
+            Self::Shards => "after the faults, each shard is at its owner with all its states",
             Self::NoPanic => "the node does not panic",
         })
     }

@@ -20,6 +20,8 @@ use super::isolation::{Offered, WARM_UP};
 use super::knowledge::Knowledge;
 use super::ledger::Ledger;
 use super::network::Network;
+use super::owners::Tables;
+use super::placement::Placement;
 use super::process::{Pid, Process, State};
 use super::queries::Queries;
 use super::scenario::Action;
@@ -68,6 +70,8 @@ pub(super) struct World<'a> {
     pub(super) topics: Topics,
     pub(super) queries: Queries,
     pub(super) searches: Searches,
+    pub(super) placement: Placement,
+    pub(super) tables: Tables,
     pub(super) offered: Option<Offered>,
     /// Present if the nodes host a protocol.
     pub(super) monitor: Option<Monitor<'a>>,
@@ -138,6 +142,8 @@ impl<'a> World<'a> {
             topics: Topics::default(),
             queries: Queries::default(),
             searches: Searches::default(),
+            placement: Placement::default(),
+            tables: Tables::new(),
             offered: None,
             monitor: None,
             has_small_node: scenario.has_small_node,
@@ -266,6 +272,7 @@ impl<'a> World<'a> {
         let map = self.processes[pid].endpoint.map_status();
         self.coverage.add(Counter::Repaired, map.repairs);
         self.coverage.add(Counter::Unrepaired, map.incomplete_repairs);
+        self.placement.end(pid, false);
         self.confirming.retain(|(writer, _), _| *writer != pid);
         if !self.processes[pid].is_client() {
             self.interrupt_commit(self.processes[pid].node);
@@ -329,6 +336,7 @@ impl<'a> World<'a> {
         }
         self.handle_events(pid)?;
         self.use_searches(pid)?;
+        self.use_placement(pid)?;
         self.read(pid)?;
         self.transmit(pid);
 
@@ -352,7 +360,8 @@ impl<'a> World<'a> {
         } else {
             self.nodes[process.node].disk.deadline()
         };
-        self.wake(pid, process.clock.reaches(deadline).min(reads_at).min(commits_at));
+        let works_at = reads_at.min(self.placement.deadline(pid));
+        self.wake(pid, process.clock.reaches(deadline).min(works_at).min(commits_at));
         Ok(())
     }
 
@@ -413,6 +422,7 @@ impl<'a> World<'a> {
         members.iter().try_for_each(|pid| self.judge_map_limits(*pid))?;
         members.iter().try_for_each(|pid| self.judge_detection(*pid))?;
         members.iter().try_for_each(|pid| self.judge_events(*pid))?;
+        members.iter().try_for_each(|pid| self.judge_owners(*pid))?;
         // Only the seeds are sure to bring all members together.
         let has_seeds = (0..self.scenario.seeds).all(|seed| self.running(seed).is_some());
         if !has_seeds || members.iter().any(|pid| !self.processes[*pid].was_ready) {
