@@ -35,6 +35,8 @@ mod machines;
 mod members;
 mod numbers;
 mod output;
+#[cfg(unix)]
+mod owner;
 mod parse;
 #[cfg(unix)]
 mod payload;
@@ -119,6 +121,8 @@ pub(crate) enum Command {
     Query(ask::Arguments),
     #[cfg(unix)]
     Stats(stats::Arguments),
+    #[cfg(unix)]
+    Owner(owner::Arguments),
     #[cfg(unix)]
     Tag(tag::Arguments),
     #[cfg(unix)]
@@ -206,6 +210,8 @@ impl Command {
             Self::Query(arguments) => ask::run(&arguments),
             #[cfg(unix)]
             Self::Stats(arguments) => stats::run(&arguments),
+            #[cfg(unix)]
+            Self::Owner(arguments) => owner::run(arguments),
             #[cfg(unix)]
             Self::Tag(arguments) => tag::run(&arguments),
             #[cfg(unix)]

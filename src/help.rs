@@ -17,6 +17,7 @@ const GROUPS: [(&str, &[&str]); 4] = [
             "subscribe",
             "query",
             "stats",
+            "owner",
             "tag",
             "gauge",
             "search",

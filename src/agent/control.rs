@@ -260,7 +260,7 @@ enum Reply {
 
 fn kind(request: &Request) -> Kind {
     match request {
-        Request::Members(_) | Request::Status(_) => Kind::Immediate,
+        Request::Members(_) | Request::Status(_) | Request::Owners(_) => Kind::Immediate,
         Request::Events(_) | Request::Watch(_) | Request::Subscribe(_) => Kind::Stream,
         _ => Kind::Operation,
     }
@@ -301,6 +301,7 @@ async fn answer(service: &Service, request: Request) -> Result<Reply> {
         }
         Request::Publish(request) => Answer::Published(service.publish(request).await?),
         Request::Stats(request) => Answer::Stats(service.stats(request).await?.into()),
+        Request::Owners(request) => Answer::Owners(service.owners(request)?),
         Request::Tags(edit) => Answer::Tags(service.edit_tags(edit)?),
         Request::Gauges(edit) => Answer::Gauges(service.edit_gauges(edit)?),
         Request::Subscribe(request) => {

@@ -24,6 +24,7 @@
 //! {"stats":{"name":"a"}}      {"stats":{"total":{…},…}}
 //! {"tags":{"set":{"a":"b"}}}  {"tags":{"a":"b"}}
 //! {"gauges":{"delete":["a"]}}   {"gauges":{}}
+//! {"owners":{"key":"a"}}      {"owners":{"placement":"b","shard":17,"owners":[…]}}
 //! anything else               {"error":"…"}
 //! ```
 //!
@@ -35,6 +36,7 @@ pub mod events;
 pub mod gauges;
 pub mod keys;
 pub mod map;
+pub mod placement;
 pub mod queries;
 pub mod request;
 pub mod selection;
@@ -50,6 +52,7 @@ use confirmation::Proof;
 use gauges::Stats;
 use keys::{Keys, Rotation};
 use map::{Lookup, Written};
+use placement::Owners;
 use status::Member;
 use topics::Published;
 
@@ -70,6 +73,7 @@ pub enum Answer<S> {
     Stats(Box<Stats>),
     Tags(BTreeMap<String, String>),
     Gauges(BTreeMap<String, f64>),
+    Owners(Owners),
     Error(String),
 }
 

@@ -6,6 +6,7 @@ pub(super) mod events;
 pub(super) mod export;
 pub(super) mod map;
 mod monitoring;
+pub(super) mod placement;
 pub(super) mod queries;
 mod responding;
 pub(super) mod slots;
@@ -27,6 +28,7 @@ use tokio::task::yield_now;
 use super::prediction::Prediction;
 use super::protocol::Sent;
 use super::protocol::confirmation::{Confirmation, Proof};
+use super::protocol::placement::Placement;
 use super::protocol::status::{Member, Message, Obstacle, Protocol, Services, Status, Totals, now};
 use super::protocol::text::beginning;
 use crate::cluster::{self, Cluster, Encryption, ForwardSecrecy, Metrics, NotReady, RecentMessage};
@@ -186,6 +188,11 @@ impl Service {
                 queries_received: metrics.queries_received,
                 handler_failures: HANDLER_FAILURES.load(Relaxed),
             },
+            placements: cluster
+                .placements()
+                .into_iter()
+                .map(|it| (it.name.clone(), Placement::new(it)))
+                .collect(),
             protocols: cluster
                 .protocols()
                 .into_iter()

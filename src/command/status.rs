@@ -1,10 +1,13 @@
 //! `rumormill status`: the health of a running node.
 
+mod placement;
+
 use std::collections::BTreeMap;
 
 use anyhow::Result;
 use clap::Args;
 use rumormill::agent::protocol::Answer;
+use rumormill::agent::protocol::placement::Placement;
 use rumormill::agent::protocol::request::{Nothing, Request};
 use rumormill::agent::protocol::status::{
     Member, Obstacle, Protocol, Services, State, Totals, now,
@@ -57,6 +60,8 @@ struct Shown {
     gauges: BTreeMap<String, f64>,
     #[serde(default)]
     services: Services,
+    #[serde(default)]
+    placements: BTreeMap<String, Placement>,
     #[serde(default)]
     protocols: BTreeMap<String, Protocol>,
 }
@@ -129,6 +134,9 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
             output.say(format_args!("map: {}", map(status)));
         }
         services(&shown.services, &shown.gauges).into_iter().for_each(|line| output.say(line));
+        for (name, it) in &shown.placements {
+            placement::lines(name, it).iter().for_each(|line| output.say(printable(line)));
+        }
         for (name, it) in &shown.protocols {
             let name = printable(name);
             output.say(format_args!("protocol {name}, version {}: {}", it.version, protocol(it)));

@@ -7,6 +7,7 @@ mod endless;
 mod http;
 mod kubernetes;
 mod map;
+mod placement;
 mod proofs;
 mod rotation;
 mod services;

@@ -73,6 +73,8 @@ def status(members: list[Status], messages: list[Status], **more: Any) -> Status
         "services": {"subscriptions": 2, "published": 1_204, "topic_messages": 98_765,
                      "topic_messages_missed": 0, "queries_sent": 3, "queries_received": 41,
                      "handler_failures": 0},
+        "placements": {},
+        "protocols": {},
         "refused": {},
         "counters": {
             "incoming": {"datagrams": 123_456, "refused": refused},
@@ -106,6 +108,11 @@ def troubled() -> Status:
         message(3, 6, 6, "one without a confirmation", prediction=6, members=27),
     ]
     made = status(members, spread, refused={"no ping awaits this answer": 12})
+    shares = {f"web-{it}": {"weight": min(it, 1), "shards": 256 * min(it, 1)} for it in range(17)}
+    serving = {"held": 31, "missing": 0, "misplaced": 31, "sending": 16, "created": 0, "merged": 0}
+    serving |= {"sent": 194, "sent_bytes": 97 << 20, "received": 241, "received_bytes": 88 << 20}
+    carts = {"shards": 4096, "shares": shares, "refused": [members[5]]}
+    made["placements"] = {"carts": {**carts, "serving": {**serving, "oversized": [7]}}}
     made["totals"] |= {"missed": 3, "unconfirmed": 1}
     made["counters"]["incoming"]["refused"]["label"] = 1_204
     return made

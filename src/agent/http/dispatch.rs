@@ -79,6 +79,7 @@ fn unknown(path: &str) -> String {
         "/query" => "POST /query/NAME",
         "/respond" => "GET /respond/NAME",
         "/reply" => "POST /reply/ID",
+        "/owners" => "GET /owners/KEY",
         "/stats" => "GET /stats/NAME",
         _ => return "there is no such page".into(),
     };
@@ -117,6 +118,7 @@ async fn dispatch(
         Route::Status => Ok(json(&service.status())),
         Route::Updates => Ok(stream(EVENTS, Updates::new(service.clone()), service.clone())),
         Route::Members => exchange()?.members(),
+        Route::Owners => exchange()?.owners(name),
         Route::Messages => exchange()?.broadcast(body).await,
         Route::Events => exchange()?.events(),
         Route::Key if head.method == Method::PUT => exchange()?.put(name, body).await,

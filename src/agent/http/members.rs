@@ -1,11 +1,16 @@
-//! The member list over HTTP.
+//! The member list and the owners of keys over HTTP.
 
 use std::net::SocketAddr;
+
+use hyper::StatusCode;
 
 use super::exchange::{Exchange, Failure};
 use super::query::BadUrl;
 use super::response::{Response, json};
+use crate::agent::protocol::placement::Locate;
 use crate::agent::protocol::status::State;
+use crate::agent::service::placement::NoOwner;
+use crate::cluster::placement::PlacementError;
 
 impl Exchange {
     /// Those with all of the given tags and one of the given states, in the order of their addresses.
@@ -24,5 +29,18 @@ impl Exchange {
         });
         members.sort_by_cached_key(|it| it.peer.split('#').next()?.parse::<SocketAddr>().ok());
         Ok(json(&members))
+    }
+
+    pub(super) fn owners(mut self, key: String) -> Result<Response, Failure> {
+        let (placement, count) = (self.query.take("placement")?, self.query.take("count")?);
+        self.query.finish()?;
+        match self.service.owners(Locate { key, placement, count }) {
+            Ok(owners) => Ok(json(&owners)),
+            Err(NoOwner::Refused(PlacementError::Service(error))) => Err(error.into()),
+            Err(error @ NoOwner::NoMember(..)) => {
+                Err(Failure(StatusCode::NOT_FOUND, error.to_string()))
+            }
+            Err(error) => Err(Failure::invalid(error)),
+        }
     }
 }

@@ -5,6 +5,7 @@ use std::fmt::Write;
 
 use serde_json::{Value, json};
 
+use crate::agent::protocol::placement::{Placement, Serving};
 use crate::agent::protocol::status::{Protocol, Services, State, Status};
 use crate::agent::protocol::text::escape;
 use crate::cluster::map::MapStatus;
@@ -126,6 +127,7 @@ pub(super) fn of(status: &Status) -> String {
     text.by_reason("refused_messages", "Messages that the protocols refused.", refused);
     map(&mut text, &status.map);
     services(&mut text, &status.services);
+    placements(&mut text, status);
     protocols(&mut text, &status.protocols);
     text.head("rumormill_gauge", "gauge", "The gauges of this node, by name.");
     for (name, value) in &status.gauges {
@@ -148,13 +150,40 @@ fn services(text: &mut Text, counts: &Services) {
     }
 }
 
+fn placements(text: &mut Text, status: &Status) {
+    let me = status.members.iter().find(|it| it.peer == status.peer);
+    let own = |it: &Placement| Some(it.shares.get(&me?.name)?.shards);
+    let mut family = |what, help, value: &dyn Fn(&Placement) -> u64| {
+        text.by_name("placement", what, help, &status.placements, |it| Some(value(it)));
+    };
+    family("shards", "Shards of a placement.", &|it| it.shards.into());
+    family("members", "Members that take part.", &|it| it.shares.len() as u64);
+    family("refused_members", "Members whose tags are refused.", &|it| it.refused.len() as u64);
+    family("owned_shards", "Shards that this node owns.", &|it| own(it).map_or(0, u64::from));
+    let mut family = |what, help, value: fn(&Serving) -> u64| {
+        text.by_name("placement", what, help, &status.placements, |it| {
+            it.serving.as_ref().map(value)
+        });
+    };
+    family("held_shards", "Shards that this node serves.", |it| it.held.into());
+    family("missing_shards", "Its own shards that it awaits.", |it| it.missing.into());
+    family("misplaced_shards", "Shards that it has to hand over.", |it| it.misplaced.into());
+    family("sending_shards", "Shards that it is sending.", |it| it.sending.into());
+    family("oversized_shards", "Shards that are too large to move.", |it| {
+        it.oversized.len() as u64
+    });
+    family("blocked", "Whether it would start no empty shard.", |it| it.obstacle.is_some().into());
+    family("created_shards_total", "Shards started empty: new or lost.", |it| it.created);
+    family("merged_shards_total", "States of second holders.", |it| it.merged);
+    family("sent_shards_total", "States sent.", |it| it.sent);
+    family("sent_bytes_total", "Bytes of these states.", |it| it.sent_bytes);
+    family("received_shards_total", "States received.", |it| it.received);
+    family("received_bytes_total", "Bytes of these states.", |it| it.received_bytes);
+}
+
 fn protocols(text: &mut Text, protocols: &BTreeMap<String, Protocol>) {
     let mut family = |what: &str, help, value: fn(&Protocol) -> u64| {
-        let metric = format!("rumormill_protocol_{what}");
-        text.head(&metric, if what.ends_with("_total") { "counter" } else { "gauge" }, help);
-        for (name, protocol) in protocols {
-            text.sample(&metric, &[("protocol", name)], value(protocol));
-        }
+        text.by_name("protocol", what, help, protocols, |it| Some(value(it)));
     };
     family("running", "Whether a hosted protocol runs.", |it| it.running.into());
     family("neighbors", "Other live members that run it.", |it| it.neighbors.len() as u64);
@@ -235,6 +264,22 @@ impl Text {
         let name = format!("rumormill_{what}_total");
         self.head(&name, "counter", help);
         self.sample(&name, &[], value);
+    }
+
+    /// A sample for each of some named things, whose `kind` is the label.
+    fn by_name<T>(
+        &mut self,
+        kind: &str,
+        what: &str,
+        help: &str,
+        all: &BTreeMap<String, T>,
+        value: impl Fn(&T) -> Option<u64>,
+    ) {
+        let metric = format!("rumormill_{kind}_{what}");
+        self.head(&metric, if what.ends_with("_total") { "counter" } else { "gauge" }, help);
+        for (name, value) in all.iter().filter_map(|(name, it)| Some((name, value(it)?))) {
+            self.sample(&metric, &[(kind, name)], value);
+        }
     }
 
     fn by_reason(&mut self, what: &str, help: &str, counts: Vec<(String, u64)>) {

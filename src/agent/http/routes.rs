@@ -18,6 +18,7 @@ pub(super) const ROUTES: &[(&str, Route)] = &[
     ("status", Route::Status),
     ("updates", Route::Updates),
     ("members", Route::Members),
+    ("owners/", Route::Owners),
     ("messages", Route::Messages),
     ("events", Route::Events),
     ("kv/", Route::Key),
@@ -47,6 +48,7 @@ pub(super) enum Route {
     Status,
     Updates,
     Members,
+    Owners,
     Messages,
     Events,
     Key,
@@ -103,7 +105,8 @@ impl Route {
             | Self::Page
             | Self::Metrics
             | Self::Status
-            | Self::Members => Kind::Immediate,
+            | Self::Members
+            | Self::Owners => Kind::Immediate,
             Self::Updates | Self::Events | Self::Watch | Self::Subscribe | Self::Respond => {
                 Kind::Stream
             }

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::confirmation::Confirmation;
 use super::gauges::Collect;
 use super::map::{Delete, DeletePrefix, Get, Import, Prefix, Put};
+use super::placement::Locate;
 use super::queries::Query;
 use super::topics::{Publish, Subscribe};
 use crate::cluster::MAX_MESSAGE;
@@ -48,6 +49,7 @@ pub enum Request {
     Stats(Collect),
     Tags(Edit<String>),
     Gauges(Edit<f64>),
+    Owners(Locate),
 }
 
 /// Deletes and then sets tags or gauges of the node. The response lists all that it has.

@@ -5,6 +5,7 @@ use std::time::SystemTime;
 
 use serde::{Deserialize, Serialize};
 
+use super::placement::Placement;
 use crate::cluster::hosting::{Exclusion, ProtocolStatus, Traffic};
 use crate::cluster::map::MapStatus;
 use crate::cluster::{self, MemberState, NotReady};
@@ -56,6 +57,8 @@ pub struct Status {
     /// The gauges of this node.
     pub gauges: BTreeMap<String, f64>,
     pub services: Services,
+    /// The placements of the cluster, by name.
+    pub placements: BTreeMap<String, Placement>,
     /// The hosted protocols, by name.
     pub protocols: BTreeMap<String, Protocol>,
     /// The latest messages.

@@ -1,0 +1,103 @@
+//! The owners of a key, and placements in the status.
+
+use std::collections::BTreeMap;
+use std::num::NonZero;
+
+use serde::{Deserialize, Serialize};
+
+use super::status::Member;
+use crate::cluster::placement::{PlacementStatus, ServingStatus};
+
+/// Asks who owns a key.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Locate {
+    pub key: String,
+    /// Needed if the cluster has several.
+    pub placement: Option<String>,
+    /// The most owners; one by default.
+    pub count: Option<NonZero<u8>>,
+}
+
+/// The owners of a key according to the list of one node.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Owners {
+    pub placement: String,
+    pub shard: u32,
+    /// The owner comes first.
+    pub owners: Vec<Member>,
+}
+
+/// A placement in which some member takes part.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Placement {
+    pub shards: u32,
+    /// By the name of the member.
+    pub shares: BTreeMap<String, Share>,
+    /// The members whose tags do not count.
+    pub refused: Vec<Member>,
+    /// Present if this node serves shards.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub serving: Option<Serving>,
+}
+
+/// What a member owns.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Share {
+    pub weight: u8,
+    pub shards: u32,
+}
+
+/// As [`ServingStatus`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Serving {
+    pub held: u32,
+    pub missing: u32,
+    pub misplaced: u32,
+    pub sending: u32,
+    pub oversized: Vec<u32>,
+    pub created: u64,
+    pub merged: u64,
+    pub sent: u64,
+    pub sent_bytes: u64,
+    pub received: u64,
+    pub received_bytes: u64,
+    /// Why it would start no empty shard, as a sentence.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub obstacle: Option<String>,
+}
+
+impl Placement {
+    pub fn new(mut status: PlacementStatus) -> Self {
+        // Of two processes with one name, the one that owns shards remains.
+        status.shares.sort_by_key(|it| it.weight);
+        let shares = status.shares.iter();
+        Self {
+            shards: status.shards,
+            shares: shares
+                .map(|it| (it.member.name().into(), Share { weight: it.weight, shards: it.shards }))
+                .collect(),
+            refused: status.refused.iter().map(|it| Member::new(it, None)).collect(),
+            serving: status.serving.map(Serving::new),
+        }
+    }
+}
+
+impl Serving {
+    fn new(status: ServingStatus) -> Self {
+        Self {
+            held: status.held,
+            missing: status.missing,
+            misplaced: status.misplaced,
+            sending: status.sending,
+            oversized: status.oversized,
+            created: status.created,
+            merged: status.merged,
+            sent: status.sent,
+            sent_bytes: status.bytes_sent,
+            received: status.received,
+            received_bytes: status.bytes_received,
+            obstacle: status.obstacle.map(|it| it.to_string()),
+        }
+    }
+}

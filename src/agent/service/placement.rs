@@ -1,0 +1,43 @@
+//! The owners of a key for clients.
+
+use super::Service;
+use crate::agent::protocol::placement::{Locate, Owners};
+use crate::agent::protocol::status::Member;
+use crate::cluster::placement::PlacementError;
+
+/// Why a key has no owner.
+#[derive(Debug, thiserror::Error)]
+pub(in crate::agent) enum NoOwner {
+    #[error("no live member takes shards; give some a name and the tag placement.{0}=1{1}")]
+    NoMember(String, String),
+    #[error("the cluster has several placements; choose one of {}", .0.join(", "))]
+    Ambiguous(Vec<String>),
+    #[error(transparent)]
+    Refused(#[from] PlacementError),
+}
+
+impl Service {
+    pub(in crate::agent) fn owners(&self, request: Locate) -> Result<Owners, NoOwner> {
+        let placement = request.placement.map_or_else(|| self.only_placement(), Ok)?;
+        let count = request.count.map_or(1, |it| it.get().into());
+        let table = self.cluster.placement(&placement).table(count)?;
+        let shard = table.shard_of(request.key.as_bytes());
+        let owners = table.owners_of(shard).take(count);
+        let owners = Vec::from_iter(owners.map(|it| Member::new(it, None)));
+        if owners.is_empty() {
+            let others = self.cluster.placements().into_iter().filter(|it| it.name != placement);
+            let advice: String = others.map(|it| format!(", or choose `{}`", it.name)).collect();
+            return Err(NoOwner::NoMember(placement, advice));
+        }
+        Ok(Owners { placement, shard, owners })
+    }
+
+    fn only_placement(&self) -> Result<String, NoOwner> {
+        let mut names = Vec::from_iter(self.cluster.placements().into_iter().map(|it| it.name));
+        if names.len() > 1 {
+            return Err(NoOwner::Ambiguous(names));
+        }
+        // Without any, the lookup gives the cause: the node may not have joined.
+        Ok(names.pop().unwrap_or("NAME".into()))
+    }
+}
