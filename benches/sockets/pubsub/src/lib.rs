@@ -2,8 +2,11 @@
 //!
 //! This crate does not depend on rumormill, so a change there does not compile the peers' generic code again.
 
+mod certificates;
+mod counter;
 #[cfg(feature = "nats")]
 pub mod nats;
+mod requests;
 mod round_trip;
 mod throughput;
 #[cfg(feature = "zenoh")]
@@ -16,28 +19,35 @@ use anyhow::Result;
 use bytes::Bytes;
 use tokio::runtime::Runtime;
 
+pub use self::certificates::Certificates;
+pub use self::counter::Counter;
 pub use self::round_trip::Laps;
-pub use self::throughput::{Counter, Throughput};
+pub use self::throughput::Throughput;
 
 /// The time for subscriptions to reach the publisher.
 const SETTLING: Duration = Duration::from_millis(200);
 
-pub type Topic = &'static str;
-
-/// The nodes of one implementation, on loopback.
-#[expect(async_fn_in_trait, reason = "only the publisher is spawned")]
+/// The nodes of one implementation, on loopback. Topics are tokens with dots between them, and `*` matches one token.
+#[expect(async_fn_in_trait, reason = "only publishers and callers are spawned")]
 pub trait Group: Sized {
     type Publisher: Publisher;
+    type Caller: Caller;
 
     async fn start(nodes: usize) -> Result<Self>;
 
-    async fn publisher(&self, node: usize, topic: Topic) -> Result<Self::Publisher>;
+    async fn publisher(&self, node: usize, topic: &str) -> Result<Self::Publisher>;
 
     /// Makes a node count the messages of a topic.
-    async fn count(&self, node: usize, topic: Topic, counter: Arc<Counter>) -> Result<()>;
+    async fn count(&self, node: usize, topic: &str, counter: Arc<Counter>) -> Result<()>;
 
     /// Makes a node publish the messages of one topic to another, while [`Laps::record`] says so.
-    async fn echo(&self, node: usize, from: Topic, to: Topic, laps: Arc<Laps>) -> Result<()>;
+    async fn echo(&self, node: usize, from: &str, to: &str, laps: Arc<Laps>) -> Result<()>;
+
+    /// Makes the first node answer each request with its payload.
+    async fn respond(&self) -> Result<()>;
+
+    /// Lets the second node send requests to the first.
+    async fn caller(&self) -> Result<Self::Caller>;
 
     /// The process of a server, whose processor time counts too.
     fn server(&self) -> Option<u32> {
@@ -55,18 +65,38 @@ pub trait Publisher: Send + 'static {
 
     fn publish(&self, payload: Self::Payload) -> impl Future<Output = Result<()>> + Send;
 
+    /// Publishes to a new topic: this one, with the number as a further token.
+    fn publish_below(
+        &self,
+        number: u64,
+        payload: Self::Payload,
+    ) -> impl Future<Output = Result<()>> + Send;
+
     /// How many messages of this size a publisher without backpressure may be ahead of its slowest subscriber.
     fn window(_size: usize) -> u64 {
         u64::MAX
     }
 }
 
-#[derive(Clone, Copy)]
+pub trait Caller: Send + 'static {
+    /// Returns the length of the reply.
+    fn call(&self, payload: Bytes) -> impl Future<Output = Result<usize>> + Send;
+}
+
+/// A cell of the grid. Each node subscribes to the publishers other than itself.
+#[derive(Clone, Copy, Default)]
 pub struct Load {
-    /// One publishes, and the others subscribe.
     pub nodes: usize,
     /// Of a payload, in bytes.
     pub size: usize,
+    /// The topics that take turns. `None` is a new one for each message.
+    pub topics: Option<usize>,
+    /// The messages a second from a publisher to a subscriber, a multiple of 1,000. `None` is full speed.
+    pub rate: Option<usize>,
+    /// Otherwise, only the first node does.
+    pub all_publish: bool,
+    /// Whether each subscriber has topics of its own, so that the audience changes with every message.
+    pub patterns_differ: bool,
     pub duration: Duration,
 }
 
@@ -76,6 +106,8 @@ pub struct Contestant {
     pub throughput: fn(Load) -> Result<Throughput>,
     /// The median of the round trips within this time.
     pub round_trip: fn(Duration) -> Result<Duration>,
+    /// Requests a second among so many nodes, with so many at a time.
+    pub requests: fn(usize, usize, Duration) -> Result<f64>,
 }
 
 impl Contestant {
@@ -85,6 +117,9 @@ impl Contestant {
             name,
             throughput: |load| Runtime::new()?.block_on(throughput::measure::<G>(load)),
             round_trip: |duration| Runtime::new()?.block_on(round_trip::measure::<G>(duration)),
+            requests: |nodes, callers, duration| {
+                Runtime::new()?.block_on(requests::measure::<G>(nodes, callers, duration))
+            },
         }
     }
 }

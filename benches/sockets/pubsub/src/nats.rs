@@ -6,11 +6,11 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 
 use anyhow::{Context, Result, bail};
-use async_nats::{Client, Subject};
+use async_nats::{Client, Message, Subject};
 use bytes::Bytes;
 use futures_util::StreamExt;
 
-use crate::{Contestant, Counter, Group, Laps, Publisher, Topic, free_address};
+use crate::{Caller, Contestant, Counter, Group, Laps, Publisher, free_address};
 
 pub static NATS: Contestant = Contestant::new::<Nats>("nats");
 
@@ -47,6 +47,7 @@ struct Nats {
 
 impl Group for Nats {
     type Publisher = Sender;
+    type Caller = Sender;
 
     async fn start(nodes: usize) -> Result<Self> {
         let address = free_address()?;
@@ -57,12 +58,12 @@ impl Group for Nats {
         Ok(Self { clients, server })
     }
 
-    async fn publisher(&self, node: usize, topic: Topic) -> Result<Sender> {
-        Ok(Sender { client: self.clients[node].clone(), subject: Subject::from_static(topic) })
+    async fn publisher(&self, node: usize, topic: &str) -> Result<Sender> {
+        Ok(Sender { client: self.clients[node].clone(), subject: topic.into() })
     }
 
-    async fn count(&self, node: usize, topic: Topic, counter: Arc<Counter>) -> Result<()> {
-        let mut subscriber = self.clients[node].subscribe(topic).await?;
+    async fn count(&self, node: usize, topic: &str, counter: Arc<Counter>) -> Result<()> {
+        let mut subscriber = self.clients[node].subscribe(topic.to_owned()).await?;
         tokio::spawn(async move {
             while let Some(message) = subscriber.next().await {
                 counter.count(message.payload.first(), message.payload.len());
@@ -71,8 +72,8 @@ impl Group for Nats {
         Ok(())
     }
 
-    async fn echo(&self, node: usize, from: Topic, to: Topic, laps: Arc<Laps>) -> Result<()> {
-        let mut subscriber = self.clients[node].subscribe(from).await?;
+    async fn echo(&self, node: usize, from: &str, to: &str, laps: Arc<Laps>) -> Result<()> {
+        let mut subscriber = self.clients[node].subscribe(from.to_owned()).await?;
         let publisher = self.publisher(node, to).await?;
         tokio::spawn(async move {
             while let Some(message) = subscriber.next().await
@@ -82,6 +83,21 @@ impl Group for Nats {
             }
         });
         Ok(())
+    }
+
+    async fn respond(&self) -> Result<()> {
+        let client = self.clients[0].clone();
+        let mut requests = client.subscribe("echo").await?;
+        tokio::spawn(async move {
+            while let Some(Message { reply: Some(to), payload, .. }) = requests.next().await {
+                client.publish(to, payload).await.expect("the connection is open");
+            }
+        });
+        Ok(())
+    }
+
+    async fn caller(&self) -> Result<Sender> {
+        self.publisher(1, "echo").await
     }
 
     fn server(&self) -> Option<u32> {
@@ -101,8 +117,18 @@ impl Publisher for Sender {
         Ok(self.client.publish(self.subject.clone(), payload).await?)
     }
 
+    async fn publish_below(&self, number: u64, payload: Bytes) -> Result<()> {
+        Ok(self.client.publish(format!("{}.{number}", self.subject), payload).await?)
+    }
+
     /// The server disconnects a subscriber that is 64 MiB behind, and the client drops what exceeds 65,536 messages.
     fn window(size: usize) -> u64 {
         ((4 << 20) / size as u64).min(32_768)
+    }
+}
+
+impl Caller for Sender {
+    async fn call(&self, payload: Bytes) -> Result<usize> {
+        Ok(self.client.request(self.subject.clone(), payload).await?.payload.len())
     }
 }

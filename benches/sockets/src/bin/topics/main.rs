@@ -13,6 +13,8 @@ static OURS: &[&Contestant] = &[&rumormill::PLAIN, &rumormill::ENCRYPTED];
 static PEERS: &[&Contestant] = &[
     #[cfg(feature = "zenoh")]
     &pubsub::zenoh::ZENOH,
+    #[cfg(feature = "zenoh")]
+    &pubsub::zenoh::ZENOH_TLS,
     #[cfg(feature = "nats")]
     &pubsub::nats::NATS,
 ];
@@ -22,26 +24,46 @@ fn main() -> Result<()> {
     options.measurements.iter().try_for_each(|measurement| match measurement {
         Measurement::Throughput => throughput(&options),
         Measurement::RoundTrip => round_trip(&options),
+        Measurement::Requests => requests(&options),
     })
 }
 
 fn throughput(options: &Options) -> Result<()> {
     let names = names(options);
     print_header(&format!(
-        "subscribers | bytes | messages/s: {names} | ours / best | processor µs a message: {names} | lost"
+        "load | messages/s: {names} | ours / best | processor µs a message: {names} | p99 in ms: {names} | lost"
     ));
+    for load in options.grid() {
+        let rounds = Rounds::run(options, |it| (it.throughput)(load))?;
+        println!(
+            "| {} | {} | {} | {} | {} | {} |",
+            describe(load),
+            rounds.medians(|it| it.rate, 0),
+            rounds.ratio(|it| it.rate, f64::max),
+            rounds.medians(|it| it.processor_time.as_secs_f64() * 1e6, 2),
+            rounds.medians(|it| it.latency.as_secs_f64() * 1e3, 1),
+            rounds.totals(|it| it.lost),
+        );
+    }
+    Ok(())
+}
+
+fn describe(Load { nodes, size, topics, rate, all_publish, patterns_differ, .. }: Load) -> String {
+    let publishers = if all_publish { nodes } else { 1 };
+    let topics = topics.map_or("new".into(), |it| it.to_string());
+    let each = if patterns_differ { " for each subscriber" } else { "" };
+    let rate = rate.map_or(String::new(), |it| format!(", {it}/s"));
+    format!("{publishers} of {nodes}, {size} B{rate}, topics: {topics}{each}")
+}
+
+fn requests(options: &Options) -> Result<()> {
+    print_header(&format!("nodes | callers | requests/s: {} | ours / best", names(options)));
     for &nodes in &options.nodes {
-        for &size in &options.sizes {
-            let load = Load { nodes, size, duration: options.duration };
-            let rounds = Rounds::run(options, |it| (it.throughput)(load))?;
-            println!(
-                "| {} | {size} | {} | {} | {} | {} |",
-                nodes - 1,
-                rounds.medians(|it| it.rate, 0),
-                rounds.ratio(|it| it.rate, f64::max),
-                rounds.medians(|it| it.processor_time.as_secs_f64() * 1e6, 2),
-                rounds.totals(|it| it.lost),
-            );
+        for &callers in &options.callers {
+            let rounds =
+                Rounds::run(options, |it| (it.requests)(nodes, callers, options.duration))?;
+            let (rates, ratio) = (rounds.medians(|it| *it, 0), rounds.ratio(|it| *it, f64::max));
+            println!("| {nodes} | {callers} | {rates} | {ratio} |");
         }
     }
     Ok(())

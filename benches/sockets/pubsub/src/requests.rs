@@ -1,0 +1,37 @@
+//! Tasks of one node send requests of 64 bytes to another, each after the reply to its previous one.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, ensure};
+use bytes::Bytes;
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+use crate::{Caller, Group, SETTLING};
+
+pub(crate) async fn measure<G: Group>(
+    nodes: usize,
+    callers: usize,
+    duration: Duration,
+) -> Result<f64> {
+    let (group, mut tasks) = (G::start(nodes).await?, JoinSet::new());
+    group.respond().await?;
+    sleep(SETTLING).await;
+    let start = Instant::now();
+    for _ in 0..callers {
+        tasks.spawn(call_until(group.caller().await?, start + duration));
+    }
+    let replies: u32 = tasks.join_all().await.into_iter().sum::<Result<_>>()?;
+    let rate = f64::from(replies) / start.elapsed().as_secs_f64();
+    group.close().await?;
+    Ok(rate)
+}
+
+async fn call_until(caller: impl Caller, end: Instant) -> Result<u32> {
+    let (payload, mut replies) = (Bytes::from(vec![0; 64]), 0);
+    while Instant::now() < end {
+        ensure!(caller.call(payload.clone()).await? == payload.len(), "a reply is damaged");
+        replies += 1;
+    }
+    Ok(replies)
+}
