@@ -227,7 +227,8 @@ impl Transport {
             && let Some(to) = self.paths.pop_ready()
         {
             let send = |packet: &Packet| {
-                self.datagrams.send_with(now, &[to], |it| frame::encode_head(packet, it))
+                let is_paced = packet.serial.is_some();
+                self.datagrams.send_with(now, &[to], is_paced, |it| frame::encode_head(packet, it))
             };
             if let Some(bytes) = self.paths.flush_path(now, to, send) {
                 on_black_hole(to, bytes);

@@ -94,7 +94,7 @@ pub struct Config {
     pub stall_timeout: Duration,
     /// The c in the fanout ln N + c with which a node's first message is flooded. Default: 4.
     pub fanout_margin: f64,
-    /// The largest datagram in bytes, before encryption adds 32. Default: 1200.
+    /// The largest datagram in bytes, before encryption adds 32. Default: 1200, which a `Cluster` over TCP raises.
     pub max_datagram: usize,
     /// How many members the cluster should have. A confirmation by all members then needs a list of at
     /// least this size, and one by the live members needs a majority of it. A client takes that of its

@@ -178,7 +178,9 @@ pub enum Warning {
     #[error("{}", .1.describe(*.0))]
     Mismatch(SocketAddr, Mismatch),
     /// A seed has not answered yet.
-    #[error("the seed {0} does not answer; check that it runs with the same label and key")]
+    #[error(
+        "the seed {0} does not answer; check that it runs with the same label, key and transport"
+    )]
     SilentSeed(SocketAddr),
     /// This member reported that this node is suspected. At most once a minute.
     #[error("{0} reports that this node did not answer; is this host or its network overloaded?")]

@@ -101,11 +101,15 @@ impl Datagrams {
         &mut self,
         now: Duration,
         to: &[SocketPeer],
+        is_paced: bool,
         encode: impl FnOnce(&mut Writer<'_>) -> &'a [u8],
     ) {
         self.age_sessions(now);
-        let tail = encode(&mut self.outbound.begin(MAGIC));
+        let (first, tail) = (self.outbound.queue.end(), encode(&mut self.outbound.begin(MAGIC)));
         self.outbound.finish(&mut self.sessions, to, tail, &mut self.counters.outgoing);
+        if is_paced {
+            self.outbound.queue.mark_paced(first);
+        }
         self.arm_handshake_timer(now);
     }
 

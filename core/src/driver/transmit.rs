@@ -34,6 +34,9 @@ pub struct Transmit<'a> {
     pub contents: &'a [u8],
     /// The length of each datagram, if there are several. The last one may be shorter.
     pub segment_size: Option<usize>,
+    /// Whether the first one is data under congestion control. A driver with a queue of its own should keep such datagrams
+    /// in order, and let the others overtake them: probes, acknowledgements and handshakes.
+    pub is_paced: bool,
 }
 
 impl<'a> Transmit<'a> {
@@ -131,6 +134,7 @@ struct Datagram {
     to: SocketPeer,
     group: usize,
     bytes: Range<usize>,
+    is_paced: bool,
 }
 
 impl Queue {
@@ -157,9 +161,19 @@ impl Queue {
                 Some(last) if last.to == to && last.group != HANDSHAKES => last.group,
                 _ => *self.groups.entry(to).or_insert(next),
             };
-            self.datagrams.push(Datagram { to, group, bytes });
+            self.datagrams.push(Datagram { to, group, bytes, is_paced: false });
         }
         written
+    }
+
+    /// The position of the next datagram.
+    pub(super) fn end(&self) -> usize {
+        self.datagrams.len()
+    }
+
+    /// Marks the frames from that position on as [paced](Transmit::is_paced).
+    pub(super) fn mark_paced(&mut self, from: usize) {
+        self.datagrams[from..].iter_mut().for_each(|it| it.is_paced = it.group != HANDSHAKES);
     }
 
     /// Adds a handshake datagram. If the queue is full, a retransmission replaces it.
@@ -173,7 +187,8 @@ impl Queue {
             let start = self.bytes.len();
             envelope.inspect(|envelope| envelope.write(&mut self.bytes));
             self.bytes.extend_from_slice(datagram);
-            self.datagrams.push(Datagram { to, group: HANDSHAKES, bytes: start..self.bytes.len() });
+            let bytes = start..self.bytes.len();
+            self.datagrams.push(Datagram { to, group: HANDSHAKES, bytes, is_paced: false });
         }
     }
 
@@ -207,7 +222,12 @@ impl Queue {
             count.bytes += length as u64;
         }
         let segment_size = (batch.len() > 1).then_some(first.bytes.len());
-        Some(Transmit { destination: first.to.address(), contents, segment_size })
+        Some(Transmit {
+            destination: first.to.address(),
+            contents,
+            segment_size,
+            is_paced: first.is_paced,
+        })
     }
 
     /// Counts the unsent datagrams of the last transmit as failed.

@@ -29,7 +29,7 @@ const SHORTEST_SILENCE: Duration = Duration::from_secs(5);
 #[non_exhaustive]
 pub enum NotReady {
     /// No seed has answered yet; or in an overlay, all neighbours have left.
-    #[error("no seed answers; check that one runs with the same label and key")]
+    #[error("no seed answers; check that one runs with the same label, key and transport")]
     Joining,
     /// The seeds that answer have not joined a cluster themselves.
     #[error(
