@@ -1,7 +1,7 @@
 //! A cluster node for applications on tokio, or on [any other executor](ClusterBuilder::dedicated_thread).
 //!
-//! [`Cluster`] runs an [`Endpoint`] on a UDP socket or on an [in-memory network](MemoryNetwork). It adds only I/O: one
-//! task, DNS, the key file and the data directory.
+//! [`Cluster`] runs an [`Endpoint`] over [UDP or TCP](Transport), or on an [in-memory network](MemoryNetwork). It adds only
+//! I/O: sockets, DNS, the key file and the data directory.
 //!
 //! In the crate `rumormill`, `Cluster`, its builder, handles, futures and streams, and `MemoryNetwork` need the feature
 //! `node`. `Endpoint` and the types that it takes and returns need none.
@@ -48,6 +48,7 @@ mod stream;
 mod subscribers;
 mod task;
 pub mod topics;
+mod transport;
 mod waiters;
 
 use std::collections::BTreeMap;
@@ -69,6 +70,9 @@ pub use search::Search;
 pub use seed::{InvalidSeed, Seed};
 pub use sending::ConfirmedSend;
 use shared::Shared;
+pub use transport::Transport;
+
+pub use crate::tcp::Connections;
 
 /// The flush timeout of [`Cluster::leave`]: twice the default stall timeout.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);

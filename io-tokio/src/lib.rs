@@ -42,6 +42,7 @@ mod log;
 mod runtime;
 mod sent;
 mod system;
+mod tcp;
 mod text;
 mod udp;
 

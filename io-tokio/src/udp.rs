@@ -187,7 +187,7 @@ fn bound(socket: Socket, address: SocketAddr) -> io::Result<std::net::UdpSocket>
 }
 
 /// Whether a socket on this address can exchange datagrams with IPv4 hosts.
-fn speaks_ipv4(address: SocketAddr) -> bool {
+pub(crate) fn speaks_ipv4(address: SocketAddr) -> bool {
     let ip = address.ip().to_canonical();
     ip.is_ipv4() || ip.is_unspecified()
 }
@@ -195,7 +195,7 @@ fn speaks_ipv4(address: SocketAddr) -> bool {
 /// The destination in the form that a socket on `own` needs. An IPv6 socket needs IPv4 addresses as
 /// IPv6-mapped ones. It needs link-local addresses with an interface; that is its own interface, since a
 /// [`SocketPeer`](rumormill_core::SocketPeer) has none.
-fn destination(own: SocketAddr, to: SocketAddr) -> SocketAddr {
+pub(crate) fn destination(own: SocketAddr, to: SocketAddr) -> SocketAddr {
     match (own, to) {
         (SocketAddr::V6(_), SocketAddr::V4(to)) => {
             SocketAddr::new(to.ip().to_ipv6_mapped().into(), to.port())

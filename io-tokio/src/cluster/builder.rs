@@ -9,7 +9,7 @@ use std::{fmt, io};
 use rumormill_core::cluster::{Config, EndpointBuilder, NotReady, Preset, StartError};
 use rumormill_core::endpoint::Mismatch;
 use rumormill_core::unstable::lifecycle;
-use rumormill_core::wire::Wire;
+use rumormill_core::wire::{DEFAULT_MAX_DATAGRAM, Wire};
 use rumormill_core::{Bias, Durable, Protocol, SocketPeer};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, timeout};
@@ -19,14 +19,17 @@ use super::advertise::{Advertise, routes};
 use super::hosting::catch_panic;
 use super::keys::{KeyStore, StoreKeys};
 use super::map::{Store, StoreError};
-use super::network::Network;
+use super::network::{Network, Socket};
 use super::resolver::Resolver;
 use super::shared::Shared;
 use super::task::Task;
-use super::{AddressError, AdvertiseError, Cluster, InvalidSeed, MemoryNetwork, Seed, moving};
+use super::{
+    AddressError, AdvertiseError, Cluster, InvalidSeed, MemoryNetwork, Seed, Transport, moving,
+};
 use crate::bind::bind_error;
 use crate::catalogue::{Catalogue, Memory};
 use crate::runtime::Runtime;
+use crate::tcp::{Security, Tcp};
 use crate::{KeyFileError, KeyRing, SpawnError};
 
 /// The probe intervals within which a node founds a cluster: its longest wait, and then its announcements.
@@ -43,9 +46,10 @@ const FAMILY_DELAY: Duration = Duration::from_secs(1);
 #[must_use]
 pub struct ClusterBuilder {
     config: Config,
-    /// These two override the config, whichever is set first.
+    /// These three override the config, whichever is set first.
     name: Option<String>,
     zone: Option<String>,
+    max_datagram: Option<usize>,
     tags: Vec<(String, String)>,
     bind: Option<String>,
     advertise: Option<String>,
@@ -60,6 +64,8 @@ pub struct ClusterBuilder {
     wants_thread: bool,
     catalogue: Arc<dyn Catalogue>,
     network: Network,
+    transport: Transport,
+    security: Security,
     endpoint: EndpointBuilder,
 }
 
@@ -104,13 +110,15 @@ pub enum JoinError {
     #[error(transparent)]
     Bind(#[from] SpawnError),
     /// The timeout has passed, or a setting differs from that of the seeds.
-    #[error("cannot join through {}: {reason}", seeds.join(" or "))]
+    #[error("cannot join through {}: {reason}{}", seeds.join(" or "), aside(connection_error))]
     #[non_exhaustive]
     NotJoined {
         /// The seeds.
         seeds: Vec<String>,
         /// Why the node is not ready.
         reason: NotReady,
+        /// Over TCP, why the latest connection has failed.
+        connection_error: Option<String>,
     },
     /// The [dedicated thread](ClusterBuilder::dedicated_thread) or its runtime cannot be created.
     #[error("cannot start the thread of the node; check the limits on threads and open files")]
@@ -123,6 +131,7 @@ impl Default for ClusterBuilder {
             config: Config::default(),
             name: None,
             zone: None,
+            max_datagram: None,
             tags: Vec::new(),
             bind: None,
             advertise: None,
@@ -136,6 +145,8 @@ impl Default for ClusterBuilder {
             wants_thread: false,
             catalogue: Arc::new(Memory::default()),
             network: Network::System,
+            transport: Transport::default(),
+            security: Security::default(),
             endpoint: EndpointBuilder::default().guard_protocols(catch_panic),
         }
     }
@@ -175,6 +186,17 @@ impl ClusterBuilder {
     /// Default: the bind address. For `0.0.0.0` or `[::]`, the host's address that leads to the seeds, or its only one.
     pub fn advertise(self, address: impl ToString) -> Self {
         Self { advertise: Some(address.to_string()), ..self }
+    }
+
+    /// Chooses what carries the datagrams. All nodes of a cluster need the same. Default: UDP.
+    pub fn transport(self, transport: Transport) -> Self {
+        Self { transport, ..self }
+    }
+
+    /// Sets [`Config::max_datagram`]. Without this call, the default of a `Config` stands for
+    /// [that of the transport](Transport::default_max_datagram), up to a hundredth of its `memory_limit`.
+    pub fn max_datagram(self, bytes: usize) -> Self {
+        Self { max_datagram: Some(bytes), ..self }
     }
 
     /// Adds a member to join through: an IP address or a host name, and a port. A node without seeds bootstraps a new
@@ -374,7 +396,7 @@ impl ClusterBuilder {
                 reason: NotReady::Mismatch(_, Mismatch::MaxDatagram { theirs: Some(limit), .. }),
                 ..
             }) if self.config.client => {
-                self.config.max_datagram = limit;
+                self.max_datagram = Some(limit);
                 self.join_once(&runtime).await
             }
             result => result,
@@ -402,8 +424,9 @@ impl ClusterBuilder {
             cluster.protocols_started().await;
             return Ok(cluster);
         };
+        let connection_error = cluster.shared.monitor.as_ref().and_then(|it| it.latest_failure());
         let _nothing_was_sent = cluster.leave_within(Duration::ZERO).await;
-        Err(JoinError::NotJoined { seeds: self.seeds.clone(), reason })
+        Err(JoinError::NotJoined { seeds: self.seeds.clone(), reason, connection_error })
     }
 
     /// If no seed answers the first client, a second one tries those that the first cannot reach.
@@ -447,7 +470,8 @@ impl ClusterBuilder {
             // It has no NAT.
             bind = advertise.with(ip, bind.port());
         }
-        let mut socket = self.network.bind(bind).await.map_err(|error| bind_error(bind, error))?;
+        let opened = self.open(bind, |port| advertise.with(ip, port)).await;
+        let mut socket = opened.map_err(|error| bind_error(bind, error))?;
 
         let (epoch, entropy) = self.network.new_epoch();
         let id = SocketPeer::new(advertise.with(ip, socket.address().port()), epoch);
@@ -459,8 +483,7 @@ impl ClusterBuilder {
         socket.prepare(id.address(), endpoint.key_ring().is_some());
         let given = parse(&self.bind)?.unwrap_or(ANYWHERE);
         let choice = advertise.fixed(given).is_none().then_some((advertise, given));
-        let shared =
-            Shared::new(endpoint, socket.address(), choice, self.network.clone(), runtime.clone());
+        let shared = Shared::new(endpoint, &socket, choice, self.network.clone(), runtime.clone());
         moving::watch(&shared);
         resolver.follow(&shared);
         shared.update(|state, now| state.endpoint.handle_timeout(now));
@@ -469,6 +492,20 @@ impl ClusterBuilder {
             Task::new(Arc::clone(&shared), socket, Arc::clone(&self.catalogue), store).run(data),
         );
         Ok(Cluster::new(shared))
+    }
+
+    async fn open(
+        &self,
+        bind: SocketAddr,
+        advertise: impl FnOnce(u16) -> SocketAddr,
+    ) -> io::Result<Socket> {
+        match (&self.network, self.transport) {
+            (Network::System, Transport::Tcp) => {
+                let tcp = Tcp::bind(bind, advertise, &self.config, self.security.clone())?;
+                Ok(Socket::Tcp(Box::new(tcp)))
+            }
+            _ => self.network.bind(bind).await,
+        }
     }
 
     /// The address to bind, and the IP address to advertise.
@@ -521,6 +558,12 @@ impl ClusterBuilder {
         config.name = self.name.clone().unwrap_or(config.name);
         config.zone = self.zone.clone().unwrap_or(config.zone);
         config.tags.extend(self.tags.iter().cloned());
+        if config.max_datagram == DEFAULT_MAX_DATAGRAM {
+            let affordable = config.memory_limit.map_or(usize::MAX, |it| it / 100);
+            config.max_datagram =
+                affordable.clamp(DEFAULT_MAX_DATAGRAM, self.transport.default_max_datagram());
+        }
+        config.max_datagram = self.max_datagram.unwrap_or(config.max_datagram);
         config
     }
 
@@ -560,6 +603,10 @@ impl ClusterBuilder {
         let read = spawn_blocking(move || KeyRing::read(&file)).await;
         read.map_err(|error| KeyFileError::Unreadable { path, source: error.into() })?.map(Some)
     }
+}
+
+fn aside(text: &Option<String>) -> String {
+    text.as_ref().map(|it| format!(" ({it})")).unwrap_or_default()
 }
 
 fn parse(address: &Option<String>) -> Result<Option<SocketAddr>, JoinError> {

@@ -1,6 +1,7 @@
 //! Sockets, DNS, the clock and entropy, from the operating system or from an in-memory network.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
 use std::{io, thread};
@@ -12,6 +13,7 @@ use tokio::sync::oneshot;
 use super::memory::{MemoryNetwork, MemorySocket};
 use crate::log::warn_of_missing_key;
 use crate::system::{Entropy, epoch_now, random};
+use crate::tcp::{Monitor, Tcp};
 use crate::udp::Udp;
 
 #[derive(Clone, Default)]
@@ -30,6 +32,7 @@ pub(super) struct Interface {
 
 pub(super) enum Socket {
     Udp(Box<Udp>),
+    Tcp(Box<Tcp>),
     Memory(MemorySocket),
 }
 
@@ -116,36 +119,51 @@ impl Socket {
     pub(super) fn address(&self) -> SocketAddr {
         match self {
             Self::Udp(udp) => udp.address(),
+            Self::Tcp(tcp) => tcp.address(),
             Self::Memory(socket) => socket.address,
         }
     }
 
     /// Prepares a real socket for a node with this address, and warns of its risks.
     pub(super) fn prepare(&mut self, advertised: SocketAddr, has_key: bool) {
-        if let Self::Udp(udp) = self {
-            udp.send_from(advertised.ip());
-            udp.warn_of_limits();
-            if !has_key {
-                warn_of_missing_key(udp.address());
+        match self {
+            Self::Udp(udp) => {
+                udp.send_from(advertised.ip());
+                udp.warn_of_limits();
             }
+            Self::Tcp(tcp) if !tcp.is_encrypted() => {}
+            _ => return,
+        }
+        if !has_key {
+            warn_of_missing_key(self.address());
         }
     }
 
-    pub(super) async fn readable(&self) {
+    pub(super) fn monitor(&self) -> Option<Arc<Monitor>> {
+        if let Self::Tcp(tcp) = self { Some(tcp.monitor()) } else { None }
+    }
+
+    pub(super) async fn readable(&mut self) {
         match self {
             Self::Udp(udp) => udp.readable().await,
+            Self::Tcp(tcp) => tcp.readable().await,
             Self::Memory(socket) => socket.readable().await,
         }
     }
 
     /// Whether the next datagram needs no system call.
     pub(super) fn has_buffered(&self) -> bool {
-        matches!(self, Self::Udp(udp) if udp.has_buffered())
+        match self {
+            Self::Udp(udp) => udp.has_buffered(),
+            Self::Tcp(tcp) => tcp.has_buffered(),
+            Self::Memory(_) => false,
+        }
     }
 
     pub(super) fn try_receive(&mut self) -> io::Result<(SocketAddr, &mut [u8])> {
         match self {
             Self::Udp(udp) => udp.try_receive(),
+            Self::Tcp(tcp) => tcp.try_receive(),
             Self::Memory(socket) => socket.try_receive(),
         }
     }
@@ -153,15 +171,23 @@ impl Socket {
     pub(super) fn max_datagrams(&self) -> usize {
         match self {
             Self::Udp(udp) => udp.max_datagrams(),
-            Self::Memory(_) => 1,
+            Self::Tcp(_) | Self::Memory(_) => 1,
         }
     }
 
-    pub(super) fn try_send(&self, transmit: &Transmit<'_>) -> Result<(), SendFailure> {
+    pub(super) fn try_send(&mut self, transmit: &Transmit<'_>) -> Result<(), SendFailure> {
         match self {
             Self::Udp(udp) => return udp.try_send(transmit),
+            Self::Tcp(tcp) => return tcp.try_send(transmit),
             Self::Memory(socket) => socket.send(transmit.destination, transmit.contents),
         }
         Ok(())
+    }
+
+    /// Sends what is still queued.
+    pub(super) async fn close(&mut self) {
+        if let Self::Tcp(tcp) = self {
+            tcp.close().await;
+        }
     }
 }

@@ -21,12 +21,13 @@ use tokio::time::Instant;
 
 use super::advertise::Advertise;
 use super::handlers::{Handlers, Worker};
-use super::network::Network;
+use super::network::{Network, Socket};
 use super::subscribers::Subscribers;
 use super::waiters::Waiters;
 use crate::catalogue::QueryCounters;
 use crate::runtime::Runtime;
 use crate::system::lock;
+use crate::tcp::Monitor;
 
 /// The default timeout of a query and of statistics: that of a confirmation.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
@@ -39,6 +40,8 @@ thread_local! {
 pub(super) struct Shared {
     pub(super) id: SocketPeer,
     pub(super) local_address: SocketAddr,
+    /// Of the connections, if the node has any.
+    pub(super) monitor: Option<Arc<Monitor>>,
     /// What the advertised address was chosen by, and for which bind address. `None` if it is fixed.
     pub(super) choice: Option<(Advertise, SocketAddr)>,
     pub(super) network: Network,
@@ -93,14 +96,15 @@ impl Shared {
     /// The endpoint has started at time zero.
     pub(super) fn new(
         endpoint: Endpoint,
-        local_address: SocketAddr,
+        socket: &Socket,
         choice: Option<(Advertise, SocketAddr)>,
         network: Network,
         runtime: Runtime,
     ) -> Arc<Self> {
         Arc::new(Self {
             id: endpoint.id(),
-            local_address,
+            local_address: socket.address(),
+            monitor: socket.monitor(),
             choice,
             network,
             runtime,

@@ -98,6 +98,7 @@ impl Task {
             }
             coop::consume_budget().await;
         }
+        self.socket.close().await;
         tracing::info!(target: TARGET, me = %shared.id, "stopped");
     }
 

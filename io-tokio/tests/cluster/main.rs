@@ -25,6 +25,7 @@ mod sending;
 mod services;
 mod storage;
 mod support;
+mod tcp;
 mod topics;
 mod translation;
 mod zones;

@@ -1,0 +1,18 @@
+//! The bytes on a TCP connection.
+#![no_main]
+
+#[path = "../../io-tokio/src/tcp/format.rs"]
+mod format;
+
+use format::{MAGIC, Preface};
+use libfuzzer_sys::fuzz_target;
+
+fuzz_target!(|bytes: &[u8]| {
+    let Some((preface, rest)) = bytes.split_first_chunk() else { return };
+    if let Some(member @ Preface::Member(_)) = Preface::decode(*preface) {
+        assert_eq!(member.encode()[MAGIC.len()..], *preface);
+    }
+    let mut again = Vec::new();
+    format::datagrams(rest, 0).for_each(|it| format::append(&mut again, &rest[it]));
+    assert!(rest.starts_with(&again));
+});

@@ -1,0 +1,48 @@
+//! The choice between UDP and TCP.
+
+use rumormill_core::wire::DEFAULT_MAX_DATAGRAM;
+use serde::{Deserialize, Serialize};
+
+use super::Cluster;
+use crate::tcp::{self, Connections};
+
+/// What carries the datagrams of a node. All members and clients of a cluster need the same.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Transport {
+    /// One UDP socket.
+    #[default]
+    Udp,
+    /// Two TCP connections with each member, also through a proxy. It suits up to 500 members.
+    Tcp,
+}
+
+impl Transport {
+    /// The default of [`max_datagram`](super::ClusterBuilder::max_datagram): 1,200 bytes, which cross any IPv6 path, or over
+    /// TCP 16,000, which fit into a TLS record.
+    #[must_use]
+    pub fn default_max_datagram(self) -> usize {
+        match self {
+            Self::Udp => DEFAULT_MAX_DATAGRAM,
+            Self::Tcp => 16_000,
+        }
+    }
+
+    /// The most connections of a node. Each takes a file descriptor.
+    #[must_use]
+    pub fn max_connections(self) -> usize {
+        match self {
+            Self::Udp => 0,
+            Self::Tcp => tcp::DESCRIPTORS,
+        }
+    }
+}
+
+impl Cluster {
+    /// The numbers of connections, if the node runs over [TCP](Transport::Tcp).
+    #[must_use]
+    pub fn connections(&self) -> Option<Connections> {
+        self.shared.monitor.as_ref().map(|it| it.connections())
+    }
+}

@@ -1,0 +1,191 @@
+//! Carries the datagrams of a node over TCP. As with UDP, they may be lost or reordered, and their source is a claim.
+//!
+//! A member names its address when it connects, since a proxy hides it. That is no proof, so datagrams to a member travel
+//! only on a connection that this node has [dialled](dialler). The node's handshake then validates the address, as it does
+//! over UDP. A client is known by the source of its connection, and answered on it.
+//!
+//! Each connection has a task and [queues](outbox) of its own, so a stalled one delays no other.
+
+mod buffers;
+mod connection;
+mod dialler;
+mod format;
+mod listener;
+mod monitor;
+mod outbox;
+mod security;
+mod sockets;
+
+use std::collections::HashMap;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use rumormill_core::cluster::Config;
+use rumormill_core::endpoint::{SendFailure, Transmit};
+use tokio::net::TcpSocket;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+
+use self::buffers::{Buffer, Pool};
+use self::dialler::Dialler;
+use self::format::Preface;
+pub use self::monitor::Connections;
+pub(crate) use self::monitor::Monitor;
+use self::outbox::Outbox;
+pub(crate) use self::security::Security;
+use crate::system::lock;
+
+/// The most connections with members in each direction. Our choice: 500 members, and some that come or go.
+const MEMBERS: usize = 640;
+
+/// The most file descriptors of a node.
+pub(crate) const DESCRIPTORS: usize = MEMBERS + listener::SLOTS;
+
+/// The batches that wait for the node. Beyond them, connections are not read.
+const INBOX: usize = 32;
+
+/// The listener and the connections of a node.
+pub(crate) struct Tcp {
+    context: Arc<Context>,
+    dialler: Dialler,
+    listener: JoinSet<()>,
+    /// A client accepts nothing, but its port is part of its identity.
+    _reserved: Option<TcpSocket>,
+    inbox: mpsc::Receiver<Batch>,
+    /// The batch that is being received, and how many of its bytes were.
+    batch: Option<Batch>,
+    consumed: usize,
+}
+
+/// What all connections of a node share.
+struct Context {
+    bound: SocketAddr,
+    /// How the node introduces itself when it dials.
+    preface: Preface,
+    security: Security,
+    /// How long a peer has to answer.
+    timeout: Duration,
+    inbox: mpsc::Sender<Batch>,
+    pool: Arc<Pool>,
+    /// By the sources of their connections.
+    clients: Mutex<HashMap<SocketAddr, Arc<Outbox>>>,
+    monitor: Arc<Monitor>,
+}
+
+/// Whole datagrams, each behind its length.
+struct Batch {
+    source: SocketAddr,
+    bytes: Buffer,
+}
+
+impl Tcp {
+    /// Listens on `address`. `advertise` gets the port, and returns the address at which other nodes reach this one.
+    pub(crate) fn bind(
+        address: SocketAddr,
+        advertise: impl FnOnce(u16) -> SocketAddr,
+        config: &Config,
+        security: Security,
+    ) -> io::Result<Self> {
+        let socket = sockets::bind(address)?;
+        let (bound, (sender, inbox)) = (socket.local_addr()?, mpsc::channel(INBOX));
+        let context = Arc::new(Context {
+            bound,
+            preface: if config.client {
+                Preface::Client
+            } else {
+                Preface::Member(advertise(bound.port()))
+            },
+            security,
+            timeout: connection::timeout_for(config.probe_interval()),
+            inbox: sender,
+            pool: Arc::default(),
+            clients: Mutex::default(),
+            monitor: Arc::default(),
+        });
+        let (mut listener, mut _reserved) = (JoinSet::new(), None);
+        if config.client {
+            _reserved = Some(socket);
+        } else {
+            listener
+                .spawn(listener::run(Arc::clone(&context), socket.listen(listener::SLOTS as u32)?));
+        }
+        Ok(Self {
+            context,
+            dialler: Dialler::default(),
+            listener,
+            _reserved,
+            inbox,
+            batch: None,
+            consumed: 0,
+        })
+    }
+
+    pub(crate) fn address(&self) -> SocketAddr {
+        self.context.bound
+    }
+
+    pub(crate) fn is_encrypted(&self) -> bool {
+        self.context.security.is_encrypted()
+    }
+
+    pub(crate) fn monitor(&self) -> Arc<Monitor> {
+        Arc::clone(&self.context.monitor)
+    }
+
+    /// Whether the last batch has more datagrams.
+    pub(crate) fn has_buffered(&self) -> bool {
+        self.batch.as_ref().is_some_and(|it| self.consumed < it.bytes.len())
+    }
+
+    /// Waits until a datagram may have arrived.
+    pub(crate) async fn readable(&mut self) {
+        if !self.has_buffered() {
+            (self.batch, self.consumed) = (self.inbox.recv().await, 0);
+        }
+    }
+
+    /// Returns the next datagram and its source, or fails with [`io::ErrorKind::WouldBlock`].
+    pub(crate) fn try_receive(&mut self) -> io::Result<(SocketAddr, &mut [u8])> {
+        let next =
+            |batch: &Batch, from| format::datagrams(&batch.bytes, from).find(|it| !it.is_empty());
+        let mut datagram = self.batch.as_ref().and_then(|it| next(it, self.consumed));
+        if datagram.is_none() {
+            self.batch = self.inbox.try_recv().ok();
+            datagram = self.batch.as_ref().and_then(|it| next(it, 0));
+        }
+        let (batch, datagram) =
+            self.batch.as_mut().zip(datagram).ok_or(io::ErrorKind::WouldBlock)?;
+        self.consumed = datagram.end;
+        Ok((batch.source, &mut batch.bytes[datagram]))
+    }
+
+    /// Queues a single datagram.
+    pub(crate) fn try_send(&mut self, transmit: &Transmit<'_>) -> Result<(), SendFailure> {
+        self.send(transmit.destination, transmit.contents, transmit.is_paced)
+    }
+
+    fn send(&mut self, to: SocketAddr, datagram: &[u8], is_paced: bool) -> Result<(), SendFailure> {
+        let client = lock(&self.context.clients).get(&to).cloned();
+        let outbox = match &client {
+            Some(outbox) if !self.dialler.is_connected(to) => outbox,
+            _ => self.dialler.outbox(&self.context, to),
+        };
+        let is_queued = match is_paced {
+            true => outbox.push_bulk(datagram, &self.context.pool),
+            false => outbox.push_urgent(datagram),
+        };
+        if is_queued { Ok(()) } else { Err(SendFailure::BUFFER_FULL) }
+    }
+
+    /// Sends what is queued, such as the node's departure, and releases the port.
+    pub(crate) async fn close(&mut self) {
+        self.inbox.close();
+        self.dialler.close().await;
+        self.listener.shutdown().await;
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,227 @@
+//! Moves datagrams over an open connection, and notices when it stalls.
+//!
+//! ```text
+//! the end that has accepted:
+//!     shortly after any bytes have arrived: send a heartbeat
+//!     after a long silence: close
+//! the end that has dialled:
+//!     if nothing arrives in time after it has queued a datagram: close
+//!     when it has been idle for a while: send a heartbeat
+//! ```
+//!
+//! TCP's own timers would not do: they take minutes, and see no further than a proxy.
+
+use std::future::{pending, poll_fn};
+use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
+use std::pin::pin;
+use std::task::Poll;
+use std::time::Duration;
+
+use bytes::Buf;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, split};
+use tokio::sync::Notify;
+use tokio::time::{sleep, timeout};
+
+use super::buffers::Buffer;
+use super::format::{self, MAGIC, Preface};
+use super::outbox::Outbox;
+use super::security::Secured;
+use super::{Batch, Context};
+
+/// The bytes that arrive within this time share a heartbeat.
+const HEARTBEAT_DELAY: Duration = Duration::from_millis(250);
+
+/// How often an idle connection is tested. Our choice: many load balancers close one after a minute.
+const KEEPALIVE: Duration = Duration::from_secs(45);
+
+/// The silence after which an accepted connection is closed.
+const SILENCE: Duration = Duration::from_secs(120);
+
+/// How long a peer has to answer. Our choice: TCP retransmits three times in it, and a suspicion takes longer.
+pub(super) fn timeout_for(probe_interval: Duration) -> Duration {
+    3 * probe_interval.clamp(Duration::from_secs(1), Duration::from_secs(10))
+}
+
+pub(super) struct Connection<'a> {
+    context: &'a Context,
+    /// The source of the datagrams that arrive.
+    peer: SocketAddr,
+    outbox: &'a Outbox,
+    /// Notified when bytes have arrived.
+    heard: Notify,
+}
+
+impl<'a> Connection<'a> {
+    pub(super) fn new(context: &'a Context, peer: SocketAddr, outbox: &'a Outbox) -> Self {
+        Self { context, peer, outbox, heard: Notify::new() }
+    }
+
+    /// Runs until the peer closes. Datagrams do not wait for its preface, at which `on_answer` is called. The result of
+    /// that lives as long as the connection.
+    pub(super) async fn run_dialled<T>(
+        &self,
+        Secured { mut stream, revoked }: Secured,
+        on_answer: impl FnOnce() -> T,
+    ) -> io::Result<()> {
+        write_preface(&mut stream, self.context.preface).await?;
+        let (mut reader, writer) = split(stream);
+        let receiving = async {
+            if read_preface(&mut reader).await? != Preface::Listener {
+                // A socket that dials a free port of its host can get that port, and connect to itself.
+                return Err(ErrorKind::ConnectionRefused.into());
+            }
+            let _open = on_answer();
+            self.receive(reader).await
+        };
+        tokio::select! {
+            result = receiving => result,
+            error = self.send(writer) => Err(error),
+            error = self.expect_heartbeats() => Err(error),
+            error = revoked => Err(error),
+        }
+    }
+
+    /// Runs until the peer closes. The prefaces have been exchanged.
+    pub(super) async fn run_accepted(
+        &self,
+        Secured { stream, revoked }: Secured,
+    ) -> io::Result<()> {
+        let (reader, writer) = split(stream);
+        tokio::select! {
+            result = self.receive(reader) => result,
+            error = self.send(writer) => Err(error),
+            error = self.send_heartbeats() => Err(error),
+            error = revoked => Err(error),
+        }
+    }
+
+    async fn send(&self, writer: impl AsyncWrite + Unpin) -> io::Error {
+        let Err(error) = self.write(writer).await else { return pending().await };
+        // What the peer has sent last can still be read, such as why it has closed.
+        sleep(HEARTBEAT_DELAY).await;
+        error
+    }
+
+    async fn write(&self, mut writer: impl AsyncWrite + Unpin) -> io::Result<()> {
+        while self.outbox.has_more().await {
+            let (urgent, bulk) = self.outbox.pop();
+            let bulk = bulk.as_deref().map_or(&[][..], Vec::as_slice);
+            writer.write_all_buf(&mut Buf::chain(&urgent[..], bulk)).await?;
+            writer.flush().await?;
+        }
+        writer.shutdown().await
+    }
+
+    async fn receive(&self, mut reader: impl AsyncRead + Unpin) -> io::Result<()> {
+        let mut partial = None;
+        loop {
+            let (mut bytes, is_open) = self.read(&mut reader, partial).await;
+            self.heard.notify_one();
+            partial = match format::datagrams(&bytes, 0).last() {
+                None => Some(bytes),
+                Some(last) => {
+                    let rest = bytes.split_rest(last.end);
+                    if format::datagrams(&bytes, 0).any(|it| !it.is_empty()) {
+                        let batch = Batch { source: self.peer, bytes };
+                        let _the_node_may_have_stopped = self.context.inbox.send(batch).await;
+                    }
+                    rest
+                }
+            };
+            if !is_open? {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Waits for bytes, and adds all that have arrived to a partial datagram. Also returns whether more may follow.
+    /// Without a partial datagram, it holds no buffer while it waits.
+    async fn read(
+        &self,
+        reader: &mut (impl AsyncRead + Unpin),
+        mut partial: Option<Buffer>,
+    ) -> (Buffer, io::Result<bool>) {
+        let reading = poll_fn(|cx| {
+            let mut bytes = partial.take().unwrap_or_else(|| self.context.pool.take());
+            let before = bytes.len();
+            while bytes.free() > 0 {
+                let polled = pin!(reader.read_buf(&mut *bytes)).poll(cx);
+                match polled {
+                    Poll::Ready(Ok(1..)) => {}
+                    Poll::Ready(end) => return Poll::Ready((bytes, end.map(|_| false))),
+                    Poll::Pending => break,
+                }
+            }
+            if bytes.len() > before {
+                return Poll::Ready((bytes, Ok(true)));
+            }
+            partial = (before > 0).then_some(bytes);
+            Poll::Pending
+        });
+        reading.await
+    }
+
+    async fn send_heartbeats(&self) -> io::Error {
+        while timeout(SILENCE, self.heard.notified()).await.is_ok() {
+            sleep(HEARTBEAT_DELAY).await;
+            reset(&self.heard);
+            self.outbox.push_urgent(&[]);
+        }
+        ErrorKind::TimedOut.into()
+    }
+
+    /// Waits until a datagram is queued. What arrives before that is no answer to it.
+    async fn next_use(&self) {
+        loop {
+            tokio::select! {
+                biased;
+                () = self.outbox.used.notified() => return,
+                () = self.heard.notified() => {}
+            }
+        }
+    }
+
+    async fn expect_heartbeats(&self) -> io::Error {
+        while timeout(self.context.timeout, self.heard.notified()).await.is_ok() {
+            reset(&self.outbox.used);
+            if timeout(KEEPALIVE, self.next_use()).await.is_err() {
+                self.outbox.push_urgent(&[]);
+            }
+        }
+        ErrorKind::TimedOut.into()
+    }
+}
+
+/// Forgets a notification that nobody has waited for.
+fn reset(notify: &Notify) {
+    pin!(notify.notified()).enable();
+}
+
+pub(super) fn timed_out(_: tokio::time::error::Elapsed) -> io::Error {
+    ErrorKind::TimedOut.into()
+}
+
+pub(super) async fn write_preface(
+    stream: &mut (impl AsyncWrite + Unpin),
+    preface: Preface,
+) -> io::Result<()> {
+    stream.write_all(&preface.encode()).await?;
+    stream.flush().await
+}
+
+pub(super) async fn read_preface(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Preface> {
+    let (mut magic, mut rest) = ([0; MAGIC.len()], [0; Preface::LENGTH]);
+    stream.read_exact(&mut magic).await?;
+    if magic != MAGIC {
+        return Err(foreign());
+    }
+    stream.read_exact(&mut rest).await?;
+    Preface::decode(rest).ok_or_else(foreign)
+}
+
+pub(super) fn foreign() -> io::Error {
+    let advice =
+        "the peer speaks another protocol; check the address, and that all nodes or none use TLS";
+    io::Error::new(ErrorKind::InvalidData, advice)
+}

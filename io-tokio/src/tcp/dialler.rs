@@ -1,0 +1,121 @@
+//! The outgoing connections. One opens whenever a datagram waits for it.
+
+use std::collections::HashMap;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
+
+use tokio::task::{AbortHandle, JoinSet};
+use tokio::time::{Instant, sleep_until, timeout};
+
+use super::connection::{Connection, timed_out};
+use super::outbox::Outbox;
+use super::{Context, MEMBERS, sockets};
+
+/// The least time between two attempts to connect to an address.
+const REDIAL: Duration = Duration::from_millis(200);
+
+/// How long the last datagrams of a node have to leave.
+const LINGER: Duration = Duration::from_millis(500);
+
+#[derive(Default)]
+pub(super) struct Dialler {
+    slots: HashMap<SocketAddr, Slot>,
+    tasks: JoinSet<()>,
+    /// Counts the datagrams.
+    clock: u64,
+}
+
+struct Slot {
+    link: Arc<Link>,
+    task: AbortHandle,
+    used_at: u64,
+}
+
+/// What outlasts the connections to an address.
+#[derive(Default)]
+struct Link {
+    outbox: Outbox,
+    is_connected: AtomicBool,
+}
+
+impl Dialler {
+    pub(super) fn is_connected(&self, to: SocketAddr) -> bool {
+        self.slots.get(&to).is_some_and(Slot::is_connected)
+    }
+
+    pub(super) fn outbox(&mut self, context: &Arc<Context>, to: SocketAddr) -> &Outbox {
+        if self.slots.len() >= MEMBERS && !self.slots.contains_key(&to) {
+            self.evict(context);
+        }
+        let slot = self.slots.entry(to).or_insert_with(|| {
+            let link = Arc::<Link>::default();
+            let task = self.tasks.spawn(Arc::clone(&link).run(Arc::clone(context), to));
+            Slot { link, task, used_at: 0 }
+        });
+        self.clock += 1;
+        slot.used_at = self.clock;
+        &slot.link.outbox
+    }
+
+    /// Frees the least recently used slot. Addresses at which nobody answers go first, so they crowd out no member.
+    fn evict(&mut self, context: &Context) {
+        while self.tasks.try_join_next().is_some() {}
+        let oldest = self.slots.iter().min_by_key(|(_, it)| (it.is_connected(), it.used_at));
+        let Some((&to, slot)) = oldest else { return };
+        if slot.is_connected() {
+            context.monitor.reject(to, "connections to members", MEMBERS);
+        }
+        slot.task.abort();
+        context.monitor.count_dropped(slot.link.outbox.clear());
+        self.slots.remove(&to);
+    }
+
+    /// Waits briefly until the peers have read all that is queued.
+    pub(super) async fn close(&mut self) {
+        self.slots.values().for_each(|it| it.link.outbox.close());
+        let _stalled =
+            timeout(LINGER, async { while self.tasks.join_next().await.is_some() {} }).await;
+        self.tasks.shutdown().await;
+    }
+}
+
+impl Slot {
+    fn is_connected(&self) -> bool {
+        self.link.is_connected.load(Relaxed)
+    }
+}
+
+impl Link {
+    async fn run(self: Arc<Self>, context: Arc<Context>, to: SocketAddr) {
+        let mut earliest = None;
+        while self.outbox.has_more().await {
+            if let Some(earliest) = earliest {
+                sleep_until(earliest).await;
+            }
+            earliest = Some(Instant::now() + REDIAL);
+            if let Err(error) = Box::pin(self.connect(&context, to)).await {
+                context.monitor.fail_outgoing(to, &error);
+            }
+            if !self.is_connected.swap(false, Relaxed) {
+                context.monitor.count_dropped(self.outbox.clear());
+            }
+        }
+    }
+
+    async fn connect(&self, context: &Context, to: SocketAddr) -> io::Result<()> {
+        let stream = timeout(context.timeout, sockets::connect(context.bound, to))
+            .await
+            .map_err(timed_out)??;
+        let stream = timeout(context.timeout, context.security.connect(stream))
+            .await
+            .map_err(timed_out)??;
+        let on_answer = || {
+            self.is_connected.store(true, Relaxed);
+            context.monitor.open_outgoing()
+        };
+        Connection::new(context, to, &self.outbox).run_dialled(stream, on_answer).await
+    }
+}

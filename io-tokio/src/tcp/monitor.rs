@@ -1,0 +1,125 @@
+//! Counts the connections of a node, and logs why they fail.
+
+use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+
+use crate::log::TARGET;
+use crate::system::lock;
+
+/// Within this time a cause is warned of once, and at most [`CAUSES`] are.
+const QUIET: Duration = Duration::from_secs(60);
+const CAUSES: usize = 16;
+
+/// The TCP connections of a node; see [`Cluster::connections`](crate::Cluster::connections).
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Connections {
+    /// The open connections that members and clients have dialled.
+    pub incoming: u64,
+    /// The open connections that this node has dialled.
+    pub outgoing: u64,
+    /// The connections and attempts that have ended with an error or a timeout.
+    pub failed: u64,
+    /// The connections that were closed for lack of a slot.
+    pub rejected: u64,
+    /// The datagrams that have waited for a connection in vain. The node retransmits what matters.
+    pub dropped_datagrams: u64,
+}
+
+#[derive(Default)]
+pub(crate) struct Monitor {
+    connections: Mutex<Connections>,
+    latest_failure: Mutex<Option<String>>,
+    warned: Mutex<Vec<(String, Instant)>>,
+}
+
+/// Counts as an open connection until it is dropped.
+pub(super) struct Open<'a>(&'a Monitor, Gauge);
+
+type Gauge = fn(&mut Connections) -> &mut u64;
+
+impl Monitor {
+    pub(crate) fn connections(&self) -> Connections {
+        *lock(&self.connections)
+    }
+
+    /// Why an outgoing connection has failed, unless one has opened since.
+    pub(crate) fn latest_failure(&self) -> Option<String> {
+        lock(&self.latest_failure).clone()
+    }
+
+    pub(super) fn open_incoming(&self) -> Open<'_> {
+        self.open(|it| &mut it.incoming)
+    }
+
+    pub(super) fn open_outgoing(&self) -> Open<'_> {
+        *lock(&self.latest_failure) = None;
+        self.open(|it| &mut it.outgoing)
+    }
+
+    fn open(&self, gauge: Gauge) -> Open<'_> {
+        *gauge(&mut lock(&self.connections)) += 1;
+        Open(self, gauge)
+    }
+
+    pub(super) fn count_dropped(&self, datagrams: usize) {
+        lock(&self.connections).dropped_datagrams += datagrams as u64;
+    }
+
+    pub(super) fn reject(&self, peer: SocketAddr, what: &str, limit: usize) {
+        lock(&self.connections).rejected += 1;
+        let cause = format!("the limit of {limit} {what} is reached");
+        self.warn(&format!("closed the connection with {peer}"), cause);
+    }
+
+    pub(super) fn fail_listener(&self, error: &io::Error) {
+        let cause = format!("{error}; check the limit of open files (ulimit -n), and the memory");
+        self.warn("cannot accept connections", cause);
+    }
+
+    pub(super) fn fail_outgoing(&self, to: SocketAddr, error: &io::Error) {
+        let what = format!("the connection to {to} failed");
+        *lock(&self.latest_failure) = Some(format!("{what}: {error}"));
+        self.fail(&what, error);
+    }
+
+    pub(super) fn fail_incoming(&self, from: SocketAddr, error: &io::Error) {
+        self.fail(&format!("the connection from {from} failed"), error);
+    }
+
+    fn fail(&self, what: &str, error: &io::Error) {
+        use ErrorKind::*;
+        lock(&self.connections).failed += 1;
+        match error.kind() {
+            // The peer is gone or cut off, which the failure detector reports.
+            ConnectionRefused | ConnectionReset | ConnectionAborted | NotConnected | BrokenPipe
+            | UnexpectedEof | TimedOut | HostUnreachable | NetworkUnreachable => {
+                tracing::debug!(target: TARGET, "{what}: {error}")
+            }
+            _ => self.warn(what, error.to_string()),
+        }
+    }
+
+    fn warn(&self, what: &str, cause: String) {
+        let mut warned = lock(&self.warned);
+        warned.retain(|(_, at)| at.elapsed() < QUIET);
+        let is_due = warned.len() < CAUSES && warned.iter().all(|(it, _)| *it != cause);
+        warned.extend(is_due.then(|| (cause.clone(), Instant::now())));
+        drop(warned);
+        match is_due {
+            true => tracing::warn!(target: "rumormill_tokio::warnings", "{what}: {cause}"),
+            false => tracing::debug!(target: TARGET, "{what}: {cause}"),
+        }
+    }
+}
+
+impl Drop for Open<'_> {
+    fn drop(&mut self) {
+        *self.1(&mut lock(&self.0.connections)) -= 1;
+    }
+}

@@ -1,0 +1,50 @@
+//! What lies between a TCP stream and the datagrams on it.
+
+use std::future::pending;
+use std::io;
+use std::pin::Pin;
+
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
+
+/// How the connections of a node are protected. A shared key protects the datagrams instead.
+#[derive(Clone, Default)]
+pub(crate) enum Security {
+    #[default]
+    Plain,
+}
+
+pub(crate) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
+
+/// A stream whose peer is admitted.
+pub(crate) struct Secured {
+    pub(crate) stream: Box<dyn Stream>,
+    /// Ends when the peer no longer is, with the reason.
+    pub(crate) revoked: Pin<Box<dyn Future<Output = io::Error> + Send>>,
+}
+
+impl Security {
+    pub(crate) fn is_encrypted(&self) -> bool {
+        !matches!(self, Self::Plain)
+    }
+
+    pub(super) async fn connect(&self, stream: TcpStream) -> io::Result<Secured> {
+        match self {
+            Self::Plain => Ok(Secured::plain(stream)),
+        }
+    }
+
+    pub(super) async fn accept(&self, stream: TcpStream) -> io::Result<Secured> {
+        match self {
+            Self::Plain => Ok(Secured::plain(stream)),
+        }
+    }
+}
+
+impl Secured {
+    pub(super) fn plain(stream: impl Stream + 'static) -> Self {
+        Self { stream: Box::new(stream), revoked: Box::pin(pending()) }
+    }
+}

@@ -1,0 +1,208 @@
+use std::io::ErrorKind;
+
+use proptest::collection::vec;
+use proptest::prelude::*;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex, split};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::time::{Instant, sleep, timeout};
+
+use super::connection::{Connection, read_preface, write_preface};
+use super::security::Secured;
+use super::*;
+
+const HOUR: Duration = Duration::from_secs(3600);
+
+fn loopback(port: u16) -> SocketAddr {
+    ([127, 0, 0, 1], port).into()
+}
+
+/// Its connections time out after 30 seconds.
+fn bind(is_client: bool) -> Tcp {
+    let mut config = Config::default();
+    (config.client, config.probe_interval) = (is_client, Some(HOUR));
+    Tcp::bind(loopback(0), loopback, &config, Security::Plain).expect("a port is free")
+}
+
+async fn receive(tcp: &mut Tcp) -> (SocketAddr, Vec<u8>) {
+    loop {
+        timeout(HOUR / 30, tcp.readable()).await.expect("a datagram arrives");
+        if let Ok((source, datagram)) = tcp.try_receive() {
+            return (source, datagram.to_vec());
+        }
+    }
+}
+
+proptest! {
+    #[test]
+    fn a_preface_is_refused_or_reads_back(role in 0..4_u8, mut bytes: [u8; Preface::LENGTH]) {
+        bytes[0] = role;
+        let preface = Preface::decode(bytes);
+        prop_assert_eq!(preface.is_some(), role < 3);
+        let significant = if role == 0 { Preface::LENGTH } else { 1 };
+        let expected = [&format::MAGIC, &bytes[..significant]].concat();
+        prop_assert!(preface.is_none_or(|it| it.encode().starts_with(&expected)));
+    }
+
+    #[test]
+    fn a_cut_stream_yields_its_whole_datagrams(sent in vec(vec(any::<u8>(), 0..300), 0..8), cut in 0..1500_usize) {
+        let (mut bytes, mut whole) = (Vec::new(), 0);
+        for datagram in &sent {
+            format::append(&mut bytes, datagram);
+            whole += usize::from(bytes.len() <= cut);
+        }
+        bytes.truncate(cut);
+        let read = Vec::from_iter(format::datagrams(&bytes, 0).map(|it| bytes[it].to_vec()));
+        prop_assert_eq!(&read[..], &sent[..whole]);
+    }
+}
+
+#[tokio::test]
+async fn a_probe_overtakes_bulk_data_which_keeps_its_order() {
+    let (mut one, mut two) = (bind(false), bind(false));
+    let bulk = [16_000, 1, 65_535, 40_000, 7, 40_000]
+        .map(|it| Vec::from_iter((0..it).map(|at| (at % 251) as u8)));
+    bulk.iter().for_each(|it| assert_eq!(one.send(two.address(), it, true), Ok(())));
+    assert_eq!(one.send(two.address(), b"probe", false), Ok(()));
+    for expected in [b"probe".to_vec()].into_iter().chain(bulk) {
+        assert!(receive(&mut two).await == (one.address(), expected));
+    }
+}
+
+#[tokio::test]
+async fn both_queues_are_bounded_and_stalled_peers_leave_capacity_for_others() -> io::Result<()> {
+    let (mut one, mut two, mut stalled) = (bind(false), bind(false), Vec::new());
+    let mut fill = |to, is_paced| {
+        (0..999).take_while(|_| one.send(to, &[7; 16_000], is_paced).is_ok()).count()
+    };
+    for _ in 0..40 {
+        let peer = std::net::TcpListener::bind(loopback(0))?;
+        stalled.push(([true, false].map(|it| fill(peer.local_addr().expect("bound"), it)), peer));
+    }
+    assert_eq!([stalled[0].0, stalled[39].0], [[61, 9], [5, 9]]);
+    assert_eq!(one.send(two.address(), b"data", true), Ok(()));
+    assert_eq!(receive(&mut two).await.1, b"data");
+    Ok(())
+}
+
+#[tokio::test]
+async fn addresses_that_have_not_answered_crowd_out_no_member() {
+    let (mut one, two) = (bind(false), bind(false));
+    assert_eq!(one.send(two.address(), b"first", false), Ok(()));
+    while one.monitor().connections().outgoing == 0 {
+        sleep(Duration::from_millis(10)).await;
+    }
+    // The test ends before any of them is dialled.
+    for number in 0..MEMBERS as u32 + 9 {
+        let nowhere = (std::net::Ipv4Addr::from_bits(127 << 24 | number), 0).into();
+        assert_eq!(one.send(nowhere, b"lost", false), Ok(()));
+    }
+    let Connections { rejected, dropped_datagrams, .. } = one.monitor().connections();
+    assert_eq!((rejected, dropped_datagrams), (0, 10));
+}
+
+#[tokio::test]
+async fn the_answer_to_a_claimed_address_goes_to_that_address() -> io::Result<()> {
+    let (mut one, mut owner) = (bind(false), bind(false));
+    let mut bytes = Preface::Member(owner.address()).encode();
+    format::append(&mut bytes, b"question");
+    let mut claimant = TcpStream::connect(one.address()).await?;
+    claimant.write_all(&bytes).await?;
+    let source = receive(&mut one).await.0;
+    assert_eq!(one.send(source, b"answer", false), Ok(()));
+    assert_eq!(receive(&mut owner).await, (one.address(), b"answer".into()));
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_client_is_answered_on_its_own_connection() {
+    let (mut member, mut client) = (bind(false), bind(true));
+    assert_eq!(client.send(member.address(), b"question", false), Ok(()));
+    let source = receive(&mut member).await.0;
+    assert_eq!(member.send(source, b"answer", false), Ok(()));
+    assert_eq!(receive(&mut client).await, (member.address(), b"answer".into()));
+    assert_eq!(
+        member.monitor().connections(),
+        Connections { incoming: 1, ..Connections::default() }
+    );
+}
+
+#[tokio::test]
+async fn a_closed_connection_is_replaced_on_demand() -> io::Result<()> {
+    let (mut one, peer) = (bind(false), TcpListener::bind(loopback(0)).await?);
+    for datagram in [1, 2] {
+        assert_eq!(one.send(peer.local_addr()?, &[datagram], false), Ok(()));
+        let mut stream = peer.accept().await?.0;
+        assert_eq!(read_preface(&mut stream).await?, Preface::Member(one.address()));
+        assert_eq!((stream.read_u16().await?, stream.read_u8().await?), (1, datagram));
+        write_preface(&mut stream, Preface::Listener).await?;
+        stream.shutdown().await?;
+        stream.read_to_end(&mut Vec::new()).await?;
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn another_protocol_is_named() {
+    let error = read_preface(&mut &b"HTTP/1.1 400"[..]).await.expect_err("it is no preface");
+    assert!(error.to_string().contains("another protocol"), "{error}");
+}
+
+/// Runs both ends of a connection through a proxy that forwards ten bytes a second for an hour, and then nothing.
+/// Returns how many seconds after that the dialler and the listener give up.
+async fn seconds_after_stall(datagram: Option<&[u8]>) -> [u64; 2] {
+    let (tcp, [out, back], stall) = (bind(true), <[Outbox; 2]>::default(), Instant::now() + HOUR);
+    let ((dialled, near), (mut accepted, far)) = (duplex(64), duplex(64));
+    tokio::spawn(async move {
+        let ((mut from_near, mut to_near), (mut from_far, mut to_far)) = (split(near), split(far));
+        let trickling = async {
+            while let Ok(byte) = from_near.read_u8().await
+                && to_far.write_u8(byte).await.is_ok()
+            {
+                sleep(Duration::from_millis(100)).await;
+            }
+        };
+        let forwarding =
+            async { tokio::join!(trickling, tokio::io::copy(&mut from_far, &mut to_near)) };
+        let _stalls = timeout(HOUR, forwarding).await;
+        sleep(HOUR).await;
+    });
+    let seconds = |result: io::Result<()>| {
+        assert_eq!(result.map_err(|it| it.kind()), Err(ErrorKind::TimedOut));
+        Instant::now().checked_duration_since(stall).expect("it lasts until the stall").as_secs()
+    };
+    let dialler = async {
+        let connection = Connection::new(&tcp.context, loopback(1), &out);
+        let sending = async {
+            loop {
+                datagram.inspect(|it| _ = out.push_urgent(it));
+                sleep(Duration::from_secs(1)).await;
+            }
+        };
+        tokio::select! {
+            result = connection.run_dialled(Secured::plain(dialled), || ()) => seconds(result),
+            never = sending => never,
+        }
+    };
+    let listener = async {
+        write_preface(&mut accepted, Preface::Listener).await.expect("it is open");
+        read_preface(&mut accepted).await.expect("it is open");
+        seconds(
+            Connection::new(&tcp.context, loopback(2), &back)
+                .run_accepted(Secured::plain(accepted))
+                .await,
+        )
+    };
+    tokio::join!(dialler, listener).into()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_slow_connection_lasts_until_it_stalls() {
+    let seconds = seconds_after_stall(Some(&[7; 16_000])).await;
+    assert!(matches!(seconds, [29..=32, 119..=121]), "{seconds:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_idle_connection_lasts_until_it_is_half_open() {
+    let seconds = seconds_after_stall(None).await;
+    assert!(matches!(seconds, [29..=75, 74..=121]), "{seconds:?}");
+}

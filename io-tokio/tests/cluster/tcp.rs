@@ -1,0 +1,67 @@
+//! Clusters over TCP, on the loopback.
+
+use rumormill_tokio::Key;
+use rumormill_tokio::cluster::{All, Cluster, ClusterBuilder, Event, MemoryNetwork, Transport};
+
+use crate::support::*;
+
+fn tcp() -> ClusterBuilder {
+    Cluster::builder().transport(Transport::Tcp).join_timeout(secs(120))
+}
+
+async fn members_and_a_client_work(node: ClusterBuilder, max_datagram: usize) -> Result {
+    let member = node.clone().max_datagram(max_datagram);
+    let one = member.clone().join().await?;
+    let two = member.seed(one.address()).join().await?;
+    let (mut events, long) = (one.events(), vec![7; 300_000]);
+
+    two.map().put("key", long.clone()).confirmed_by(All).timeout(secs(120)).await?;
+    assert!(one.map().get("key").is_some_and(|it| it == long));
+    assert!(one.connections().is_some_and(|it| it.incoming > 0 && it.outgoing == 1));
+
+    let client = node.config(config(|it| it.client = true)).seed(two.address()).join().await?;
+    assert_eq!(client.config().max_datagram, max_datagram);
+    assert_eq!(client.send(long.clone()).timeout(secs(120)).await?.reach().have, 2);
+    assert!(message(&mut events).await.1 == long);
+
+    two.leave().await?;
+    find(&mut events, |it| matches!(it, Event::Left(_)).then_some(())).await;
+    client.leave().await?;
+    until(|| one.connections().is_some_and(|it| it.incoming + it.outgoing == 0)).await;
+    Ok(())
+}
+
+#[tokio::test]
+async fn it_works_without_a_key() -> Result {
+    members_and_a_client_work(tcp(), 16_000).await
+}
+
+#[tokio::test]
+async fn it_works_with_a_key_and_short_datagrams() -> Result {
+    members_and_a_client_work(tcp().keys(Key::generate()), 1200).await
+}
+
+#[tokio::test]
+async fn a_seed_that_does_not_listen_suggests_another_transport() -> Result {
+    let seed = tokio::net::TcpSocket::new_v4()?;
+    seed.bind("127.0.0.1:0".parse()?)?;
+    let joined = tcp().seed(seed.local_addr()?).join_timeout(secs(4)).join().await;
+    let error = joined.expect_err("nobody answers").to_string();
+    assert!(error.contains("key and transport (the connection to 127.0.0.1:"), "{error}");
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_default_of_max_datagram_stays_within_a_memory_limit() -> Result {
+    for (limit, given, expected) in [
+        (None, 1200, 16_000),
+        (Some(256_000), 1200, 2560),
+        (Some(9 << 20), 1200, 16_000),
+        (None, 900, 900),
+    ] {
+        let config = config(|it| (it.memory_limit, it.max_datagram) = (limit, given));
+        let node = tcp().config(config).network(&MemoryNetwork::new(1)).start().await?;
+        assert_eq!(node.config().max_datagram, expected);
+    }
+    Ok(())
+}
