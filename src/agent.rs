@@ -41,4 +41,4 @@ pub use http::server::{HttpError, HttpListener, HttpOptions, HttpServer, serve_h
 pub use service::DROPPED_LOG_LINES;
 #[cfg(unix)]
 #[doc(hidden)]
-pub use service::slots::raise_descriptor_limit;
+pub use service::slots::{raise_descriptor_limit, reserve_descriptors};

@@ -164,6 +164,7 @@ impl Service {
             cluster: config.label,
             peer: cluster.id().to_string(),
             started: cluster.id().epoch().0,
+            connections: cluster.connections(),
             encrypted: cluster.is_encrypted(),
             accepts_plaintext: cluster.key_ring().is_some()
                 && config.encryption != Encryption::Require,

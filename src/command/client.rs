@@ -3,10 +3,19 @@
 use std::path::Path;
 
 use anyhow::{Error, Result, anyhow};
+use clap::Args;
 use rumormill::agent::protocol::confirmation::TRUST;
-use rumormill::cluster::{Cluster, ClusterBuilder, Config, JoinError, NotReady, Seed};
+use rumormill::cluster::{Cluster, ClusterBuilder, Config, JoinError, NotReady, Seed, Transport};
 
-use super::keys;
+use super::{keys, parse};
+
+// How a client reaches its cluster.
+#[derive(Args)]
+pub(super) struct TransportFlags {
+    /// With --via: the transport of the cluster [default: udp]
+    #[arg(long, value_name = "PROTOCOL", value_parser = parse::transports(), requires = "via")]
+    transport: Option<Transport>,
+}
 
 /// The default settings of a client.
 pub(super) fn config(label: Option<&str>) -> Config {
@@ -21,15 +30,21 @@ pub(super) fn builder(
     config: &Config,
     via: &[Seed],
     key_file: Option<&Path>,
+    flags: &TransportFlags,
 ) -> Result<ClusterBuilder> {
-    let builder = Cluster::builder().config(config.clone()).seeds(via);
+    let builder = Cluster::builder()
+        .config(config.clone())
+        .seeds(via)
+        .transport(flags.transport.unwrap_or_default());
     Ok(keys::load(key_file)?.into_iter().fold(builder, ClusterBuilder::keys))
 }
 
 /// Explains why a client has not joined. If no seed has answered, `advice` gets the seeds, and names the flags to
 /// check.
 pub(super) fn explain(error: JoinError, advice: impl Fn(String) -> String) -> Error {
-    let JoinError::NotJoined { seeds, reason, .. } = error else { return error.into() };
+    let JoinError::NotJoined { seeds, reason, connection_error, .. } = error else {
+        return error.into();
+    };
     let seeds = seeds.join(" or ");
     match reason {
         NotReady::Mismatch(..) | NotReady::PartialMismatch(..) => {
@@ -43,6 +58,9 @@ pub(super) fn explain(error: JoinError, advice: impl Fn(String) -> String) -> Er
         NotReady::SeedJustStarted => {
             anyhow!("cannot send through {seeds}: {reason}; wait longer with --within, or {TRUST}")
         }
-        _ => anyhow!(advice(seeds)),
+        _ => match connection_error {
+            Some(cause) => anyhow!("{} ({cause})", advice(seeds)),
+            None => anyhow!(advice(seeds)),
+        },
     }
 }

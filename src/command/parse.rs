@@ -9,9 +9,28 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
-use rumormill::cluster::Seed;
-use serde::de::{SeqAccess, Visitor};
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use rumormill::cluster::{Seed, Transport};
+use serde::de::{DeserializeOwned, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
+
+/// Parses the variants of an enum by their names in the file. Each has its help.
+pub(super) fn variants<T, const N: usize>(
+    all: [(&'static str, &'static str); N],
+) -> impl TypedValueParser<Value = T>
+where
+    T: DeserializeOwned + Clone + Send + Sync + 'static,
+{
+    PossibleValuesParser::new(all.map(|(name, help)| PossibleValue::new(name).help(help)))
+        .try_map(|name| serde_json::from_value::<T>(name.into()))
+}
+
+pub(super) fn transports() -> impl TypedValueParser<Value = Transport> {
+    variants([
+        ("udp", "One socket for all members"),
+        ("tcp", "Also through proxies; for up to 500 members"),
+    ])
+}
 
 /// A whole number in the range.
 pub(super) fn whole<T>(range: RangeInclusive<T>, text: &str) -> Result<T, String>

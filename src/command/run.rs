@@ -127,6 +127,8 @@ async fn serve(
     share: Share,
     former: Option<Cluster>,
 ) -> Result<Option<Cluster>> {
+    #[cfg(unix)]
+    rumormill::agent::reserve_descriptors(settings.transport);
     let http = settings.operation.bind_http().await?;
     let builder = former.into_iter().fold(settings.builder(), |it, node| it.succeed(&node));
     let started = node.spawn(builder.catalogue(share.catalogue).start()).await?;

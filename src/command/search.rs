@@ -58,6 +58,8 @@ pub(crate) struct Arguments {
     /// The file with the keys of the cluster [default: the environment variable RUMORMILL_KEY, or no encryption]
     #[arg(long, value_name = "FILE")]
     key_file: Option<PathBuf>,
+    #[command(flatten)]
+    transport: client::TransportFlags,
     /// The probe interval of the cluster; use the same value as its nodes [default: 1s]
     #[arg(long, value_name = "TIME", value_parser = interval, conflicts_with = "upkeep_ms")]
     probe_interval: Option<Duration>,
@@ -89,14 +91,15 @@ impl Arguments {
 
     async fn join(&self, config: &Config) -> Result<Cluster> {
         let mut builder =
-            client::builder(config, &self.via, self.key_file.as_deref())?.trust_seeds();
+            client::builder(config, &self.via, self.key_file.as_deref(), &self.transport)?
+                .trust_seeds();
         if let Some(address) = self.bind {
             builder = builder.bind(address);
         }
         let advice = |via| {
             format!(
-                "no node of the cluster `{}` answers at {via} within {} ms; check --via, --label, --key-file and \
-                 --overlay, or wait longer with --join-timeout",
+                "no node of the cluster `{}` answers at {via} within {} ms; check --via, --label, --key-file, \
+                 --transport and --overlay, or wait longer with --join-timeout",
                 config.label,
                 self.join_timeout().as_millis()
             )

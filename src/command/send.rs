@@ -8,6 +8,7 @@ use std::io;
 use std::path::PathBuf;
 
 use super::Outcome;
+use super::client::TransportFlags;
 use super::confirmation::describe;
 use super::lines::Lines;
 use super::local::{Connection, Target, unexpected};
@@ -33,6 +34,7 @@ use via::Client;
 /// many members have failed, left or skipped a message; 2 an error, or the node's member list may be incomplete; 4
 /// timed out, and a message may still spread.
 #[derive(Args)]
+#[command(mut_arg("transport", |it| it.conflicts_with("node")))]
 pub(crate) struct Arguments {
     /// The message [default: each line of standard input]
     message: Option<String>,
@@ -59,6 +61,8 @@ pub(crate) struct Arguments {
     /// no encryption]
     #[arg(long, value_name = "FILE", requires = "via", conflicts_with = "node")]
     key_file: Option<PathBuf>,
+    #[command(flatten)]
+    transport: TransportFlags,
     /// Print one JSON document to standard output
     #[arg(long)]
     json: bool,
@@ -145,8 +149,15 @@ impl Arguments {
             (false, Some(_)) => ClusterBuilder::trust_seeds,
             (false, None) => identity,
         };
-        let client =
-            Client::join(&self.via, label, key_file, self.requirement.time(), trust).await?;
+        let client = Client::join(
+            &self.via,
+            label,
+            key_file,
+            &self.transport,
+            self.requirement.time(),
+            trust,
+        )
+        .await?;
         Ok(Route::Client(Box::new(client)))
     }
 }

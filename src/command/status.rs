@@ -12,6 +12,7 @@ use rumormill::agent::protocol::request::{Nothing, Request};
 use rumormill::agent::protocol::status::{
     Member, Obstacle, Protocol, Services, State, Totals, now,
 };
+use rumormill::cluster::Connections;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -54,6 +55,7 @@ struct Shown {
     #[serde(default)]
     absent: Vec<Member>,
     totals: Totals,
+    connections: Option<Connections>,
     /// Earlier releases have none.
     map: Option<Map>,
     #[serde(default)]
@@ -129,6 +131,10 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
             ));
         }
         troubles(&shown.members).for_each(|line| output.say(line));
+        if let Some(Connections { incoming, outgoing, failed, rejected, .. }) = shown.connections {
+            let (failed, rejected) = (count(failed), count(rejected));
+            output.say(format_args!("TCP connections: {incoming} incoming, {outgoing} outgoing; {failed} failed, {rejected} rejected"));
+        }
         output.say(format_args!("messages: {}", messages(&shown.totals)));
         if let Some(status) = &shown.map {
             output.say(format_args!("map: {}", map(status)));

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use crate::agent::protocol::placement::{Placement, Serving};
 use crate::agent::protocol::status::{Protocol, Services, State, Status};
 use crate::agent::protocol::text::escape;
+use crate::cluster::Connections;
 use crate::cluster::map::MapStatus;
 use crate::node::Counters;
 
@@ -125,6 +126,7 @@ pub(super) fn of(status: &Status) -> String {
     text.by_reason("unsent_datagrams", "Datagrams that were not sent.", unsent);
     let refused = status.refused.iter().map(|(reason, &count)| (reason.clone(), count)).collect();
     text.by_reason("refused_messages", "Messages that the protocols refused.", refused);
+    status.connections.inspect(|it| connections(&mut text, it));
     map(&mut text, &status.map);
     services(&mut text, &status.services);
     placements(&mut text, status);
@@ -201,6 +203,20 @@ fn protocols(text: &mut Text, protocols: &BTreeMap<String, Protocol>) {
             text.sample(dropped, &[("protocol", name), ("reason", reason)], count);
         }
     }
+}
+
+fn connections(text: &mut Text, it: &Connections) {
+    text.head("rumormill_connections", "gauge", "Open TCP connections with other nodes.");
+    for (direction, open) in [("incoming", it.incoming), ("outgoing", it.outgoing)] {
+        text.sample("rumormill_connections", &[("direction", direction)], open);
+    }
+    text.counter("failed_connections", "Connections and attempts that failed.", it.failed);
+    text.counter("rejected_connections", "Connections closed at a limit.", it.rejected);
+    text.counter(
+        "connection_dropped_datagrams",
+        "Datagrams that waited for a connection in vain.",
+        it.dropped_datagrams,
+    );
 }
 
 fn map(text: &mut Text, map: &MapStatus) {

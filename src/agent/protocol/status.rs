@@ -67,6 +67,9 @@ pub struct Status {
     /// How often the protocols refused a message, by reason.
     pub refused: BTreeMap<String, u64>,
     pub counters: Counters,
+    /// Only over TCP.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub connections: Option<cluster::Connections>,
 }
 
 /// Why a node is not ready.
@@ -74,14 +77,14 @@ pub struct Status {
 #[serde(rename_all = "lowercase")]
 pub enum Obstacle {
     #[error(
-        "no seed in --join answers; check that one runs with the same --label, key and --overlay, and its --advertise"
+        "no seed in --join answers; check that one runs with the same --label, key, --transport and --overlay, and its --advertise"
     )]
     Joining,
     #[error(
-        "the other members have failed; check that a seed runs, and the key, firewalls and routes for UDP"
+        "the other members have failed; check that a seed runs, and the key, firewalls and routes"
     )]
     Deserted,
-    #[error("no reply arrives from the other members; check the key, firewalls and routes for UDP")]
+    #[error("no reply arrives from the other members; check the key, firewalls and routes")]
     Silence,
     #[error(
         "other nodes see this one at another address, and do not reach it at the one that it advertises; check --advertise"

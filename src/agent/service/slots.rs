@@ -37,6 +37,9 @@ const LINGER: Duration = Duration::from_secs(1);
 
 static OPEN_STREAMS: AtomicU64 = AtomicU64::new(0);
 
+/// The file descriptors that the node needs for its own connections.
+static CONNECTIONS: AtomicU64 = AtomicU64::new(0);
+
 /// How long a request can take.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(in crate::agent) enum Kind {
@@ -59,7 +62,7 @@ pub(in crate::agent) enum Full {
     Streams,
     #[error(
         "the limit of {0} streams is reached; close some, or raise the node's limit of open files (ulimit -n) to {needed}",
-        needed = STREAMS + RESERVED
+        needed = needed_descriptors()
     )]
     Descriptors(u64),
 }
@@ -157,7 +160,7 @@ impl Slot {
     /// Reserves a slot for the time after this request. Returns whether the connection may be kept alive.
     pub(in crate::agent) fn keep_alive(&self) -> bool {
         let borrowed = (KEPT - self.pools.kept.available_permits()) as u64;
-        if OPEN_STREAMS.load(Relaxed) + borrowed >= stream_limit(descriptor_limit()) {
+        if OPEN_STREAMS.load(Relaxed) + borrowed >= stream_limit(server_descriptors()) {
             return false;
         }
         let mut kept = lock(&self.kept);
@@ -185,7 +188,7 @@ impl Slot {
             Permit::Closing { .. } => self.pools.closing.available_permits() < CLOSING / 4,
             Permit::Kept => self.pools.kept.available_permits() < KEPT / 4,
             Permit::Stream { .. } => {
-                OPEN_STREAMS.load(Relaxed) > stream_limit(descriptor_limit()) * 3 / 4
+                OPEN_STREAMS.load(Relaxed) > stream_limit(server_descriptors()) * 3 / 4
             }
         }
     }
@@ -202,7 +205,7 @@ impl Slot {
 
 impl StreamPermit {
     fn acquire() -> Result<Self, Full> {
-        let (limit, permit) = (stream_limit(descriptor_limit()), Self);
+        let (limit, permit) = (stream_limit(server_descriptors()), Self);
         match OPEN_STREAMS.fetch_add(1, Relaxed) {
             open if open < limit => Ok(permit),
             _ if limit == STREAMS => Err(Full::Streams),
@@ -215,6 +218,16 @@ impl Drop for StreamPermit {
     fn drop(&mut self) {
         OPEN_STREAMS.fetch_sub(1, Relaxed);
     }
+}
+
+fn needed_descriptors() -> u64 {
+    STREAMS + RESERVED + CONNECTIONS.load(Relaxed)
+}
+
+/// What the connections of the node leave to the servers: at least a quarter.
+fn server_descriptors() -> u64 {
+    let all = descriptor_limit();
+    all.saturating_sub(CONNECTIONS.load(Relaxed)).max(all / 4)
 }
 
 fn stream_limit(descriptors: u64) -> u64 {
@@ -240,11 +253,26 @@ fn descriptor_limit() -> u64 {
 pub fn raise_descriptor_limit() {
     use nix::sys::resource::{Resource, getrlimit, rlim_t, setrlimit};
     let raised = getrlimit(Resource::RLIMIT_NOFILE).and_then(|(soft, hard)| {
-        let needed = hard.min((STREAMS + RESERVED) as rlim_t);
+        let needed = hard.min(needed_descriptors() as rlim_t);
         setrlimit(Resource::RLIMIT_NOFILE, soft.max(needed), hard)
     });
     if let Err(error) = raised {
         tracing::debug!(%error, "cannot raise the limit of open files");
+    }
+}
+
+/// Keeps the streams of clients from taking the file descriptors that a node with this transport needs, and
+/// [raises](raise_descriptor_limit) the limit by as many. Warns if it remains too low.
+#[cfg(unix)]
+pub fn reserve_descriptors(transport: crate::cluster::Transport) {
+    let connections = transport.max_connections() as u64;
+    CONNECTIONS.fetch_max(connections, Relaxed);
+    raise_descriptor_limit();
+    let (limit, needed) = (descriptor_limit(), needed_descriptors());
+    if connections > 0 && limit < connections + RESERVED {
+        tracing::warn!(
+            "the limit of open files is {limit}, and over TCP each member takes two; raise it (ulimit -n) to {needed}"
+        );
     }
 }
 

@@ -22,7 +22,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 const NAMED: usize = 4;
 
 const ALL_LOST: &str = "all neighbours are lost; the node keeps trying to reach them; if they run, check firewalls and \
-                        routes for UDP";
+                        routes";
 
 pub(super) struct Log {
     cluster: Cluster,

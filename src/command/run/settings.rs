@@ -21,6 +21,7 @@ use rumormill::Bias;
 use rumormill::agent::handlers::Handler;
 use rumormill::cluster::{
     Cluster, ClusterBuilder, Config, ConfigError, Encryption, ForwardSecrecy, OverlayConfig, Seed,
+    Transport,
 };
 use rumormill::node::KeyRing;
 use rumormill::wire::Label;
@@ -163,6 +164,7 @@ pub(super) struct Settings {
     pub(super) bind: SocketAddr,
     pub(super) advertise: Option<String>,
     pub(super) join: Vec<Seed>,
+    pub(super) transport: Transport,
     pub(super) config: Config,
     pub(super) keys: Option<KeyRing>,
     /// Where a member stores its keys when they are changed.
@@ -200,6 +202,8 @@ impl Settings {
     pub(super) fn builder(&self) -> ClusterBuilder {
         let mut builder = addressed(self.bind, self.advertise.as_deref())
             .config(self.config.clone())
+            .transport(self.transport)
+            .max_datagram(self.config.max_datagram)
             .seeds(&self.join)
             .inject_loss(self.loss);
         if let Some(keys) = &self.keys {
@@ -227,7 +231,8 @@ impl Settings {
 
     /// Combines flags and a file in this directory. A flag overrides the file.
     fn merged(flags: &Flags, file: Flags, directory: &Path, errors: &mut Errors) -> Result<Self> {
-        let config = config(flags, &file, errors);
+        let transport = flags.transport.or(file.transport).unwrap_or_default();
+        let config = config(flags, &file, transport, errors);
         let join = if flags.join.is_empty() { file.join } else { flags.join.clone() };
         let bind = flags.bind.or(file.bind).unwrap_or(([127, 0, 0, 1], 0).into());
         let advertise = flags.advertise.clone().or(file.advertise);
@@ -288,6 +293,7 @@ impl Settings {
             bind,
             advertise,
             join,
+            transport,
             config,
             keys: errors.note(keys),
             key_file: flags.key_file.clone().or(file.key_file),
@@ -318,7 +324,7 @@ fn addressed(bind: SocketAddr, advertise: Option<&str>) -> ClusterBuilder {
 }
 
 /// The library's defaults, overridden by the file and then by the flags.
-fn config(flags: &Flags, file: &Flags, errors: &mut Errors) -> Config {
+fn config(flags: &Flags, file: &Flags, transport: Transport, errors: &mut Errors) -> Config {
     let mut config = Config::from(flags.preset.or(file.preset).unwrap_or_default());
     let mut overlay = OverlayConfig::default();
     overlay.view = flags.view.or(file.view).unwrap_or(overlay.view);
@@ -327,7 +333,8 @@ fn config(flags: &Flags, file: &Flags, errors: &mut Errors) -> Config {
     errors.note(set_timing(&mut config, flags, file));
     let margin = |it: &Flags| it.fanout_margin.or(it.margin);
     config.fanout_margin = margin(flags).or(margin(file)).unwrap_or(config.fanout_margin);
-    config.max_datagram = flags.max_datagram.or(file.max_datagram).unwrap_or(config.max_datagram);
+    config.max_datagram =
+        flags.max_datagram.or(file.max_datagram).unwrap_or(transport.default_max_datagram());
     config.encryption = flags.encryption.or(file.encryption).unwrap_or_default();
     config.forward_secrecy = flags.forward_secrecy.or(file.forward_secrecy).unwrap_or_default();
     config.expected_size = flags.expected_size.or(file.expected_size);

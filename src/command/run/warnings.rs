@@ -45,7 +45,7 @@ pub(super) fn print(cluster: &Cluster, warning: &Warning) {
         Warning::NoSizeEstimate => format!("{warning} (--probe-interval)"),
         Warning::SeenAt(address) => format!(
             "another node sees this one at {address}, not at the address that it advertises, and cannot add it to its \
-             list; check --advertise, and that the advertised port is open and forwarded for UDP"
+             list; check --advertise, and that the advertised port is open and forwarded"
         ),
         Warning::OtherCluster(_) => format!("{warning} (--join, --label)"),
         Warning::SlowConsumer => {
@@ -63,7 +63,7 @@ fn silent_seed(cluster: &Cluster, seed: SocketAddr) -> String {
     let name = name.map(|(name, _)| format!("{name}, which is ")).unwrap_or_default();
     format!(
         "cannot join through {name}{seed}: no node of the cluster `{}` answers there; check that it runs{how}, with the \
-         same --label, the same key, and no other address in --advertise. This node keeps trying",
+         same --label, the same key, the same --transport, and no other address in --advertise. This node keeps trying",
         config.label
     )
 }

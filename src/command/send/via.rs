@@ -10,7 +10,7 @@ use rumormill::agent::protocol::confirmation::{Confirmation, Kind, Proof};
 use rumormill::cluster::{Cluster, ClusterBuilder, Seed};
 use rumormill::reach::{Outcome, Reach};
 
-use crate::command::client;
+use crate::command::client::{self, TransportFlags};
 use crate::command::numbers::seconds;
 
 /// The maximum time to wait for the member list.
@@ -26,15 +26,17 @@ impl Client {
         via: &[Seed],
         label: Option<&str>,
         key_file: Option<&Path>,
+        transport: &TransportFlags,
         within: Duration,
         trust: fn(ClusterBuilder) -> ClusterBuilder,
     ) -> Result<Self> {
         let (config, timeout) = (client::config(label), JOIN_TIMEOUT.min(within));
-        let builder = trust(client::builder(&config, via, key_file)?.join_timeout(timeout));
+        let builder =
+            trust(client::builder(&config, via, key_file, transport)?.join_timeout(timeout));
         let advice = |via| {
             format!(
-                "no node of the cluster `{}` has sent its member list from {via} within {}; check --via, --label \
-                 and --key-file; nodes that are still joining, or run with --overlay, have no list",
+                "no node of the cluster `{}` has sent its member list from {via} within {}; check --via, --label, \
+                 --key-file and --transport; nodes that are still joining, or run with --overlay, have no list",
                 config.label,
                 seconds(timeout.as_secs_f64())
             )

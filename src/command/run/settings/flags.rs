@@ -9,16 +9,15 @@ use std::time::Duration;
 
 use anyhow::Result;
 use clap::Args;
-use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
-use rumormill::cluster::{Encryption, ForwardSecrecy, Preset, Seed};
-use serde::de::DeserializeOwned;
+use clap::builder::TypedValueParser;
+use rumormill::cluster::{Encryption, ForwardSecrecy, Preset, Seed, Transport};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::handlers;
 use super::readers::{self, seconds};
 use crate::command::logs;
-use crate::command::parse::list;
+use crate::command::parse::{list, transports, variants};
 
 const CLUSTER: &str = "Cluster";
 const NODE: &str = "This node";
@@ -143,6 +142,10 @@ pub(super) struct Flags {
     #[arg(help_heading = ENCRYPTION, hide_short_help = true)]
     pub(super) forward_secrecy: Option<ForwardSecrecy>,
 
+    /// What carries the traffic; must be the same on all nodes [default: udp]
+    #[arg(long, value_name = "PROTOCOL", value_parser = transports())]
+    #[arg(help_heading = NETWORK, hide_short_help = true)]
+    pub(super) transport: Option<Transport>,
     /// The timing [default: local]
     ///
     /// It sets the probe interval and the timeouts of failure detection, and may differ between nodes.
@@ -175,7 +178,7 @@ pub(super) struct Flags {
     #[arg(help_heading = NETWORK, hide_short_help = true)]
     #[serde(default, deserialize_with = "readers::margin::file")]
     pub(super) fanout_margin: Option<f64>,
-    /// The maximum datagram size in bytes; must be the same on all nodes [default: 1200]
+    /// The maximum datagram size in bytes; must be the same on all nodes [default: 1200, over TCP 16000]
     #[arg(long, value_name = "BYTES", value_parser = readers::max_datagram::flag)]
     #[arg(help_heading = NETWORK, hide_short_help = true)]
     #[serde(default, deserialize_with = "readers::max_datagram::file")]
@@ -317,13 +320,4 @@ fn secrecy_modes() -> impl TypedValueParser<Value = ForwardSecrecy> {
         ("prefer", "With each peer that offers it"),
         ("require", "Refuse other peers, such as releases up to 0.1.1"),
     ])
-}
-
-/// Parses the variants of an enum by their names in the file. Each has its help.
-fn variants<T>(all: [(&'static str, &'static str); 3]) -> impl TypedValueParser<Value = T>
-where
-    T: DeserializeOwned + Clone + Send + Sync + 'static,
-{
-    PossibleValuesParser::new(all.map(|(name, help)| PossibleValue::new(name).help(help)))
-        .try_map(|name| serde_json::from_value::<T>(name.into()))
 }
