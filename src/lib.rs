@@ -168,6 +168,7 @@
 //! |---|---|
 //! | `encryption` | keys for `Endpoint`, also in `no_std` |
 //! | `node` | `encryption`, `Cluster` with the async parts of [`cluster`], `Key::generate`, and the module `node` |
+//! | `tls` | `node`, and the module `cluster::tls`: mutual TLS; with `agent`, HTTPS |
 //! | `agent` | `node`, and the module `agent`: the control socket and the HTTP server |
 //! | `models` | the module `models`: the model checker, exact probabilities and the simulator |
 //! | `stress` | `models`, and the module `models::stress`: complete nodes under faults, also with your own protocol; with `cli`, its subcommand |

@@ -47,6 +47,8 @@ mod shared;
 mod stream;
 mod subscribers;
 mod task;
+#[cfg(feature = "tls")]
+pub mod tls;
 pub mod topics;
 mod transport;
 mod waiters;
@@ -131,16 +133,19 @@ impl Cluster {
         self.shared.lock().endpoint.config().clone()
     }
 
-    /// Whether the node encrypts the sessions that it begins. At the stage [`Prefer`](Encryption::Prefer), it
+    /// Whether the node uses TLS, or encrypts the sessions that it begins. At the stage [`Prefer`](Encryption::Prefer), it
     /// still answers a peer without a key in plaintext.
     #[must_use]
     pub fn is_encrypted(&self) -> bool {
-        self.shared.lock().endpoint.is_encrypted()
+        self.shared.security.is_encrypted() || self.shared.lock().endpoint.is_encrypted()
     }
 
     /// The live members with which this node has an encrypted session without [forward secrecy](Config::forward_secrecy).
     #[must_use]
     pub fn members_without_forward_secrecy(&self) -> Vec<Member> {
+        if self.shared.security.is_encrypted() {
+            return Vec::new();
+        }
         self.shared.lock().endpoint.members_without_forward_secrecy()
     }
 

@@ -13,7 +13,7 @@ mod format;
 mod listener;
 mod monitor;
 mod outbox;
-mod security;
+pub(crate) mod security;
 mod sockets;
 
 use std::collections::HashMap;
@@ -126,8 +126,8 @@ impl Tcp {
         self.context.bound
     }
 
-    pub(crate) fn is_encrypted(&self) -> bool {
-        self.context.security.is_encrypted()
+    pub(crate) fn security(&self) -> &Security {
+        &self.context.security
     }
 
     pub(crate) fn monitor(&self) -> Arc<Monitor> {

@@ -6,7 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
-use rumormill_core::cluster::{Config, EndpointBuilder, NotReady, Preset, StartError};
+use rumormill_core::cluster::{
+    Config, EndpointBuilder, ForwardSecrecy, NotReady, Preset, StartError,
+};
 use rumormill_core::endpoint::Mismatch;
 use rumormill_core::unstable::lifecycle;
 use rumormill_core::wire::{DEFAULT_MAX_DATAGRAM, Wire};
@@ -188,9 +190,16 @@ impl ClusterBuilder {
         Self { advertise: Some(address.to_string()), ..self }
     }
 
-    /// Chooses what carries the datagrams. All nodes of a cluster need the same. Default: UDP.
+    /// Chooses what carries the datagrams. All nodes of a cluster need the same. Default: UDP. With TLS, it stays TCP.
     pub fn transport(self, transport: Transport) -> Self {
-        Self { transport, ..self }
+        if self.security.is_encrypted() { self } else { Self { transport, ..self } }
+    }
+
+    /// Connects by [mutual TLS](super::tls) over TCP, which needs no shared key. All nodes of a cluster need it. An
+    /// [in-memory network](Self::network) ignores the certificates.
+    #[cfg(feature = "tls")]
+    pub fn tls(self, tls: super::tls::Tls) -> Self {
+        Self { transport: Transport::Tcp, security: Security::Tls(tls), ..self }
     }
 
     /// Sets [`Config::max_datagram`]. Without this call, the default of a `Config` stands for
@@ -558,6 +567,10 @@ impl ClusterBuilder {
         config.name = self.name.clone().unwrap_or(config.name);
         config.zone = self.zone.clone().unwrap_or(config.zone);
         config.tags.extend(self.tags.iter().cloned());
+        if self.security.is_encrypted() && config.forward_secrecy == ForwardSecrecy::Require {
+            // TLS always has it, so the sessions within need no key.
+            config.forward_secrecy = ForwardSecrecy::Prefer;
+        }
         if config.max_datagram == DEFAULT_MAX_DATAGRAM {
             let affordable = config.memory_limit.map_or(usize::MAX, |it| it / 100);
             config.max_datagram =

@@ -13,7 +13,7 @@ use tokio::sync::oneshot;
 use super::memory::{MemoryNetwork, MemorySocket};
 use crate::log::warn_of_missing_key;
 use crate::system::{Entropy, epoch_now, random};
-use crate::tcp::{Monitor, Tcp};
+use crate::tcp::{Monitor, Security, Tcp};
 use crate::udp::Udp;
 
 #[derive(Clone, Default)]
@@ -131,12 +131,16 @@ impl Socket {
                 udp.send_from(advertised.ip());
                 udp.warn_of_limits();
             }
-            Self::Tcp(tcp) if !tcp.is_encrypted() => {}
+            Self::Tcp(tcp) if !tcp.security().is_encrypted() => {}
             _ => return,
         }
         if !has_key {
             warn_of_missing_key(self.address());
         }
+    }
+
+    pub(super) fn security(&self) -> Security {
+        if let Self::Tcp(tcp) = self { tcp.security().clone() } else { Security::Plain }
     }
 
     pub(super) fn monitor(&self) -> Option<Arc<Monitor>> {

@@ -27,7 +27,7 @@ use super::waiters::Waiters;
 use crate::catalogue::QueryCounters;
 use crate::runtime::Runtime;
 use crate::system::lock;
-use crate::tcp::Monitor;
+use crate::tcp::{Monitor, Security};
 
 /// The default timeout of a query and of statistics: that of a confirmation.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
@@ -42,6 +42,7 @@ pub(super) struct Shared {
     pub(super) local_address: SocketAddr,
     /// Of the connections, if the node has any.
     pub(super) monitor: Option<Arc<Monitor>>,
+    pub(super) security: Security,
     /// What the advertised address was chosen by, and for which bind address. `None` if it is fixed.
     pub(super) choice: Option<(Advertise, SocketAddr)>,
     pub(super) network: Network,
@@ -105,6 +106,7 @@ impl Shared {
             id: endpoint.id(),
             local_address: socket.address(),
             monitor: socket.monitor(),
+            security: socket.security(),
             choice,
             network,
             runtime,

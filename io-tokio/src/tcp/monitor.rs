@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
+use super::security::explain;
 use crate::log::TARGET;
 use crate::system::lock;
 
@@ -84,7 +85,7 @@ impl Monitor {
 
     pub(super) fn fail_outgoing(&self, to: SocketAddr, error: &io::Error) {
         let what = format!("the connection to {to} failed");
-        *lock(&self.latest_failure) = Some(format!("{what}: {error}"));
+        *lock(&self.latest_failure) = Some(format!("{what}: {}", explain(error)));
         self.fail(&what, error);
     }
 
@@ -101,7 +102,7 @@ impl Monitor {
             | UnexpectedEof | TimedOut | HostUnreachable | NetworkUnreachable => {
                 tracing::debug!(target: TARGET, "{what}: {error}")
             }
-            _ => self.warn(what, error.to_string()),
+            _ => self.warn(what, explain(error)),
         }
     }
 

@@ -7,11 +7,16 @@ use std::pin::Pin;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
+#[cfg(feature = "tls")]
+use crate::cluster::tls::{self, Tls};
+
 /// How the connections of a node are protected. A shared key protects the datagrams instead.
 #[derive(Clone, Default)]
 pub(crate) enum Security {
     #[default]
     Plain,
+    #[cfg(feature = "tls")]
+    Tls(Tls),
 }
 
 pub(crate) trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -33,14 +38,27 @@ impl Security {
     pub(super) async fn connect(&self, stream: TcpStream) -> io::Result<Secured> {
         match self {
             Self::Plain => Ok(Secured::plain(stream)),
+            #[cfg(feature = "tls")]
+            Self::Tls(tls) => tls.connect(stream).await,
         }
     }
 
     pub(super) async fn accept(&self, stream: TcpStream) -> io::Result<Secured> {
         match self {
             Self::Plain => Ok(Secured::plain(stream)),
+            #[cfg(feature = "tls")]
+            Self::Tls(tls) => tls.accept(stream).await,
         }
     }
+}
+
+/// Why a connection has failed, with advice if TLS has refused it.
+pub(super) fn explain(error: &io::Error) -> String {
+    #[cfg(feature = "tls")]
+    if let Some(cause) = tls::causes::of_connection(error) {
+        return cause;
+    }
+    error.to_string()
 }
 
 impl Secured {

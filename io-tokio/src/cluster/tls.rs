@@ -1,0 +1,105 @@
+//! Mutual TLS 1.3 between nodes, and the certificate of an HTTPS server. This needs the feature `tls`.
+//!
+//! Both ends of a connection verify the other's chain, and that its certificate has one of the cluster's names. A thread
+//! looks at the files twice a second, and reads them when a change has settled. Invalid ones leave the earlier ones in force.
+//! A peer is disconnected when its certificate expires, is revoked, or loses its CA.
+//!
+//! ```no_run
+//! # use rumormill_tokio as rumormill;
+//! use rumormill::cluster::Cluster;
+//! use rumormill::cluster::tls::{Tls, TlsConfig};
+//!
+//! # async fn run() -> Result<(), Box<dyn std::error::Error>> {
+//! let config = TlsConfig::new("node.crt", "node.key", "ca.crt", "gossip.example.org");
+//! let tls = Tls::load(config.crl("ca.crl"))?;
+//! let cluster = Cluster::builder().tls(tls).seed("seed.example:7101").join().await?;
+//! # Ok(())
+//! # }
+//! ```
+
+pub(crate) mod causes;
+mod identity;
+mod mutual;
+mod pem;
+mod server;
+mod trust;
+mod watched;
+
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+use std::{fmt, io};
+
+use super::Cluster;
+use crate::NotSecret;
+use crate::tcp::Security;
+pub use mutual::{Tls, TlsConfig};
+pub use server::ServerCertificate;
+
+/// The log target.
+const TARGET: &str = "rumormill_tokio::tls";
+
+/// The state of a certificate that is in use.
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[non_exhaustive]
+pub struct CertificateStatus {
+    /// When it expires. For mutual TLS, an intermediate CA that expires earlier counts, too.
+    pub expires: SystemTime,
+    /// Why the files on the disk are not those in use.
+    pub reload_error: Option<String>,
+}
+
+/// Why certificates cannot be used. Its `Debug` output is its message, so `main` can return it.
+#[derive(thiserror::Error)]
+#[non_exhaustive]
+pub enum TlsError {
+    /// This file cannot be read.
+    #[error("cannot read {path}: {1}", path = .0.display())]
+    Unreadable(PathBuf, io::Error),
+    /// PEM text was given as a path. The error does not contain it, since it may be a key.
+    #[error("PEM text was given instead of a path; put it into a file, and give the path of that")]
+    TextAsPath,
+    /// Other users have access to the private key.
+    #[error(transparent)]
+    NotSecret(#[from] NotSecret),
+    /// A file is malformed, or does not fit the others.
+    #[error("cannot use {}: {cause}", path.display())]
+    #[non_exhaustive]
+    Invalid {
+        /// The file.
+        path: PathBuf,
+        /// What is wrong, and what to do.
+        cause: String,
+    },
+    /// This name is malformed.
+    #[error(
+        "`{0}` is not a name for certificates; give a DNS name without a wildcard, such as gossip.example.org, or a URI, \
+         such as spiffe://example.org/gossip"
+    )]
+    InvalidName(String),
+    /// The thread that watches the files cannot be created.
+    #[error("cannot start the thread that watches the certificates; check the limit on threads")]
+    Thread(#[source] io::Error),
+}
+
+impl Cluster {
+    /// The certificates of the node, if it uses mutual TLS.
+    #[must_use]
+    pub fn tls(&self) -> Option<&Tls> {
+        match &self.shared.security {
+            Security::Tls(tls) => Some(tls),
+            Security::Plain => None,
+        }
+    }
+}
+
+impl TlsError {
+    fn invalid(path: &Path, cause: impl ToString) -> Self {
+        Self::Invalid { path: path.into(), cause: cause.to_string() }
+    }
+}
+
+impl fmt::Debug for TlsError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}

@@ -1,0 +1,107 @@
+//! Says why a certificate or a handshake was refused, and what to do.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use tokio_rustls::rustls::{AlertDescription, CertificateError, Error, OtherError};
+
+use super::TlsError;
+
+const EXPIRED: &str = "has expired, or an intermediate CA has; renew it, or check the clocks";
+const REVOKED: &str = "is revoked, or an intermediate CA is; issue another one with a new key";
+const USAGE: &str = "lacks an extended key usage; a member needs both serverAuth and clientAuth";
+
+/// A certificate has none of the cluster's names.
+#[derive(Debug, thiserror::Error)]
+#[error("has the subject alternative names {found:?}, and needs one of {wanted:?}")]
+pub(super) struct OtherName {
+    pub(super) found: Vec<String>,
+    pub(super) wanted: Vec<String>,
+}
+
+/// The variant decides which alert the peer gets.
+pub(super) fn convert(error: webpki::Error) -> CertificateError {
+    use webpki::Error::*;
+    match error {
+        CertExpired { .. } | InvalidCertValidity => CertificateError::Expired,
+        CertNotValidYet { .. } => CertificateError::NotValidYet,
+        CertRevoked => CertificateError::Revoked,
+        // The latter come from another CA with the same subject.
+        UnknownIssuer
+        | InvalidSignatureForPublicKey
+        | UnsupportedSignatureAlgorithmForPublicKeyContext(_) => CertificateError::UnknownIssuer,
+        UnknownRevocationStatus => CertificateError::UnknownRevocationStatus,
+        RequiredEkuNotFoundContext(_) => CertificateError::InvalidPurpose,
+        error => other(error),
+    }
+}
+
+pub(super) fn other(error: impl std::error::Error + Send + Sync + 'static) -> CertificateError {
+    CertificateError::Other(OtherError(Arc::new(error)))
+}
+
+pub(super) fn in_file(path: &Path, error: &CertificateError) -> TlsError {
+    TlsError::invalid(path, format_args!("the certificate {}", of_certificate(error)))
+}
+
+/// `None` if the error is not one of TLS.
+pub(crate) fn of_connection(error: &io::Error) -> Option<String> {
+    Some(match error.get_ref()?.downcast_ref()? {
+        Error::InvalidCertificate(error) => format!("its certificate {}", of_certificate(error)),
+        Error::NoCertificatesPresented => "it has sent no certificate".into(),
+        Error::InvalidMessage(_) => "it does not use TLS; give certificates to all nodes".into(),
+        Error::PeerIncompatible(why) => format!("it needs TLS 1.3 with a common cipher ({why:?})"),
+        Error::AlertReceived(alert) => {
+            let cause = match alert {
+                AlertDescription::CertificateExpired => EXPIRED,
+                AlertDescription::CertificateRevoked => REVOKED,
+                AlertDescription::UnsupportedCertificate => USAGE,
+                AlertDescription::UnknownCA => {
+                    "is from a CA that it does not trust, or whose revocation list it lacks"
+                }
+                AlertDescription::CertificateUnknown => {
+                    "may lack the name that it requires; its log has the cause"
+                }
+                _ => return Some(format!("it has sent the alert {alert:?}")),
+            };
+            format!("it refuses the certificate of this node, which {cause}")
+        }
+        error => error.to_string(),
+    })
+}
+
+/// Continues "the certificate".
+pub(super) fn of_certificate(error: &CertificateError) -> String {
+    use webpki::Error::*;
+    let text = match error {
+        CertificateError::Expired => EXPIRED,
+        CertificateError::NotValidYet => "is not valid yet; check the clocks",
+        CertificateError::Revoked => REVOKED,
+        CertificateError::InvalidPurpose => USAGE,
+        CertificateError::UnknownIssuer => {
+            "is not from a trusted CA; add its CA to the file of CAs, or append its intermediate CAs to it"
+        }
+        CertificateError::UnknownRevocationStatus => {
+            "is from a CA without a revocation list; once there is one list, each root and intermediate CA needs one"
+        }
+        CertificateError::Other(OtherError(error)) => match error.downcast_ref() {
+            None => return error.to_string(),
+            Some(CaUsedAsEndEntity) => "is that of a CA; issue one with basicConstraints=CA:FALSE",
+            Some(UnsupportedCertVersion) => "has version 1; issue one with a subjectAltName",
+            Some(
+                InvalidCrlSignatureForPublicKey
+                | UnsupportedCrlSignatureAlgorithmForPublicKeyContext(_),
+            ) => {
+                "is from a CA that has not signed the revocation list with its subject; give each CA another subject"
+            }
+            Some(IssuerNotCrlSigner) => "is from a CA that lacks the key usage cRLSign",
+            Some(UnsupportedSignatureAlgorithmContext(_)) => {
+                "has an unsupported signature; sign with P-256, P-384, Ed25519 or RSA, and with SHA-256 or SHA-384"
+            }
+            Some(error) => return format!("is invalid ({error})"),
+        },
+        error => return format!("is invalid ({error})"),
+    };
+    text.into()
+}

@@ -1,0 +1,234 @@
+//! The certificates of a node, and the connections that they admit.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use tokio::io::BufReader;
+use tokio::net::TcpStream;
+use tokio::sync::{Mutex, watch};
+use tokio::task::yield_now;
+use tokio::time::timeout;
+use tokio_rustls::rustls::CertificateError;
+use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
+use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
+use webpki::KeyUsage;
+
+use super::identity::{Identity, expiry};
+use super::trust::Trust;
+use super::watched::{Files, Version, Watched};
+use super::{CertificateStatus, TARGET, TlsError, causes};
+use crate::tcp::security::Secured;
+
+/// How late an expiry is noticed if the system's clock jumps.
+const CLOCK_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The bytes that one system call reads. rustls alone would read 4 KiB.
+const READ_AHEAD: usize = 32 << 10;
+
+/// The PEM files and the names for [mutual TLS](crate::cluster::tls).
+#[derive(Clone, PartialEq, Eq, Debug)]
+#[must_use]
+pub struct TlsConfig {
+    certificate: PathBuf,
+    key: PathBuf,
+    ca: PathBuf,
+    crl: Option<PathBuf>,
+    names: Vec<String>,
+    is_client: bool,
+}
+
+/// The certificates for [`ClusterBuilder::tls`](crate::cluster::ClusterBuilder::tls), which follow their files. Clones
+/// share them.
+#[derive(Clone, Debug)]
+pub struct Tls {
+    files: Arc<Watched<Mutual>>,
+    /// After a reload, connections are verified one by one, so that the node answers probes in between.
+    turn: Arc<Mutex<()>>,
+}
+
+/// Keeps [`Loaded`] out of the interface of a public type.
+#[derive(Clone, PartialEq, Debug)]
+struct Mutual(TlsConfig);
+
+struct Loaded {
+    identity: Identity,
+    trust: Arc<Trust>,
+    acceptor: TlsAcceptor,
+    connector: TlsConnector,
+    expires: SystemTime,
+}
+
+/// The other end of an open connection.
+struct Peer {
+    chain: Vec<CertificateDer<'static>>,
+    usage: KeyUsage,
+    versions: watch::Receiver<Arc<Version<Mutual>>>,
+}
+
+impl TlsConfig {
+    /// - `certificate` has that of this node, and then its intermediate CAs. It must be valid by the other settings.
+    /// - `key` has its private key in PKCS#8, PKCS#1 or SEC1, without a passphrase. It must be [secret](crate::check_secrecy).
+    /// - `ca` has the CAs to trust.
+    /// - `name` is the DNS name or SPIFFE URI that every certificate needs as a subject alternative name. It is not looked
+    ///   up, and no wildcard matches it.
+    pub fn new(
+        certificate: impl Into<PathBuf>,
+        key: impl Into<PathBuf>,
+        ca: impl Into<PathBuf>,
+        name: impl Into<String>,
+    ) -> Self {
+        let (certificate, key, ca) = (certificate.into(), key.into(), ca.into());
+        Self { certificate, key, ca, crl: None, names: vec![name.into()], is_client: false }
+    }
+
+    /// Also accepts certificates with this name.
+    pub fn name(mut self, name: impl Into<String>) -> Self {
+        self.names.push(name.into());
+        self
+    }
+
+    /// Refuses the certificates that the lists in this file revoke. It needs one list of version 2 for each root and
+    /// intermediate CA. A list stays in force after its `nextUpdate`.
+    pub fn crl(self, path: impl Into<PathBuf>) -> Self {
+        Self { crl: Some(path.into()), ..self }
+    }
+
+    /// Lets the own certificate lack the usage `serverAuth`, which a [client](crate::cluster::Config::client) does not need.
+    pub fn client_only(self) -> Self {
+        Self { is_client: true, ..self }
+    }
+}
+
+impl Tls {
+    /// Reads the files. This blocks.
+    ///
+    /// # Errors
+    /// If a file cannot be used, or a peer with the same settings would refuse the certificate.
+    pub fn load(config: TlsConfig) -> Result<Self, TlsError> {
+        Ok(Self { files: Watched::start(Mutual(config))?, turn: Arc::default() })
+    }
+
+    /// Reads the files again at once. This blocks.
+    ///
+    /// # Errors
+    /// Those of [`load`](Self::load); nothing has then changed. But a list that revokes the certificate in use takes effect.
+    pub fn reload(&self) -> Result<(), TlsError> {
+        self.files.reload()
+    }
+
+    /// Uses the names and follows the files of `other` from now on. Returns whether that is a change.
+    pub fn replace(&self, other: &Self) -> bool {
+        self.files.replace(&other.files)
+    }
+
+    /// The state of the node's certificate.
+    #[must_use]
+    pub fn status(&self) -> CertificateStatus {
+        let current = self.files.current();
+        CertificateStatus { expires: current.loaded.expires, reload_error: current.error() }
+    }
+
+    pub(crate) async fn connect(&self, stream: TcpStream) -> io::Result<Secured> {
+        // For an address, no name is sent in plaintext.
+        let address = ServerName::from(stream.peer_addr()?.ip());
+        let stream = BufReader::with_capacity(READ_AHEAD, stream);
+        let stream = self.files.current().loaded.connector.connect(address, stream).await?;
+        self.admit(stream.into(), KeyUsage::server_auth())
+    }
+
+    pub(crate) async fn accept(&self, stream: TcpStream) -> io::Result<Secured> {
+        let stream = BufReader::with_capacity(READ_AHEAD, stream);
+        let stream = self.files.current().loaded.acceptor.accept(stream).await?;
+        self.admit(stream.into(), KeyUsage::client_auth())
+    }
+
+    /// Verifies the peer again, since the files may have changed during the handshake.
+    fn admit(
+        &self,
+        stream: TlsStream<BufReader<TcpStream>>,
+        usage: KeyUsage,
+    ) -> io::Result<Secured> {
+        let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
+        let mut peer = Peer { chain, usage, versions: self.files.subscribe() };
+        let expires = peer.verify()?;
+        Ok(Secured {
+            stream: Box::new(stream),
+            revoked: Box::pin(self.clone().revoked(peer, expires)),
+        })
+    }
+
+    async fn revoked(self, mut peer: Peer, mut expires: SystemTime) -> io::Error {
+        loop {
+            // A certificate is valid throughout its last second.
+            let end = expires + Duration::from_secs(1);
+            if let Ok(left) = end.duration_since(SystemTime::now())
+                && timeout(left.min(CLOCK_INTERVAL), peer.versions.changed()).await.is_err()
+            {
+                continue;
+            }
+            let _turn = self.turn.lock().await;
+            yield_now().await;
+            match peer.verify() {
+                Ok(time) => expires = time,
+                Err(error) => return error,
+            }
+        }
+    }
+}
+
+impl Peer {
+    /// The error is no cause for a warning: the peer may have a new certificate, and else its next handshake fails.
+    fn verify(&mut self) -> io::Result<SystemTime> {
+        let trust = Arc::clone(&self.versions.borrow_and_update().loaded.trust);
+        let (own, others) = self.chain.split_first().ok_or(io::ErrorKind::PermissionDenied)?;
+        trust.verify(own, others, self.usage).map_err(|error| {
+            io::Error::new(
+                io::ErrorKind::ConnectionAborted,
+                format!("its certificate {}", causes::of_certificate(&error)),
+            )
+        })
+    }
+}
+
+impl Files for Mutual {
+    type Loaded = Loaded;
+
+    fn paths(&self) -> Vec<&Path> {
+        let TlsConfig { certificate, key, ca, crl, .. } = &self.0;
+        [certificate, key, ca].into_iter().chain(crl).map(PathBuf::as_path).collect()
+    }
+
+    fn load(&self, in_use: Option<&Loaded>) -> Result<Loaded, TlsError> {
+        let TlsConfig { certificate, key, ca, crl, names, is_client } = &self.0;
+        let identity = Identity::read(certificate, key)?;
+        let trust = Arc::new(Trust::read(ca, crl.as_deref(), names)?);
+        let chain = identity.chain();
+        let verify = |usage| trust.verify(&chain[0], &chain[1..], usage);
+        let mut verified = verify(KeyUsage::client_auth());
+        if !is_client {
+            verified = verified.and(verify(KeyUsage::server_auth()));
+        }
+        let is_in_use = in_use.is_some_and(|it| it.identity.chain() == chain);
+        let expires = match verified {
+            Ok(expires) => expires,
+            // To keep the earlier list would keep all others that this one revokes, such as a whole CA.
+            Err(error @ CertificateError::Revoked) if is_in_use => {
+                tracing::warn!(target: TARGET, "{}", causes::in_file(certificate, &error));
+                expiry(&chain[0])
+            }
+            Err(error) => {
+                let cause = causes::of_certificate(&error);
+                let lists =
+                    crl.as_ref().map(|it| format!(" and {}", it.display())).unwrap_or_default();
+                let cause =
+                    format!("the certificate {cause} (verified with {}{lists})", ca.display());
+                return Err(TlsError::invalid(certificate, cause));
+            }
+        };
+        let (acceptor, connector) =
+            (identity.acceptor(trust.clone()), identity.connector(trust.clone()));
+        Ok(Loaded { identity, trust, acceptor, connector, expires })
+    }
+}

@@ -1,0 +1,141 @@
+//! Keeps what is made of some files up to date.
+//!
+//! It polls, which also works where Kubernetes swaps a link to a directory, and on network file systems. The files are
+//! read once they have been the same twice, since a certificate and its key are not replaced at one instant.
+
+use std::fs::{self, Metadata};
+use std::panic::RefUnwindSafe;
+use std::path::Path;
+use std::sync::{Arc, Mutex, Weak};
+use std::time::{Duration, SystemTime};
+use std::{fmt, mem, thread};
+
+use tokio::sync::watch;
+
+use super::{TARGET, TlsError};
+use crate::system::lock;
+
+const INTERVAL: Duration = Duration::from_millis(500);
+
+/// Settings that name files.
+pub(super) trait Files: Clone + PartialEq + fmt::Debug + Send + Sync + 'static {
+    type Loaded: Send + Sync;
+
+    fn paths(&self) -> Vec<&Path>;
+    fn load(&self, in_use: Option<&Self::Loaded>) -> Result<Self::Loaded, TlsError>;
+}
+
+pub(super) struct Watched<F: Files>(watch::Sender<Arc<Version<F>>>);
+
+/// The result of one reading.
+pub(super) struct Version<F: Files> {
+    pub(super) loaded: F::Loaded,
+    files: F,
+    stamps: Vec<Option<Stamp>>,
+    /// Why no later version has replaced this one.
+    error: Mutex<Option<String>>,
+}
+
+/// What changes with a file: its length, its time, and on Unix its inode and the time of that.
+type Stamp = (u64, Option<SystemTime>, (u64, i64, i64));
+
+impl<F: Files> Watched<F> {
+    /// The thread ends after the result is dropped.
+    pub(super) fn start(files: F) -> Result<Arc<Self>, TlsError> {
+        let watched = Arc::new(Self(watch::Sender::new(Version::read(files, None)?)));
+        let weak = Arc::downgrade(&watched);
+        let thread = thread::Builder::new().name("rumormill-tls".into());
+        thread.spawn(move || Self::follow(&weak)).map_err(TlsError::Thread)?;
+        Ok(watched)
+    }
+
+    pub(super) fn current(&self) -> Arc<Version<F>> {
+        Arc::clone(&self.0.borrow())
+    }
+
+    pub(super) fn subscribe(&self) -> watch::Receiver<Arc<Version<F>>> {
+        self.0.subscribe()
+    }
+
+    /// Returns whether the settings or the files differ.
+    pub(super) fn replace(&self, other: &Self) -> bool {
+        let new = other.current();
+        let old = self.0.send_replace(Arc::clone(&new));
+        old.files != new.files || old.stamps != new.stamps
+    }
+
+    /// No lock is held while the disk is read, so it begins again if another version has come meanwhile.
+    pub(super) fn reload(&self) -> Result<(), TlsError> {
+        loop {
+            let old = self.current();
+            let new = Version::read(old.files.clone(), Some(&old.loaded))
+                .inspect_err(|error| *lock(&old.error) = Some(error.to_string()))?;
+            let swap = |it: &mut _| Arc::ptr_eq(it, &old).then(|| *it = new).is_some();
+            if self.0.send_if_modified(swap) {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Invalid files are reported once. They are tried again, since a certificate can become valid with time.
+    fn follow(this: &Weak<Self>) {
+        let (mut seen, mut reported) = (Vec::new(), Vec::new());
+        loop {
+            thread::sleep(INTERVAL);
+            let Some(this) = this.upgrade() else { return };
+            let current = this.current();
+            let has_settled = mem::replace(&mut seen, stamps(&current.files)) == seen;
+            if !has_settled || seen == current.stamps && current.error().is_none() {
+                continue;
+            }
+            match this.reload() {
+                Ok(()) => {
+                    tracing::info!(target: TARGET, files = ?current.files.paths(), "reloaded the certificates");
+                    reported.clear();
+                }
+                Err(error) if reported != seen => {
+                    tracing::warn!(target: TARGET, "the earlier certificates stay in use: {error}");
+                    reported.clone_from(&seen);
+                }
+                Err(_reported) => {}
+            }
+        }
+    }
+}
+
+impl<F: Files> Version<F> {
+    fn read(files: F, in_use: Option<&F::Loaded>) -> Result<Arc<Self>, TlsError> {
+        // In this order, a change during the reading is noticed later.
+        let (stamps, loaded) = (stamps(&files), files.load(in_use)?);
+        Ok(Arc::new(Self { loaded, files, stamps, error: Mutex::default() }))
+    }
+
+    pub(super) fn error(&self) -> Option<String> {
+        lock(&self.error).clone()
+    }
+}
+
+/// A version is replaced as a whole, so a panic leaves none half changed.
+impl<F: Files> RefUnwindSafe for Watched<F> {}
+
+impl<F: Files> fmt::Debug for Watched<F> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.current().files.fmt(f)
+    }
+}
+
+fn stamps(files: &impl Files) -> Vec<Option<Stamp>> {
+    let stamp = |about: Metadata| (about.len(), about.modified().ok(), inode(&about));
+    files.paths().into_iter().map(|path| fs::metadata(path).ok().map(stamp)).collect()
+}
+
+#[cfg(unix)]
+fn inode(about: &Metadata) -> (u64, i64, i64) {
+    use std::os::unix::fs::MetadataExt;
+    (about.ino(), about.ctime(), about.ctime_nsec())
+}
+
+#[cfg(not(unix))]
+fn inode(_: &Metadata) -> (u64, i64, i64) {
+    (0, 0, 0)
+}
