@@ -5,6 +5,8 @@ mod connection;
 mod dispatch;
 mod exchange;
 pub(super) mod guard;
+#[cfg(feature = "tls")]
+mod https;
 mod map;
 mod members;
 mod messages;

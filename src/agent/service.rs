@@ -1,6 +1,7 @@
 //! The operations that both servers share: reporting the status, and sending messages and writes for clients.
 
 pub(super) mod accept;
+mod certificates;
 mod contact;
 pub(super) mod events;
 pub(super) mod export;
@@ -55,6 +56,9 @@ pub(super) type Result<T, E = Box<dyn std::error::Error + Send + Sync>> = std::r
 #[derive(Clone)]
 pub(super) struct Service {
     pub(super) cluster: Cluster,
+    /// The certificate of the server.
+    #[cfg(feature = "tls")]
+    pub(super) https: Option<cluster::tls::ServerCertificate>,
     senders: Arc<Semaphore>,
     turns: Arc<Semaphore>,
     feeds: Arc<Feeds>,
@@ -82,6 +86,8 @@ impl Service {
         let [senders, turns] = [SENDERS, 1].map(Semaphore::new).map(Arc::new);
         Self {
             cluster: cluster.weak_clone(),
+            #[cfg(feature = "tls")]
+            https: None,
             senders,
             turns,
             feeds: Arc::default(),
@@ -153,8 +159,11 @@ impl Service {
                     | NotReady::StoreFailed
             )
         });
-        let forward_secrecy =
-            cluster.key_ring().map_or(ForwardSecrecy::Off, |_| config.forward_secrecy);
+        let certificates = self.certificates();
+        let forward_secrecy = match certificates.cluster {
+            Some(_) => ForwardSecrecy::Require,
+            None => cluster.key_ring().map_or(ForwardSecrecy::Off, |_| config.forward_secrecy),
+        };
         let exposed = match forward_secrecy {
             ForwardSecrecy::Off => Vec::new(),
             _ => cluster.members_without_forward_secrecy(),
@@ -166,10 +175,12 @@ impl Service {
             started: cluster.id().epoch().0,
             connections: cluster.connections(),
             encrypted: cluster.is_encrypted(),
-            accepts_plaintext: cluster.key_ring().is_some()
+            accepts_plaintext: certificates.cluster.is_none()
+                && cluster.key_ring().is_some()
                 && config.encryption != Encryption::Require,
             forward_secrecy,
             without_forward_secrecy: exposed.iter().map(|it| Member::new(it, None)).collect(),
+            certificates,
             ready: problem.is_none(),
             obstacle: problem.and_then(Obstacle::of),
             reason: reason.map(|reason| reason.to_string()),

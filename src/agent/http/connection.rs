@@ -46,7 +46,7 @@ const MOST_HEADERS: usize = 64;
 
 /// How long the rest of a request is discarded after the response. To close with unread data would reset the connection,
 /// and the client might lose the response (RFC 9112, 9.6).
-const LINGER: Duration = Duration::from_secs(1);
+pub(super) const LINGER: Duration = Duration::from_secs(1);
 
 /// How long a request may wait for its response to begin after the end of the input. It bounds what a client that has gone
 /// holds, and exceeds the default timeouts of all operations.
@@ -184,6 +184,16 @@ impl Progress {
 }
 
 impl<S> Socket<'_, S> {
+    /// Ready when the client has stalled for too long.
+    fn poll_timeout(&mut self, context: &mut Context<'_>) -> Poll<io::Error> {
+        let (seconds, client) = (ready!(self.poll_stall(context)).as_secs(), self.client);
+        tracing::warn!(
+            "disconnected the HTTP client {client}, which has taken no data for {seconds} s; it misses the rest of its response"
+        );
+        count_slow();
+        Poll::Ready(io::ErrorKind::TimedOut.into())
+    }
+
     /// Ready with the duration of a stall when it is too long.
     fn poll_stall(&mut self, context: &mut Context<'_>) -> Poll<Duration> {
         let (since, timer) =
@@ -237,12 +247,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Socket<'_, S> {
             self.stall = None;
             return written;
         }
-        let (seconds, client) = (ready!(self.poll_stall(context)).as_secs(), self.client);
-        tracing::warn!(
-            "disconnected the HTTP client {client}, which has taken no data for {seconds} s; it misses the rest of its response"
-        );
-        count_slow();
-        Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
+        self.poll_timeout(context).map(Err)
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -250,16 +255,23 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Socket<'_, S> {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        // TLS has a buffer, so this can stall like a write.
+        if Pin::new(&mut *self.stream).poll_flush(context)?.is_pending() {
+            return self.poll_timeout(context).map(Err);
+        }
         if advance(&self.progress.phase, Phase::Flushing, Phase::Idle) {
             self.slot.release();
             // The server may now see the end of the input.
             context.waker().wake_by_ref();
         }
-        Pin::new(&mut *self.stream).poll_flush(context)
+        Poll::Ready(Ok(()))
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut *self.stream).poll_shutdown(context)
+        match Pin::new(&mut *self.stream).poll_shutdown(context) {
+            Poll::Pending => self.poll_timeout(context).map(Err),
+            ready => ready,
+        }
     }
 }
 

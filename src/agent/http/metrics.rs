@@ -6,7 +6,9 @@ use std::fmt::Write;
 use serde_json::{Value, json};
 
 use crate::agent::protocol::placement::{Placement, Serving};
-use crate::agent::protocol::status::{Protocol, Services, State, Status};
+use crate::agent::protocol::status::{
+    Certificate, Certificates, Protocol, Services, State, Status,
+};
 use crate::agent::protocol::text::escape;
 use crate::cluster::Connections;
 use crate::cluster::map::MapStatus;
@@ -128,6 +130,7 @@ pub(super) fn of(status: &Status) -> String {
     text.by_reason("refused_messages", "Messages that the protocols refused.", refused);
     status.connections.inspect(|it| connections(&mut text, it));
     map(&mut text, &status.map);
+    certificates(&mut text, &status.certificates);
     services(&mut text, &status.services);
     placements(&mut text, status);
     protocols(&mut text, &status.protocols);
@@ -181,6 +184,24 @@ fn placements(text: &mut Text, status: &Status) {
     family("sent_bytes_total", "Bytes of these states.", |it| it.sent_bytes);
     family("received_shards_total", "States received.", |it| it.received);
     family("received_bytes_total", "Bytes of these states.", |it| it.received_bytes);
+}
+
+fn certificates(text: &mut Text, Certificates { cluster, http }: &Certificates) {
+    let mut family = |what: &str, help, value: fn(&Certificate) -> u64| {
+        let metric = format!("rumormill_certificate_{what}");
+        text.head(&metric, "gauge", help);
+        for (name, certificate) in [("cluster", cluster), ("http", http)] {
+            if let Some(certificate) = certificate {
+                text.sample(&metric, &[("use", name)], value(certificate));
+            }
+        }
+    };
+    family("expiry_time_seconds", "Unix time at which a certificate expires.", |it| {
+        it.expires / 1000
+    });
+    family("reload_failed", "Whether its files have become invalid.", |it| {
+        it.reload_error.is_some().into()
+    });
 }
 
 fn protocols(text: &mut Text, protocols: &BTreeMap<String, Protocol>) {

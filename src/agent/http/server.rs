@@ -16,6 +16,8 @@ use crate::agent::service::Service;
 use crate::agent::service::accept::back_off;
 use crate::agent::service::slots::Slots;
 use crate::agent::service::throttle::Throttle;
+#[cfg(feature = "tls")]
+use crate::cluster::tls::ServerCertificate;
 
 /// The connections that may wait to be accepted: all watchers come back at once after a restart.
 const BACKLOG: i32 = 4096;
@@ -31,6 +33,8 @@ pub struct HttpOptions {
     token: Option<Token>,
     requires_token: bool,
     hosts: Vec<String>,
+    #[cfg(feature = "tls")]
+    certificate: Option<ServerCertificate>,
 }
 
 /// An HTTP server that is bound but not yet serving a node.
@@ -50,6 +54,8 @@ pub struct HttpServer {
     guard: Arc<Guard>,
     slots: Slots,
     listening: watch::Sender<()>,
+    #[cfg(feature = "tls")]
+    certificate: Option<ServerCertificate>,
 }
 
 /// The error of starting or reconfiguring an HTTP server.
@@ -85,7 +91,14 @@ pub async fn serve_http(
 impl HttpOptions {
     /// Creates options to listen on `address`: an IP address or a host name, with a port.
     pub fn new(address: impl ToString) -> Self {
-        Self { address: address.to_string(), token: None, requires_token: false, hosts: Vec::new() }
+        Self {
+            address: address.to_string(),
+            token: None,
+            requires_token: false,
+            hosts: Vec::new(),
+            #[cfg(feature = "tls")]
+            certificate: None,
+        }
     }
 
     /// Sets the token that messages, queries and writes need. Unless the address is a loopback address, all requests but the probes
@@ -105,6 +118,12 @@ impl HttpOptions {
         self
     }
 
+    /// Serves HTTPS with TLS 1.3 instead of HTTP. Add the certificate's names as [hosts](Self::host).
+    #[cfg(feature = "tls")]
+    pub fn tls(self, certificate: ServerCertificate) -> Self {
+        Self { certificate: Some(certificate), ..self }
+    }
+
     /// Binds the listener without serving yet, so that a program can fail before its node joins.
     ///
     /// # Errors
@@ -117,6 +136,8 @@ impl HttpOptions {
         let is_open = address.ip().is_loopback() && !self.requires_token;
         let guard = Guard::new(is_open, &self.hosts);
         let server = HttpServer::new(address, guard);
+        #[cfg(feature = "tls")]
+        let server = HttpServer { certificate: self.certificate, ..server };
         server.set_token(self.token)?;
         Ok(HttpListener { listener, _listening: server.listening.subscribe(), server })
     }
@@ -141,6 +162,8 @@ impl HttpListener {
     /// Outside a tokio runtime.
     pub fn serve(self, cluster: &Cluster) -> HttpServer {
         let (server, service) = (self.server.clone(), Service::new(cluster));
+        #[cfg(feature = "tls")]
+        let service = service.with_https(server.certificate.clone());
         tokio::spawn(async move {
             tokio::select! {
                 () = service.cluster.closed() => {}
@@ -161,6 +184,18 @@ impl HttpListener {
                     let slot = self.server.slots.acquire().await;
                     let (guard, service) = (Arc::clone(&self.server.guard), service.clone());
                     tokio::spawn(async move {
+                        #[cfg(feature = "tls")]
+                        if let Some(certificate) = &service.https {
+                            return super::https::serve(
+                                certificate,
+                                client,
+                                from,
+                                &slot,
+                                &guard,
+                                &service,
+                            )
+                            .await;
+                        }
                         connection::serve(client, from, &slot, &guard, &service).await;
                     });
                 }
@@ -184,6 +219,8 @@ impl HttpServer {
             guard: Arc::new(guard),
             slots: Slots::new(GRACE),
             listening: watch::Sender::new(()),
+            #[cfg(feature = "tls")]
+            certificate: None,
         }
     }
 
@@ -191,6 +228,13 @@ impl HttpServer {
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
+    }
+
+    /// The certificate, if it serves HTTPS.
+    #[cfg(feature = "tls")]
+    #[must_use]
+    pub fn certificate(&self) -> Option<&ServerCertificate> {
+        self.certificate.as_ref()
     }
 
     /// Replaces or removes the token. Returns whether it has changed, which ends the streams and uploads that needed the old one.

@@ -29,10 +29,11 @@ pub struct Status {
     pub encrypted: bool,
     /// Whether it has a key, and still accepts datagrams in plaintext.
     pub accepts_plaintext: bool,
-    /// The setting, or `off` without a key.
+    /// The setting, or `off` without a key; `require` with TLS.
     pub forward_secrecy: cluster::ForwardSecrecy,
     /// Unless that is `off`, the live members whose sessions with this node are encrypted without forward secrecy.
     pub without_forward_secrecy: Vec<Member>,
+    pub certificates: Certificates,
     /// Whether the node reaches its cluster. The first node of a cluster is ready alone, unless other members have
     /// failed.
     pub ready: bool,
@@ -70,6 +71,25 @@ pub struct Status {
     /// Only over TCP.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub connections: Option<cluster::Connections>,
+}
+
+/// The certificates that are in use.
+#[derive(Clone, Default, Debug, Serialize, Deserialize)]
+pub struct Certificates {
+    /// That of mutual TLS.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<Certificate>,
+    /// That of HTTPS, in a status from that server.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub http: Option<Certificate>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Certificate {
+    pub expires: u64,
+    /// Why the files on the disk are not those in use.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reload_error: Option<String>,
 }
 
 /// Why a node is not ready.

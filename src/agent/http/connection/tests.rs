@@ -8,7 +8,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, BufWriter, DuplexStream, duplex};
 use tokio::time::Instant;
 
 use super::*;
@@ -156,6 +156,19 @@ async fn a_download_is_cut_off_only_if_it_stops() -> Result<()> {
         assert_eq!(response.ends_with(value.as_bytes()), is_whole);
     }
     Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_download_that_stops_in_a_buffer_as_that_of_tls_is_cut_off() -> Result<()> {
+    let cluster = node().await?;
+    cluster.map().put("a", "x".repeat(2 * BUFFER)).await?;
+    let (server, (mut client, stream)) = (Server::new(&cluster, true)?, duplex(BUFFER));
+    client.write_all(b"GET /kv/a HTTP/1.1\r\nHost: localhost\r\n\r\n").await?;
+    let (stream, slot) =
+        (BufWriter::with_capacity(4 * BUFFER, stream), server.slots.acquire().await);
+    let mut served = std::pin::pin!(serve(stream, CLIENT, &slot, &server.guard, &server.service));
+    assert!(timeout(STALL_TIMEOUT / 2, &mut served).await.is_err());
+    Ok(timeout(STALL_TIMEOUT, served).await?)
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,0 +1,31 @@
+//! The state of the certificates of the node and of its server.
+
+use super::Service;
+use crate::agent::protocol::status::Certificates;
+#[cfg(feature = "tls")]
+use crate::{agent::protocol::status::Certificate, cluster::tls};
+
+#[cfg(feature = "tls")]
+impl Service {
+    pub(in crate::agent) fn with_https(self, https: Option<tls::ServerCertificate>) -> Self {
+        Self { https, ..self }
+    }
+
+    pub(super) fn certificates(&self) -> Certificates {
+        let describe = |status: tls::CertificateStatus| {
+            let expires = status.expires.duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
+            Certificate { expires: expires.as_millis() as u64, reload_error: status.reload_error }
+        };
+        Certificates {
+            cluster: self.cluster.tls().map(|it| describe(it.status())),
+            http: self.https.as_ref().map(|it| describe(it.status())),
+        }
+    }
+}
+
+#[cfg(not(feature = "tls"))]
+impl Service {
+    pub(super) fn certificates(&self) -> Certificates {
+        Certificates::default()
+    }
+}
