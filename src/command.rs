@@ -4,6 +4,7 @@
 mod ask;
 #[cfg(feature = "command")]
 mod bounds;
+mod certificates;
 #[cfg(feature = "command")]
 mod check;
 mod client;

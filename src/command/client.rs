@@ -5,8 +5,10 @@ use std::path::Path;
 use anyhow::{Error, Result, anyhow};
 use clap::Args;
 use rumormill::agent::protocol::confirmation::TRUST;
+use rumormill::cluster::tls::Tls;
 use rumormill::cluster::{Cluster, ClusterBuilder, Config, JoinError, NotReady, Seed, Transport};
 
+use super::certificates::MutualTls;
 use super::{keys, parse};
 
 // How a client reaches its cluster.
@@ -15,6 +17,8 @@ pub(super) struct TransportFlags {
     /// With --via: the transport of the cluster [default: udp]
     #[arg(long, value_name = "PROTOCOL", value_parser = parse::transports(), requires = "via")]
     transport: Option<Transport>,
+    #[command(flatten)]
+    tls: MutualTls,
 }
 
 /// The default settings of a client.
@@ -32,10 +36,13 @@ pub(super) fn builder(
     key_file: Option<&Path>,
     flags: &TransportFlags,
 ) -> Result<ClusterBuilder> {
-    let builder = Cluster::builder()
+    let mut builder = Cluster::builder()
         .config(config.clone())
         .seeds(via)
         .transport(flags.transport.unwrap_or_default());
+    if let Some(tls) = flags.tls.config(flags.transport)? {
+        builder = builder.tls(Tls::load(tls.client_only())?);
+    }
     Ok(keys::load(key_file)?.into_iter().fold(builder, ClusterBuilder::keys))
 }
 

@@ -80,7 +80,7 @@ async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcom
         errors.note(addresses::check(&settings).await);
         errors.note(settings.operation.token());
         errors.conclude(()).map_err(naming_variables)?;
-        if settings.keys.is_none() {
+        if !settings.is_encrypted() {
             warn_of_missing_key(settings.bind);
         }
         settings::report_ignored_variables();
@@ -141,7 +141,8 @@ async fn serve(
     let control = operation::serve_control_socket(&cluster);
     let http = http.map(|listener| listener.serve(&cluster));
     if let Some(server) = &http {
-        log_info(format_args!("serving http://{}", server.address()));
+        let scheme = if server.certificate().is_some() { "https" } else { "http" };
+        log_info(format_args!("serving {scheme}://{}", server.address()));
     }
 
     // In this order, both get all events since the start.
@@ -174,7 +175,7 @@ async fn serve(
     let stored = check_stored(&cluster);
     set_map_at_risk(stored.is_err());
     let saved = match (&settings.record, cluster.take_trace()) {
-        (Some(path), Some(trace)) => save(path, &trace, settings.keys.is_some()),
+        (Some(path), Some(trace)) => save(path, &trace, settings.is_encrypted()),
         _ => Ok(()),
     };
     let (searches, backlog) = input.await?;
@@ -207,7 +208,8 @@ fn check_stored(cluster: &Cluster) -> Result<()> {
 /// Rejects a trace path that would overwrite a secret of the node.
 fn check_record(settings: &Settings) -> Result<()> {
     let real = |path: &Option<PathBuf>| path.as_ref()?.canonicalize().ok();
-    let secrets = [&settings.key_file, &settings.operation.http_token_file].map(real);
+    let [tls, https] = &settings.private_keys;
+    let secrets = [tls, https, &settings.key_file, &settings.operation.http_token_file].map(real);
     let record = real(&settings.record);
     ensure!(
         record.is_none() || !secrets.contains(&record),

@@ -35,6 +35,7 @@ use via::Client;
 /// timed out, and a message may still spread.
 #[derive(Args)]
 #[command(mut_arg("transport", |it| it.conflicts_with("node")))]
+#[command(mut_group("MutualTls", |it| it.conflicts_with("node")))]
 pub(crate) struct Arguments {
     /// The message [default: each line of standard input]
     message: Option<String>,

@@ -10,7 +10,7 @@ use rumormill::agent::protocol::Answer;
 use rumormill::agent::protocol::placement::Placement;
 use rumormill::agent::protocol::request::{Nothing, Request};
 use rumormill::agent::protocol::status::{
-    Member, Obstacle, Protocol, Services, State, Totals, now,
+    Certificate, Certificates, Member, Obstacle, Protocol, Services, State, Totals, now,
 };
 use rumormill::cluster::Connections;
 use serde::Deserialize;
@@ -47,6 +47,8 @@ struct Shown {
     accepts_plaintext: bool,
     #[serde(default)]
     without_forward_secrecy: Vec<Member>,
+    #[serde(default)]
+    certificates: Certificates,
     ready: bool,
     obstacle: Option<Obstacle>,
     reason: Option<String>,
@@ -120,6 +122,7 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
                 count(shown.totals.plaintext)
             ));
         }
+        shown.certificates.cluster.iter().flat_map(certificate).for_each(|line| output.say(line));
         output.say(format_args!("members: {}", members(&shown.members)));
         zones(&shown).into_iter().for_each(|line| output.say(line));
         absent(&shown).for_each(|line| output.say(line));
@@ -152,6 +155,15 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     output.document(&status)?;
     let works = |it: &Protocol| it.panic.is_none() && it.store_error.is_none();
     Ok(Outcome::of(shown.ready && shown.protocols.values().all(works)))
+}
+
+fn certificate(it: &Certificate) -> impl Iterator<Item = String> {
+    let expiry = match it.expires.checked_sub(now()) {
+        Some(left) => format!("mutual TLS: the certificate expires in {}", duration(left)),
+        None => "warning: the certificate has expired, so the others refuse this node".into(),
+    };
+    let warn = |error| format!("warning: the earlier certificates stay in use: {error}");
+    [expiry].into_iter().chain(it.reload_error.iter().map(warn))
 }
 
 fn members(members: &[Member]) -> String {

@@ -13,6 +13,7 @@ mod rotation;
 mod services;
 mod signals;
 mod stalls;
+mod tls;
 mod variables;
 
 use std::fs;

@@ -7,6 +7,7 @@ use std::{env, fs};
 use anyhow::{Context, Result, bail};
 use rumormill::agent::{self, HttpListener, HttpOptions};
 use rumormill::cluster::Seed;
+use rumormill::cluster::tls::ServerCertificate;
 use rumormill::node::check_secrecy;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 
@@ -28,6 +29,7 @@ pub(super) struct Operation {
     pub(super) http_require_token: bool,
     /// Additional host names of the server.
     pub(super) http_host: Vec<String>,
+    pub(super) https: Option<ServerCertificate>,
     pub(super) log_format: Option<logs::Form>,
     pub(super) log_level: Option<Targets>,
 }
@@ -54,6 +56,9 @@ impl Operation {
         let mut options = self.http_host.iter().fold(HttpOptions::new(address), HttpOptions::host);
         if let Some(token) = self.token()? {
             options = options.token(token);
+        }
+        if let Some(certificate) = &self.https {
+            options = options.tls(certificate.clone());
         }
         if self.http_require_token {
             options = options.require_token();

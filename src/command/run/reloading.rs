@@ -157,10 +157,16 @@ impl<'a> Reloading<'a> {
             );
         }
         let has_other_token = http.map_or(Ok(false), |server| server.set_token(token))?;
+        // Each is `None` if it is off, or is turned on or off, which needs a restart.
+        let tls = cluster.tls().zip(settings.tls.as_ref()).map(|(it, new)| it.replace(new));
+        let https = http.and_then(HttpServer::certificate).zip(settings.operation.https.as_ref());
+        let https = https.map(|(it, new)| it.replace(new));
         let names = names(&self.given, &given);
         let (mut changed, fixed): (Vec<_>, Vec<_>) = names.into_iter().partition(|name| {
             let is_of_list = name == "join" && settings.is_overlay();
             CHANGEABLE.contains(&name.as_str()) && !is_of_list
+                || tls.is_some() && name.starts_with("tls_")
+                || https.is_some() && name.starts_with("http_tls_")
         });
         if changed.iter().any(|name| IDENTITY.contains(&name.as_str())) {
             let config = settings.config.clone();
@@ -186,6 +192,9 @@ impl<'a> Reloading<'a> {
         }
         if has_other_token && !changed.iter().any(|name| name == "http_token_file") {
             changed.push("http_token_file".into());
+        }
+        if [tls, https].contains(&Some(true)) {
+            changed.push("the certificates".into());
         }
         cluster.set_encryption(settings.config.encryption);
         let keys = settings.keys.as_ref().map(KeyRing::ids);

@@ -19,6 +19,7 @@ use anyhow::{Context, Error, Result, anyhow, bail, ensure};
 use clap::Args;
 use rumormill::Bias;
 use rumormill::agent::handlers::Handler;
+use rumormill::cluster::tls::Tls;
 use rumormill::cluster::{
     Cluster, ClusterBuilder, Config, ConfigError, Encryption, ForwardSecrecy, OverlayConfig, Seed,
     Transport,
@@ -30,6 +31,7 @@ use serde_json::{Map, Value};
 use super::errors::Errors;
 use super::operation::{Operation, check_host};
 use super::printer::Form;
+use crate::command::certificates::{self, MutualTls};
 use crate::command::output::log_warn;
 use crate::command::{keys, logs, parse};
 use flags::Flags;
@@ -165,6 +167,9 @@ pub(super) struct Settings {
     pub(super) advertise: Option<String>,
     pub(super) join: Vec<Seed>,
     pub(super) transport: Transport,
+    pub(super) tls: Option<Tls>,
+    /// The files with the private keys of TLS and HTTPS.
+    pub(super) private_keys: [Option<PathBuf>; 2],
     pub(super) config: Config,
     pub(super) keys: Option<KeyRing>,
     /// Where a member stores its keys when they are changed.
@@ -206,6 +211,9 @@ impl Settings {
             .max_datagram(self.config.max_datagram)
             .seeds(&self.join)
             .inject_loss(self.loss);
+        if let Some(tls) = &self.tls {
+            builder = builder.tls(tls.clone());
+        }
         if let Some(keys) = &self.keys {
             builder = builder.keys(keys.clone());
         }
@@ -224,6 +232,10 @@ impl Settings {
         if self.record.is_some() { builder.record("a node of `rumormill run`") } else { builder }
     }
 
+    pub(super) fn is_encrypted(&self) -> bool {
+        self.keys.is_some() || self.tls.is_some()
+    }
+
     /// Whether the node keeps a partial view.
     pub(super) fn is_overlay(&self) -> bool {
         self.config.overlay.is_some()
@@ -231,7 +243,10 @@ impl Settings {
 
     /// Combines flags and a file in this directory. A flag overrides the file.
     fn merged(flags: &Flags, file: Flags, directory: &Path, errors: &mut Errors) -> Result<Self> {
-        let transport = flags.transport.or(file.transport).unwrap_or_default();
+        let (transport, mutual) = (flags.transport.or(file.transport), mutual_tls(flags, &file));
+        let tls = mutual.config(transport).and_then(|it| Ok(it.map(Tls::load).transpose()?));
+        let has_tls = !matches!(tls, Ok(None));
+        let transport = if has_tls { Transport::Tcp } else { transport.unwrap_or_default() };
         let config = config(flags, &file, transport, errors);
         let join = if flags.join.is_empty() { file.join } else { flags.join.clone() };
         let bind = flags.bind.or(file.bind).unwrap_or(([127, 0, 0, 1], 0).into());
@@ -260,6 +275,11 @@ impl Settings {
             errors.note(check_host(name));
         }
         let http = flags.http.as_ref().or(file.http.as_ref()).map(parse::resolve).transpose();
+        let https_key = flags.http_tls_key.clone().or(file.http_tls_key);
+        let https = certificates::https(
+            flags.http_tls_cert.clone().or(file.http_tls_cert),
+            https_key.clone(),
+        );
         let log_level = flags.log_level.as_deref().or(file.log_level.as_deref());
         let log_level = log_level.map(|level| logs::read(level, "--log-level")).transpose();
         let data_dir = flags.data_dir.clone().or(file.data_dir);
@@ -272,7 +292,8 @@ impl Settings {
                 "--encryption needs a key; give it with --key-file or in RUMORMILL_KEY"
             )));
         }
-        let accepts_plaintext = has_no_key || config.encryption != Encryption::Require;
+        let accepts_plaintext =
+            !has_tls && (has_no_key || config.encryption != Encryption::Require);
         if accepts_plaintext && config.forward_secrecy == ForwardSecrecy::Require {
             errors.note::<()>(Err(anyhow!(
                 "--forward-secrecy require needs a key, and --encryption require"
@@ -294,6 +315,8 @@ impl Settings {
             advertise,
             join,
             transport,
+            tls: errors.note(tls),
+            private_keys: [mutual.tls_key, https_key],
             config,
             keys: errors.note(keys),
             key_file: flags.key_file.clone().or(file.key_file),
@@ -311,11 +334,22 @@ impl Settings {
                 http_token_file: flags.http_token_file.clone().or(file.http_token_file),
                 http_require_token: flags.http_require_token || file.http_require_token,
                 http_host,
+                https: errors.note(https),
                 log_format: flags.log_format.or(file.log_format),
                 log_level: errors.note(log_level),
             },
             handlers,
         })
+    }
+}
+
+fn mutual_tls(flags: &Flags, file: &Flags) -> MutualTls {
+    MutualTls {
+        tls_cert: flags.tls_cert.clone().or(file.tls_cert.clone()),
+        tls_key: flags.tls_key.clone().or(file.tls_key.clone()),
+        tls_ca: flags.tls_ca.clone().or(file.tls_ca.clone()),
+        tls_crl: flags.tls_crl.clone().or(file.tls_crl.clone()),
+        tls_name: if flags.tls_name.is_empty() { file } else { flags }.tls_name.clone(),
     }
 }
 

@@ -126,7 +126,8 @@ fn the_printed_file_has_one_name_for_each_setting() {
 fn each_setting_has_a_variable_that_must_not_be_empty_unless_it_is_a_list() {
     let help = finish(&["run", "--help"]).out;
     let flags = help.lines().filter_map(|line| line.strip_prefix("      --")?.split(' ').next());
-    let others = ["json", "events", "check-config", "print", "join", "tag", "http-host"];
+    let others =
+        ["json", "events", "check-config", "print", "join", "tag", "http-host", "tls-name"];
     let flags: Vec<_> = flags.filter(|flag| !others.contains(flag)).collect();
     assert!(flags.contains(&"key-file"), "{help}");
     for flag in flags {

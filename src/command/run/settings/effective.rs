@@ -67,6 +67,9 @@ fn defaults(settings: &Settings) -> Value {
         "upkeep_ms": config.probe_interval().as_millis(),
         "value": config.value,
     });
+    if settings.tls.is_some() {
+        defaults["transport"] = json!(settings.transport);
+    }
     if settings.key_file.is_some() {
         defaults["encryption"] = json!(config.encryption);
         defaults["forward_secrecy"] = json!(config.forward_secrecy);

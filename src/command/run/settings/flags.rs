@@ -16,6 +16,7 @@ use serde_json::{Map, Value};
 
 use super::handlers;
 use super::readers::{self, seconds};
+use crate::command::certificates::HEADING as TLS;
 use crate::command::logs;
 use crate::command::parse::{list, transports, variants};
 
@@ -142,6 +143,25 @@ pub(super) struct Flags {
     #[arg(help_heading = ENCRYPTION, hide_short_help = true)]
     pub(super) forward_secrecy: Option<ForwardSecrecy>,
 
+    /// Use mutual TLS over TCP, with the certificate and its intermediate CAs in this PEM file
+    ///
+    /// It needs --tls-key, --tls-ca and --tls-name. The files are read again when they change.
+    #[arg(long, value_name = "FILE", help_heading = TLS, hide_short_help = true)]
+    pub(super) tls_cert: Option<PathBuf>,
+    /// Its private key
+    #[arg(long, value_name = "FILE", help_heading = TLS, hide_short_help = true)]
+    pub(super) tls_key: Option<PathBuf>,
+    /// The CAs to trust
+    #[arg(long, value_name = "FILE", help_heading = TLS, hide_short_help = true)]
+    pub(super) tls_ca: Option<PathBuf>,
+    /// The DNS name or SPIFFE URI that every certificate needs; may be repeated
+    #[arg(long, value_name = "NAME", help_heading = TLS, hide_short_help = true)]
+    #[serde(default, deserialize_with = "list")]
+    pub(super) tls_name: Vec<String>,
+    /// The revocation lists: one from each root and intermediate CA
+    #[arg(long, value_name = "FILE", help_heading = TLS, hide_short_help = true)]
+    pub(super) tls_crl: Option<PathBuf>,
+
     /// What carries the traffic; must be the same on all nodes [default: udp]
     #[arg(long, value_name = "PROTOCOL", value_parser = transports())]
     #[arg(help_heading = NETWORK, hide_short_help = true)]
@@ -203,6 +223,12 @@ pub(super) struct Flags {
     #[arg(help_heading = HTTP, hide_short_help = true)]
     #[serde(default, deserialize_with = "list")]
     pub(super) http_host: Vec<String>,
+    /// Serve HTTPS, with the certificate and its intermediate CAs in this PEM file
+    #[arg(long, value_name = "FILE", help_heading = HTTP, hide_short_help = true)]
+    pub(super) http_tls_cert: Option<PathBuf>,
+    /// Its private key
+    #[arg(long, value_name = "FILE", help_heading = HTTP, hide_short_help = true)]
+    pub(super) http_tls_key: Option<PathBuf>,
 
     /// error, warn, info, debug or trace [default: warn]
     ///

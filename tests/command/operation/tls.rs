@@ -1,0 +1,185 @@
+//! Agents with mutual TLS and HTTPS, against `openssl` and `curl`.
+
+mod files;
+mod pki;
+mod renewal;
+
+use super::{Nodes, http, members};
+use crate::process::{Finished, Running};
+use crate::run::address;
+use pki::{NAME, Pki, SPIFFE};
+
+/// Agents that run in the directory of their certificates.
+struct Site {
+    nodes: Nodes,
+    pki: Pki,
+}
+
+impl Site {
+    fn new(test: &str, script: &str) -> Self {
+        Self { nodes: Nodes::of(test), pki: Pki::new(test, script) }
+    }
+
+    fn start(&self, line: &str) -> Running {
+        let mut command = self.nodes.command(&line.split_whitespace().collect::<Vec<_>>());
+        command.current_dir(&self.pki.0);
+        Running::of(command)
+    }
+
+    fn finish(&self, line: &str) -> Finished {
+        self.start(line).finish()
+    }
+
+    fn node(&self, holder: &str, more: &str) -> (Running, String) {
+        let mut node = self.start(&format!("run --probe-interval 100ms {} {more}", flags(holder)));
+        let at = address(&mut node);
+        (node, at)
+    }
+}
+
+fn flags(holder: &str) -> String {
+    format!("--tls-cert {holder}.crt --tls-key {holder}.key --tls-ca ca.crt --tls-name {NAME}")
+}
+
+#[test]
+fn the_commands_of_the_manual_create_and_revoke_a_certificate() {
+    let blocks =
+        include_str!("../../../docs/tls.md").split("```").filter_map(|it| it.strip_prefix("sh\n"));
+    let [create, run, revoke] = blocks.collect::<Vec<_>>()[..] else { panic!("three blocks") };
+    let site = Site::new("tls-manual", &format!("umask 022; {create}"));
+    let run = run.strip_prefix("rumormill").expect("a command");
+    let mut first = site.start(run);
+    let at = address(&mut first);
+    let _second = site.start(&format!("{run} --join {at}"));
+    let status = site.nodes.wait_for(&at, "the other node", |it| members(it, "alive") == 2);
+    assert!(status["encrypted"] == true && status["forward_secrecy"] == "require", "{status}");
+    let text = site.finish(&format!("status --node {at}")).out;
+    assert!(text.contains("the certificate expires in 89 days"), "{text}");
+    site.pki.run(revoke);
+    assert!(site.finish(&format!("{run} --tls-crl ca.crl")).error().contains("is revoked"));
+}
+
+#[test]
+fn openssl_is_accepted_only_with_the_right_certificate() {
+    let site =
+        Site::new("tls-openssl", "root ca; root other; issue a ca; issue right ca; expired old ca");
+    site.pki.run("issue foreign other; issue misnamed ca subjectAltName=DNS:web.example.org");
+    let (_node, at) = site.node("a", "");
+    for (options, alert) in [
+        ("-cert right.crt -key right.key", None),
+        ("-cert right.crt -key right.key -tls1_2", Some("protocol version")),
+        ("", Some("certificate required")),
+        ("-cert foreign.crt -key foreign.key", Some("unknown ca")),
+        ("-cert misnamed.crt -key misnamed.key", Some("certificate unknown")),
+        ("-cert old.crt -key old.key", Some("certificate expired")),
+    ] {
+        // The node hangs up on an accepted client that is not a node.
+        let input = if alert.is_none() { "printf %0100d 0" } else { "true" };
+        let verify = format!("-CAfile ca.crt -verify_hostname {NAME} -verify_return_error");
+        let script = format!(
+            "{input} | openssl s_client -connect {at} -ign_eof {verify} {options} | cat -v"
+        );
+        let Finished { out, err, .. } = site.pki.start(&script).finish();
+        match alert {
+            Some(alert) => assert!(err.contains(&format!("alert {alert}")), "{options}: {err}"),
+            None => assert!(out.contains("New, TLSv1.3") && !err.contains("alert"), "{out}{err}"),
+        }
+        assert!(!out.contains("Session Ticket"), "{out}");
+    }
+}
+
+#[test]
+fn clients_send_and_search_with_a_certificate_of_their_own() {
+    let site = Site::new("tls-clients", "root ca; issue a ca; echo blue moon > songs");
+    site.pki.run("issue tool ca \"$SPIFFE extendedKeyUsage=clientAuth\"");
+    let (mut node, at) =
+        site.node("a", &format!("--tls-name {SPIFFE} --share-list songs --expected-size 1"));
+    let via = format!("--via {at} {} --tls-name {SPIFFE}", flags("tool"));
+    let sent = site.finish(&format!("send {via} --within 100s hello"));
+    assert_eq!(sent.code, Some(0), "{sent:?}");
+    node.says(": hello");
+    site.start(&format!("search {via} --join-timeout 100s --within 100s moon")).says("blue moon");
+    let _plain = site.start(&format!("send --via {at} --transport tcp hello"));
+    node.says_or_said_aside("it does not use TLS");
+}
+
+#[test]
+fn tls_counts_as_encryption_and_needs_all_its_settings() {
+    let site = Site::new("tls-settings", "root ca; issue a ca");
+    site.pki.run(r#"printf '[[handler]]\nquery="q"\ncommand=["true"]' > node.toml"#);
+    let check = |more: &str| site.finish(&format!("run --check-config {more}"));
+    let (tls, open) = (flags("a"), "--config node.toml --bind 0.0.0.0:7101 --advertise 127.0.0.1");
+    let valid = check(&format!("{open} {tls} --forward-secrecy require --print"));
+    assert!(valid.code == Some(0) && !valid.err.contains("without a key"), "{valid:?}");
+    assert!(valid.out.contains("transport = \"tcp\""), "{valid:?}");
+    for (settings, error) in [
+        (open, "the node has handlers"),
+        ("--tls-cert a.crt --tls-key a.key", "also needs --tls-ca and --tls-name"),
+        ("--tls-crl all.crl", "also needs --tls-cert"),
+        (&format!("{tls} --transport udp"), "TLS needs TCP"),
+        (&format!("{tls} --tls-name *.example.org"), "without a wildcard"),
+        (&format!("{tls} --record a.key"), "would overwrite"),
+        ("--http 127.0.0.1:0 --http-tls-cert a.crt", "needs both"),
+    ] {
+        let refused = check(settings);
+        assert!(refused.code == Some(2) && refused.err.contains(error), "{refused:?}");
+    }
+}
+
+#[test]
+fn invalid_files_change_nothing_and_a_reload_adds_a_revocation_list() {
+    let site = Site::new("tls-reload", "root ca; issue a ca; issue b ca; touch node.toml");
+    let (mut a, at) = site.node("a", "--config node.toml");
+    site.pki.run("cp b.key a.key");
+    assert!(a.says_aside("the earlier certificates stay in use").contains("a.key"));
+    a.signal("HUP");
+    a.says_aside("the settings are unchanged: cannot use a.key");
+    let (mut b, _) = site.node("b", &format!("--join {at}"));
+    let status = site.nodes.wait_for(&at, "the other node", |it| members(it, "alive") == 2);
+    assert!(status["certificates"]["cluster"]["reload_error"].is_string(), "{status}");
+
+    site.pki.run("issue a ca '' '-enddate 29990101000000Z'");
+    let renewed = serde_json::json!({"cluster": {"expires": 32_472_144_000_000_u64}});
+    site.nodes.wait_for(&at, "the renewal", |it| it["certificates"] == renewed);
+
+    site.pki.run("revoke b ca; lists ca > all.crl; echo 'tls_crl = \"all.crl\"' > node.toml");
+    a.signal("HUP");
+    a.says_aside("reloaded: tls_crl");
+    a.says_or_said_aside("its certificate is revoked");
+    b.says_aside("this node, which is revoked");
+    site.nodes.wait_for(&at, "its failure", |it| members(it, "failed") == 1);
+}
+
+#[test]
+fn https_serves_the_api_and_follows_a_link_as_kubernetes_swaps_it() {
+    let site =
+        Site::new("https", &format!("echo {} > token; printf %060000d 0 > value", http::TOKEN));
+    site.pki.run(
+        "for ca in one two; do
+            root $ca; issue web $ca subjectAltName=IP:127.0.0.1 '-enddate 29990101000000Z'
+            mkdir $ca; mv web.* $ca
+        done; ln -s one data",
+    );
+    let mut node = site.start(
+        "run --expected-size 1 --log-level info --http 127.0.0.1:0 --http-token-file token \
+         --http-tls-cert data/web.crt --http-tls-key data/web.key",
+    );
+    let line = node.says_aside("serving https://");
+    let (_, at) = line.trim_end().split_once("://").expect("an address");
+    let curl = |ca: &str, rest: &str| {
+        format!(
+            "exec curl -sSfN --noproxy '*' --cacert {ca}.crt --oauth2-bearer $(cat token) https://{at}{rest}"
+        )
+    };
+    let metric = "rumormill_certificate_expiry_time_seconds{use=\"http\"} 32472144000\n";
+    assert!(site.pki.run(&curl("one", "/metrics")).contains(metric));
+    let (code, _, advice) = http::get(at, "/live");
+    assert!(code == 400 && advice.contains("https://"), "{code} {advice}");
+    let mut stream = site.pki.start(&curl("one", "/subscribe/news"));
+    stream.says("subscribed");
+
+    site.pki.run("ln -sfn two data");
+    node.says_aside("reloaded the certificates");
+    site.pki.run(&curl("two", "/publish/news --data-binary @value"));
+    stream.says(&"0".repeat(60_000));
+}

@@ -1,0 +1,214 @@
+//! Certificates that change, expire and are revoked while nodes run.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::{Duration, SystemTime};
+
+use rumormill::cluster::tls::Tls;
+use rumormill::cluster::topics::Delivery;
+use rumormill::cluster::{Cluster, ClusterBuilder, Config, Event};
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+use super::pki::{NAME, Pki, SPIFFE, ending};
+use crate::process::LIMIT;
+
+type Result<T = ()> = std::result::Result<T, Box<dyn std::error::Error>>;
+
+/// A node that detects failures soon.
+fn node(tls: &Tls) -> ClusterBuilder {
+    let mut config = Config::default();
+    config.probe_interval = Some(Duration::from_millis(50));
+    Cluster::builder().config(config).tls(tls.clone()).join_timeout(LIMIT)
+}
+
+async fn until(mut condition: impl FnMut() -> bool) {
+    let waiting = async {
+        while !condition() {
+            sleep(Duration::from_millis(10)).await;
+        }
+    };
+    timeout(LIMIT, waiting).await.expect("the condition holds in time");
+}
+
+fn live(node: &Cluster) -> usize {
+    node.members().iter().filter(|member| member.is_live()).count()
+}
+
+/// Tries to join for longer and longer, until the error has this cause.
+async fn assert_refused(tls: &Tls, seed: &Cluster, cause: &str) {
+    for time in (0..).map(|attempt| Duration::from_millis(300 << attempt)) {
+        let joined = node(tls).seed(seed.address()).join_timeout(time).join().await;
+        match joined.expect_err("it is refused").to_string() {
+            error if error.contains(cause) => return,
+            error => assert!(time < LIMIT / 4, "{error}"),
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_revoked_member_is_disconnected_and_refused_in_both_directions() -> Result {
+    for revocation in ["revoke b two", "revoke two ca"] {
+        let pki = Pki::new("tls-revoked", "root ca; intermediate one ca; intermediate two ca");
+        pki.run("issue a one $SPIFFE; issue b two $SPIFFE; lists ca one two > all.crl");
+        let strict = Tls::load(pki.config("a", SPIFFE).crl(pki.0.join("all.crl")))?;
+        let revoked = Tls::load(pki.config("b", SPIFFE))?;
+        let a = node(&strict).join().await?;
+        let b = node(&revoked).seed(a.address()).join().await?;
+
+        pki.run(&format!("{revocation}; lists ca one two > all.crl"));
+        strict.reload()?;
+        until(|| live(&a) == 1 && live(&b) == 1).await;
+        assert_refused(&strict, &b, "its certificate is revoked").await;
+        assert_refused(&revoked, &a, "this node, which is revoked").await;
+
+        pki.run("issue b one $SPIFFE");
+        until(|| live(&a) == 2 && live(&b) == 2).await;
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_list_takes_effect_although_it_revokes_the_node_itself() -> Result {
+    let pki = Pki::new("tls-all-revoked", "root ca; issue a ca; lists ca > all.crl");
+    let tls = Tls::load(pki.config("a", NAME).crl(pki.0.join("all.crl")))?;
+    let a = node(&tls).join().await?;
+    pki.run("revoke a ca; lists ca > all.crl");
+    tls.reload()?;
+    assert_refused(&Tls::load(pki.config("a", NAME))?, &a, "is revoked").await;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_refuses_a_seed_of_another_ca_or_name() -> Result {
+    let pki = Pki::new("tls-seeds", "root ca; issue a ca; issue b ca $SPIFFE");
+    let other = Pki::new("tls-other-seeds", "root ca; issue a ca");
+    let tls = Tls::load(pki.config("a", NAME))?;
+    for (seed, cause) in [
+        (pki.config("b", SPIFFE).name(NAME), "its certificate has the subject alternative names"),
+        (other.config("a", NAME), "its certificate is not from a trusted CA"),
+    ] {
+        assert_refused(&tls, &node(&Tls::load(seed)?).join().await?, cause).await;
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_member_is_disconnected_when_its_certificate_or_its_intermediate_ca_expires() -> Result {
+    let pki = Pki::new("tls-expiry", "root ca; issue a ca");
+    let a = node(&Tls::load(pki.config("a", NAME))?).join().await?;
+    // On a slow host, a certificate can expire before its node has joined.
+    for lifetime in [3, 15, 75].map(Duration::from_secs) {
+        let end = ending(SystemTime::now() + lifetime);
+        pki.run(&format!("issue b ca '' {end}; intermediate sub ca {end}; issue c sub"));
+        let join = async |holder| -> Result<_> {
+            let tls = Tls::load(pki.config(holder, NAME))?;
+            Ok((node(&tls).seed(a.address()).join_timeout(lifetime).join().await?, tls))
+        };
+        let (Ok((_b, of_b)), Ok((_c, of_c))) = (join("b").await, join("c").await) else { continue };
+        assert_eq!(of_b.status().expires, of_c.status().expires);
+        until(|| live(&a) == 1 && of_b.status().expires.elapsed().is_ok_and(|it| it.as_secs() > 0))
+            .await;
+        assert_refused(&of_b, &a, "has expired").await;
+        assert_refused(&of_c, &a, "has expired").await;
+        return Ok(());
+    }
+    Err("the nodes have not joined".into())
+}
+
+/// Each node sends numbers by a topic and by broadcast, and expects all those of the others in order.
+#[derive(Default)]
+struct Load {
+    tasks: JoinSet<()>,
+    sent: Arc<[AtomicU64; 3]>,
+    /// For each receiver and service, by sender.
+    received: Vec<(usize, Arc<[AtomicU64; 3]>)>,
+}
+
+impl Load {
+    async fn receive(&mut self, index: usize, node: &Cluster) -> Result {
+        let (mut topic, mut events) = (node.subscribe("load").await?, node.events());
+        let counts: [Arc<[AtomicU64; 3]>; 2] = Default::default();
+        self.received.extend(counts.clone().map(|it| (index, it)));
+        self.tasks.spawn(async move {
+            loop {
+                let (service, payload) = tokio::select! {
+                    Some(delivery) = topic.next() => match delivery {
+                        Delivery::Message { payload, .. } => (0, payload),
+                        other => panic!("{other:?}"),
+                    },
+                    Some(event) = events.next() => match event {
+                        Event::Message { payload, .. } => (1, payload),
+                        _ => continue,
+                    },
+                    else => return,
+                };
+                let expected = counts[service][usize::from(payload[8])].fetch_add(1, Relaxed);
+                assert_eq!(payload[..8], expected.to_be_bytes());
+            }
+        });
+        Ok(())
+    }
+
+    fn send(&mut self, index: usize, node: Cluster) {
+        let sent = Arc::clone(&self.sent);
+        self.tasks.spawn(async move {
+            loop {
+                let mut payload = sent[index].fetch_add(1, Relaxed).to_be_bytes().to_vec();
+                payload.resize(2000, index as u8);
+                node.publish("load", payload.clone()).await.expect("it runs");
+                node.broadcast(payload).await.expect("it runs");
+                sleep(Duration::from_millis(2)).await;
+            }
+        });
+    }
+
+    /// Waits until all that was sent so far has arrived, and some more.
+    async fn assert_complete(&mut self) {
+        let goals = self.sent.each_ref().map(|it| it.load(Relaxed) + 20);
+        until(|| {
+            assert!(self.tasks.try_join_next().is_none(), "a message is lost");
+            self.received.iter().all(|(own, counts)| {
+                (0..3).all(|from| from == *own || counts[from].load(Relaxed) >= goals[from])
+            })
+        })
+        .await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn all_certificates_and_then_the_ca_are_replaced_under_load_without_a_loss() -> Result {
+    let pki = Pki::new(
+        "tls-rotation",
+        "root old; root new; cat old.crt new.crt > ca.crt; issue stale old",
+    );
+    let (mut nodes, mut load) = (Vec::<Cluster>::new(), Load::default());
+    for n in 0..3 {
+        pki.run(&format!("mkdir {n}; issue a old; mv a.crt a.key {n}; cp old.crt {n}/ca.crt"));
+        let tls = Tls::load(Pki(pki.0.join(n.to_string())).config("a", NAME))?;
+        let seed = nodes.first().map(Cluster::address);
+        nodes.push(node(&tls).config(Config::default()).seeds(seed).join().await?);
+    }
+    until(|| nodes.iter().all(|node| live(node) == 3)).await;
+    for (index, node) in nodes.iter().enumerate() {
+        load.receive(index, node).await?;
+    }
+    nodes.iter().enumerate().for_each(|(index, node)| load.send(index, node.clone()));
+    for stage in [
+        "issue a old; mv a.crt a.key $n",
+        "cat new.crt >> $n/ca.crt",
+        "issue a new; mv a.crt a.key $n",
+        "cp new.crt $n/ca.crt",
+    ] {
+        for (n, node) in nodes.iter().enumerate() {
+            pki.run(&format!("n={n}; {stage}"));
+            node.tls().expect("certificates").reload()?;
+            load.assert_complete().await;
+        }
+    }
+    assert!(nodes.iter().all(|node| live(node) == 3));
+    let cut = nodes[0].connections().expect("TCP").failed;
+    assert!(cut > 0, "the last stage closes the connections from the time of the old CA");
+    assert_refused(&Tls::load(pki.config("stale", NAME))?, &nodes[0], "does not trust").await;
+    Ok(())
+}
