@@ -1,6 +1,7 @@
 //! The bytes on a TCP connection.
 #![no_main]
 
+#[expect(dead_code, reason = "only the decoders are fuzzed")]
 #[path = "../../io-tokio/src/tcp/format.rs"]
 mod format;
 
@@ -9,8 +10,8 @@ use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {
     let Some((preface, rest)) = bytes.split_first_chunk() else { return };
-    if let Some(member @ Preface::Member(_)) = Preface::decode(*preface) {
-        assert_eq!(member.encode()[MAGIC.len()..], *preface);
+    if let Some(decoded) = Preface::decode(*preface) {
+        assert_eq!(decoded.encode()[MAGIC.len()..], *preface);
     }
     let mut again = Vec::new();
     format::datagrams(rest, 0).for_each(|it| format::append(&mut again, &rest[it]));

@@ -2,7 +2,7 @@
 //!
 //! A member names its address when it connects, since a proxy hides it. That is no proof, so datagrams to a member travel
 //! only on a connection that this node has [dialled](dialler). The node's handshake then validates the address, as it does
-//! over UDP. A client is known by the source of its connection, and answered on it.
+//! over UDP. A client names a random address that no member can have, and is answered on its own connection.
 //!
 //! Each connection has a task and [queues](outbox) of its own, so a stalled one delays no other.
 
@@ -16,7 +16,6 @@ mod outbox;
 pub(crate) mod security;
 mod sockets;
 
-use std::collections::HashMap;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
@@ -24,13 +23,11 @@ use std::time::Duration;
 
 use rumormill_core::cluster::Config;
 use rumormill_core::endpoint::{SendFailure, Transmit};
-use tokio::net::TcpSocket;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
 use self::buffers::{Buffer, Pool};
 use self::dialler::Dialler;
-use self::format::Preface;
 pub use self::monitor::Connections;
 pub(crate) use self::monitor::Monitor;
 use self::outbox::Outbox;
@@ -51,8 +48,6 @@ pub(crate) struct Tcp {
     context: Arc<Context>,
     dialler: Dialler,
     listener: JoinSet<()>,
-    /// A client accepts nothing, but its port is part of its identity.
-    _reserved: Option<TcpSocket>,
     inbox: mpsc::Receiver<Batch>,
     /// The batch that is being received, and how many of its bytes were.
     batch: Option<Batch>,
@@ -62,15 +57,14 @@ pub(crate) struct Tcp {
 /// What all connections of a node share.
 struct Context {
     bound: SocketAddr,
-    /// How the node introduces itself when it dials.
-    preface: Preface,
+    advertised: SocketAddr,
     security: Security,
     /// How long a peer has to answer.
     timeout: Duration,
     inbox: mpsc::Sender<Batch>,
     pool: Arc<Pool>,
-    /// By the sources of their connections.
-    clients: Mutex<HashMap<SocketAddr, Arc<Outbox>>>,
+    /// The connections from clients, the oldest first.
+    clients: Mutex<Vec<(SocketAddr, Arc<Outbox>)>>,
     monitor: Arc<Monitor>,
 }
 
@@ -78,6 +72,16 @@ struct Context {
 struct Batch {
     source: SocketAddr,
     bytes: Buffer,
+}
+
+impl Context {
+    /// The latest connection of a client. It may have replaced a stalled one.
+    fn client(&self, address: SocketAddr) -> Option<Arc<Outbox>> {
+        lock(&self.clients)
+            .iter()
+            .rfind(|(it, _)| *it == address)
+            .map(|(_, outbox)| Arc::clone(outbox))
+    }
 }
 
 impl Tcp {
@@ -90,13 +94,13 @@ impl Tcp {
     ) -> io::Result<Self> {
         let socket = sockets::bind(address)?;
         let (bound, (sender, inbox)) = (socket.local_addr()?, mpsc::channel(INBOX));
+        let advertised = match config.client {
+            true => format::client_address(getrandom::u64().map_err(io::Error::other)?),
+            false => advertise(bound.port()),
+        };
         let context = Arc::new(Context {
             bound,
-            preface: if config.client {
-                Preface::Client
-            } else {
-                Preface::Member(advertise(bound.port()))
-            },
+            advertised,
             security,
             timeout: connection::timeout_for(config.probe_interval()),
             inbox: sender,
@@ -104,26 +108,20 @@ impl Tcp {
             clients: Mutex::default(),
             monitor: Arc::default(),
         });
-        let (mut listener, mut _reserved) = (JoinSet::new(), None);
-        if config.client {
-            _reserved = Some(socket);
-        } else {
+        let mut listener = JoinSet::new();
+        if !config.client {
             listener
                 .spawn(listener::run(Arc::clone(&context), socket.listen(listener::SLOTS as u32)?));
         }
-        Ok(Self {
-            context,
-            dialler: Dialler::default(),
-            listener,
-            _reserved,
-            inbox,
-            batch: None,
-            consumed: 0,
-        })
+        Ok(Self { context, dialler: Dialler::default(), listener, inbox, batch: None, consumed: 0 })
     }
 
     pub(crate) fn address(&self) -> SocketAddr {
         self.context.bound
+    }
+
+    pub(crate) fn advertised(&self) -> SocketAddr {
+        self.context.advertised
     }
 
     pub(crate) fn security(&self) -> &Security {
@@ -167,10 +165,9 @@ impl Tcp {
     }
 
     fn send(&mut self, to: SocketAddr, datagram: &[u8], is_paced: bool) -> Result<(), SendFailure> {
-        let client = lock(&self.context.clients).get(&to).cloned();
-        let outbox = match &client {
-            Some(outbox) if !self.dialler.is_connected(to) => outbox,
-            _ => self.dialler.outbox(&self.context, to),
+        let outbox = match format::is_client(to) {
+            true => &*self.context.client(to).ok_or(SendFailure::UNREACHABLE)?,
+            false => self.dialler.outbox(&self.context, to),
         };
         let is_queued = match is_paced {
             true => outbox.push_bulk(datagram, &self.context.pool),

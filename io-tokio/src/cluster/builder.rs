@@ -449,7 +449,7 @@ impl ClusterBuilder {
         let mut resolver = self.resolver().ok()?;
         resolver.find_any(None, self.effective_timeout()).await.ok()?;
         let mut seeds = resolver.addresses(None);
-        seeds.retain(|seed| seed.is_ipv4() != first.address().is_ipv4());
+        seeds.retain(|seed| seed.is_ipv4() != first.local_address().is_ipv4());
         if seeds.is_empty() {
             return None;
         }
@@ -483,7 +483,11 @@ impl ClusterBuilder {
         let mut socket = opened.map_err(|error| bind_error(bind, error))?;
 
         let (epoch, entropy) = self.network.new_epoch();
-        let id = SocketPeer::new(advertise.with(ip, socket.address().port()), epoch);
+        let address = match &socket {
+            Socket::Tcp(tcp) => tcp.advertised(),
+            _ => advertise.with(ip, socket.address().port()),
+        };
+        let id = SocketPeer::new(address, epoch);
         let endpoint = endpoint.seeds(resolver.addresses(Some(bind)));
         let mut endpoint = endpoint.start(id, &entropy, Duration::ZERO)?;
         if advertise.fixed(bind).is_some() && id.address() != socket.address() {

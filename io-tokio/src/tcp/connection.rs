@@ -24,7 +24,7 @@ use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
 use super::buffers::Buffer;
-use super::format::{self, MAGIC, Preface};
+use super::format::{self, MAGIC, Preface, Role};
 use super::outbox::Outbox;
 use super::security::Secured;
 use super::{Batch, Context};
@@ -45,16 +45,14 @@ pub(super) fn timeout_for(probe_interval: Duration) -> Duration {
 
 pub(super) struct Connection<'a> {
     context: &'a Context,
-    /// The source of the datagrams that arrive.
-    peer: SocketAddr,
     outbox: &'a Outbox,
     /// Notified when bytes have arrived.
     heard: Notify,
 }
 
 impl<'a> Connection<'a> {
-    pub(super) fn new(context: &'a Context, peer: SocketAddr, outbox: &'a Outbox) -> Self {
-        Self { context, peer, outbox, heard: Notify::new() }
+    pub(super) fn new(context: &'a Context, outbox: &'a Outbox) -> Self {
+        Self { context, outbox, heard: Notify::new() }
     }
 
     /// Runs until the peer closes. Datagrams do not wait for its preface, at which `on_answer` is called. The result of
@@ -64,15 +62,12 @@ impl<'a> Connection<'a> {
         Secured { mut stream, revoked }: Secured,
         on_answer: impl FnOnce() -> T,
     ) -> io::Result<()> {
-        write_preface(&mut stream, self.context.preface).await?;
+        write_preface(&mut stream, Role::Dialler, self.context.advertised).await?;
         let (mut reader, writer) = split(stream);
         let receiving = async {
-            if read_preface(&mut reader).await? != Preface::Listener {
-                // A socket that dials a free port of its host can get that port, and connect to itself.
-                return Err(ErrorKind::ConnectionRefused.into());
-            }
+            let peer = read_preface(&mut reader, Role::Listener).await?;
             let _open = on_answer();
-            self.receive(reader).await
+            self.receive(reader, peer).await
         };
         tokio::select! {
             result = receiving => result,
@@ -86,10 +81,11 @@ impl<'a> Connection<'a> {
     pub(super) async fn run_accepted(
         &self,
         Secured { stream, revoked }: Secured,
+        peer: SocketAddr,
     ) -> io::Result<()> {
         let (reader, writer) = split(stream);
         tokio::select! {
-            result = self.receive(reader) => result,
+            result = self.receive(reader, peer) => result,
             error = self.send(writer) => Err(error),
             error = self.send_heartbeats() => Err(error),
             error = revoked => Err(error),
@@ -113,7 +109,11 @@ impl<'a> Connection<'a> {
         writer.shutdown().await
     }
 
-    async fn receive(&self, mut reader: impl AsyncRead + Unpin) -> io::Result<()> {
+    async fn receive(
+        &self,
+        mut reader: impl AsyncRead + Unpin,
+        source: SocketAddr,
+    ) -> io::Result<()> {
         let mut partial = None;
         loop {
             let (mut bytes, is_open) = self.read(&mut reader, partial).await;
@@ -123,7 +123,7 @@ impl<'a> Connection<'a> {
                 Some(last) => {
                     let rest = bytes.split_rest(last.end);
                     if format::datagrams(&bytes, 0).any(|it| !it.is_empty()) {
-                        let batch = Batch { source: self.peer, bytes };
+                        let batch = Batch { source, bytes };
                         let _the_node_may_have_stopped = self.context.inbox.send(batch).await;
                     }
                     rest
@@ -204,23 +204,30 @@ pub(super) fn timed_out(_: tokio::time::error::Elapsed) -> io::Error {
 
 pub(super) async fn write_preface(
     stream: &mut (impl AsyncWrite + Unpin),
-    preface: Preface,
+    role: Role,
+    address: SocketAddr,
 ) -> io::Result<()> {
-    stream.write_all(&preface.encode()).await?;
+    stream.write_all(&Preface { role, address }.encode()).await?;
     stream.flush().await
 }
 
-pub(super) async fn read_preface(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Preface> {
+/// Returns the address that the peer claims.
+pub(super) async fn read_preface(
+    stream: &mut (impl AsyncRead + Unpin),
+    expected: Role,
+) -> io::Result<SocketAddr> {
     let (mut magic, mut rest) = ([0; MAGIC.len()], [0; Preface::LENGTH]);
     stream.read_exact(&mut magic).await?;
     if magic != MAGIC {
         return Err(foreign());
     }
     stream.read_exact(&mut rest).await?;
-    Preface::decode(rest).ok_or_else(foreign)
+    let Preface { role, address } = Preface::decode(rest).ok_or_else(foreign)?;
+    // A socket that dials a free port of its host can get that port, and connect to itself.
+    if role == expected { Ok(address) } else { Err(ErrorKind::ConnectionRefused.into()) }
 }
 
-pub(super) fn foreign() -> io::Error {
+fn foreign() -> io::Error {
     let advice =
         "the peer speaks another protocol; check the address, and that all nodes or none use TLS";
     io::Error::new(ErrorKind::InvalidData, advice)

@@ -42,10 +42,6 @@ struct Link {
 }
 
 impl Dialler {
-    pub(super) fn is_connected(&self, to: SocketAddr) -> bool {
-        self.slots.get(&to).is_some_and(Slot::is_connected)
-    }
-
     pub(super) fn outbox(&mut self, context: &Arc<Context>, to: SocketAddr) -> &Outbox {
         if self.slots.len() >= MEMBERS && !self.slots.contains_key(&to) {
             self.evict(context);
@@ -116,6 +112,6 @@ impl Link {
             self.is_connected.store(true, Relaxed);
             context.monitor.open_outgoing()
         };
-        Connection::new(context, to, &self.outbox).run_dialled(stream, on_answer).await
+        Connection::new(context, &self.outbox).run_dialled(stream, on_answer).await
     }
 }

@@ -12,14 +12,20 @@ pub(super) const MAGIC: [u8; 3] = *b"rt\x01";
 /// The bytes of a datagram's length.
 pub(super) const HEADER: usize = 2;
 
+/// The first half of a client's IP address: the discard-only prefix 100::/64 (RFC 6666), in which no host is.
+const CLIENTS: u64 = 0x100 << 48;
+
 /// Who is at one end of a connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Preface {
-    /// It has dialled, and claims to listen at this address.
-    Member(SocketAddr),
-    /// It has dialled, and is answered on this connection.
-    Client,
-    /// It has accepted.
+pub(super) struct Preface {
+    pub(super) role: Role,
+    /// The source of its datagrams, as it claims.
+    pub(super) address: SocketAddr,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Role {
+    Dialler,
     Listener,
 }
 
@@ -29,19 +35,28 @@ impl Preface {
 
     /// With the magic.
     pub(super) fn encode(self) -> Vec<u8> {
-        let (role, ip, port) = match self {
-            Self::Member(SocketAddr::V4(it)) => (0, it.ip().to_ipv6_mapped(), it.port()),
-            Self::Member(SocketAddr::V6(it)) => (0, *it.ip(), it.port()),
-            Self::Client => (1, Ipv6Addr::UNSPECIFIED, 0),
-            Self::Listener => (2, Ipv6Addr::UNSPECIFIED, 0),
+        let ip = match self.address.ip() {
+            IpAddr::V4(ip) => ip.to_ipv6_mapped(),
+            IpAddr::V6(ip) => ip,
         };
-        [&MAGIC[..], &[role], &ip.octets(), &port.to_be_bytes()].concat()
+        [&MAGIC[..], &[self.role as u8], &ip.octets(), &self.address.port().to_be_bytes()].concat()
     }
 
     pub(super) fn decode([role, ip @ .., high, low]: [u8; Self::LENGTH]) -> Option<Self> {
-        let address = (IpAddr::from(ip).to_canonical(), u16::from_be_bytes([high, low]));
-        [Self::Member(address.into()), Self::Client, Self::Listener].get(usize::from(role)).copied()
+        let role = *[Role::Dialler, Role::Listener].get(usize::from(role))?;
+        Some(Self {
+            role,
+            address: (IpAddr::from(ip).to_canonical(), u16::from_be_bytes([high, low])).into(),
+        })
     }
+}
+
+pub(super) fn client_address(random: u64) -> SocketAddr {
+    (Ipv6Addr::from_bits(u128::from(CLIENTS) << 64 | u128::from(random)), 1).into()
+}
+
+pub(super) fn is_client(address: SocketAddr) -> bool {
+    matches!(address.ip(), IpAddr::V6(ip) if ip.to_bits() >> 64 == u128::from(CLIENTS))
 }
 
 pub(super) fn append(bytes: &mut Vec<u8>, datagram: &[u8]) {

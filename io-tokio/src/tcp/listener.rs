@@ -7,13 +7,12 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rumormill_core::SocketPeer;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{sleep, timeout};
 
-use super::connection::{Connection, foreign, read_preface, timed_out, write_preface};
-use super::format::Preface;
+use super::connection::{Connection, read_preface, timed_out, write_preface};
+use super::format::{Role, is_client};
 use super::outbox::Outbox;
 use super::security::Secured;
 use super::{Context, MEMBERS, sockets};
@@ -41,7 +40,7 @@ struct Slots {
 struct Arrival {
     stream: Secured,
     source: SocketAddr,
-    preface: Preface,
+    claim: SocketAddr,
 }
 
 pub(super) async fn run(context: Arc<Context>, listener: TcpListener) {
@@ -59,7 +58,7 @@ pub(super) async fn run(context: Arc<Context>, listener: TcpListener) {
                 }
             }
             accepted = listener.accept(), if has_slot => match accepted {
-                Ok((stream, source)) => slots.accept(&context, stream, SocketPeer::contact(source).address()),
+                Ok((stream, source)) => slots.accept(&context, stream, source),
                 Err(error) if error.kind() == ErrorKind::ConnectionAborted => {}
                 Err(error) => {
                     context.monitor.fail_listener(&error);
@@ -86,21 +85,15 @@ impl Slots {
         }
     }
 
-    fn admit(&mut self, context: &Arc<Context>, Arrival { stream, source, preface }: Arrival) {
-        let context = Arc::clone(context);
-        match preface {
-            Preface::Member(claim) if self.members.len() < MEMBERS => {
-                self.members
-                    .spawn(async move { serve(&context, stream, claim, &Outbox::default()).await });
-            }
-            Preface::Client if self.clients.len() < CLIENTS => {
-                self.clients.spawn(serve_client(context, stream, source));
-            }
-            Preface::Member(_) => {
-                context.monitor.reject(source, "connections from members", MEMBERS)
-            }
-            Preface::Client => context.monitor.reject(source, "connections from clients", CLIENTS),
-            Preface::Listener => context.monitor.fail_incoming(source, &foreign()),
+    fn admit(&mut self, context: &Arc<Context>, arrival: Arrival) {
+        let (tasks, limit, what) = match is_client(arrival.claim) {
+            true => (&mut self.clients, CLIENTS, "connections from clients"),
+            false => (&mut self.members, MEMBERS, "connections from members"),
+        };
+        if tasks.len() < limit {
+            tasks.spawn(serve(Arc::clone(context), arrival));
+        } else {
+            context.monitor.reject(arrival.source, what, limit);
         }
     }
 }
@@ -109,26 +102,20 @@ async fn identify(context: Arc<Context>, stream: TcpStream, source: SocketAddr) 
     let identifying = timeout(2 * context.timeout, async {
         sockets::tune(&stream)?;
         let mut stream = context.security.accept(stream).await?;
-        write_preface(&mut stream.stream, Preface::Listener).await?;
-        let preface = read_preface(&mut stream.stream).await?;
-        io::Result::Ok(Arrival { stream, source, preface })
+        write_preface(&mut stream.stream, Role::Listener, context.advertised).await?;
+        let claim = read_preface(&mut stream.stream, Role::Dialler).await?;
+        io::Result::Ok(Arrival { stream, source, claim })
     });
     let identified = identifying.await.map_err(timed_out).flatten();
     identified.inspect_err(|error| context.monitor.fail_incoming(source, error)).ok()
 }
 
-async fn serve_client(context: Arc<Context>, stream: Secured, source: SocketAddr) {
-    let outbox = Arc::<Outbox>::default();
-    lock(&context.clients).insert(source, Arc::clone(&outbox));
-    serve(&context, stream, source, &outbox).await;
-    // A later connection may have the same source.
-    lock(&context.clients).retain(|_, it| !Arc::ptr_eq(it, &outbox));
-    context.monitor.count_dropped(outbox.clear());
-}
-
-async fn serve(context: &Context, stream: Secured, peer: SocketAddr, outbox: &Outbox) {
-    let _open = context.monitor.open_incoming();
-    if let Err(error) = Connection::new(context, peer, outbox).run_accepted(stream).await {
-        context.monitor.fail_incoming(peer, &error);
+async fn serve(context: Arc<Context>, Arrival { stream, source, claim }: Arrival) {
+    let (_open, outbox) = (context.monitor.open_incoming(), Arc::<Outbox>::default());
+    lock(&context.clients).extend(is_client(claim).then(|| (claim, Arc::clone(&outbox))));
+    if let Err(error) = Connection::new(&context, &outbox).run_accepted(stream, claim).await {
+        context.monitor.fail_incoming(source, &error);
     }
+    lock(&context.clients).retain(|(_, it)| !Arc::ptr_eq(it, &outbox));
+    context.monitor.count_dropped(outbox.clear());
 }

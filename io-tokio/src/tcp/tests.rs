@@ -7,10 +7,11 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::connection::{Connection, read_preface, write_preface};
+use super::format::{Preface, Role};
 use super::security::Secured;
 use super::*;
 
-const HOUR: Duration = Duration::from_secs(3600);
+const LONG: Duration = Duration::from_secs(300);
 
 fn loopback(port: u16) -> SocketAddr {
     ([127, 0, 0, 1], port).into()
@@ -19,13 +20,13 @@ fn loopback(port: u16) -> SocketAddr {
 /// Its connections time out after 30 seconds.
 fn bind(is_client: bool) -> Tcp {
     let mut config = Config::default();
-    (config.client, config.probe_interval) = (is_client, Some(HOUR));
+    (config.client, config.probe_interval) = (is_client, Some(LONG));
     Tcp::bind(loopback(0), loopback, &config, Security::Plain).expect("a port is free")
 }
 
 async fn receive(tcp: &mut Tcp) -> (SocketAddr, Vec<u8>) {
     loop {
-        timeout(HOUR / 30, tcp.readable()).await.expect("a datagram arrives");
+        timeout(LONG, tcp.readable()).await.expect("a datagram arrives");
         if let Ok((source, datagram)) = tcp.try_receive() {
             return (source, datagram.to_vec());
         }
@@ -37,10 +38,7 @@ proptest! {
     fn a_preface_is_refused_or_reads_back(role in 0..4_u8, mut bytes: [u8; Preface::LENGTH]) {
         bytes[0] = role;
         let preface = Preface::decode(bytes);
-        prop_assert_eq!(preface.is_some(), role < 3);
-        let significant = if role == 0 { Preface::LENGTH } else { 1 };
-        let expected = [&format::MAGIC, &bytes[..significant]].concat();
-        prop_assert!(preface.is_none_or(|it| it.encode().starts_with(&expected)));
+        prop_assert_eq!(preface.map(Preface::encode), (role < 2).then(|| [&format::MAGIC, &bytes[..]].concat()));
     }
 
     #[test]
@@ -103,7 +101,7 @@ async fn addresses_that_have_not_answered_crowd_out_no_member() {
 #[tokio::test]
 async fn the_answer_to_a_claimed_address_goes_to_that_address() -> io::Result<()> {
     let (mut one, mut owner) = (bind(false), bind(false));
-    let mut bytes = Preface::Member(owner.address()).encode();
+    let mut bytes = Preface { role: Role::Dialler, address: owner.address() }.encode();
     format::append(&mut bytes, b"question");
     let mut claimant = TcpStream::connect(one.address()).await?;
     claimant.write_all(&bytes).await?;
@@ -118,6 +116,11 @@ async fn a_client_is_answered_on_its_own_connection() {
     let (mut member, mut client) = (bind(false), bind(true));
     assert_eq!(client.send(member.address(), b"question", false), Ok(()));
     let source = receive(&mut member).await.0;
+    assert_eq!(source, client.advertised());
+    assert_eq!(
+        member.send(bind(true).advertised(), b"for another", false),
+        Err(SendFailure::UNREACHABLE)
+    );
     assert_eq!(member.send(source, b"answer", false), Ok(()));
     assert_eq!(receive(&mut client).await, (member.address(), b"answer".into()));
     assert_eq!(
@@ -132,9 +135,9 @@ async fn a_closed_connection_is_replaced_on_demand() -> io::Result<()> {
     for datagram in [1, 2] {
         assert_eq!(one.send(peer.local_addr()?, &[datagram], false), Ok(()));
         let mut stream = peer.accept().await?.0;
-        assert_eq!(read_preface(&mut stream).await?, Preface::Member(one.address()));
+        assert_eq!(read_preface(&mut stream, Role::Dialler).await?, one.address());
         assert_eq!((stream.read_u16().await?, stream.read_u8().await?), (1, datagram));
-        write_preface(&mut stream, Preface::Listener).await?;
+        write_preface(&mut stream, Role::Listener, loopback(1)).await?;
         stream.shutdown().await?;
         stream.read_to_end(&mut Vec::new()).await?;
     }
@@ -143,14 +146,16 @@ async fn a_closed_connection_is_replaced_on_demand() -> io::Result<()> {
 
 #[tokio::test]
 async fn another_protocol_is_named() {
-    let error = read_preface(&mut &b"HTTP/1.1 400"[..]).await.expect_err("it is no preface");
+    let error = read_preface(&mut &b"HTTP/1.1 400"[..], Role::Listener)
+        .await
+        .expect_err("it is no preface");
     assert!(error.to_string().contains("another protocol"), "{error}");
 }
 
-/// Runs both ends of a connection through a proxy that forwards ten bytes a second for an hour, and then nothing.
+/// Runs both ends of a connection through a proxy that forwards ten bytes a second for five minutes, and then nothing.
 /// Returns how many seconds after that the dialler and the listener give up.
 async fn seconds_after_stall(datagram: Option<&[u8]>) -> [u64; 2] {
-    let (tcp, [out, back], stall) = (bind(true), <[Outbox; 2]>::default(), Instant::now() + HOUR);
+    let (tcp, [out, back], stall) = (bind(true), <[Outbox; 2]>::default(), Instant::now() + LONG);
     let ((dialled, near), (mut accepted, far)) = (duplex(64), duplex(64));
     tokio::spawn(async move {
         let ((mut from_near, mut to_near), (mut from_far, mut to_far)) = (split(near), split(far));
@@ -163,15 +168,16 @@ async fn seconds_after_stall(datagram: Option<&[u8]>) -> [u64; 2] {
         };
         let forwarding =
             async { tokio::join!(trickling, tokio::io::copy(&mut from_far, &mut to_near)) };
-        let _stalls = timeout(HOUR, forwarding).await;
-        sleep(HOUR).await;
+        let _stalls = timeout(LONG, forwarding).await;
+        sleep(LONG).await;
     });
     let seconds = |result: io::Result<()>| {
         assert_eq!(result.map_err(|it| it.kind()), Err(ErrorKind::TimedOut));
         Instant::now().checked_duration_since(stall).expect("it lasts until the stall").as_secs()
     };
     let dialler = async {
-        let connection = Connection::new(&tcp.context, loopback(1), &out);
+        let connection = Connection::new(&tcp.context, &out);
+        out.push_urgent(b"hello");
         let sending = async {
             loop {
                 datagram.inspect(|it| _ = out.push_urgent(it));
@@ -184,11 +190,11 @@ async fn seconds_after_stall(datagram: Option<&[u8]>) -> [u64; 2] {
         }
     };
     let listener = async {
-        write_preface(&mut accepted, Preface::Listener).await.expect("it is open");
-        read_preface(&mut accepted).await.expect("it is open");
+        write_preface(&mut accepted, Role::Listener, loopback(1)).await.expect("it is open");
+        read_preface(&mut accepted, Role::Dialler).await.expect("it is open");
         seconds(
-            Connection::new(&tcp.context, loopback(2), &back)
-                .run_accepted(Secured::plain(accepted))
+            Connection::new(&tcp.context, &back)
+                .run_accepted(Secured::plain(accepted), loopback(2))
                 .await,
         )
     };
