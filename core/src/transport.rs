@@ -33,7 +33,7 @@ use crate::driver::Datagrams;
 use crate::protocols::membership::Kind;
 use crate::protocols::streams::{self, ANY};
 use crate::stacks::{delivery, provider, standard};
-use crate::wire::{MAX_LABEL, MAX_OVERHEAD, Malformed, Reader, Wire};
+use crate::wire::{DEFAULT_MAX_DATAGRAM, MAX_LABEL, MAX_OVERHEAD, Malformed, Reader, Wire};
 
 /// The messages that may be queued between two flushes. Our choice: that many fill the transmit queue.
 const HIGH_WATER: usize = 256;
@@ -263,7 +263,15 @@ impl Transport {
         let Some(&tag) = chunk.first() else { return Ok(()) };
         if tag != FRAGMENT && Lane::of(tag).is_none() {
             let reader = &mut Reader::new(&chunk);
-            self.arrived = Some(wrap(path::Message::decode(reader)?));
+            let mut message = path::Message::decode(reader)?;
+            // A store counts a short segment as a short datagram, so it must not keep a long one in memory.
+            if self.paths.max_datagram > DEFAULT_MAX_DATAGRAM
+                && let streams::Message::Part { part, .. } = &mut message
+                && part.bytes().len() < DEFAULT_MAX_DATAGRAM
+            {
+                part.detach();
+            }
+            self.arrived = Some(wrap(message));
             let read = chunk.len() - reader.remaining();
             chunk.advance(read);
         } else if let Some(bytes) =

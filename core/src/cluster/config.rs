@@ -142,6 +142,11 @@ pub struct Config {
     #[doc(hidden)]
     #[serde(skip)]
     pub map_fanout: u8,
+    /// Cuts broadcasts as for datagrams of the default length, even if they are longer. Stores count segments, so they then hold
+    /// as many messages and origins. A driver over TCP sets it on all nodes.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub short_segments: bool,
 }
 
 /// The network between the nodes.
@@ -247,6 +252,7 @@ impl From<Preset> for Config {
             pacing_interval: layers::BATCHING_DELAY,
             limits: Limits::default(),
             map_fanout: FANOUT as u8,
+            short_segments: false,
         }
     }
 }

@@ -68,7 +68,7 @@ pub(crate) struct Paths {
     deadlines: BTreeSet<(Duration, SocketPeer)>,
     /// The most bytes of a packet.
     limit: usize,
-    max_datagram: usize,
+    pub(super) max_datagram: usize,
     /// The round trips of all paths, as a guess for a new one.
     typical: Rtt,
     /// No forgotten path has used this number.

@@ -580,6 +580,7 @@ impl ClusterBuilder {
             config.max_datagram =
                 affordable.clamp(DEFAULT_MAX_DATAGRAM, self.transport.default_max_datagram());
         }
+        config.short_segments = self.transport == Transport::Tcp;
         config.max_datagram = self.max_datagram.unwrap_or(config.max_datagram);
         config
     }

@@ -1,7 +1,10 @@
 //! Clusters over TCP, on the loopback.
 
+use rumormill_core::{Epoch, SocketPeer};
 use rumormill_tokio::Key;
-use rumormill_tokio::cluster::{All, Cluster, ClusterBuilder, Event, MemoryNetwork, Transport};
+use rumormill_tokio::cluster::{
+    All, Cluster, ClusterBuilder, Endpoint, Event, MemoryNetwork, Transport,
+};
 
 use crate::support::*;
 
@@ -15,7 +18,8 @@ async fn members_and_a_client_work(node: ClusterBuilder, max_datagram: usize) ->
     let two = member.seed(one.address()).join().await?;
     let (mut events, long) = (one.events(), vec![7; 300_000]);
 
-    two.map().put("key", long.clone()).confirmed_by(All).timeout(secs(120)).await?;
+    let write = two.map().put("key", long.clone()).confirmed_by(All).timeout(secs(120));
+    assert_eq!(write.await?.reach().have, 2);
     assert!(one.map().get("key").is_some_and(|it| it == long));
     assert!(one.connections().is_some_and(|it| it.incoming > 0 && it.outgoing == 1));
 
@@ -60,8 +64,41 @@ async fn the_default_of_max_datagram_stays_within_a_memory_limit() -> Result {
         (None, 900, 900),
     ] {
         let config = config(|it| (it.memory_limit, it.max_datagram) = (limit, given));
-        let node = tcp().config(config).network(&MemoryNetwork::new(1)).start().await?;
+        let node = tcp().config(config.clone()).network(&MemoryNetwork::new(1)).start().await?;
         assert_eq!(node.config().max_datagram, expected);
+        assert_eq!(
+            node.config().streams(),
+            config.streams(),
+            "the limits of broadcast are those of UDP"
+        );
     }
+    Ok(())
+}
+
+#[test]
+fn data_is_marked_as_paced_and_probes_are_not() -> Result {
+    let ids = [1, 2].map(|it| SocketPeer::new(([192, 0, 2, it], 1).into(), Epoch(1)));
+    let start = |it: usize| {
+        Endpoint::builder().seeds([ids[0].address()]).start(ids[it], &[it as u8; 32], secs(0))
+    };
+    let (mut nodes, mut sent) = ([start(0)?, start(1)?], Vec::new());
+    for now in (0..2000).map(|it| it * secs(1) / 100) {
+        if now == secs(15) {
+            nodes[0].broadcast(now, vec![7; 100_000])?;
+        }
+        for from in [0, 1] {
+            let [sender, receiver] = nodes.get_disjoint_mut([from, 1 - from])?;
+            sender.handle_timeout(now);
+            while let Some(it) = sender.poll_transmit(1) {
+                sent.push((now.as_secs(), it.is_paced, it.contents.len()));
+                receiver.handle_datagram(now, ids[from].address(), &mut it.contents.to_vec());
+            }
+        }
+    }
+    let bytes = |second, is_paced| {
+        sent.iter().filter(|it| (it.0, it.1) == (second, is_paced)).map(|it| it.2).sum::<usize>()
+    };
+    assert!(bytes(14, false) > 0 && bytes(14, true) == 0, "{sent:?}");
+    assert!(bytes(15, false) < 5000 && bytes(15, true) > 100_000, "{sent:?}");
     Ok(())
 }

@@ -19,7 +19,7 @@ use crate::stacks::delivery::Delivery;
 use crate::stacks::overlay::{self, Overlay};
 use crate::stacks::provider::Provider;
 use crate::stacks::standard::Standard;
-use crate::wire::MAX_OVERHEAD;
+use crate::wire::{DEFAULT_MAX_DATAGRAM, MAX_OVERHEAD};
 use crate::{Epoch, MAX_FANOUT, Neighborhood, Node, Peer, Ticks};
 
 /// The length of a tick of the machine.
@@ -109,12 +109,17 @@ impl Config {
     #[must_use]
     pub fn streams(&self) -> streams::Settings {
         let period = ticks(self.gossip_interval);
+        let excess = if self.short_segments {
+            self.max_datagram.saturating_sub(DEFAULT_MAX_DATAGRAM)
+        } else {
+            0
+        };
         let mut settings = streams::Settings {
             margin: libm::ceil(self.fanout_margin * 64.0) as i16,
             tick: ticks(BATCHING_DELAY),
             period,
             patience: self.stall_timeout_in(period),
-            max_message: self.max_message() as u32,
+            max_message: (self.max_message() - excess) as u32,
             max_payload: self.limits().message as u32,
             store: 0,
             credit: self.limits().credit,
@@ -126,7 +131,8 @@ impl Config {
         };
         let factor = if self.overlay.is_some() { 1 } else { STORE_FACTOR };
         settings.store = factor * (self.limits.store / settings.part()) as u32;
-        let segments = self.budget().cap(budget::STORE, usize::MAX) / self.max_datagram.max(1);
+        let segments =
+            self.budget().cap(budget::STORE, usize::MAX) / (self.max_datagram - excess).max(1);
         let is_small = segments < settings.store as usize;
         if is_small {
             settings.store = segments as u32;

@@ -46,6 +46,12 @@ impl Part {
             Content::Messages(bytes) | Content::Piece { bytes, .. } => bytes,
         }
     }
+
+    /// Copies its content out of the frame in which it has arrived.
+    pub(crate) fn detach(&mut self) {
+        let (Content::Messages(bytes) | Content::Piece { bytes, .. }) = &mut self.content;
+        *bytes = Bytes::copy_from_slice(bytes);
+    }
 }
 
 /// Iterates over the messages in a batch. Stops at the first length that overruns it.
