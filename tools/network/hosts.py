@@ -38,6 +38,7 @@ class Host:
         cleanup.callback(subprocess.run, ["ip", "netns", "del", self.name], check=True)
         sockets = f"RUMORMILL_SOCKETS={self.folder}/sockets"
         self.inside = ["ip", "netns", "exec", self.name, "env", sockets]
+        (self.folder / "log").touch()
         self.shell("ip link set lo up")
 
     def shell(self, script: str) -> str:
@@ -49,10 +50,14 @@ class Host:
         line = [*self.inside, str(COMMAND), *arguments]
         return subprocess.run(line, input="", capture_output=True, text=True, timeout=PATIENCE)
 
-    def start(self, flags: str) -> subprocess.Popen[bytes]:
+    def start(self, flags: str, probe_ms: int = 300) -> subprocess.Popen[bytes]:
         """Starts the host's node."""
-        line = [*self.inside, str(COMMAND), "run", "--upkeep-ms=300", *flags.split()]
-        with (self.folder / "out").open("ab") as out, (self.folder / "log").open("ab") as log:
+        return self.spawn("out", str(COMMAND), "run", f"--upkeep-ms={probe_ms}", *flags.split())
+
+    def spawn(self, output: str, *command: str) -> subprocess.Popen[bytes]:
+        """Starts a program that prints to this file of the folder, and ends with the test."""
+        line = [*self.inside, *command]
+        with (self.folder / output).open("ab") as out, (self.folder / "log").open("ab") as log:
             process = subprocess.Popen(line, stdin=subprocess.PIPE, stdout=out, stderr=log)
         self.cleanup.enter_context(process)
         self.cleanup.callback(process.kill)

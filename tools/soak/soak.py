@@ -9,7 +9,7 @@ must be correct, each node must have each message, and the replicas must agree. 
 the memory must stay below its bound. From half an hour on, it must also level off: while it grows,
 the soak goes on, for up to 45 minutes more. Replaying the recorded datagrams must change nothing,
 and stored writes must survive a kill of all nodes. The nodes run on this host, in their own network
-namespace, which needs `unshare` and `ip`.
+namespace, which needs `unshare` and `ip`. Over TCP or TLS nothing is recorded or replayed.
 """
 
 import argparse
@@ -28,7 +28,7 @@ from sched import scheduler
 from statistics import mean
 from typing import Any
 
-from agents import COMMAND, enter_own_network
+from agents import COMMAND, Run, enter_own_network
 from faults import BETWEEN_FAULTS, FAULTS, faults
 from group import Group
 from leaks import Sample, Verdict, growth, judge
@@ -152,9 +152,24 @@ def require(group: Group, name: str, seen: Counter[str], kinds: Iterable[str]) -
     group.problems += [f"{name}: `{kind}` has not happened" for kind in kinds if not seen[kind]]
 
 
-def soak(group: Serving, recording: Recording, seed: int, seconds: float) -> dict[str, Any]:
+def replay(group: Serving, recording: Recording, dead: Run, seed: int) -> dict[str, Any]:
+    """Ends the recording, and replays it twice. Returns the figures."""
+    group.selector.unregister(recording.socket)
+    recording.end()
+    figures: dict[str, Any] = {"recorded": recording.count}
+    if recording.unrecorded:
+        group.problems.append(
+            f"{recording.unrecorded} datagrams were not recorded; raise net.core.rmem_max"
+        )
+    figures["replay"] = check_replay(group, dead, recording.path, None)
+    figures["shuffled_replay"] = check_replay(group, dead, recording.path, Random(seed))
+    return figures
+
+
+def soak(group: Serving, recording: Recording | None, seed: int, seconds: float) -> dict[str, Any]:
     """All phases. Returns the figures."""
-    group.handle(recording.socket.fileno(), recording.take)
+    if recording:
+        group.handle(recording.socket.fileno(), recording.take)
     group.watch(5)
     fill(group)
     writes = Writes(group, Random(seed))
@@ -181,15 +196,11 @@ def soak(group: Serving, recording: Recording, seed: int, seconds: float) -> dic
     statuses = [group.ask(run) for run in group.live()]
     figures["lost"] = sum(status["counters"]["outgoing"]["lost"] for status in statuses)
 
-    group.selector.unregister(recording.socket)
-    recording.end()
-    figures["recorded"] = recording.count
-    if recording.unrecorded:
-        group.problems.append(
-            f"{recording.unrecorded} datagrams were not recorded; raise net.core.rmem_max"
-        )
-    figures["replay"] = check_replay(group, dead, recording.path, None)
-    figures["shuffled_replay"] = check_replay(group, dead, recording.path, Random(seed))
+    if recording:
+        figures |= replay(group, recording, dead, seed)
+    else:
+        figures["connections"] = sum((Counter(it["connections"]) for it in statuses), Counter())
+        require(group, "connections", figures["connections"], ["incoming", "outgoing", "failed"])
 
     for number in range(len(group.runs)):
         group.send(number)
@@ -204,21 +215,22 @@ def soak(group: Serving, recording: Recording, seed: int, seconds: float) -> dic
 
 def table(of: dict[str, Any], size: int) -> str:
     """The figures in human-readable form."""
-    rows = {
+    rows: dict[str, str] = {
         "group": f"{size} nodes, {of['minutes']:g} minutes",
         **{
             name: ", ".join(f"{count:,} {kind}" for kind, count in sorted(of[name].items()))
-            for name in ("faults", "map", "topics", "queries")
+            for name in ("faults", "map", "topics", "queries", "connections")
+            if name in of
         },
         "messages": f"{of['messages']:,} sent, and {STORE:,} before; {of['delivered']:,} received",
-        "datagrams": f"{of['recorded']:,} recorded; {of['lost']:,} others lost on purpose",
+        "datagrams": f"{of.get('recorded', 0):,} recorded; {of['lost']:,} lost on purpose",
         "last change": f"{of['settled_after']:.1f} s after the last fault",
         "memory": f"{of['memory_mb']:.1f} MB per node",
         "growth of memory": f"{of['growth']:+.1%} per half hour: {of['memory_verdict']}",
         "peak memory": f"{of['peak_memory_mb']:.1f} MB in one process",
         "processor time": f"{of['processor_seconds_per_minute']:.1f} s per minute",
     }
-    for name in ("replay", "shuffled replay"):
+    for name in ("replay", "shuffled replay") if "replay" in of else ():
         done = of[name.replace(" ", "_")]
         rows[name] = (
             f"{done['seconds']:.0f} s; memory {done['growth']:+.1%}; "
@@ -229,6 +241,12 @@ def table(of: dict[str, Any], size: int) -> str:
     return "\n".join(f"{name:<26}{text}" for name, text in rows.items())
 
 
+def certify(folder: Path) -> list[str]:
+    """Creates a certificate for all nodes, and returns their flags."""
+    script = Path(__file__).parents[1] / "network/certify"
+    return subprocess.check_output([script, folder], text=True).splitlines()
+
+
 def main() -> int:
     """Runs the soak in its own network namespace."""
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
@@ -237,6 +255,7 @@ def main() -> int:
     parser.add_argument("--loss", type=int, default=5, help="percentage of the datagrams to drop")
     parser.add_argument("--seed", type=int, default=1, help="random seed of faults and messages")
     parser.add_argument("--command", type=Path, default=COMMAND)
+    parser.add_argument("--transport", choices=["udp", "tcp", "tls"], default="udp")
     parser.add_argument("--without-key", action="store_true", help="shows that the replay fails")
     parser.add_argument("--json", action="store_true", help="print one JSON document")
     chosen = parser.parse_args()
@@ -244,12 +263,16 @@ def main() -> int:
 
     folder = Path(tempfile.mkdtemp(prefix="soak-"))
     options = ["--label=soak", f"--loss={chosen.loss}"]
-    if not chosen.without_key:
+    if chosen.transport == "tcp":
+        options.append("--transport=tcp")
+    if chosen.transport == "tls":
+        options += certify(folder)
+    elif not chosen.without_key:
         key = folder / "key"
         subprocess.run([chosen.command, "keygen", key], check=True, capture_output=True)
         options.append(f"--key-file={key}")
     print(f"logs and datagrams are in {folder} until the end", file=sys.stderr)
-    recording = Recording(folder / "datagrams.pcap")
+    recording = Recording(folder / "datagrams.pcap") if chosen.transport == "udp" else None
     (folder / "node.toml").write_text(HANDLER)
     group = Serving(chosen.command.resolve(), folder, chosen.nodes, options)
     try:
