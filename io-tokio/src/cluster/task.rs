@@ -1,11 +1,13 @@
 //! The task of a node: it moves datagrams and events between the endpoint and the outside.
 
+use std::future::poll_fn;
 use std::io::ErrorKind;
-use std::iter;
 use std::pin::pin;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, MutexGuard};
+use std::task::Poll;
 use std::time::Duration;
+use std::{iter, mem};
 
 use rumormill_core::cluster::Event;
 use rumormill_core::unstable::transmit::Transmits;
@@ -92,7 +94,7 @@ impl Task {
             // Each turn serves all three, so a fixed order starves none, and keeps runs reproducible.
             tokio::select! {
                 biased;
-                () = shared.work.notified() => {}
+                () = shared.work.notified() => queue_behind_others().await,
                 () = self.socket.readable() => {}
                 () = &mut timer => {}
             }
@@ -213,6 +215,21 @@ impl Task {
             }
         }
     }
+}
+
+/// Lets the tasks that are ready run first, so that their requests share a turn and its datagrams.
+///
+/// Tokio runs a woken task right after the one that has woken it. [`yield_now`] would also poll for I/O, which
+/// lengthens a round trip.
+fn queue_behind_others() -> impl Future<Output = ()> {
+    let mut has_queued = false;
+    poll_fn(move |cx| {
+        if mem::replace(&mut has_queued, true) {
+            return Poll::Ready(());
+        }
+        cx.waker().wake_by_ref();
+        Poll::Pending
+    })
 }
 
 impl Drop for Closer {
