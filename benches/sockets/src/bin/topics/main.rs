@@ -9,7 +9,8 @@ use sockets::median;
 
 use self::options::{Measurement, Options};
 
-static OURS: &[&Contestant] = &[&rumormill::PLAIN, &rumormill::ENCRYPTED];
+static OURS: &[&Contestant] =
+    &[&rumormill::PLAIN, &rumormill::ENCRYPTED, &rumormill::OVER_TCP, &rumormill::OVER_TLS];
 static PEERS: &[&Contestant] = &[
     #[cfg(feature = "zenoh")]
     &pubsub::zenoh::ZENOH,

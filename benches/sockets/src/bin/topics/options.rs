@@ -116,8 +116,9 @@ fn is_second(words: [&str; 2], text: &str) -> Result<bool> {
 
 fn contestant(name: &str) -> Result<&'static Contestant> {
     let contestant = OURS.iter().chain(PEERS).copied().find(|it| it.name == name);
-    contestant
-        .context("expected ours, encrypted, tls, or with their features zenoh, zenoh-tls or nats")
+    contestant.context(
+        "expected ours, encrypted, tcp, tls, or with their features zenoh, zenoh-tls or nats",
+    )
 }
 
 fn measurement(name: &str) -> Result<Measurement> {

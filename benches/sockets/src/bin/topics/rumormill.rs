@@ -1,30 +1,49 @@
-//! `Cluster` nodes with the default settings, without a key or with one.
+//! `Cluster` nodes with the default settings, over UDP without a key or with one, over TCP and over TLS.
 
 use std::sync::Arc;
 
 use anyhow::Result;
 use bytes::Bytes;
-use pubsub::{Caller, Contestant, Counter, Group, Laps, Publisher};
+use pubsub::{Caller, Certificates, Contestant, Counter, Group, Laps, Publisher};
 use rumormill::SocketPeer;
-use rumormill::cluster::Cluster;
+use rumormill::cluster::tls::{Tls, TlsConfig};
 use rumormill::cluster::topics::Delivery;
+use rumormill::cluster::{Cluster, Transport};
 use rumormill::node::Key;
 use tokio::task::JoinSet;
 
-pub static PLAIN: Contestant = Contestant::new::<Rumormill<false>>("ours");
-pub static ENCRYPTED: Contestant = Contestant::new::<Rumormill<true>>("encrypted");
+pub static PLAIN: Contestant = Contestant::new::<Rumormill<UDP>>("ours");
+pub static ENCRYPTED: Contestant = Contestant::new::<Rumormill<KEY>>("encrypted");
+pub static OVER_TCP: Contestant = Contestant::new::<Rumormill<TCP>>("tcp");
+pub static OVER_TLS: Contestant = Contestant::new::<Rumormill<TLS>>("tls");
 
-struct Rumormill<const HAS_KEY: bool>(Vec<Cluster>);
+const UDP: u8 = 0;
+const KEY: u8 = 1;
+const TCP: u8 = 2;
+const TLS: u8 = 3;
 
-impl<const HAS_KEY: bool> Group for Rumormill<HAS_KEY> {
+struct Rumormill<const MODE: u8>(Vec<Cluster>);
+
+impl<const MODE: u8> Group for Rumormill<MODE> {
     type Publisher = Sender;
     type Caller = Asker;
 
     async fn start(count: usize) -> Result<Self> {
-        let mut builder = Cluster::builder();
-        if HAS_KEY {
-            builder = builder.keys(Key::generate());
-        }
+        let builder = match MODE {
+            KEY => Cluster::builder().keys(Key::generate()),
+            TCP => Cluster::builder().transport(Transport::Tcp),
+            TLS => {
+                let certificates = Certificates::create()?;
+                let [ca, certificate, key] = certificates.paths();
+                Cluster::builder().tls(Tls::load(TlsConfig::new(
+                    certificate,
+                    key,
+                    ca,
+                    "localhost",
+                ))?)
+            }
+            _ => Cluster::builder(),
+        };
         let first = builder.clone().join().await?;
         let joining = (1..count).map(|_| builder.clone().seed(first.address()).join());
         let others = JoinSet::from_iter(joining).join_all().await;
