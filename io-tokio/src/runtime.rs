@@ -1,6 +1,10 @@
 //! The tokio runtime of a node: that of the application, or one on a dedicated thread.
 
+use std::future::poll_fn;
+use std::panic::AssertUnwindSafe;
+use std::pin::pin;
 use std::sync::{Arc, Mutex};
+use std::task::Poll;
 use std::time::Duration;
 use std::{io, panic, thread};
 
@@ -60,11 +64,14 @@ impl Runtime {
     }
 
     /// Runs code of the application, never on a dedicated thread. Returns `None` if it has panicked, or its runtime has
-    /// shut down meanwhile. Dropping the future cancels it.
+    /// shut down meanwhile. Dropping the future cancels it. The caller must have a task for this alone.
     pub(crate) async fn run_callback<T: Send + 'static>(
         &self,
         callback: impl Future<Output = T> + Send + 'static,
     ) -> Option<T> {
+        if self.thread.is_none() {
+            return catch_panic(callback).await;
+        }
         let Some(application) = &self.application else { return self.run_in_pool(callback).await };
         // A runtime that has shut down drops a new task, which must not take the callback with it.
         let unstarted = Arc::new(Mutex::new(Some(callback)));
@@ -111,6 +118,15 @@ impl Runtime {
     fn enter(&self) -> Option<EnterGuard<'_>> {
         (self.thread.is_some() || Handle::try_current().is_err()).then(|| self.handle.enter())
     }
+}
+
+async fn catch_panic<T>(future: impl Future<Output = T>) -> Option<T> {
+    let mut future = pin!(future);
+    let catching = poll_fn(|cx| {
+        let polled = panic::catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(cx)));
+        polled.map_or(Poll::Ready(None), |it| it.map(Some))
+    });
+    catching.await
 }
 
 fn take<T>(slot: &Mutex<Option<T>>) -> Option<T> {
