@@ -24,6 +24,7 @@ impl ShardState for Log {
     async fn call(&mut self, call: Call) -> std::result::Result<Bytes, HandlerError> {
         match &call.payload[..] {
             b"hang" => pending().await,
+            b"slow" => sleep(Duration::from_millis(10)).await,
             b"panic" => panic!("as asked"),
             b"fail" => return Err("not held: ".into()),
             b"swell" => self.0 = vec![0; MAX_STATE + 1],
@@ -247,6 +248,18 @@ async fn a_handler_that_hangs_delays_only_its_shard() -> Result {
     a.leave_within(secs(1)).await?;
     let shard = logs(&b).table(1)?.shard_of(&slow);
     assert_eq!(a.unflushed().ok_or("no report")?.shards["logs"], [shard]);
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
+async fn many_callers_of_one_key_take_turns() -> Result {
+    let nodes = servers::<3>(&MemoryNetwork::new(13), options()).await?;
+    let client = |logs: Placement| async move {
+        for _ in 0..5 {
+            assert_eq!(logs.call("k", "slow").timeout(secs(2)).await, Ok("0".into()));
+        }
+    };
+    JoinSet::from_iter(nodes.iter().cycle().take(150).map(logs).map(client)).join_all().await;
     Ok(())
 }
 

@@ -120,6 +120,7 @@ impl Endpoint {
         if let Some(query) = self.services.placements.calling.remove(id) {
             self.close_query(now, query);
         }
+        self.continue_placements();
     }
 
     /// Grows whenever a table may have changed. Shared with the tokio adapter; not part of the public API.

@@ -52,6 +52,14 @@ impl<P: Peer> Queries<P> {
         self.askers().filter(|from| self.askers[from].queries.values().any(|it| self.is_needed(it)))
     }
 
+    /// The further handlers that can run, and the bytes that are left for their payloads.
+    pub(crate) fn free(&self) -> (u32, u64) {
+        (
+            self.settings.queries.saturating_sub(self.running),
+            self.settings.store.saturating_sub(self.stored),
+        )
+    }
+
     fn is_needed(&self, handling: &Handling) -> bool {
         match &handling.state {
             State::Running(_) => true,

@@ -30,6 +30,8 @@ const REDIRECTS: u8 = 2;
 
 /// The calls to one shard take at most this fraction of the node's queries, so that a slow one blocks no other.
 const SHARD_SHARE: u32 = 32;
+/// Further ones wait for their turn, up to this multiple.
+const SHARD_QUEUE: usize = 256;
 
 #[derive(Default)]
 pub(crate) struct Calling {
@@ -37,7 +39,8 @@ pub(crate) struct Calling {
     /// Each open call is in one of these two.
     asking: BTreeMap<QueryId, CallId>,
     pausing: BTreeSet<(Duration, CallId)>,
-    by_shard: BTreeMap<(Subject, Shard), u32>,
+    /// The earliest calls to a shard are under way, and the others queued.
+    by_shard: BTreeMap<(Subject, Shard), BTreeSet<CallId>>,
     pub(crate) finished: VecDeque<(CallId, Result<Bytes, CallError>)>,
     numbered: u64,
 }
@@ -48,6 +51,8 @@ struct Open {
     shard: Shard,
     request: Bytes,
     deadline: Duration,
+    /// It pauses until its turn or its deadline.
+    is_queued: bool,
     query: Option<QueryId>,
     /// When the latest attempt began, or the next one will.
     attempt_at: Duration,
@@ -57,7 +62,6 @@ struct Open {
 }
 
 impl Calling {
-    /// The first attempt is due at once.
     pub(super) fn begin(
         &mut self,
         cx: &Cx<'_>,
@@ -65,27 +69,30 @@ impl Calling {
         (key, payload): (&[u8], &[u8]),
         timeout: Duration,
     ) -> Result<CallId, ServiceError> {
-        let (slot, limit) =
-            ((handler.clone(), shard), cx.view.config.queries().queries / SHARD_SHARE);
-        if self.by_shard.get(&slot).is_some_and(|open| *open >= limit) {
+        let (slot, deadline) = ((handler.clone(), shard), cx.now.saturating_add(timeout));
+        let window = cx.view.config.queries().queries.div_ceil(SHARD_SHARE) as usize;
+        let earlier = self.by_shard.get(&slot).map_or(0, BTreeSet::len);
+        if earlier >= window * SHARD_QUEUE {
             return Err(ServiceError::Blocked);
         }
+        let is_queued = earlier >= window;
         let open = Open {
             handler,
             shard,
             request: wire::write_call(key, payload)?,
-            deadline: cx.now.saturating_add(timeout),
+            deadline,
+            is_queued,
             query: None,
-            attempt_at: cx.now,
+            attempt_at: if is_queued { deadline } else { cx.now },
             redirect: None,
             redirects: 0,
             pauses: 0,
         };
-        *self.by_shard.entry(slot).or_default() += 1;
         self.numbered += 1;
         let id = CallId(self.numbered);
+        self.by_shard.entry(slot).or_default().insert(id);
+        self.pausing.insert((open.attempt_at, id));
         self.open.insert(id, open);
-        self.pausing.insert((cx.now, id));
         Ok(id)
     }
 
@@ -112,6 +119,9 @@ impl Calling {
         is_held_here: impl Fn(Shard) -> bool,
     ) {
         let open = self.open.get_mut(&id).expect("it is due");
+        if open.deadline <= cx.now {
+            return self.finish(id, Err(ServiceError::Blocked.into()));
+        }
         self.pausing.remove(&(mem::replace(&mut open.attempt_at, cx.now), id));
         let (key, _) = wire::read_call(&open.request).expect("this node wrote it");
         let shard = shard_of(&key, participants.layout.shards);
@@ -163,12 +173,24 @@ impl Calling {
 
     /// Ends a call without a result. Returns its query, if one is in flight.
     pub(crate) fn remove(&mut self, id: CallId) -> Option<QueryId> {
-        let Open { handler, shard, query, attempt_at, .. } = self.open.remove(&id)?;
+        let Open { handler, shard, query, attempt_at, is_queued, .. } = self.open.remove(&id)?;
         self.pausing.remove(&(attempt_at, id));
-        if let Some((slot, open @ 2..)) = self.by_shard.remove_entry(&(handler, shard)) {
-            self.by_shard.insert(slot, open - 1);
+        let slot = (handler, shard);
+        let calls = self.by_shard.get_mut(&slot).expect("it has this call");
+        calls.remove(&id);
+        if calls.is_empty() {
+            self.by_shard.remove(&slot);
+        } else if !is_queued && let Some(&next) = calls.iter().find(|it| self.open[it].is_queued) {
+            self.admit(next);
         }
         query.filter(|it| self.asking.remove(it).is_some())
+    }
+
+    fn admit(&mut self, id: CallId) {
+        let open = self.open.get_mut(&id).expect("it is queued");
+        self.pausing.remove(&(open.attempt_at, id));
+        (open.is_queued, open.attempt_at) = (false, Duration::ZERO);
+        self.pausing.insert((open.attempt_at, id));
     }
 
     fn finish(&mut self, id: CallId, result: Result<Bytes, CallError>) {

@@ -10,11 +10,7 @@ use bytes::Bytes;
 use super::Shard;
 use crate::cluster::Member;
 use crate::cluster::queries::RequestId;
-use crate::protocols::queries::Settings;
 use crate::subject::Subject;
-
-/// The calls that wait for one shard take at most this fraction of the node's capacity for queries.
-const SHARD_SHARE: u32 = 16;
 
 /// Work on a shard that this node holds. The shard gets no other until this is
 /// [finished](crate::cluster::Endpoint::finish_job).
@@ -100,12 +96,18 @@ impl Mailbox {
         if self.is_paused { self.is_started } else { !self.is_released }
     }
 
-    /// Returns `false` if the queue is full.
-    pub(super) fn push(&mut self, queued: Queued, limits: &Settings) -> bool {
+    /// Returns `false` if the queue takes more of the node's capacity for queries than is free. So a slow shard
+    /// leaves some to the others.
+    pub(super) fn push(
+        &mut self,
+        now: Duration,
+        queued: Queued,
+        (free_calls, free_bytes): (u32, u64),
+    ) -> bool {
+        self.calls.retain(|it| now < it.deadline);
         let bytes: usize =
             self.calls.iter().map(|it| it.call.key.len() + it.call.payload.len()).sum();
-        let fits = self.calls.len() as u32 <= limits.queries / SHARD_SHARE
-            && bytes as u64 <= limits.store / u64::from(SHARD_SHARE);
+        let fits = self.calls.len() as u32 <= free_calls && bytes as u64 <= free_bytes;
         self.calls.extend(fits.then_some(queued));
         fits
     }

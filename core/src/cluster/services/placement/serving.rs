@@ -226,7 +226,7 @@ impl Server {
         let queued = Queued { id, call: Call { from, key, payload }, deadline: cx.now + timeout };
         if !self.serves(shard) {
             queries.answer(cx, id, Err(self.redirect(cx, shard)));
-        } else if !self.touch(shard).push(queued, &cx.view.config.queries()) {
+        } else if !self.touch(shard).push(cx.now, queued, queries.hosted.machine.free()) {
             queries.answer(cx, id, Err(wire::QUEUE_FULL.into()));
         }
     }
