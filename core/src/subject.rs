@@ -133,14 +133,26 @@ impl Pattern {
     }
 }
 
-/// Whether it is a valid subject in ASCII, as most are. This takes one pass.
+/// Whether it is a valid subject in ASCII, as most are. This takes one pass without branches.
 fn is_plain(text: &[u8]) -> bool {
-    let last = text.iter().try_fold(b'.', |previous, &byte| match byte {
-        b'?'..=b'~' | b'/'..=b'=' => Some(byte),
-        b'.' => (previous != b'.').then_some(byte),
-        _ => matches!(byte, b'!'..=b')' | b'+'..=b'-').then_some(byte),
-    });
-    last.is_some_and(|last| last != b'.') && text.len() <= MAX_SUBJECT
+    const DOT: u8 = 1;
+    const OTHER: u8 = 2;
+    static KINDS: [u8; 256] = {
+        let (mut kinds, mut byte) = ([OTHER; 256], b'!');
+        while byte <= b'~' {
+            kinds[byte as usize] = match byte {
+                b'.' => DOT,
+                b'*' | b'>' => OTHER,
+                _ => 0,
+            };
+            byte += 1;
+        }
+        kinds
+    };
+    let kinds = text.iter().map(|byte| KINDS[usize::from(*byte)]);
+    let (faults, last) = kinds
+        .fold((0, DOT), |(faults, previous), kind| (faults | (kind & (previous | OTHER)), kind));
+    faults == 0 && last != DOT && text.len() <= MAX_SUBJECT
 }
 
 /// `check_token` also learns whether the token is the last one.

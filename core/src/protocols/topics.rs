@@ -70,6 +70,7 @@ mod tally;
 pub(crate) use crate::protocols::topics::audience::Audience;
 use crate::protocols::topics::backlog::Backlogs;
 use crate::protocols::topics::inboxes::Inboxes;
+pub(crate) use crate::protocols::topics::index::Family;
 use crate::protocols::topics::index::Index;
 use crate::protocols::topics::link::Link;
 pub(crate) use crate::protocols::topics::message::{BATCH, LOST, RELAYED};

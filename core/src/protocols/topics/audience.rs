@@ -1,4 +1,4 @@
-//! Follows the subscribers from one topic to the next. While the same patterns match, that takes one walk
+//! Follows the subscribers from one topic to the next. While the same patterns match, that takes at most one walk
 //! through the index, however many they are.
 
 use alloc::vec::Vec;
@@ -6,12 +6,13 @@ use core::mem;
 
 use crate::Peer;
 use crate::protocols::topics::batch::Parts;
+use crate::protocols::topics::index::{Class, Family};
 use crate::protocols::topics::{Batch, Message, SubscriptionId, Topics};
 use crate::subject::Pattern;
 
 /// The subscribers of the latest topic. It is valid until a table changes.
 pub(crate) struct Audience<P> {
-    class: Vec<(P, SubscriptionId)>,
+    class: Class<(P, SubscriptionId)>,
     /// In order.
     pub(crate) members: Vec<P>,
     previous: Vec<P>,
@@ -19,7 +20,12 @@ pub(crate) struct Audience<P> {
 
 impl<P> Audience<P> {
     pub(crate) fn new() -> Self {
-        Self { class: Vec::new(), members: Vec::new(), previous: Vec::new() }
+        Self { class: Class::new(), members: Vec::new(), previous: Vec::new() }
+    }
+
+    /// Notes topics that have the same subscriptions as the latest.
+    pub(crate) fn copy_family_to(&self, family: &mut Family) {
+        self.class.family.copy_to(family);
     }
 }
 

@@ -25,6 +25,50 @@ pub(super) struct Index<T> {
     tail: Option<Box<Index<T>>>,
 }
 
+/// The subjects that match the same patterns. It is valid until the index changes.
+pub(super) struct Class<T> {
+    /// One value of each pattern. No value has two patterns.
+    patterns: Vec<T>,
+    /// Those of the subjects that are recognised without a lookup.
+    pub(super) family: Family,
+}
+
+impl<T> Class<T> {
+    pub(super) fn new() -> Self {
+        Self { patterns: Vec::new(), family: Family::default() }
+    }
+}
+
+/// The subjects that begin alike, and go on with so many tokens, such as `orders.<id>`. The default has none.
+#[derive(Default)]
+pub(crate) struct Family {
+    /// It ends with a dot, unless it is empty or a whole subject.
+    stem: Vec<u8>,
+    tokens: usize,
+}
+
+impl Family {
+    #[inline]
+    pub(crate) fn contains(&self, subject: &[u8]) -> bool {
+        subject.strip_prefix(&self.stem[..]).is_some_and(|rest| count_tokens(rest) == self.tokens)
+    }
+
+    pub(super) fn copy_to(&self, other: &mut Self) {
+        other.set(&self.stem, self.tokens);
+    }
+
+    fn set(&mut self, stem: &[u8], tokens: usize) {
+        self.stem.clear();
+        self.stem.extend_from_slice(stem);
+        self.tokens = tokens;
+    }
+}
+
+#[inline]
+fn count_tokens(text: &[u8]) -> usize {
+    text.iter().fold(usize::from(!text.is_empty()), |count, it| count + usize::from(*it == b'.'))
+}
+
 impl<T: Ord + Copy> Index<T> {
     pub(super) fn insert(&mut self, pattern: &Pattern, value: T) {
         pattern.as_str().split('.').fold(self, Self::child).values.insert(value);
@@ -63,38 +107,44 @@ impl<T: Ord + Copy> Index<T> {
         self.visit_patterns(subject, &mut |it| it.values.iter().for_each(&mut *visit));
     }
 
-    /// Replaces `class` by one value of each matching pattern, and returns whether that changes it. Subjects of
-    /// one class have the same values, provided that no value has two patterns.
-    pub(super) fn classify(&self, subject: &[u8], class: &mut Vec<T>) -> bool {
+    /// Replaces a class by that of this subject, and returns whether it is another.
+    #[inline]
+    pub(super) fn classify(&self, subject: &[u8], class: &mut Class<T>) -> bool {
+        !class.family.contains(subject) && self.look_up(subject, class)
+    }
+
+    fn look_up(&self, subject: &[u8], Class { patterns, family }: &mut Class<T>) -> bool {
         let (mut length, mut has_changed) = (0, false);
-        self.visit_patterns(subject, &mut |it| {
+        let free = self.visit_patterns(subject, &mut |it| {
             let Some(value) = it.values.first() else { return };
-            if class.get(length) != Some(value) {
-                class.truncate(length);
-                class.push(*value);
+            if patterns.get(length) != Some(value) {
+                patterns.truncate(length);
+                patterns.push(*value);
                 has_changed = true;
             }
             length += 1;
         });
-        has_changed |= class.len() > length;
-        class.truncate(length);
+        has_changed |= patterns.len() > length;
+        patterns.truncate(length);
+        let (stem, rest) = subject.split_at(subject.len() - free);
+        family.set(stem, count_tokens(rest));
         has_changed
     }
 
-    fn visit_patterns(&self, subject: &[u8], visit: &mut impl FnMut(&Self)) {
+    /// Returns the length of the end of the subject that it has compared with no token of a pattern.
+    fn visit_patterns(&self, subject: &[u8], visit: &mut impl FnMut(&Self)) -> usize {
         if subject.is_empty() {
-            return visit(self);
+            visit(self);
+            return 0;
         }
         self.tail.as_deref().into_iter().for_each(&mut *visit);
         let dot = subject.iter().position(|it| *it == b'.');
         let (token, rest) =
             dot.map_or((subject, &[][..]), |at| (&subject[..at], &subject[at + 1..]));
-        if let Some(child) = self.children.get(token) {
-            child.visit_patterns(rest, visit);
-        }
-        if let Some(child) = &self.any {
-            child.visit_patterns(rest, visit);
-        }
+        let mut below =
+            |child: Option<&Self>| child.map_or(rest.len(), |it| it.visit_patterns(rest, visit));
+        let free = below(self.children.get(token)).min(below(self.any.as_deref()));
+        if free == rest.len() && self.children.is_empty() { subject.len() } else { free }
     }
 
     /// All patterns with each of their values, in order.
@@ -152,6 +202,26 @@ mod tests {
     use super::*;
     use crate::subject::Subject;
 
+    #[test]
+    fn a_family_spans_the_tokens_that_only_wildcards_match() {
+        let (mut index, mut class) = (Index::default(), Class::new());
+        for (value, pattern) in ["a.*", "b.>", "c.d", "*.*.*.e"].into_iter().enumerate() {
+            index.insert(&pattern.parse().expect("it is valid"), value);
+        }
+        for (first, next, is_related) in [
+            ("a.1", "a.23", true),
+            ("a.1", "a.1.2", false),
+            ("a.1", "ab.1", false),
+            ("b.1.2", "b.3.4", true),
+            ("b.1.2.3", "b.1.2.e", false),
+            ("c.d", "c.de", false),
+            ("c.e", "c.d", false),
+        ] {
+            index.classify(first.as_bytes(), &mut class);
+            assert_eq!(class.family.contains(next.as_bytes()), is_related, "{first}, {next}");
+        }
+    }
+
     proptest! {
         #[test]
         fn an_index_finds_the_patterns_that_match(
@@ -174,7 +244,7 @@ mod tests {
             }
             let mut found = Vec::new();
             index.visit(subject.as_bytes(), &mut |value| found.push(*value));
-            let (mut class, mut of_other) = (Vec::new(), Vec::new());
+            let (mut class, mut of_other) = (Class::new(), Vec::new());
             index.visit(other.as_bytes(), &mut |value| of_other.push(*value));
             index.classify(other.as_bytes(), &mut class);
             prop_assert_eq!(index.classify(subject.as_bytes(), &mut class), found != of_other);

@@ -5,6 +5,7 @@ use core::cmp::Ordering;
 use core::mem;
 
 use crate::protocols::topics::inbox::Inbox;
+use crate::protocols::topics::index::Class;
 use crate::protocols::topics::message::Head;
 use crate::protocols::topics::{
     Batch, Deliveries, Delivery, Gap, MAX_PATTERNS, MAX_SUBSCRIPTIONS, Message, Notice, Overflow,
@@ -113,7 +114,7 @@ impl<P: Peer> Topics<P> {
     fn accept(&mut self, context: &mut Context<'_, P, Self>, from: P, publication: Publication) {
         let Publication { head, topic, count, payload } = publication;
         let (batch, mut class, mut is_queued) =
-            (Batch { topic, count, bytes: payload }, Vec::new(), true);
+            (Batch { topic, count, bytes: payload }, Class::new(), true);
         for part in batch.split(|topic| self.local.classify(topic, &mut class)) {
             let all = Delivery::Message { from, topic: part.topic, payload: part.bytes };
             is_queued &=

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use super::pacing::Pacer;
 use crate::SocketPeer;
 use crate::protocols::topics::unstable::BatchBuilder;
-use crate::protocols::topics::{Audience, Overflow, Request, Topics, size};
+use crate::protocols::topics::{Audience, Family, Overflow, Request, Topics, size};
 use crate::subject::{Pattern, Subject};
 
 /// The most open batches. Our choice: to search them costs less than a step.
@@ -22,9 +22,10 @@ type Machine = Topics<SocketPeer>;
 pub(super) struct Batches {
     /// The oldest first.
     open: Vec<OpenBatch>,
-    /// That of the latest topic, and the position of its batch if it has been admitted to one.
+    /// That of the latest topic that was looked up.
     audience: Audience<SocketPeer>,
-    current: Option<usize>,
+    /// Where the search for a batch begins.
+    latest: usize,
     pacer: Pacer,
 }
 
@@ -32,6 +33,8 @@ pub(super) struct OpenBatch {
     members: Vec<SocketPeer>,
     overflow: Overflow,
     messages: BatchBuilder,
+    /// Topics that are known to have these subscribers, and not to wait for a pause.
+    admitted: Family,
     /// The size that it can still take.
     capacity: u64,
     /// Only a batch for many members has one, and only until it is full.
@@ -60,7 +63,7 @@ impl OpenBatch {
 impl Batches {
     pub(super) fn new(interval: Duration) -> Self {
         let (audience, pacer) = (Audience::new(), Pacer::new(interval));
-        Self { open: Vec::new(), audience, current: None, pacer }
+        Self { open: Vec::new(), audience, latest: 0, pacer }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -94,30 +97,30 @@ impl Batches {
 
     /// The batch for the subscribers of a topic, unless the topic is invalid or has to wait.
     fn find(&mut self, machine: &Machine, topic: &[u8]) -> Option<&mut OpenBatch> {
-        if self.current.is_none_or(|it| self.open[it].messages.last_topic() != topic) {
-            if self.open.is_empty() || !Subject::is_valid(topic) {
-                return None;
-            }
-            self.turn_to(machine, topic);
-            self.current = self.current.or_else(|| {
-                let found = self.open.iter().position(|it| it.members == self.audience.members);
-                found.filter(|it| {
-                    self.open[*it].overflow == Overflow::Drop || !machine.is_paused(topic)
-                })
-            });
+        if self.open.is_empty() || !Subject::is_valid(topic) {
+            return None;
         }
-        self.open.get_mut(self.current?)
+        let mut positions = (self.latest..self.open.len()).chain(0..self.latest);
+        let known = positions.find(|it| self.open[*it].admitted.contains(topic));
+        self.latest = known.or_else(|| self.admit(machine, topic))?;
+        self.open.get_mut(self.latest)
     }
 
-    fn turn_to(&mut self, machine: &Machine, topic: &[u8]) {
-        if machine.follow(&mut self.audience, topic) {
-            self.current = None;
+    fn admit(&mut self, machine: &Machine, topic: &[u8]) -> Option<usize> {
+        machine.follow(&mut self.audience, topic);
+        let position = self.open.iter().position(|it| it.members == self.audience.members)?;
+        let batch = &mut self.open[position];
+        if batch.overflow == Overflow::Wait && machine.is_paused(topic) {
+            return None;
         }
+        self.audience.copy_family_to(&mut batch.admitted);
+        Some(position)
     }
 
     /// A table or a pause is about to change.
     pub(super) fn forget_audience(&mut self) {
-        (self.audience, self.current) = (Audience::new(), None);
+        self.audience = Audience::new();
+        self.open.iter_mut().for_each(|it| it.admitted = Family::default());
     }
 
     /// Begins a batch, once none is [in the way](Self::take_obstacle). Returns the number of its subscribers.
@@ -128,17 +131,17 @@ impl Batches {
         first: Bytes,
         overflow: Overflow,
     ) -> u32 {
-        self.turn_to(machine, topic.as_bytes());
+        machine.follow(&mut self.audience, topic.as_bytes());
         let (members, size) = (&self.audience.members, size(topic.as_bytes(), &first));
         let mut batch = OpenBatch {
             members: members.clone(),
             overflow,
             messages: BatchBuilder::new(topic, first),
+            admitted: Family::default(),
             capacity: machine.capacity(members),
             not_before: machine.are_many(me, members).then(|| self.pacer.next(members)),
         };
         batch.charge(size);
-        self.current = Some(self.open.len());
         self.open.push(batch);
         members.len() as u32
     }
@@ -150,7 +153,7 @@ impl Batches {
         machine: &Machine,
         topic: &Subject,
     ) -> Option<Request<SocketPeer>> {
-        self.turn_to(machine, topic.as_bytes());
+        machine.follow(&mut self.audience, topic.as_bytes());
         let overlapping = self.open.iter().position(|it| it.overlaps(&self.audience.members));
         Some(self.finish(now, overlapping.or((self.open.len() == OPEN).then_some(0))?))
     }
@@ -166,7 +169,7 @@ impl Batches {
 
     fn finish(&mut self, now: Duration, position: usize) -> Request<SocketPeer> {
         let OpenBatch { members, overflow, messages, not_before, .. } = self.open.remove(position);
-        self.current = None;
+        self.latest = 0;
         if not_before.is_some() {
             self.pacer.on_sent(now, members);
         }

@@ -292,7 +292,7 @@ pub(super) const BUGS: &[Bug] = &[
         thought: "messages for the same member are for the same subscriptions",
         file: SUBSCRIBING,
         right: "self.local.classify(topic, &mut class)",
-        wrong: "self.local.classify(topic, &mut class) && class.is_empty()",
+        wrong: "self.local.classify(topic, &mut class) && topic.is_empty()",
     },
     Bug {
         name: "sends_a_batch_by_its_first_topic",
