@@ -22,7 +22,6 @@ mod neighbor_management;
 mod neighborhood;
 mod overlay;
 mod periodic_gossip;
-mod placement;
 mod random_walk;
 mod reach;
 mod renaming;

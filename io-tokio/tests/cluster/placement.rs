@@ -129,7 +129,9 @@ async fn each_call_runs_once_while_all_servers_are_replaced() -> Result {
     let [caller, a, b, c, d] = cluster(&network).await?;
     serve(&a, options()).and(serve(&b, options()))?;
     let mut clients = JoinSet::new();
-    for (key, logs) in (0..16).map(|key| (key, logs(&caller))) {
+    let (table, mut seen) = (logs(&a).table(1)?, BTreeSet::new());
+    let keys = (0..20_u8).filter(|key| seen.insert(table.shard_of([*key])));
+    for (key, logs) in keys.map(|key| (key, logs(&caller))) {
         clients.spawn(async move {
             for length in 1..=150 {
                 assert_eq!(logs.call([key], "x").await, Ok(length.to_string().into()));

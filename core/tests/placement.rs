@@ -1,5 +1,8 @@
 //! The placement function.
 
+#[path = "all/counting.rs"]
+mod counting;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
