@@ -17,6 +17,8 @@ mod exact;
 mod explore;
 mod help;
 mod keys;
+#[path = "../../io-tokio/tests/cluster/durable/ledger.rs"]
+mod ledger;
 mod mixed;
 mod operation;
 mod process;

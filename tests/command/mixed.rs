@@ -13,6 +13,7 @@ use tokio::runtime::Runtime;
 use tokio::time::timeout;
 
 use crate::counter::{Add, Counter};
+use crate::ledger::{Ledger, Op};
 use crate::process::{LIMIT, Running, finish, folder, piped};
 use rumormill::cluster::hosting::Exclusion;
 
@@ -425,6 +426,30 @@ fn a_hosted_protocol_runs_beside_a_released_node_and_sends_it_nothing_new() -> R
     let status: Value = serde_json::from_str(&old.call(&["status", "--json"], ""))?;
     assert_eq!(status["refused"], json!({}));
     old.has_understood_all()
+}
+
+#[test]
+fn a_released_node_opens_the_directory_of_a_durable_protocol_and_keeps_its_state() -> Result {
+    if !has_services(&released()) {
+        return Ok(());
+    }
+    let ([home], runtime) = (homes("mixed-durable"), Runtime::new()?);
+    let add = async |amount| {
+        let node = Cluster::builder().name("a").data_dir(home.join("data"));
+        let node = node.durable_protocol("ledger", 1, Ledger::<1>::default()).join().await?;
+        let total = node.protocol::<Ledger>("ledger")?.call(Op::Add(amount)).timeout(LIMIT).await?;
+        node.map().put("total", total.to_string()).await?;
+        node.leave().await?;
+        Result::Ok(total)
+    };
+    runtime.block_on(add(7))?;
+    let old = Agent::start(released(), &home, &["--name", "a", "--data-dir", "data"]);
+    old.call(&["kv", "put", "other", "1"], "");
+    assert_eq!(old.call(&["kv", "get", "total"], "").trim(), "7");
+    old.node.signal("INT");
+    assert_eq!(old.node.finish().code, Some(0));
+    assert_eq!(runtime.block_on(add(1))?, 8);
+    Ok(())
 }
 
 /// The releases before 854c48c lack the flag.

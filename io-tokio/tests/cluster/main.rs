@@ -3,6 +3,7 @@
 mod absent;
 mod confirmations;
 mod consumers;
+mod durable;
 mod encryption;
 mod executors;
 mod founding;

@@ -1,9 +1,10 @@
 //! The subcommands and HTTP work on an application that uses `rumormill::agent`.
 
 use std::error::Error;
+use std::fs;
 
 use rumormill::agent::{self, HttpOptions, SocketError};
-use rumormill::cluster::{Cluster, Event, MemoryNetwork};
+use rumormill::cluster::{Cluster, Event, MemoryNetwork, Warning};
 use rumormill::{Context, Protocol, SocketPeer};
 use serde::{Deserialize, Serialize};
 use tokio::runtime::{Builder, Runtime};
@@ -12,7 +13,8 @@ use tokio::time::timeout;
 use super::Nodes;
 use super::http::{TOKEN, ask, get};
 use crate::counter::{Add, Counter};
-use crate::process::LIMIT;
+use crate::ledger::{Ledger, Op};
+use crate::process::{LIMIT, folder};
 
 type Result<T = ()> = std::result::Result<T, Box<dyn Error>>;
 
@@ -170,6 +172,31 @@ fn the_status_fails_after_a_hosted_protocol_has_panicked() -> Result {
         let status = nodes.ask(arguments, "");
         assert!(status.code == Some(1) && status.out.contains("as requested"), "{status:?}");
     }
+    Ok(())
+}
+
+#[test]
+fn the_failing_disk_of_a_protocol_shows_in_the_status_and_the_probe() -> Result {
+    let (nodes, runtime, data) = (Nodes::of("ledger"), Runtime::new()?, folder("ledger-data"));
+    let (_cluster, site) = runtime.block_on(async {
+        let node = Cluster::builder().durable_protocol("ledger", 1, Ledger::<1>::default());
+        let cluster = node.data_dir(&data).join().await?;
+        cluster.protocol::<Ledger>("ledger")?.call(Op::Add(1)).timeout(LIMIT).await?;
+        agent::serve_control_socket_in(&cluster, &nodes.sockets)?;
+        let site = agent::serve_http(&cluster, "127.0.0.1:0").await?.address().to_string();
+        let mut events = cluster.events();
+        fs::create_dir(data.join("protocols.new"))?;
+        fs::remove_file(data.join("protocols.redb"))?;
+        let is_it = |event| matches!(event, Event::Warning(Warning::Protocol { .. }));
+        while !is_it(timeout(LIMIT, events.next()).await?.ok_or("the node runs")?) {}
+        Result::Ok((cluster, site))
+    })?;
+    let status = nodes.ask(&["status"], "");
+    for text in [": not ready; ", "version 1: paused, ", "protocols.redb was removed"] {
+        assert!(status.code == Some(1) && status.out.contains(text), "{status:?}");
+    }
+    assert_eq!((get(&site, "/ready").0, get(&site, "/live").0), (503, 200));
+    assert!(get(&site, "/metrics").2.contains("protocol_store_failed{protocol=\"ledger\"} 1\n"));
     Ok(())
 }
 

@@ -239,3 +239,6 @@ fn write<'a>(
     drop(table);
     Ok(transaction.commit()?)
 }
+
+#[cfg(test)]
+mod tests;

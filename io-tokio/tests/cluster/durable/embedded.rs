@@ -1,0 +1,234 @@
+//! An `Endpoint` on a disk that is slow, fails, and discards what was not synced.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use proptest::prelude::*;
+use rand::rngs::Xoshiro256PlusPlus;
+use rand::{RngExt, SeedableRng};
+use rumormill_core::cluster::hosting::{ProtocolCommit, ProtocolError, RecoveryError};
+use rumormill_core::cluster::{Endpoint, EndpointBuilder, NotReady, Output, StartError};
+use rumormill_core::{CallId, Epoch, SocketPeer};
+
+use super::ledger::{Ledger, Op};
+use crate::support::secs;
+
+const MS: Duration = Duration::from_millis(1);
+
+type Disk = BTreeMap<String, Vec<u8>>;
+
+fn start(node: EndpointBuilder, port: u16, now: Duration) -> Result<Endpoint, StartError> {
+    let id = SocketPeer::new(([192, 0, 2, 1], port).into(), Epoch(1 + now.as_millis() as u64));
+    node.seeds([([192, 0, 2, 1], 1).into()]).start(id, &[port as u8; 32], now)
+}
+
+fn recover<const FORMAT: u32>(disk: Disk, now: Duration) -> Result<Endpoint, StartError> {
+    let node = Endpoint::builder().durable_protocol("ledger", 1, Ledger::<FORMAT>::default());
+    start(node.protocol_storage(disk), 2, now)
+}
+
+struct World {
+    now: Duration,
+    node: Endpoint,
+    witness: Endpoint,
+    disk: Disk,
+    unsynced: Option<ProtocolCommit>,
+    /// The greatest total in an answer, a notice and a message.
+    revealed: [u64; 3],
+    answers: u64,
+}
+
+impl World {
+    fn new() -> Self {
+        let (now, disk, unsynced, revealed, answers) = Default::default();
+        let witness = Endpoint::builder().protocol("ledger", 1, Ledger::<0>::default());
+        let witness = start(witness, 1, now).expect("valid settings");
+        let node = recover::<1>(Disk::new(), now).expect("an empty disk");
+        let mut world = Self { now, node, witness, disk, unsynced, revealed, answers };
+        world.settle();
+        world
+    }
+
+    fn settle(&mut self) {
+        for _ in 0..1000 {
+            let has_started = self.node.protocols()[0].running;
+            self.pass(10 * MS);
+            self.sync(Ok(()));
+            if has_started && self.node.readiness().is_ok() {
+                return;
+            }
+        }
+        panic!("the node is not ready");
+    }
+
+    fn pass(&mut self, time: Duration) {
+        self.now += time;
+        let Self { now, node, witness, revealed: [answered, notified, heard], .. } = self;
+        node.handle_timeout(*now);
+        witness.handle_timeout(*now);
+        while let Some(output) = node.poll(*now) {
+            match output {
+                Output::ProtocolCommit(commit) => assert!(self.unsynced.replace(commit).is_none()),
+                Output::Answer(_, call) => {
+                    if let Ok(total) =
+                        node.take_answer::<Ledger>("ledger", call).expect("it has ended")
+                    {
+                        (*answered, self.answers) = (total, self.answers + 1);
+                    }
+                }
+                Output::Notices(_) => {
+                    while let Ok(Some((_, total))) = node.poll_notice::<Ledger>("ledger") {
+                        *notified = total;
+                    }
+                }
+                _ => {}
+            }
+        }
+        let deliver = |from: &mut Endpoint, to: &mut Endpoint| {
+            let source = from.id().address();
+            while let Some(transmit) = from.poll_transmit(1) {
+                to.handle_datagram(*now, source, &mut transmit.contents.to_vec());
+            }
+        };
+        deliver(node, witness);
+        deliver(witness, node);
+        *heard = witness.protocol::<Ledger<0>>("ledger").expect("it is hosted").heard;
+    }
+
+    fn call(&mut self, op: Op) -> Result<CallId, ProtocolError> {
+        self.node.protocol_call::<Ledger>(self.now, "ledger", &op, secs(60))
+    }
+
+    /// The commit reaches the disk, whatever the node is told.
+    fn sync(&mut self, result: Result<(), String>) {
+        if let Some(commit) = self.unsynced.take() {
+            self.disk.extend(commit.records);
+            self.node.protocol_commit_finished(self.now, result);
+        }
+    }
+
+    fn total(&self) -> u64 {
+        self.node.protocol::<Ledger>("ledger").expect("it is hosted").total
+    }
+}
+
+/// Counts the power failures that have lost a change, and those that have lost a revealed one, by kind of output.
+fn power_failures(lies: bool) -> (u32, [u32; 3]) {
+    let (mut losses, mut broken) = (0, [0; 3]);
+    for seed in 0..200 {
+        let (mut world, mut random) = (World::new(), Xoshiro256PlusPlus::seed_from_u64(seed));
+        for _ in 0..40 {
+            let op = Op::Add(random.random_range(0..2));
+            match random.random_range(0..20) {
+                0..4 => drop(world.call(op)),
+                4..8 => {
+                    drop(world.node.protocol_request::<Ledger>(world.now, "ledger", &(None, op)))
+                }
+                8..11 => world.sync(Ok(())),
+                11..13 if world.unsynced.take().is_some() => {
+                    let result = if lies { Ok(()) } else { Err("it is full".into()) };
+                    world.node.protocol_commit_finished(world.now, result);
+                }
+                _ => world.pass(300 * MS),
+            }
+        }
+        let before = world.total();
+        world.node = recover::<1>(world.disk.clone(), world.now).expect("its own records");
+        losses += u32::from(world.total() < before);
+        for (count, revealed) in broken.iter_mut().zip(world.revealed) {
+            *count += u32::from(world.total() < revealed);
+        }
+    }
+    (losses, broken)
+}
+
+#[test]
+fn a_power_failure_loses_nothing_that_was_revealed() {
+    let (losses, broken) = power_failures(false);
+    assert!(losses > 50 && broken == [0; 3], "{losses}, {broken:?}");
+}
+
+#[test]
+fn a_disk_that_lies_is_caught_by_each_kind_of_output() {
+    assert!(!power_failures(true).1.contains(&0));
+}
+
+#[test]
+fn callers_share_commits_of_a_millisecond() {
+    let [one, many] = [1, 64].map(|callers| {
+        let mut world = World::new();
+        for _ in 0..50 {
+            while world.total() < world.answers + callers {
+                world.call(Op::Add(1)).expect("capacity");
+                world.pass(Duration::ZERO);
+            }
+            world.sync(Ok(()));
+            world.pass(MS);
+        }
+        world.answers
+    });
+    assert!(one == 50 && many >= 30 * one, "{one}, {many}");
+}
+
+#[test]
+fn a_read_of_stored_state_needs_no_commit() {
+    let mut world = World::new();
+    world.call(Op::Add(0)).expect("capacity");
+    world.pass(MS);
+    assert!(world.answers == 1 && world.unsynced.is_none());
+}
+
+#[test]
+fn a_failed_commit_that_has_reached_the_disk_is_overwritten() {
+    let mut world = World::new();
+    let before = world.disk.clone();
+    for length in [5, 0] {
+        world.call(Op::Pad(length)).expect("capacity");
+        world.pass(MS);
+    }
+    world.sync(Err("no reply".into()));
+    assert_ne!(world.disk, before);
+    world.settle();
+    world.pass(MS);
+    assert_eq!((world.answers, world.disk), (2, before));
+}
+
+#[test]
+fn a_disk_that_hangs_holds_a_bounded_output_and_clears_readiness() {
+    let (mut world, mut accepted) = (World::new(), 0);
+    for _ in 0..120 {
+        accepted += (0..100).filter(|_| world.call(Op::Add(1)).is_ok()).count() as u64;
+        world.pass(100 * MS);
+    }
+    assert!((1000..4000).contains(&accepted) && world.revealed == [0; 3], "{accepted}");
+    assert_eq!(world.node.readiness(), Err(NotReady::StoreFailed));
+    (0..50).for_each(|_| world.settle());
+    assert_eq!((world.answers, world.revealed), (accepted, [accepted, 0, accepted]));
+}
+
+#[test]
+fn a_node_that_leaves_waits_for_its_disk() {
+    let mut world = World::new();
+    world.call(Op::Add(7)).expect("capacity");
+    world.node.leave(world.now, secs(60));
+    (0..30).for_each(|_| world.pass(100 * MS));
+    world.sync(Ok(()));
+    (0..30).for_each(|_| world.pass(100 * MS));
+    assert_eq!((world.revealed, world.node.poll_timeout()), ([7, 0, 7], None));
+}
+
+proptest! {
+    #[test]
+    fn a_record_is_read_whole_or_refused(record in prop::collection::vec(0..4_u8, 0..5)) {
+        let expected = match record[..] {
+            [1, total, length, ref text @ ..] if text.len() == usize::from(length) => Ok(100 * u64::from(total)),
+            [2, total, length, ref text @ ..] if text.len() == usize::from(length) => Ok(total.into()),
+            [format @ (0 | 1), ..] => Err(RecoveryError::NoMigration(format.into())),
+            [3, ..] => Err(RecoveryError::LaterFormat(3)),
+            _ => Err(RecoveryError::Undecodable),
+        };
+        let node = recover::<2>([("ledger".into(), record)].into(), Duration::ZERO);
+        let total = node.map(|it| it.protocol::<Ledger<2>>("ledger").expect("it is hosted").total);
+        prop_assert_eq!(total, expected.map_err(|it| ProtocolError::Recovery("ledger".into(), it).into()));
+    }
+}
