@@ -14,8 +14,8 @@
 //! byte. A machine that reads a clock, the environment or a state outside its value does not
 //! replay.
 //!
-//! In the trace of an [`Endpoint`](crate::cluster::Endpoint), sections follow: one for the life cycle, the map,
-//! topics, queries and gauges, and one for each hosted protocol, which [`replay_protocol`] replays.
+//! In the trace of an [`Endpoint`](crate::cluster::Endpoint), sections follow: one for the life cycle, one for each
+//! machine of a service, and one for each hosted protocol, which [`replay_protocol`] replays.
 
 mod recorder;
 pub(crate) mod section;

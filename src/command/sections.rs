@@ -8,7 +8,7 @@ use rumormill::protocols::queries::Queries;
 use rumormill::protocols::topics::Topics;
 use rumormill::trace::{Replayed, SectionError};
 use rumormill::unstable::handover::Handover;
-use rumormill::unstable::lifecycle::Lifecycle;
+use rumormill::unstable::lifecycle::{History, Lifecycle, Synchronization};
 use rumormill::unstable::trace::{HOSTED, RELEASE, Section};
 use serde::Serialize;
 
@@ -23,6 +23,13 @@ const BUILT_IN: [(&str, Replay); 5] = [
     ("queries", Section::replay::<Queries<_>>),
     ("gauges", Section::replay::<Gauges<_>>),
     ("life cycle", Section::replay::<Lifecycle<_>>),
+];
+
+/// The traces of 0.1.2 lack these, and a node has a handover for each placement that it serves.
+const OPTIONAL: [(&str, Replay); 3] = [
+    ("handover", Section::replay::<Handover<_>>),
+    ("synchronization", Section::replay::<Synchronization<_>>),
+    ("history", Section::replay::<History<_>>),
 ];
 
 /// The machines of a node that no trace holds.
@@ -60,10 +67,8 @@ pub(super) fn replay(trace: &[u8]) -> Vec<Report> {
 
 fn judge(section: &Section) -> Verdict {
     let Section { machine, version, .. } = section;
-    let replayed = match BUILT_IN.iter().find(|(name, _)| name == machine) {
+    let replayed = match BUILT_IN.iter().chain(&OPTIONAL).find(|(name, _)| name == machine) {
         Some((_, replay)) => replay(section, RELEASE),
-        // A trace has one for each placement that its node serves.
-        None if machine == "handover" => section.replay::<Handover<_>>(RELEASE),
         None if machine.starts_with(HOSTED) => {
             let reason = format!(
                 "call `trace::replay_protocol` in a program that has its version {version}"

@@ -4,7 +4,7 @@ use std::error::Error;
 use std::fs;
 use std::time::Duration;
 
-use rumormill::cluster::{All, Cluster, MemoryNetwork};
+use rumormill::cluster::{All, Cluster, Config, MemoryNetwork};
 use rumormill::trace::{SectionError, Title, replay_protocol};
 use rumormill::unstable::trace::Section;
 use rumormill::{Context, Protocol, SocketPeer};
@@ -24,7 +24,9 @@ async fn record(limit: usize) -> Result<Vec<u8>> {
     let a = node.clone().join().await?;
     network.set_loss(0.1);
     let node = node.seed(a.address());
-    let b = node.clone().record_limit(limit).record("a test").join().await?;
+    let mut config = Config::default();
+    config.skip_history = true;
+    let b = node.clone().config(config).record_limit(limit).record("a test").join().await?;
     let c = node.join().await?;
     let (mut news, _unread) = (b.subscribe("news").await?, a.subscribe("news").await?);
     for node in [&a, &b, &c].repeat(3) {
@@ -57,8 +59,11 @@ async fn all_machines_replay_and_one_that_differs_is_named() -> Result {
     assert!(replay_protocol::<Counter<_>>(&trace, "counter", 1)?.draws > 0);
     let (code, text, sections) = replay("sections", &trace)?;
     assert!(code == Some(0) && text.contains("- protocol counter, not compared"), "{text}");
-    let is_whole = |it: &&Value| it["steps"].as_u64() > Some(5) && it["cut"] == false;
-    assert_eq!(sections.iter().filter(is_whole).count(), 5, "{text}");
+    let busy = ["map", "topics", "queries", "gauges", "life cycle"].map(|it| (it, 5));
+    for (machine, steps) in busy.into_iter().chain([("synchronization", 0), ("history", 0)]) {
+        let section = sections.iter().find(|it| it["machine"] == machine).ok_or(machine)?;
+        assert!(section["steps"].as_u64() > Some(steps) && section["cut"] == false, "{text}");
+    }
 
     for (machine, payload) in [("map", b"in the map"), ("topics", b"on a topic")] {
         let mut changed = trace.clone();
@@ -137,7 +142,7 @@ async fn a_recording_ends_at_its_limit_and_replays_until_there() -> Result {
     assert!(matches!(replayed, Err(SectionError::Cut(it)) if it.steps > 0), "{replayed:?}");
     let (code, text, _) = replay("cut-sections", &trace)?;
     assert!(
-        code == Some(0) && text.matches("until the limit of the recording").count() == 6,
+        code == Some(0) && text.matches("until the limit of the recording").count() == 8,
         "{text}"
     );
     Ok(())

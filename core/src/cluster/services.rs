@@ -146,6 +146,8 @@ impl Services {
             (Section::built_in("topics"), &mut self.topics.hosted),
             (Section::built_in("queries"), &mut self.queries.hosted),
             (Section::built_in("gauges"), &mut self.gauges.hosted),
+            (Section::built_in("synchronization"), &mut self.map.starting.hosted),
+            (Section::built_in("history"), &mut self.broadcast.history.hosted),
         ];
         self.hosting.recordable().chain(built_in).chain(self.placements.recordable())
     }

@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 
 use crate::cluster::config::TICK;
 use crate::cluster::context::Cx;
+use crate::cluster::view::View;
 use crate::driver::{Host, Input, MAX_TIMERS, Recordable};
 use crate::trace::{Budget, Section};
 use crate::{Change, Event, Protocol, SocketPeer};
@@ -27,6 +28,13 @@ impl<X: Protocol<SocketPeer>> Hosted<X> {
 
     pub(super) fn step(&mut self, cx: &mut Cx<'_>, event: Event<SocketPeer, X>) {
         self.run(cx, Input::Event(event));
+    }
+
+    /// A step that sends nothing.
+    pub(super) fn observe(&mut self, view: &View, event: Event<SocketPeer, X>) {
+        let Self { machine, host, .. } = self;
+        host.step_beside(view.now, machine, view.neighborhood(), Input::Event(event))
+            .for_each(drop);
     }
 
     pub(super) fn on_neighbor(&mut self, cx: &mut Cx<'_>, change: Change<SocketPeer>) {

@@ -76,7 +76,7 @@ type Machine = Map<SocketPeer>;
 /// The map's machine, and what the node keeps around it.
 pub(crate) struct Replication {
     pub(super) hosted: Hosted<Machine>,
-    starting: Starting,
+    pub(super) starting: Starting,
     returning: Returning,
     routing: Routing,
     owners: Owners,

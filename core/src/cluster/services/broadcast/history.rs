@@ -10,10 +10,9 @@ use core::ops::Range;
 use core::time::Duration;
 
 use crate::cluster::Message;
-use crate::cluster::config::TICK;
 use crate::cluster::context::Cx;
+use crate::cluster::services::hosted::Hosted;
 use crate::cluster::view::View;
-use crate::driver::{Host, Input};
 use crate::protocols::lifecycle::history::{self, Request};
 use crate::protocols::reach;
 use crate::protocols::streams::{self, Content, Head, Part};
@@ -25,8 +24,8 @@ use crate::{Event, SocketPeer};
 type Machine = history::History<SocketPeer>;
 
 pub(crate) struct History {
-    skipped: Skipped,
-    host: Host<Machine>,
+    pub(in crate::cluster::services) hosted: Hosted<Machine>,
+    ends: BTreeMap<SocketPeer, End>,
 }
 
 /// What a node that takes the place of this one needs.
@@ -47,18 +46,18 @@ impl History {
     pub(crate) fn new(view: &View, former: Option<Skipped>, seed: u64) -> Self {
         let skips = view.config.skip_history && !view.config.client;
         let machine = Machine::new(view.config.history(), skips);
-        let skipped = former.unwrap_or(Skipped { machine, ends: BTreeMap::new() });
-        Self { skipped, host: Host::new(TICK, seed) }
+        let Skipped { machine, ends } =
+            former.unwrap_or(Skipped { machine, ends: BTreeMap::new() });
+        Self { hosted: Hosted::new(machine, send, seed), ends }
     }
 
     pub(crate) fn handover(&self) -> Skipped {
-        let Skipped { machine, ends } = &self.skipped;
-        Skipped { machine: machine.successor(), ends: ends.clone() }
+        Skipped { machine: self.hosted.machine.successor(), ends: self.ends.clone() }
     }
 
     /// Whether no message that is sent from now on will be skipped.
     pub(crate) fn is_known(&self) -> bool {
-        self.skipped.machine.is_known()
+        self.hosted.machine.is_known()
     }
 
     /// Learns from a message for the broadcast. Returns whether that should get it: the heads of all
@@ -75,20 +74,18 @@ impl History {
             return true;
         }
         let is_reply = *answer && matches!(heads[..], [head] if head.origin == from);
-        let was_awaited = is_reply && self.skipped.machine.awaits(&from);
+        let was_awaited = is_reply && self.hosted.machine.awaits(&from);
         let heads = heads.iter().filter(|it| self.may_skip(view, it));
         let heads = heads.map(|it| (it.origin, it.next)).collect();
         let message = history::Message::Heads { heads, is_reply };
-        let (machine, input) =
-            (&mut self.skipped.machine, Input::Event(Event::Message { from, message }));
-        self.host.step_beside(view.now, machine, view.neighborhood(), input).for_each(drop);
+        self.hosted.observe(view, Event::Message { from, message });
         !was_awaited
     }
 
     /// The messages of an origin below this number are skipped. It grows while the history arrives.
     pub(crate) fn end(&mut self, view: &View, origin: SocketPeer) -> u64 {
-        let segment @ 1.. = self.skipped.machine.end(&origin) else { return 0 };
-        let end = self.skipped.ends.entry(origin).or_default();
+        let segment @ 1.. = self.hosted.machine.end(&origin) else { return 0 };
+        let end = self.ends.entry(origin).or_default();
         if let Some(stream) = view.streams().stream(origin).filter(|_| !end.is_final) {
             let last = || stream.part(stream.next.min(segment).checked_sub(1)?);
             let known = stream.part(segment).map(|it| beginning(it).start);
@@ -100,14 +97,13 @@ impl History {
 
     /// A gap is reported that may be history. Nothing is skipped after it, so the reports have no gap.
     pub(super) fn close(&mut self, origin: SocketPeer) {
-        self.skipped.ends.entry(origin).and_modify(|end| end.is_final = true);
+        self.ends.entry(origin).and_modify(|end| end.is_final = true);
     }
 
     /// Whether a message is skipped.
     pub(super) fn contains(&mut self, view: &View, id: Id<SocketPeer>) -> bool {
         // The end is looked up only once for the messages of a segment.
-        let is_known =
-            self.skipped.ends.get(&id.origin).is_some_and(|end| id.sequence < end.message);
+        let is_known = self.ends.get(&id.origin).is_some_and(|end| id.sequence < end.message);
         is_known || id.sequence < self.end(view, id.origin)
     }
 
@@ -127,37 +123,32 @@ impl History {
             false => machine.joining.is_done(),
         };
         if !self.is_known() && has_cluster() {
-            self.step(cx, Event::Request(Request::Joined));
+            self.hosted.step(cx, Event::Request(Request::Joined));
         }
     }
 
     pub(super) fn deadline(&self) -> Option<Duration> {
-        self.host.deadline()
+        self.hosted.host.deadline()
     }
 
     pub(super) fn on_timeout(&mut self, cx: &mut Cx<'_>) {
-        if let Some(timer) = self.host.pop_due(cx.now) {
-            self.step(cx, timer);
-        }
+        self.hosted.fire_timers(cx);
     }
 
     /// An origin that has started after this node has no history, and what was delivered stays so.
     fn may_skip(&self, view: &View, &Head { origin, .. }: &Head<SocketPeer>) -> bool {
-        let end = self.skipped.machine.end(&origin);
+        let end = self.hosted.machine.end(&origin);
         let has_delivered = view.streams().stream(origin).is_some_and(|stream| stream.next > end);
         origin != view.id() && origin.epoch() <= view.id().epoch() && !has_delivered
     }
+}
 
-    fn step(&mut self, cx: &mut Cx<'_>, event: Event<SocketPeer, Machine>) {
-        let (machine, view) = (&mut self.skipped.machine, cx.view.neighborhood());
-        for (to, message) in self.host.step_beside(cx.now, machine, view, Input::Event(event)) {
-            let message = match message {
-                history::Message::HeadRequest(origin) => streams::Message::head_request(origin),
-                _ => streams::Message::Heads { heads: Vec::new(), answer: false },
-            };
-            cx.send(&to, Frame::Machine(Message::Delivery(delivery::Message::Streams(message))));
-        }
-    }
+fn send(cx: &mut Cx<'_>, to: &[SocketPeer], message: history::Message<SocketPeer>) {
+    let message = match message {
+        history::Message::HeadRequest(origin) => streams::Message::head_request(origin),
+        _ => streams::Message::Heads { heads: Vec::new(), answer: false },
+    };
+    cx.send(to, Frame::Machine(Message::Delivery(delivery::Message::Streams(message))));
 }
 
 /// The first message that begins in this segment or later, and the first that begins later.

@@ -3,10 +3,9 @@
 use core::time::Duration;
 
 use crate::cluster::Config;
-use crate::cluster::config::TICK;
 use crate::cluster::lifecycle::Standing;
+use crate::cluster::services::hosted::Hosted;
 use crate::cluster::view::View;
-use crate::driver::{Host, Input};
 use crate::protocols::fanout::Zone;
 use crate::protocols::lifecycle::Synchronization;
 use crate::protocols::lifecycle::synchronization::{Notice, Replica, Request};
@@ -15,45 +14,44 @@ use crate::{Event, SocketPeer};
 
 type Machine = Synchronization<SocketPeer>;
 
-pub(super) struct Starting {
-    machine: Machine,
-    host: Host<Machine>,
+pub(crate) struct Starting {
+    pub(in crate::cluster::services) hosted: Hosted<Machine>,
 }
 
 impl Starting {
     pub(super) fn new(config: &Config, seed: u64) -> Self {
-        Self { machine: Machine::new(config.synchronization()), host: Host::new(TICK, seed) }
+        Self { hosted: Hosted::new(Machine::new(config.synchronization()), |_, _, _| {}, seed) }
     }
 
     pub(super) fn deadline(&self) -> Option<Duration> {
-        self.host.deadline()
+        self.hosted.host.deadline()
     }
 
     pub(super) fn request(&mut self, view: &View, request: Request<SocketPeer>) {
-        self.step(view, Event::Request(request));
+        self.hosted.observe(view, Event::Request(request));
     }
 
     pub(super) fn is_behind(&self) -> bool {
-        self.machine.is_behind()
+        self.hosted.machine.is_behind()
     }
 
     /// Whether the first copy should not come from this member yet, since it is in another zone.
     pub(super) fn avoids(&self, standing: Standing<'_>, member: SocketPeer) -> bool {
-        (self.machine.prefers_zone() || standing.is_unjoined())
+        (self.hosted.machine.prefers_zone() || standing.is_unjoined())
             && zone(standing.view).is_some_and(|own| standing.view.zone_of(member) != own)
     }
 
     /// Fires the timers, and makes an attempt if one is due.
     pub(super) fn advance(&mut self, standing: Standing<'_>, map: &super::Machine) {
         let view = standing.view;
-        while let Some(timer) = self.host.pop_due(view.now) {
-            self.step(view, timer);
+        while let Some(timer) = self.hosted.host.pop_due(view.now) {
+            self.hosted.observe(view, timer);
         }
         if map.is_synchronized() || view.config.client || standing.readiness().is_err() {
-            if self.machine.is_running() {
+            if self.hosted.machine.is_running() {
                 self.request(view, Request::Stop);
             }
-        } else if self.machine.is_due() {
+        } else if self.hosted.machine.is_due() {
             let has_majority =
                 view.is_overlay() || standing.uncertainty(true, &view.members()).is_none();
             let replica = Replica {
@@ -70,16 +68,10 @@ impl Starting {
 
     /// What the map has to do.
     pub(super) fn poll_request(&mut self) -> Option<map::Request<SocketPeer>> {
-        Some(match self.host.poll_notice()? {
+        Some(match self.hosted.host.poll_notice()? {
             Notice::Compare(peer) => map::Request::Compare(peer),
             Notice::Synchronized => map::Request::Synchronized,
         })
-    }
-
-    fn step(&mut self, view: &View, event: Event<SocketPeer, Machine>) {
-        self.host
-            .step_beside(view.now, &mut self.machine, view.neighborhood(), Input::Event(event))
-            .for_each(drop);
     }
 }
 
