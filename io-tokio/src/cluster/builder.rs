@@ -311,7 +311,8 @@ impl ClusterBuilder {
     }
 
     /// As [`protocol`](Self::protocol), for one that keeps its state in the [data directory](Self::data_dir). Without
-    /// that, the node does not start. The state belongs to the name, whatever the version.
+    /// that, the node does not start. The state belongs to the name, whatever the version. Unless the disk fails,
+    /// [`join`](Self::join) waits until the first state is stored.
     ///
     /// Never restore or copy such a directory: the node would break the promises that it has made since.
     pub fn durable_protocol<X>(self, name: &str, version: u32, protocol: X) -> Self

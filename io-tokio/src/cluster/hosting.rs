@@ -87,7 +87,7 @@ impl Cluster {
     }
 
     pub(super) async fn protocols_started(&self) {
-        let has_started = |node: &Endpoint| node.is_closed() || !node.are_protocols_starting();
+        let has_started = |node: &Endpoint| node.is_closed() || node.are_protocols_established();
         self.shared.wait(|state, _| has_started(&state.endpoint).then_some(())).await;
     }
 }

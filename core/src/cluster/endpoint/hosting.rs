@@ -167,4 +167,11 @@ impl Endpoint {
     pub fn are_protocols_starting(&self) -> bool {
         self.services.hosting.is_starting()
     }
+
+    /// Whether they have started, and a working disk has stored that; not part of the public API.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn are_protocols_established(&self) -> bool {
+        !self.are_protocols_starting() && !self.services.hosting.awaits_first_commit()
+    }
 }

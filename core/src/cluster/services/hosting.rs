@@ -121,6 +121,11 @@ impl Hosting {
         }
     }
 
+    /// Whether a working disk has yet to store the state in which a protocol has started.
+    pub(crate) fn awaits_first_commit(&self) -> bool {
+        self.storage.error().is_none() && self.runners.iter().any(Runner::awaits_first_commit)
+    }
+
     pub(crate) fn needs_commit(&self) -> bool {
         self.storage.error().is_some() || self.runners.iter().any(Runner::awaits_commit)
     }

@@ -51,10 +51,9 @@ impl World {
 
     fn settle(&mut self) {
         for _ in 0..1000 {
-            let has_started = self.node.protocols()[0].running;
             self.pass(10 * MS);
             self.sync(Ok(()));
-            if has_started && self.node.readiness().is_ok() {
+            if self.node.are_protocols_established() && self.node.readiness().is_ok() {
                 return;
             }
         }

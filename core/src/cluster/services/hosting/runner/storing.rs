@@ -24,6 +24,10 @@ impl Runner {
         self.barrier.as_ref().is_some_and(|it| !it.is_clear()) && !self.has_ended()
     }
 
+    pub(crate) fn awaits_first_commit(&self) -> bool {
+        self.has_stored(1) == Ok(false)
+    }
+
     pub(super) fn is_behind(&self) -> bool {
         self.barrier.as_ref().is_some_and(|it| it.is_behind(self.instance.held().bytes))
     }
