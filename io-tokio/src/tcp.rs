@@ -75,6 +75,11 @@ struct Batch {
 }
 
 impl Context {
+    /// How long a peer has to identify itself. If it is overloaded, a second handshake would only add to its load.
+    fn handshake_timeout(&self) -> Duration {
+        5 * self.timeout
+    }
+
     /// The latest connection of a client. It may have replaced a stalled one.
     fn client(&self, address: SocketAddr) -> Option<Arc<Outbox>> {
         lock(&self.clients)

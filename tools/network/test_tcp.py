@@ -213,4 +213,5 @@ class BehindNginx(Tcp):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    # Ctrl-C lets the current test end its processes.
+    unittest.main(catchbreak=True)

@@ -105,7 +105,7 @@ impl Link {
         let stream = timeout(context.timeout, sockets::connect(context.bound, to))
             .await
             .map_err(timed_out)??;
-        let stream = timeout(context.timeout, context.security.connect(stream))
+        let stream = timeout(context.handshake_timeout(), context.security.connect(stream))
             .await
             .map_err(timed_out)??;
         let on_answer = || {

@@ -99,7 +99,7 @@ impl Slots {
 }
 
 async fn identify(context: Arc<Context>, stream: TcpStream, source: SocketAddr) -> Option<Arrival> {
-    let identifying = timeout(2 * context.timeout, async {
+    let identifying = timeout(context.handshake_timeout(), async {
         sockets::tune(&stream)?;
         let mut stream = context.security.accept(stream).await?;
         write_preface(&mut stream.stream, Role::Listener, context.advertised).await?;
