@@ -159,6 +159,9 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
 
 fn certificate(it: &Certificate) -> impl Iterator<Item = String> {
     let expiry = match it.expires.checked_sub(now()) {
+        _ if it.revoked => {
+            "warning: the certificate is revoked, so the others refuse this node".into()
+        }
         Some(left) => format!("mutual TLS: the certificate expires in {}", duration(left)),
         None => "warning: the certificate has expired, so the others refuse this node".into(),
     };

@@ -44,6 +44,8 @@ const TARGET: &str = "rumormill_tokio::tls";
 pub struct CertificateStatus {
     /// When it expires. For mutual TLS, an intermediate CA that expires earlier counts, too.
     pub expires: SystemTime,
+    /// Whether the node's own revocation lists revoke it.
+    pub is_revoked: bool,
     /// Why the files on the disk are not those in use.
     pub reload_error: Option<String>,
 }

@@ -87,6 +87,8 @@ pub struct Certificates {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Certificate {
     pub expires: u64,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub revoked: bool,
     /// Why the files on the disk are not those in use.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reload_error: Option<String>,

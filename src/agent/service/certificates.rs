@@ -14,7 +14,11 @@ impl Service {
     pub(super) fn certificates(&self) -> Certificates {
         let describe = |status: tls::CertificateStatus| {
             let expires = status.expires.duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
-            Certificate { expires: expires.as_millis() as u64, reload_error: status.reload_error }
+            Certificate {
+                expires: expires.as_millis() as u64,
+                revoked: status.is_revoked,
+                reload_error: status.reload_error,
+            }
         };
         Certificates {
             cluster: self.cluster.tls().map(|it| describe(it.status())),

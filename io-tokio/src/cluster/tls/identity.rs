@@ -25,6 +25,7 @@ pub(super) static PROVIDER: LazyLock<Arc<CryptoProvider>> =
     LazyLock::new(|| Arc::new(ring::default_provider()));
 
 /// Neither end resumes a session, since that would skip the verification.
+#[derive(Clone)]
 pub(super) struct Identity(Arc<CertifiedKey>);
 
 impl Identity {

@@ -58,6 +58,7 @@ struct Loaded {
     acceptor: TlsAcceptor,
     connector: TlsConnector,
     expires: SystemTime,
+    is_revoked: bool,
 }
 
 /// The other end of an open connection.
@@ -113,7 +114,8 @@ impl Tls {
     /// Reads the files again at once. This blocks.
     ///
     /// # Errors
-    /// Those of [`load`](Self::load); nothing has then changed. But a list that revokes the certificate in use takes effect.
+    /// Those of [`load`](Self::load); the certificate in use then stays. Valid CAs and lists take effect anyway, if they
+    /// accept or revoke that certificate.
     pub fn reload(&self) -> Result<(), TlsError> {
         self.files.reload()
     }
@@ -127,7 +129,8 @@ impl Tls {
     #[must_use]
     pub fn status(&self) -> CertificateStatus {
         let current = self.files.current();
-        CertificateStatus { expires: current.loaded.expires, reload_error: current.error() }
+        let Loaded { expires, is_revoked, .. } = current.loaded;
+        CertificateStatus { expires, is_revoked, reload_error: current.error() }
     }
 
     pub(crate) async fn connect(&self, stream: TcpStream) -> io::Result<Secured> {
@@ -201,8 +204,18 @@ impl Files for Mutual {
     }
 
     fn load(&self, in_use: Option<&Loaded>) -> Result<Loaded, TlsError> {
-        let TlsConfig { certificate, key, ca, crl, names, is_client } = &self.0;
-        let identity = Identity::read(certificate, key)?;
+        self.load_for(Identity::read(&self.0.certificate, &self.0.key)?, in_use)
+    }
+
+    /// A failed renewal must not hold up a revocation.
+    fn load_partly(&self, in_use: &Loaded) -> Option<Loaded> {
+        self.load_for(in_use.identity.clone(), Some(in_use)).ok()
+    }
+}
+
+impl Mutual {
+    fn load_for(&self, identity: Identity, in_use: Option<&Loaded>) -> Result<Loaded, TlsError> {
+        let TlsConfig { certificate, ca, crl, names, is_client, .. } = &self.0;
         let trust = Arc::new(Trust::read(ca, crl.as_deref(), names)?);
         let chain = identity.chain();
         let verify = |usage| trust.verify(&chain[0], &chain[1..], usage);
@@ -211,6 +224,7 @@ impl Files for Mutual {
             verified = verified.and(verify(KeyUsage::server_auth()));
         }
         let is_in_use = in_use.is_some_and(|it| it.identity.chain() == chain);
+        let is_revoked = verified == Err(CertificateError::Revoked);
         let expires = match verified {
             Ok(expires) => expires,
             // To keep the earlier list would keep all others that this one revokes, such as a whole CA.
@@ -229,6 +243,6 @@ impl Files for Mutual {
         };
         let (acceptor, connector) =
             (identity.acceptor(trust.clone()), identity.connector(trust.clone()));
-        Ok(Loaded { identity, trust, acceptor, connector, expires })
+        Ok(Loaded { identity, trust, acceptor, connector, expires, is_revoked })
     }
 }

@@ -49,7 +49,11 @@ impl ServerCertificate {
     #[must_use]
     pub fn status(&self) -> CertificateStatus {
         let current = self.0.current();
-        CertificateStatus { expires: current.loaded.expires, reload_error: current.error() }
+        CertificateStatus {
+            expires: current.loaded.expires,
+            is_revoked: false,
+            reload_error: current.error(),
+        }
     }
 
     /// Answers the handshake of a client. The caller limits its time.

@@ -23,6 +23,11 @@ pub(super) trait Files: Clone + PartialEq + fmt::Debug + Send + Sync + 'static {
 
     fn paths(&self) -> Vec<&Path>;
     fn load(&self, in_use: Option<&Self::Loaded>) -> Result<Self::Loaded, TlsError>;
+
+    /// What takes effect although [`load`](Self::load) has failed.
+    fn load_partly(&self, _in_use: &Self::Loaded) -> Option<Self::Loaded> {
+        None
+    }
 }
 
 pub(super) struct Watched<F: Files>(watch::Sender<Arc<Version<F>>>);
@@ -32,7 +37,7 @@ pub(super) struct Version<F: Files> {
     pub(super) loaded: F::Loaded,
     files: F,
     stamps: Vec<Option<Stamp>>,
-    /// Why no later version has replaced this one.
+    /// Why the files are not in force as they are.
     error: Mutex<Option<String>>,
 }
 
@@ -68,11 +73,17 @@ impl<F: Files> Watched<F> {
     pub(super) fn reload(&self) -> Result<(), TlsError> {
         loop {
             let old = self.current();
-            let new = Version::read(old.files.clone(), Some(&old.loaded))
-                .inspect_err(|error| *lock(&old.error) = Some(error.to_string()))?;
+            let (new, result) = match Version::read(old.files.clone(), Some(&old.loaded)) {
+                Ok(new) => (new, Ok(())),
+                Err(error) => {
+                    *lock(&old.error) = Some(error.to_string());
+                    let Some(new) = old.read_partly() else { return Err(error) };
+                    (new, Err(error))
+                }
+            };
             let swap = |it: &mut _| Arc::ptr_eq(it, &old).then(|| *it = new).is_some();
             if self.0.send_if_modified(swap) {
-                return Ok(());
+                return result;
             }
         }
     }
@@ -108,6 +119,12 @@ impl<F: Files> Version<F> {
         // In this order, a change during the reading is noticed later.
         let (stamps, loaded) = (stamps(&files), files.load(in_use)?);
         Ok(Arc::new(Self { loaded, files, stamps, error: Mutex::default() }))
+    }
+
+    fn read_partly(&self) -> Option<Arc<Self>> {
+        let stamps = Some(stamps(&self.files)).filter(|it| *it != self.stamps)?;
+        let (loaded, files) = (self.files.load_partly(&self.loaded)?, self.files.clone());
+        Some(Arc::new(Self { loaded, files, stamps, error: self.error().into() }))
     }
 
     pub(super) fn error(&self) -> Option<String> {

@@ -75,7 +75,20 @@ async fn a_list_takes_effect_although_it_revokes_the_node_itself() -> Result {
     let a = node(&tls).join().await?;
     pki.run("revoke a ca; lists ca > all.crl");
     tls.reload()?;
+    assert!(tls.status().is_revoked);
     assert_refused(&Tls::load(pki.config("a", NAME))?, &a, "is revoked").await;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_list_takes_effect_although_a_renewal_has_failed() -> Result {
+    let pki = Pki::new("tls-not-renewed", "root ca; issue a ca; issue b ca; lists ca > all.crl");
+    let tls = Tls::load(pki.config("a", NAME).crl(pki.0.join("all.crl")))?;
+    let a = node(&tls).join().await?;
+    pki.run("echo junk > a.crt; revoke b ca; lists ca > all.crl");
+    assert!(tls.reload().is_err());
+    assert!(tls.status().reload_error.is_some() && !tls.status().is_revoked);
+    assert_refused(&Tls::load(pki.config("b", NAME))?, &a, "is revoked").await;
     Ok(())
 }
 
