@@ -43,6 +43,22 @@ impl Draw {
         }
         self.scenario.mixes_topics = self.scenario.steps.len() % 5 < 2;
         self.scenario.trickles = self.scenario.steps.len().is_multiple_of(3);
+        if self.scenario.steps.len().is_multiple_of(5) {
+            self.level_audiences();
+        }
+    }
+
+    /// Each subscriber also takes all topics, so that they share batches while its subscriptions differ.
+    fn level_audiences(&mut self) {
+        for step in self.scenario.steps.clone() {
+            if let Action::Subscribe { .. } = step.action {
+                self.push(
+                    step.at,
+                    step.node,
+                    Action::Subscribe { pattern: ">", reader: Reader::Prompt },
+                );
+            }
+        }
     }
 
     fn subscription(&mut self) -> Action {
