@@ -281,6 +281,7 @@ async fn a_state_outlives_errors_and_panics_of_the_application() -> Result {
     })?;
     logs(&a).drain(secs(5)).await?;
     assert!(matches!(problem(&mut events).await, Problem::JobFailed(_, it) if it == "unreadable"));
+    assert_eq!(status(&b).missing, SHARDS);
     assert_eq!(logs(&a).call("k", "x").await, Err(CallError::NoHolder));
     logs(&a).set_weight(1)?;
     logs(&b).drain(secs(1)).await?;

@@ -171,7 +171,7 @@ fn placements(text: &mut Text, status: &Status) {
         });
     };
     family("held_shards", "Shards that this node serves.", |it| it.held.into());
-    family("missing_shards", "Its own shards that it awaits.", |it| it.missing.into());
+    family("missing_shards", "Shards that it awaits or starts.", |it| it.missing.into());
     family("misplaced_shards", "Shards that it has to hand over.", |it| it.misplaced.into());
     family("sending_shards", "Shards that it is sending.", |it| it.sending.into());
     family("oversized_shards", "Shards that are too large to move.", |it| {

@@ -330,6 +330,9 @@ impl Service for Placements {
             self.invalidate();
         }
         self.directory.refresh(cx.view);
+        for name in cx.view.config.tags.keys().filter_map(|key| key.strip_prefix(PREFIX)) {
+            self.directory.get(cx.view, name);
+        }
         for (name, participants) in &self.directory.known {
             if let Some(refusal) = participants.refused.first() {
                 warn(cx, name, Problem::Refused(refusal.clone().into()));

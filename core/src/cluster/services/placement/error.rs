@@ -41,11 +41,11 @@ pub enum PlacementError {
     /// The node still holds or sends this number of shards. With none, it waits for the other participants to confirm
     /// that none is on its way.
     #[error(
-        "the drain has not ended, with {0} shards left; allow more time, and check the handlers and the other participants"
+        "the drain has not ended (shards left: {0}); allow more time, and check the handlers and the other participants"
     )]
     Draining(usize),
     /// The node holds this number of shards, and no live member has a weight.
-    #[error("no other member takes the {0} shards of this node; start one")]
+    #[error("no other member takes the shards of this node ({0} in all); start one")]
     NoTaker(usize),
     /// The node has handed over all shards but these, whose states exceed [`MAX_STATE`].
     #[error(
@@ -58,7 +58,7 @@ pub enum PlacementError {
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error(
     "{member} has the tag {tag:?}, where a member with a name and a tag like {expected:?} is expected; give all \
-     participants names, and the same number of shards and options"
+     participants names, weights from 0 to 255, and the same number of shards and options"
 )]
 #[non_exhaustive]
 pub struct Refusal {
@@ -102,6 +102,6 @@ pub enum Problem {
     #[error("cannot start, merge or stop shard {0}, and keeps trying: {1}")]
     JobFailed(Shard, String),
     /// The node has left with this number of shards.
-    #[error("has left with {0} shards that no member has taken; their states may be lost")]
+    #[error("has left with shards that no member has taken ({0} in all); their states may be lost")]
     Abandoned(usize),
 }

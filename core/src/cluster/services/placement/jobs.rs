@@ -91,6 +91,10 @@ pub(super) enum Outcome {
 }
 
 impl Mailbox {
+    pub(super) fn is_started(&self) -> bool {
+        self.is_started
+    }
+
     /// A shard that fails to stop is served until the next attempt.
     pub(super) fn takes_calls(&self) -> bool {
         if self.is_paused { self.is_started } else { !self.is_released }

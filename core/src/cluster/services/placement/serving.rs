@@ -309,11 +309,12 @@ impl Server {
 
     pub(super) fn status(&self, me: SocketPeer) -> ServingStatus {
         let Self { machine, .. } = self;
+        let unstarted = self.mailboxes.values().filter(|it| !it.is_started()).count();
         let is_misplaced =
             |shard: &&Shard| machine.view().owners.get(**shard as usize) != Some(&me);
         ServingStatus {
             held: machine.held().len() as u32,
-            missing: machine.missing().len() as u32,
+            missing: (machine.missing().len() + unstarted) as u32,
             misplaced: machine.held().iter().filter(is_misplaced).count() as u32,
             sending: machine.sending().count() as u32,
             oversized: machine.oversized().iter().copied().collect(),

@@ -40,7 +40,7 @@ pub struct Share {
 pub struct ServingStatus {
     /// The shards that it holds.
     pub held: u32,
-    /// The shards that it owns, and does not hold yet.
+    /// The shards that it should serve, and does not: they have not arrived, or the application has not started them.
     pub missing: u32,
     /// The shards that it holds, and does not own.
     pub misplaced: u32,
