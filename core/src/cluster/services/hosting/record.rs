@@ -54,13 +54,13 @@ fn update<P: Peer, X: Durable<P>>(machine: &X, former: Option<&[u8]>) -> Update 
     let state = machine.stored();
     let record = postcard::to_allocvec(&(X::FORMAT, &state))
         .map_err(|why| format!("postcard cannot encode it ({why}); simplify its type"))?;
-    if former == Some(&record) {
-        Ok(None)
-    } else if record.len() > MAX_RECORD {
+    if record.len() > MAX_RECORD {
         Err(format!("it takes {} bytes, and the limit is 1 MiB; store less", record.len()))
     } else if decode::<P, X>(&record) != Ok(state) {
         // Otherwise this would show only after a restart.
         Err("it would not be read back as it is; avoid serde's `skip` and `untagged`".into())
+    } else if former == Some(&record) {
+        Ok(None)
     } else {
         Ok(Some(record))
     }
