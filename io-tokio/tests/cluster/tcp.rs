@@ -102,3 +102,17 @@ fn data_is_marked_as_paced_and_probes_are_not() -> Result {
     assert!(bytes(15, false) < 5000 && bytes(15, true) > 100_000, "{sent:?}");
     Ok(())
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_client_copies_a_list_that_would_fit_into_one_long_datagram() -> Result {
+    let (node, mut members) = (tcp().network(&MemoryNetwork::new(1)), Vec::<Cluster>::new());
+    for _ in 0..40 {
+        let seed = members.first().map(Cluster::address);
+        members.push(node.clone().seeds(seed).join().await?);
+    }
+    until(|| members.iter().all(|it| it.members().len() == 40)).await;
+    let client =
+        node.config(config(|it| it.client = true)).seed(members[0].address()).join().await?;
+    assert_eq!(client.send("hello").await?.reach().of, 40);
+    Ok(())
+}

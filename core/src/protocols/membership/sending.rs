@@ -3,7 +3,10 @@
 use alloc::vec::Vec;
 
 use crate::protocols::membership::{Kind, MAX_RECORDS, Membership, Message, Record, State};
-use crate::{Context, Peer};
+use crate::{Context, MAX_CHANGES, Peer};
+
+/// The most records in a page. A client adds them, and their sender, to its view in one step.
+const PAGE_RECORDS: usize = MAX_CHANGES - 1;
 
 impl<P: Peer> Membership<P> {
     pub(super) fn message(&self, kind: Kind<P>, records: Vec<Record<P>>) -> Message<P> {
@@ -71,7 +74,7 @@ impl<P: Peer> Membership<P> {
         let mut next = at;
         for member in self.members().iter().skip(at as usize) {
             let record = member.record(true);
-            if record.length() > capacity || records.len() >= MAX_RECORDS {
+            if record.length() > capacity || records.len() >= PAGE_RECORDS {
                 break;
             }
             next += 1;

@@ -164,7 +164,10 @@ fn a_list_is_sent_in_full_pieces_that_begin_with_the_sender() {
                 break;
             }
             let is_full = used + alive(1).length() > settings.room();
-            assert!(next > at && (is_full || records.len() == MAX_RECORDS), "{max_message}");
+            assert!(
+                next > at && (is_full || records.len() == rumormill_core::MAX_CHANGES - 1),
+                "{max_message}"
+            );
             at = next;
         }
         let others = (2..=70).map(|peer| Record::new(peer, 0, State::Alive));
