@@ -14,13 +14,14 @@ pub(crate) async fn measure<G: Group>(
     callers: usize,
     duration: Duration,
 ) -> Result<f64> {
-    let (group, mut tasks) = (G::start(nodes).await?, JoinSet::new());
+    let (group, mut all) = (G::start(nodes).await?, Vec::new());
     group.respond().await?;
+    for _ in 0..callers {
+        all.push(group.caller().await?);
+    }
     sleep(SETTLING).await;
     let start = Instant::now();
-    for _ in 0..callers {
-        tasks.spawn(call_until(group.caller().await?, start + duration));
-    }
+    let tasks = JoinSet::from_iter(all.into_iter().map(|it| call_until(it, start + duration)));
     let replies: u32 = tasks.join_all().await.into_iter().sum::<Result<_>>()?;
     let rate = f64::from(replies) / start.elapsed().as_secs_f64();
     group.close().await?;
