@@ -116,13 +116,6 @@ fn a_batch_waits_for_its_interval_whatever_else_happens() {
 }
 
 #[test]
-fn a_batch_that_is_worth_its_route_waits_no_longer() {
-    let mut feed = Feed::paced();
-    assert_eq!(feed.0.call(0, |it, now| it.publish(now, "a.6", vec![0; 1280])), Ok(10));
-    assert_eq!(feed.arrivals(feed.1), ["a.4", "a.5", "a.6"]);
-}
-
-#[test]
 fn a_confirmation_and_a_departure_do_not_wait() {
     let (mut feed, all) = (Feed::paced(), Requirement::default());
     assert!(feed.0.call(0, |it, now| it.publish_confirmed(now, "a.6", "", &all)).is_ok());

@@ -252,15 +252,15 @@ impl Endpoint {
         services.topics.publish(cx, topic, payload.into(), overflow)
     }
 
-    /// As `publish_with`, if an open batch takes the message. Also returns whether the next timeout has moved.
-    /// Unstable: it is for the tokio adapter.
+    /// As `publish_with`, if an open batch takes the message. That needs no time, and no further timeout. Unstable: it
+    /// is for the tokio adapter.
     #[doc(hidden)]
     pub fn append_to_batch(
         &mut self,
         topic: &str,
         payload: &[u8],
         overflow: Overflow,
-    ) -> Option<(u32, bool)> {
+    ) -> Option<u32> {
         let (services, cx) = &mut self.parts();
         services.topics.append(cx, topic, payload, overflow)
     }

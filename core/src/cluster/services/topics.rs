@@ -212,7 +212,7 @@ impl Messaging {
         payload: Bytes,
         overflow: Overflow,
     ) -> Result<u32, ServiceError> {
-        if let Some((members, _)) = self.append(cx, topic, &payload, overflow) {
+        if let Some(members) = self.append(cx, topic, &payload, overflow) {
             return Ok(members);
         }
         let topic = self.admit(cx, topic, &payload)?;
@@ -231,12 +231,12 @@ impl Messaging {
         topic: &str,
         payload: &[u8],
         overflow: Overflow,
-    ) -> Option<(u32, bool)> {
+    ) -> Option<u32> {
         check_usable(cx.standing).ok()?;
-        let appended =
+        let members =
             self.batches.append(&self.hosted.machine, topic.as_bytes(), payload, overflow)?;
         cx.metrics.published += 1;
-        Some(appended)
+        Some(members)
     }
 
     pub(crate) fn is_blocked(&mut self, cx: &Cx<'_>, topic: &str) -> bool {

@@ -130,10 +130,7 @@ fn try_publish(
     overflow: Overflow,
 ) -> Result<u32, Option<watch::Receiver<()>>> {
     let mut state = shared.lock();
-    if let Some((members, is_due)) = state.endpoint.append_to_batch(topic, payload, overflow) {
-        if is_due {
-            shared.work.notify_one();
-        }
+    if let Some(members) = state.endpoint.append_to_batch(topic, payload, overflow) {
         return Ok(members);
     }
     let result =

@@ -17,10 +17,6 @@ use crate::subject::{Pattern, Subject};
 /// The most open batches. Our choice: to search them costs less than a step.
 pub(super) const OPEN: usize = 64;
 
-/// The bytes of payload for each member at which a batch waits no longer. Our choice: its route then adds a sixth of a
-/// copy, and more would only slow each hop.
-const ENOUGH: usize = 128;
-
 type Machine = Topics<SocketPeer>;
 
 pub(super) struct Batches {
@@ -41,8 +37,6 @@ pub(super) struct OpenBatch {
     admitted: Family,
     /// The size that it can still take.
     capacity: u64,
-    /// The bytes of its payloads.
-    bytes: usize,
     /// Only a batch for many members has one, and only until it is full.
     not_before: Option<Duration>,
 }
@@ -60,16 +54,9 @@ impl OpenBatch {
         self.members == members || members.iter().any(|it| self.members.binary_search(it).is_ok())
     }
 
-    /// Counts a message. Returns whether that cuts a wait short.
-    fn charge(&mut self, size: u64, bytes: usize) -> bool {
-        let before = self.not_before;
-        (self.capacity, self.bytes) = (self.capacity.saturating_sub(size), self.bytes + bytes);
-        if self.capacity == 0 {
-            self.not_before = None;
-        } else if self.bytes >= ENOUGH * self.members.len() {
-            self.not_before = before.and(Some(Duration::ZERO));
-        }
-        self.not_before != before
+    fn charge(&mut self, size: u64) {
+        self.capacity = self.capacity.saturating_sub(size);
+        self.not_before.take_if(|_| self.capacity == 0);
     }
 }
 
@@ -91,21 +78,21 @@ impl Batches {
         self.open.iter().map(|it| it.not_before.unwrap_or(now).max(now)).min()
     }
 
-    /// Adds a message to an open batch if one takes it. Returns the number of its subscribers, and whether the
-    /// deadline has moved.
+    /// Adds a message to an open batch if one takes it, and returns the number of its subscribers.
     pub(super) fn append(
         &mut self,
         machine: &Machine,
         topic: &[u8],
         payload: &[u8],
         overflow: Overflow,
-    ) -> Option<(u32, bool)> {
+    ) -> Option<u32> {
         let batch = self.find(machine, topic).filter(|it| {
             it.capacity > 0 && it.overflow == overflow && payload.len() <= BatchBuilder::MAX_PAYLOAD
         })?;
         batch.messages.reserve(batch.capacity as usize);
         batch.messages.push(topic, payload);
-        Some((batch.members.len() as u32, batch.charge(size(topic, payload), payload.len())))
+        batch.charge(size(topic, payload));
+        Some(batch.members.len() as u32)
     }
 
     /// The batch for the subscribers of a topic, unless the topic is invalid or has to wait.
@@ -146,17 +133,15 @@ impl Batches {
     ) -> u32 {
         machine.follow(&mut self.audience, topic.as_bytes());
         let (members, size) = (&self.audience.members, size(topic.as_bytes(), &first));
-        let bytes = first.len();
         let mut batch = OpenBatch {
             members: members.clone(),
             overflow,
             messages: BatchBuilder::new(topic, first),
             admitted: Family::default(),
             capacity: machine.capacity(members),
-            bytes: 0,
             not_before: machine.are_many(me, members).then(|| self.pacer.next(members)),
         };
-        batch.charge(size, bytes);
+        batch.charge(size);
         self.open.push(batch);
         members.len() as u32
     }
