@@ -29,6 +29,10 @@ use crate::system::lock;
 /// receive offload, and a few hundred microseconds of long frames.
 const BATCH: usize = 256;
 
+/// The turns that [gather requests](queue_behind_others) after one with several handlers or callers. Our choice: they
+/// outlast the handlers of a burst.
+const SHARED_TURNS: u8 = 16;
+
 type Guard<'a> = MutexGuard<'a, State>;
 
 pub(super) struct Task {
@@ -42,6 +46,8 @@ pub(super) struct Task {
     /// The same for the queries, with their handlers.
     queries: Vec<(Handler, Query)>,
     jobs: Vec<(Worker, Job)>,
+    /// For how many more turns requests are gathered; see [`SHARED_TURNS`].
+    shared_turns: u8,
     closer: Closer,
 }
 
@@ -64,6 +70,7 @@ impl Task {
             deferred: Vec::new(),
             queries: Vec::new(),
             jobs: Vec::new(),
+            shared_turns: 0,
             closer: Closer(shared),
         }
     }
@@ -94,7 +101,9 @@ impl Task {
             // Each turn serves all three, so a fixed order starves none, and keeps runs reproducible.
             tokio::select! {
                 biased;
-                () = shared.work.notified() => queue_behind_others().await,
+                () = shared.work.notified() => if self.shared_turns > 0 {
+                    queue_behind_others().await;
+                },
                 () = self.socket.readable() => {}
                 () = &mut timer => {}
             }
@@ -119,6 +128,10 @@ impl Task {
         let jobs = iter::from_fn(|| endpoint.poll_job());
         self.jobs.extend(jobs.map(|job| (Arc::clone(&workers[job.placement.as_str()]), job)));
         let mut state = self.transmit(shared, state);
+        self.shared_turns = match self.queries.len() + state.waiters.queries.len() {
+            0 | 1 => self.shared_turns.saturating_sub(1),
+            _ => SHARED_TURNS,
+        };
         self.dispatch(&mut state, shared);
         let deadline = state.endpoint.poll_timeout();
         (deadline, has_more || deadline <= Some(now))
@@ -219,8 +232,8 @@ impl Task {
 
 /// Lets the tasks that are ready run first, so that their requests share a turn and its datagrams.
 ///
-/// Tokio runs a woken task right after the one that has woken it. [`yield_now`] would also poll for I/O, which
-/// lengthens a round trip.
+/// Tokio runs a woken task right after the one that has woken it. Unlike [`yield_now`], this does not poll for I/O.
+/// It still wakes an idle worker, which would lengthen the round trip of a lone message.
 fn queue_behind_others() -> impl Future<Output = ()> {
     let mut has_queued = false;
     poll_fn(move |cx| {

@@ -149,6 +149,10 @@ impl<K, T> Default for Calls<K, T> {
 }
 
 impl<K: Ord> Streams<K> {
+    pub(super) fn len(&self) -> usize {
+        self.0.len()
+    }
+
     pub(super) fn wait<T>(&mut self, id: K, waker: &Waker) -> Poll<T> {
         self.0.insert(id, waker.clone());
         Poll::Pending
