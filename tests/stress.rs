@@ -42,6 +42,12 @@ fn duplicates_do_not_multiply_the_walks_of_a_search() {
     assert!((500..50_000).contains(&duplicates), "{duplicates}");
 }
 
+/// In this seed, a node learns by gossip that a failed owner of shards was forgotten.
+#[test]
+fn owners_follow_a_change_of_the_list_that_has_no_notice() {
+    assert!(stress(&["--seed=5365", "--runs=1"]).contains("no violation"));
+}
+
 #[test]
 #[ignore = "slow; `.ci/run slow` runs it"]
 fn the_same_seeds_give_the_same_runs_on_any_number_of_threads() {

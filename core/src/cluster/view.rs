@@ -98,6 +98,10 @@ impl View {
         if let Provider::List(list) = &self.node.protocol.neighbors { Some(list) } else { None }
     }
 
+    pub(super) fn list_revision(&self) -> Option<Revision> {
+        self.list()?.revision()
+    }
+
     pub(super) fn streams(&self) -> &Streams<SocketPeer> {
         &self.node.protocol.delivery.streams
     }
@@ -263,7 +267,7 @@ impl View {
 
     /// Catches up with the changes that the machine does not announce.
     pub(super) fn review(&mut self, events: &mut Events) {
-        let revision = self.list().and_then(Membership::revision);
+        let revision = self.list_revision();
         if revision.is_none() || revision != self.revision {
             (self.revision, self.has_changed) = (revision, true);
             self.read_members(events);

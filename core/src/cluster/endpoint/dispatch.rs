@@ -173,6 +173,7 @@ impl Endpoint {
 
     pub(super) fn step_machine(&mut self, event: Event<SocketPeer, Standard<SocketPeer>>) {
         let Self { view, host, lifecycle, transport, services, .. } = self;
+        let revision = view.list_revision();
         for (to, mut message) in host.step(view.now, &mut view.node, event) {
             lifecycle.standing(view).name_sought(&to, &mut message);
             lifecycle.outdated.withhold(&to, &mut message);
@@ -180,6 +181,10 @@ impl Endpoint {
             transport.send(view.now, &to, Frame::Machine(message));
         }
         lifecycle.observe(view, transport);
+        // A failed member can own shards, and the list has no notice when it forgets one.
+        if view.list_revision() != revision {
+            services.placements.invalidate();
+        }
     }
 
     /// Handles the notices of the machine.
