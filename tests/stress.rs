@@ -48,6 +48,12 @@ fn owners_follow_a_change_of_the_list_that_has_no_notice() {
     assert!(stress(&["--seed=5365", "--runs=1"]).contains("no violation"));
 }
 
+/// In this seed, a relay with a slow uplink returns from its bypass, and so do its children in the same zone.
+#[test]
+fn the_children_of_a_slow_relay_do_not_excuse_it() {
+    assert!(stress(&["--seed=9319", "--runs=1"]).contains("no violation"));
+}
+
 #[test]
 #[ignore = "slow; `.ci/run slow` runs it"]
 fn the_same_seeds_give_the_same_runs_on_any_number_of_threads() {

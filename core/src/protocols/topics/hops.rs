@@ -64,15 +64,13 @@ pub(super) struct Bypass {
     length: u8,
     left: u8,
     probation: u8,
+    /// Whether it was blamed as a relay in that time, and not only as the child of one.
+    is_suspect: bool,
 }
 
 impl Bypass {
     pub(super) fn is_on(&self) -> bool {
         self.left > 0
-    }
-
-    fn is_recent(&self) -> bool {
-        self.length > 0
     }
 
     fn begin(&mut self, patience: u8) {
@@ -88,7 +86,7 @@ impl Bypass {
         match self {
             Self { left: 1.., .. } => self.left -= 1,
             Self { probation: 1.., .. } => self.probation -= 1,
-            _ => self.length = 0,
+            _ => *self = Self::default(),
         }
     }
 }
@@ -124,8 +122,7 @@ impl<P: Peer> Topics<P> {
 
     /// Lines 1 to 4.
     pub(super) fn time_hops(&mut self) {
-        let suspects =
-            Vec::from_iter(self.members().filter(|it| self.links[it].bypass.is_recent()));
+        let suspects = Vec::from_iter(self.members().filter(|it| self.links[it].bypass.is_suspect));
         for peer in Vec::from_iter(self.members().filter(|it| !self.links[it].detours.is_empty())) {
             let child = &self.links[&peer];
             let waits = child.detours.values().map(|it| self.time_hop(child, it, &suspects));
@@ -194,6 +191,7 @@ impl<P: Peer> Topics<P> {
         let Some(it) = decode(&relay.peer).and_then(|it| self.links.get_mut(&it)) else { return };
         let patience = self.settings.patience;
         it.bypass.begin(patience);
+        it.bypass.is_suspect = true;
         if it.outbox.is_acknowledged(relay.head.number) && !it.is_silent() {
             self.link(child).bypass.begin(patience);
         }
