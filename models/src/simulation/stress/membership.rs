@@ -73,7 +73,9 @@ impl World<'_> {
             !self.members().any(|it| it != pid && audiences.is_established(it) && has_survived(it));
         let limit = self.scenario.config.probe_interval()
             * if is_alone { LONE_DETECTION } else { DETECTION };
-        if !(limit..limit + AUDIT_INTERVAL).contains(&(self.now - since)) {
+        // A node whose seeds have crashed gets its list only when a survivor finds it.
+        let start = self.processes[pid].joined.map_or(since, |at| at.max(since));
+        if !(limit..limit + AUDIT_INTERVAL).contains(&(self.now - start)) {
             return Ok(());
         }
         for member in self.listed_by(pid)? {
