@@ -46,6 +46,8 @@ pub struct Options {
 impl Options {
     pub fn parse() -> Result<Self> {
         let mut options = Self { contestants: [OURS, PEERS].concat(), ..Self::default() };
+        // Concurrent requests break its link.
+        options.contestants.retain(|it| it.name != "zenoh-tls");
         let mut arguments =
             DEFAULTS.split_whitespace().map(String::from).chain(env::args().skip(1));
         while let Some(flag) = arguments.next() {
