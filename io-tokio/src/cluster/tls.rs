@@ -23,6 +23,7 @@ mod mutual;
 mod pem;
 mod server;
 mod trust;
+mod turns;
 mod watched;
 
 use std::path::{Path, PathBuf};
@@ -104,4 +105,16 @@ impl fmt::Debug for TlsError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
     }
+}
+
+/// A folder with the certificates and keys of `ca`, and of a node with the name `a`.
+#[cfg(all(test, unix))]
+pub(crate) fn certificates() -> io::Result<tempfile::TempDir> {
+    let folder = tempfile::tempdir()?;
+    let script = "new() { openssl req -x509 -newkey ed25519 -noenc -subj /CN=$1 -keyout $1.key -out $1.crt $2; }
+        new ca; new a '-CA ca.crt -CAkey ca.key -addext basicConstraints=CA:FALSE -addext subjectAltName=DNS:a'";
+    let output =
+        std::process::Command::new("sh").args(["-ec", script]).current_dir(&folder).output()?;
+    assert!(output.status.success(), "{output:?}");
+    Ok(folder)
 }

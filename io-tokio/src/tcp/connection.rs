@@ -183,7 +183,13 @@ impl<'a> Connection<'a> {
     }
 
     async fn expect_heartbeats(&self) -> io::Error {
-        while timeout(self.context.timeout, self.heard.notified()).await.is_ok() {
+        // In TLS 1.3, the dialler's handshake ends before the peer has verified it.
+        let mut limit = match self.context.security.is_encrypted() {
+            true => self.context.handshake_timeout(),
+            false => self.context.timeout,
+        };
+        while timeout(limit, self.heard.notified()).await.is_ok() {
+            limit = self.context.timeout;
             reset(&self.outbox.used);
             if timeout(KEEPALIVE, self.next_use()).await.is_err() {
                 self.outbox.push_urgent(&[]);

@@ -212,3 +212,29 @@ async fn an_idle_connection_lasts_until_it_is_half_open() {
     let seconds = seconds_after_stall(None).await;
     assert!(matches!(seconds, [29..=75, 74..=121]), "{seconds:?}");
 }
+
+#[cfg(all(feature = "tls", unix))]
+#[tokio::test(start_paused = true)]
+async fn only_the_first_answer_over_tls_may_take_as_long_as_a_handshake()
+-> Result<(), Box<dyn std::error::Error>> {
+    use crate::cluster::tls::{Tls, TlsConfig, certificates};
+
+    let folder = certificates()?;
+    let [certificate, key, ca] = ["a.crt", "a.key", "ca.crt"].map(|it| folder.path().join(it));
+    let tls = Security::Tls(Tls::load(TlsConfig::new(certificate, key, ca, "a"))?);
+    for (security, answers, seconds) in
+        [(Security::Plain, false, 3), (tls.clone(), false, 15), (tls, true, 45 + 3)]
+    {
+        let tcp = Tcp::bind(loopback(0), loopback, &Config::default(), security)?;
+        let ((near, mut far), outbox, start) = (duplex(64), Outbox::default(), Instant::now());
+        if answers {
+            write_preface(&mut far, Role::Listener, loopback(1)).await?;
+            far.write_all(&[0; format::HEADER]).await?;
+        }
+        let connection = Connection::new(&tcp.context, &outbox);
+        let result = connection.run_dialled(Secured::plain(near), || ()).await;
+        assert_eq!(result.map_err(|it| it.kind()), Err(ErrorKind::TimedOut));
+        assert_eq!(start.elapsed().as_secs(), seconds);
+    }
+    Ok(())
+}

@@ -62,7 +62,10 @@ impl Identity {
     }
 
     pub(super) fn connector(&self, verifier: Arc<dyn ServerCertVerifier>) -> TlsConnector {
-        let mut config = ClientConfig::builder_with_provider(Arc::clone(&PROVIDER))
+        // Given the choice, rustls takes P-384, which costs more than all the rest of a handshake.
+        let kx_groups = vec![ring::kx_group::X25519];
+        let provider = CryptoProvider { kx_groups, ..CryptoProvider::clone(&PROVIDER) };
+        let mut config = ClientConfig::builder_with_provider(Arc::new(provider))
             .with_protocol_versions(&[&TLS13])
             .expect("ring has TLS 1.3")
             .dangerous()
@@ -99,19 +102,16 @@ fn check_dates(certificate: &CertificateDer<'_>, time: UnixTime) -> Result<(), w
 
 #[cfg(all(test, unix))]
 mod tests {
-    use std::process::Command;
+    use tokio_rustls::rustls::NamedGroup;
 
+    use super::super::certificates;
     use super::super::trust::Trust;
     use super::*;
 
     #[tokio::test]
     async fn a_certificate_without_its_key_is_refused_at_both_ends()
     -> Result<(), Box<dyn std::error::Error>> {
-        let folder = tempfile::tempdir()?;
-        let script = "new() { openssl req -x509 -newkey ed25519 -noenc -subj /CN=$1 -keyout $1.key -out $1.crt $2; }
-            new ca; new a '-CA ca.crt -CAkey ca.key -addext basicConstraints=CA:FALSE -addext subjectAltName=DNS:a'";
-        let output = Command::new("sh").args(["-ec", script]).current_dir(&folder).output()?;
-        assert!(output.status.success(), "{output:?}");
+        let folder = certificates()?;
         let path = |name| folder.path().join(name);
         let trust = Arc::new(Trust::read(&path("ca.crt"), None, &["a".into()])?);
         let right = Identity::read(&path("a.crt"), &path("a.key"))?;
@@ -125,6 +125,19 @@ mod tests {
             let both = tokio::try_join!(connecting, server.acceptor(trust.clone()).accept(far));
             assert_eq!(both.is_ok(), is_accepted);
         }
+        Ok(())
+    }
+
+    #[tokio::test]
+    async fn nodes_exchange_keys_by_x25519() -> Result<(), Box<dyn std::error::Error>> {
+        let (folder, (near, far)) = (certificates()?, tokio::io::duplex(1 << 16));
+        let path = |name| folder.path().join(name);
+        let trust = Arc::new(Trust::read(&path("ca.crt"), None, &["a".into()])?);
+        let node = Identity::read(&path("a.crt"), &path("a.key"))?;
+        let connecting = node.connector(trust.clone()).connect("a".try_into()?, near);
+        let (dialled, _) = tokio::try_join!(connecting, node.acceptor(trust).accept(far))?;
+        let group = dialled.get_ref().1.negotiated_key_exchange_group();
+        assert_eq!(group.map(|it| it.name()), Some(NamedGroup::X25519));
         Ok(())
     }
 }

@@ -7,8 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use tokio::io::BufReader;
 use tokio::net::TcpStream;
-use tokio::sync::{Mutex, watch};
-use tokio::task::yield_now;
+use tokio::sync::watch;
 use tokio::time::timeout;
 use tokio_rustls::rustls::CertificateError;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
@@ -17,6 +16,7 @@ use webpki::KeyUsage;
 
 use super::identity::{Identity, expiry};
 use super::trust::Trust;
+use super::turns::Turns;
 use super::watched::{Files, Version, Watched};
 use super::{CertificateStatus, TARGET, TlsError, causes};
 use crate::tcp::security::Secured;
@@ -44,8 +44,7 @@ pub struct TlsConfig {
 #[derive(Clone, Debug)]
 pub struct Tls {
     files: Arc<Watched<Mutual>>,
-    /// After a reload, connections are verified one by one, so that the node answers probes in between.
-    turn: Arc<Mutex<()>>,
+    turns: Turns,
 }
 
 /// Keeps [`Loaded`] out of the interface of a public type.
@@ -108,7 +107,7 @@ impl Tls {
     /// # Errors
     /// If a file cannot be used, or a peer with the same settings would refuse the certificate.
     pub fn load(config: TlsConfig) -> Result<Self, TlsError> {
-        Ok(Self { files: Watched::start(Mutual(config))?, turn: Arc::default() })
+        Ok(Self { files: Watched::start(Mutual(config))?, turns: Turns::default() })
     }
 
     /// Reads the files again at once. This blocks.
@@ -137,13 +136,15 @@ impl Tls {
         // For an address, no name is sent in plaintext.
         let address = ServerName::from(stream.peer_addr()?.ip());
         let stream = BufReader::with_capacity(READ_AHEAD, stream);
-        let stream = self.files.current().loaded.connector.connect(address, stream).await?;
+        let connector = self.files.current().loaded.connector.clone();
+        let stream = self.turns.run(async { connector.connect(address, stream).await }).await?;
         self.admit(stream.into(), KeyUsage::server_auth())
     }
 
     pub(crate) async fn accept(&self, stream: TcpStream) -> io::Result<Secured> {
         let stream = BufReader::with_capacity(READ_AHEAD, stream);
-        let stream = self.files.current().loaded.acceptor.accept(stream).await?;
+        let accepting = self.files.current().loaded.acceptor.accept(stream);
+        let stream = self.turns.run(accepting).await?;
         self.admit(stream.into(), KeyUsage::client_auth())
     }
 
@@ -171,9 +172,7 @@ impl Tls {
             {
                 continue;
             }
-            let _turn = self.turn.lock().await;
-            yield_now().await;
-            match peer.verify() {
+            match self.turns.run(async { peer.verify() }).await {
                 Ok(time) => expires = time,
                 Err(error) => return error,
             }
