@@ -86,8 +86,9 @@ pub(super) async fn run(arguments: &Arguments) -> Result<Outcome> {
     }
     if !arguments.json {
         let own = node.node.to_string();
-        let width = members.iter().map(|member| address(member).len()).max().unwrap_or_default();
-        members.iter().for_each(|member| output.say(line(member, width, &own, &capabilities)));
+        for (member, columns) in members.iter().zip(columns(&members, now())) {
+            output.say(line(member, columns, &own, &capabilities).trim_end());
+        }
     }
     output.document(&members)?;
     Ok(Outcome::Holds)
@@ -123,13 +124,19 @@ async fn forget(
     Ok(Outcome::Holds)
 }
 
-/// Formats a member as a line, with its address padded to `width`. `own` is the address of the local node. Of the
-/// `capabilities` in the cluster, it names those that the member lacks.
-fn line(member: &Member, width: usize, own: &str, capabilities: &BTreeSet<String>) -> String {
-    let Member { name, state, tags, changed, .. } = member;
-    let state = state.name();
-    let time = duration(now().saturating_sub(*changed));
-    let mut line = format!("{:width$}  {state:9}  for {time}", address(member));
+/// The address, the state and its age for each member, aligned.
+fn columns(members: &[Member], now: u64) -> Vec<String> {
+    let age = |member: &Member| duration(now.saturating_sub(member.changed));
+    let first = members.iter().map(|it| address(it).len()).max().unwrap_or_default();
+    let last = members.iter().map(|it| age(it).len()).max().unwrap_or_default();
+    let row = |it| format!("{:first$}  {:9}  for {:last$}", address(it), it.state.name(), age(it));
+    members.iter().map(row).collect()
+}
+
+/// Completes the line of a member. `own` is the address of the local node. Of the `capabilities` in the cluster, it names
+/// those that the member lacks.
+fn line(member: &Member, mut line: String, own: &str, capabilities: &BTreeSet<String>) -> String {
+    let Member { name, tags, .. } = member;
     if !name.is_empty() {
         line += &format!("  {}", printable(name));
     }
@@ -179,7 +186,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_of_members_is_harmless() {
+    fn text_of_members_is_aligned_and_harmless() {
         let member = Member {
             name: "a\x1b[2J".into(),
             state: State::Failed,
@@ -197,9 +204,11 @@ mod tests {
             skipped: false,
             clock_offset_ms: None,
         };
-        let line = line(&member, 16, "127.0.0.1:7102", &["map".into()].into());
+        let older = Member { peer: "127.0.0.100:7101#1".into(), changed: 0, ..member.clone() };
+        let columns = columns(&[member.clone(), older], 10_000).remove(0);
+        let line = line(&member, columns, "127.0.0.1:7102", &["map".into()].into());
         assert!(
-            line.starts_with("127.0.0.1:7101    failed     for 0 s  a\u{fffd}[2J  role="),
+            line.starts_with("127.0.0.1:7101    failed     for 0 s   a\u{fffd}[2J  role="),
             "{line}"
         );
         assert!(line.ends_with("lacks map)  rtt 0.25 ms"), "{line}");

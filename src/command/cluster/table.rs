@@ -21,7 +21,7 @@ pub(super) struct Table {
 impl Table {
     pub(super) fn new(output: Output, detail: Detail) -> Self {
         output.say(match detail {
-            Detail::List => "   period   nodes that know all others   members on a list",
+            Detail::List => "   period   nodes with a correct list   members on a list",
             Detail::Full => {
                 "                            neighbours              views that contain a node\n   \
                  period   connected   least  mean  most  crashed   least  mean  most   \
@@ -36,7 +36,7 @@ impl Table {
         let Health { views, in_degrees, in_degree_counts, dead_links, .. } = &health;
         match self.detail {
             Detail::List => self.output.say(format_args!(
-                "   {period:>6}   {:>26}   {:>17.1}",
+                "   {period:>6}   {:>25}   {:>17.1}",
                 format!("{} of {}", health.complete, health.alive),
                 1.0 + views.mean + *dead_links as f64 / health.alive.max(1) as f64
             )),
