@@ -99,7 +99,7 @@ impl Arguments {
         let advice = |via| {
             format!(
                 "no node of the cluster `{}` answers at {via} within {} ms; check --via, --label, --key-file, \
-                 --transport and --overlay, or wait longer with --join-timeout",
+                 --transport, the TLS settings and --overlay, or wait longer with --join-timeout",
                 config.label,
                 self.join_timeout().as_millis()
             )

@@ -99,7 +99,7 @@ pub struct Certificate {
 #[serde(rename_all = "lowercase")]
 pub enum Obstacle {
     #[error(
-        "no seed in --join answers; check that one runs with the same --label, key, --transport and --overlay, and its --advertise"
+        "no seed in --join answers; check that one runs with the same --label, key, --transport, TLS settings and --overlay, and its --advertise"
     )]
     Joining,
     #[error(

@@ -63,7 +63,8 @@ fn silent_seed(cluster: &Cluster, seed: SocketAddr) -> String {
     let name = name.map(|(name, _)| format!("{name}, which is ")).unwrap_or_default();
     format!(
         "cannot join through {name}{seed}: no node of the cluster `{}` answers there; check that it runs{how}, with the \
-         same --label, the same key, the same --transport, and no other address in --advertise. This node keeps trying",
+         same --label, the same key, the same --transport and TLS settings, and no other address in --advertise. \
+         This node keeps trying",
         config.label
     )
 }

@@ -36,7 +36,8 @@ impl Client {
         let advice = |via| {
             format!(
                 "no node of the cluster `{}` has sent its member list from {via} within {}; check --via, --label, \
-                 --key-file and --transport; nodes that are still joining, or run with --overlay, have no list",
+                 --key-file, --transport and the TLS settings; nodes that are still joining, or run with --overlay, \
+                 have no list",
                 config.label,
                 seconds(timeout.as_secs_f64())
             )
