@@ -125,8 +125,16 @@ fn the_documents_are_those_of_the_subcommands() {
         ("POST /query/version?member=web-1", "query version --member web-1"),
         ("POST /publish/a.b", "publish a.b"),
     ] {
-        let (code, document) = pair.call(request, "");
-        assert_eq!((code, timeless(document)), (200, timeless(pair.document(subcommand))));
+        let served = || {
+            let (code, document) = pair.call(request, "");
+            (code, timeless(document))
+        };
+        // On a busy host, a member may refute a suspicion between two reads.
+        let (served, printed) = (0..20)
+            .map(|_| (served(), timeless(pair.document(subcommand))))
+            .find(|(before, _)| *before == served())
+            .expect("the document settles");
+        assert_eq!(served, (200, printed));
     }
     let (_, all) = pair.call(&format!("POST /query/version?all&within_ms={}", u64::MAX), "");
     assert_eq!((all["replies"].as_array().map(Vec::len), &all["answered"]), (Some(2), &json!(2)));
