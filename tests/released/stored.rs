@@ -1,6 +1,7 @@
 //! Files of the released command: traces, the results of a sweep, and the settings of a node.
 
 use std::error::Error;
+use std::io::ErrorKind;
 use std::net::UdpSocket;
 use std::path::Path;
 use std::{env, fs};
@@ -79,7 +80,12 @@ fn run(folder: &Path, settings: &str) -> Result<Value, Box<dyn Error>> {
     node.current_dir(folder);
     let node = Running::of(node);
     let mut greeting = [0; 1000];
-    let (length, from) = neighbor.recv_from(&mut greeting)?;
+    let (length, from) = loop {
+        match neighbor.recv_from(&mut greeting) {
+            Err(error) if error.kind() == ErrorKind::Interrupted => {}
+            received => break received?,
+        }
+    };
     let mut cluster = Sealing::without_key(Label::new("released")?);
     assert!(cluster.open(&mut greeting[..length], from).is_ok(), "it has another label");
     node.signal("TERM");

@@ -5,7 +5,7 @@ mod services;
 mod watchers;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{Read, Write};
+use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
@@ -46,9 +46,9 @@ fn raw(site: &str, request: &[u8]) -> String {
     // The server may answer before it has read everything.
     let _cut_off = stream.write_all(request);
     let mut response = Vec::new();
-    let mut part = [0; 4096];
-    while let Ok(length @ 1..) = stream.read(&mut part) {
-        response.extend_from_slice(&part[..length]);
+    // Unlike `read`, this resumes when the SIGCHLD of another test interrupts it.
+    if let Err(error) = stream.read_to_end(&mut response) {
+        assert_eq!(error.kind(), ErrorKind::ConnectionReset, "{error}");
     }
     String::from_utf8(response).expect("text")
 }
