@@ -25,10 +25,13 @@ run_steps() {
     [ -z "$failures" ]
 }
 
-# The failed tests and the errors in a log, each once. An error of the compiler has its place in the next line.
+# The failed tests and the errors in a log, each once. The next line has the place of a compiler's error, or the
+# message of a panic.
 errors_in() {
-    awk '/ FAILED$|^error|: error: |^Diff in |^FAILED/ || after_error && /^ *--> / { if (!seen[$0]++) print "    " $0 }
-        { after_error = /^error/ }' "$1"
+    awk '/ FAILED$|^error|: error: |^Diff in |^FAILED|^Error: | panicked at / || after_panic || after_error && /^ *--> / {
+            if (!seen[$0]++) print "    " substr($0, 1, 500)
+        }
+        { after_error = /^error/; after_panic = / panicked at / }' "$1"
 }
 
 # need PROGRAM PACKAGE installs the Debian package if the program is missing.
