@@ -45,18 +45,20 @@ fn flags(holder: &str) -> String {
 fn the_commands_of_the_manual_create_and_revoke_a_certificate() {
     let blocks =
         include_str!("../../../docs/tls.md").split("```").filter_map(|it| it.strip_prefix("sh\n"));
-    let [create, run, revoke] = blocks.collect::<Vec<_>>()[..] else { panic!("three blocks") };
-    let site = Site::new("tls-manual", &format!("umask 022; {create}"));
+    let [ca, issue, run, revoke] = blocks.collect::<Vec<_>>()[..] else { panic!("four blocks") };
+    let other = |commands: &str| commands.replace("node-1", "node-2");
+    let site = Site::new("tls-manual", &format!("umask 022; {ca}{issue}{}", other(issue)));
     let run = run.strip_prefix("rumormill").expect("a command");
     let mut first = site.start(run);
     let at = address(&mut first);
-    let _second = site.start(&format!("{run} --join {at}"));
+    let _second = site.start(&format!("{} --join {at}", other(run)));
     let status = site.nodes.wait_for(&at, "the other node", |it| members(it, "alive") == 2);
     assert!(status["encrypted"] == true && status["forward_secrecy"] == "require", "{status}");
     let text = site.finish(&format!("status --node {at}")).out;
     assert!(text.contains("the certificate expires in 89 days"), "{text}");
-    site.pki.run(revoke);
-    assert!(site.finish(&format!("{run} --tls-crl ca.crl")).error().contains("is revoked"));
+    site.pki.run(&other(revoke));
+    first.says_or_said_aside("its certificate is revoked");
+    assert!(site.finish(&other(run)).error().contains("is revoked"));
 }
 
 #[test]
