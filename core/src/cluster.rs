@@ -14,7 +14,7 @@
 // - The *list* is the member list, or the membership protocol that keeps it.
 // - A *review* is the housekeeping that runs once per probe interval.
 
-mod builder;
+pub(crate) mod builder;
 mod capabilities;
 mod config;
 mod confirm;

@@ -133,6 +133,7 @@ pub mod unstable {
         pub use crate::protocols::handover::*;
     }
     pub mod hosting {
+        pub use crate::cluster::builder::host_observed;
         pub use crate::cluster::hosting::observer::{Observation, Observer};
         pub use crate::cluster::hosting::record::Codec;
         pub use crate::contract::durable::assert_durable;

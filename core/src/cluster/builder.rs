@@ -136,7 +136,7 @@ impl EndpointBuilder {
     where
         X: Protocol<SocketPeer, Message: Wire>,
     {
-        self.protocol_with(name, version, protocol, None, None)
+        self.protocol_with(name, version, protocol, None)
     }
 
     /// As [`protocol`](Self::protocol), but the protocol recovers its state from the
@@ -146,24 +146,22 @@ impl EndpointBuilder {
     where
         X: Durable<SocketPeer, Message: Wire>,
     {
-        self.protocol_with(name, version, protocol, Some(Codec::of::<SocketPeer>()), None)
+        self.protocol_with(name, version, protocol, Some(Codec::of::<SocketPeer>()))
     }
 
-    /// Shared with the stress test; not part of the public API.
+    /// Hosts a protocol, which is durable if it has a codec. Not part of the public API.
     #[doc(hidden)]
     pub fn protocol_with<X>(
-        mut self,
+        self,
         name: &str,
         version: u32,
         protocol: X,
         codec: Option<Codec<X>>,
-        observer: Option<Observer<X>>,
     ) -> Self
     where
         X: Protocol<SocketPeer, Message: Wire>,
     {
-        self.protocols.add(name, version, protocol, codec, observer);
-        self
+        host_observed(self, name, version, protocol, codec, None)
     }
 
     /// Provides the stored states of durable protocols: for each name, the latest record that
@@ -315,6 +313,22 @@ impl EndpointBuilder {
         let services = Services::new(&view, broadcast, map, protocols.start(&view, rng_seed)?);
         Ok(Endpoint::new(view, host, lifecycle, roll_call, transport, services, start))
     }
+}
+
+/// Adds a hosted protocol to `builder`, and reports each step of the protocol to `observer`.
+pub fn host_observed<X>(
+    mut builder: EndpointBuilder,
+    name: &str,
+    version: u32,
+    protocol: X,
+    codec: Option<Codec<X>>,
+    observer: Option<Observer<X>>,
+) -> EndpointBuilder
+where
+    X: Protocol<SocketPeer, Message: Wire>,
+{
+    builder.protocols.add(name, version, protocol, codec, observer);
+    builder
 }
 
 /// Derives the writer id under which this run writes to the map. Other nodes see the id, so the

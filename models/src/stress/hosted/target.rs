@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use rumormill_core::cluster::hosting::ProtocolError;
 use rumormill_core::cluster::{Endpoint, EndpointBuilder};
+use rumormill_core::unstable::hosting::host_observed;
 use rumormill_core::wire::Wire;
 use rumormill_core::{CallId, Protocol, SocketPeer};
 
@@ -126,7 +127,7 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Target for Typed<X> {
     ) -> EndpointBuilder {
         let Start { initial, codec, disk_loss } = &self.start;
         let observer = log.map(|(log, pid)| log.observer(pid));
-        let builder = builder.protocol_with(NAME, 1, initial(node), *codec, observer);
+        let builder = host_observed(builder, NAME, 1, initial(node), *codec, observer);
         builder.protocol_storage(disk.into_iter().filter(|_| !disk_loss))
     }
 
