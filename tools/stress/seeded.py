@@ -202,7 +202,7 @@ HOST_BUGS = {
     ),
     "output-precedes-its-commit": Bug(
         "cluster/services/hosting/runner/storing.rs",
-        "self.mailbox.quota.charge_bytes(cx.now, former.map_or(0, <[u8]>::len))",
+        "self.mailbox.quota.charge_bytes(cx.now, charged)",
         "self.on_stored(cx)",
     ),
     "an-earlier-commit-releases-an-answer": Bug(

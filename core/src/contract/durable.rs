@@ -15,6 +15,8 @@ use crate::{Peer, Protocol};
 pub trait Durable<P: Peer>: Protocol<P> {
     /// The state that survives a restart. The whole value is written after each change. By default,
     /// its postcard encoding is limited to 1 MiB.
+    ///
+    /// The node detects a change with `==`, so equality must cover all that has to survive.
     type Stored: Clone + Eq + Hash + Debug + Serialize + DeserializeOwned + Send + Sync + 'static;
 
     /// The version of [`Stored`](Self::Stored), independent of the version of the messages. Raise

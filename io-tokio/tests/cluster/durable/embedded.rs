@@ -170,6 +170,18 @@ fn a_failed_commit_that_has_reached_the_disk_is_overwritten() {
 }
 
 #[test]
+fn calls_that_leave_a_large_state_unchanged_need_no_commit_and_little_quota() {
+    let mut world = World::new();
+    world.call(Op::Pad(1_000_000)).expect("capacity");
+    world.settle();
+    for _ in 0..1000 {
+        world.call(Op::Add(0)).expect("the quota suffices for 2,000 calls a second");
+        world.pass(MS / 2);
+    }
+    assert!(world.unsynced.is_none() && world.answers == 1001, "{}", world.answers);
+}
+
+#[test]
 fn a_disk_that_hangs_holds_a_bounded_output_and_clears_readiness() {
     let (mut world, mut accepted) = (World::new(), 0);
     for _ in 0..120 {

@@ -16,7 +16,7 @@ use postcard::ser_flavors::Size;
 use super::calls::Calls;
 use super::observer::{Observation, Observer, report};
 use super::queue::ByteQueue;
-use super::record::{Codec, Update};
+use super::record::{Codec, Update, Verified};
 use super::{ProtocolError, RecoveryError};
 use crate::cluster::config::TICK;
 use crate::driver::{Host, Input, Recordable, Work};
@@ -58,8 +58,12 @@ pub(super) trait Instance: Recordable + Any + Send + Sync {
     /// Releases the oldest `notices` held notices. Answers end their calls, and the rest are queued
     /// for the application. Returns whether any was queued.
     fn release(&mut self, notices: usize, calls: &mut Calls) -> bool;
-    /// Encodes the protocol's state as a record. `None` if the record equals `former`.
-    fn update(&self, former: Option<&[u8]>) -> Update;
+    /// Encodes the protocol's state as a record. `None` if the state is the same as at the previous
+    /// call.
+    ///
+    /// The first call always returns a record, even after `recover`. The recovered record may have
+    /// come from the page cache, and never been flushed.
+    fn update(&mut self) -> Update;
     fn recover(&mut self, record: &[u8]) -> Result<(), RecoveryError>;
     fn is_durable(&self) -> bool;
     fn has_codec(&self) -> bool;
@@ -75,6 +79,7 @@ pub(super) struct Typed<X: Protocol<SocketPeer>> {
     pub(super) machine: X,
     host: Host<X>,
     codec: Option<Codec<X>>,
+    verified: Verified,
     observer: Option<Observer<X>>,
     /// Finds the call that a notice answers. Set when the application makes a call.
     pub(super) call_of: fn(&X::Notice) -> Option<CallId>,
@@ -97,6 +102,7 @@ impl<X: Protocol<SocketPeer>> Typed<X> {
             machine,
             host: Host::new(TICK, seed),
             codec,
+            verified: None,
             observer,
             call_of: |_| None,
             held: ByteQueue::new(budget),
@@ -183,8 +189,10 @@ impl<X: Protocol<SocketPeer, Message: Wire>> Instance for Typed<X> {
         is_notified
     }
 
-    fn update(&self, former: Option<&[u8]>) -> Update {
-        self.codec.as_ref().map_or(Ok(None), |codec| (codec.update)(&self.machine, former))
+    fn update(&mut self) -> Update {
+        self.codec
+            .as_ref()
+            .map_or(Ok(None), |codec| (codec.update)(&self.machine, &mut self.verified))
     }
 
     fn recover(&mut self, record: &[u8]) -> Result<(), RecoveryError> {

@@ -1,8 +1,10 @@
 //! The stored form of a protocol: its [format](Durable::FORMAT) as a varint, and then its state in postcard.
 
+use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::any::Any;
 
 use super::RecoveryError;
 use crate::cluster::Config;
@@ -12,10 +14,13 @@ use crate::{Durable, Encoded, Peer};
 /// The new record, `None` if the state is unchanged, or the reason why it cannot be stored.
 pub(super) type Update = Result<Option<Vec<u8>>, String>;
 
+/// The latest [`Durable::Stored`] value that was encoded and read back, if there is one.
+pub(super) type Verified = Option<Box<dyn Any + Send + Sync>>;
+
 /// The functions that store and recover a protocol, for generic code without a [`Durable`] bound.
 #[derive(Debug)]
 pub struct Codec<X> {
-    pub(super) update: fn(&X, Option<&[u8]>) -> Update,
+    pub(super) update: fn(&X, &mut Verified) -> Update,
     pub(super) recover: fn(&mut X, &[u8]) -> Result<(), RecoveryError>,
 }
 
@@ -35,7 +40,7 @@ impl<X> Codec<X> {
     /// # Errors
     /// The reason why a node with the default settings could not store or recover this state.
     pub fn transfer(&self, from: &X, to: &mut X) -> Result<(), String> {
-        let record = (self.update)(from, None)?.unwrap_or_default();
+        let record = (self.update)(from, &mut None)?.unwrap_or_default();
         check_size(record.len() as u64, Config::default().max_protocol_state)?;
         (self.recover)(to, &record).map_err(|why| format!("it {why}"))
     }
@@ -58,16 +63,19 @@ pub(super) fn check_size(bytes: u64, limit: u64) -> Result<(), String> {
     Ok(())
 }
 
-fn update<P: Peer, X: Durable<P>>(machine: &X, former: Option<&[u8]>) -> Update {
+fn update<P: Peer, X: Durable<P>>(machine: &X, verified: &mut Verified) -> Update {
     let state = machine.stored();
+    // Comparing records instead of states would overlook a change of a field that serde skips.
+    if verified.as_ref().and_then(|it| it.downcast_ref()) == Some(&state) {
+        return Ok(None);
+    }
     let record = postcard::to_allocvec(&(X::FORMAT, &state))
         .map_err(|why| format!("postcard cannot encode it ({why}); simplify its type"))?;
-    if decode::<P, X>(&record) != Ok(state) {
+    if decode::<P, X>(&record).as_ref() != Ok(&state) {
         // Without this round trip, a lossy encoding would show only after a restart.
         Err("it would not be read back as it is; avoid serde's `skip` and `untagged`".into())
-    } else if former == Some(&record) {
-        Ok(None)
     } else {
+        *verified = Some(Box::new(state));
         Ok(Some(record))
     }
 }

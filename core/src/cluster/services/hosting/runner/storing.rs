@@ -12,6 +12,10 @@ use crate::cluster::context::Cx;
 use crate::cluster::hosting::record::check_size;
 use crate::cluster::hosting::{Problem, ProtocolError};
 
+/// An unchanged state is only compared, so the quota charges this many times less for it than for a
+/// state that is encoded and verified.
+const COMPARISON_DISCOUNT: usize = 16;
+
 impl Runner {
     /// The number of steps that a durable protocol has taken.
     pub(crate) fn steps(&self) -> u64 {
@@ -39,8 +43,8 @@ impl Runner {
         self.barrier.as_ref().is_some_and(|it| it.is_behind(self.instance.held().bytes))
     }
 
-    /// Begins a commit, and returns the record to store. `None` if it equals `former`, or the
-    /// protocol has failed.
+    /// Begins a commit, and returns the record to store. `None` if the state is unchanged, or the
+    /// protocol has failed. `former` is the protocol's latest record.
     pub(crate) fn begin_commit(
         &mut self,
         cx: &mut Cx<'_>,
@@ -48,11 +52,11 @@ impl Runner {
     ) -> Option<Vec<u8>> {
         let barrier = self.barrier.as_mut()?;
         barrier.cover(self.instance.held().notices);
-        // The first commit always writes: the record read at the start may have come from the page
-        // cache, and never been flushed.
-        let former = former.filter(|_| barrier.stored > 0);
-        self.mailbox.quota.charge_bytes(cx.now, former.map_or(0, <[u8]>::len));
-        let update = self.catching(cx, |it, _| it.instance.update(former))?;
+        // The first commit is part of the start, and is not charged to the quota.
+        let length = former.filter(|_| barrier.stored > 0).map_or(0, <[u8]>::len);
+        let update = self.catching(cx, |it, _| it.instance.update())?;
+        let charged = if update == Ok(None) { length / COMPARISON_DISCOUNT } else { length };
+        self.mailbox.quota.charge_bytes(cx.now, charged);
         let checked =
             update.and_then(|record| record.map(|it| self.admit_record(cx, it)).transpose());
         checked.unwrap_or_else(|why| {
