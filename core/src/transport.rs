@@ -28,7 +28,7 @@ use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
 
 use self::frame::{ANNOUNCEMENT, Extension, Frame, PathFrame, Receipt};
-use self::path::{Bulk, Class, FRAGMENT, Fragment, Lane, Packet};
+use self::path::{Bulk, Class, FRAGMENT, Fragment, LARGEST, Lane, MtuMessage, Packet};
 use self::table::Paths;
 use crate::SocketPeer;
 use crate::driver::Datagrams;
@@ -50,6 +50,9 @@ const RELAYS: usize = 2;
 /// the cause is not a single broken link, and relays are unlikely to help.
 const RELAYED: usize = 64;
 
+/// The longest frame of a node that discovers MTUs: the largest probe, with 10 bytes of fields.
+const LARGEST_FRAME: usize = MAX_OVERHEAD + 10 + LARGEST;
+
 pub(crate) struct Transport {
     pub(crate) datagrams: Datagrams,
     pub(crate) paths: Paths,
@@ -58,6 +61,8 @@ pub(crate) struct Transport {
     /// The received chunks that are not decoded yet. They are decoded one frame at a time, since a
     /// decoded frame takes more memory than its bytes.
     chunks: VecDeque<Bytes>,
+    /// Whether the latest packet has completed a bundle, whose chunks share one large buffer.
+    has_bundle: bool,
     /// The messages that were queued since the latest flush.
     unflushed: usize,
     /// The target, the number and the time of the latest probe.
@@ -88,11 +93,28 @@ impl Transport {
             paths,
             arrived: None,
             chunks: VecDeque::new(),
+            has_bundle: false,
             unflushed: 0,
             probe: None,
             random: SeedableRng::seed_from_u64(seed),
             garbled: 0,
             repair_bytes: 0,
+        }
+    }
+
+    /// Turns on path MTU discovery. The packets of paths may then exceed `max_datagram`, in both
+    /// directions.
+    pub(crate) fn discover_mtu(&mut self) {
+        self.paths.discovers_mtu = true;
+        self.datagrams.max_packet = self.datagrams.max_packet.max(LARGEST_FRAME);
+    }
+
+    /// Sends the MTU probes that are due after a flush, to the peers that take part in discovery.
+    pub(crate) fn probe_mtus(&mut self, now: Duration, takes_part: impl Fn(SocketPeer) -> bool) {
+        while let Some((to, probe)) = self.paths.mtu_probes.pop() {
+            if takes_part(to) {
+                self.send_mtu_message(now, to, probe);
+            }
         }
     }
 
@@ -176,9 +198,15 @@ impl Transport {
             self.arrived = Some(frame);
             return Some(from);
         }
-        let (from, PathFrame(mut packet)) = self.datagrams.accept(now, source, &frame)?;
+        let (from, PathFrame(mut packet)) = self.datagrams.accept_packet(now, source, &frame)?;
+        if let Some(message) = packet.mtu.filter(|_| self.paths.discovers_mtu)
+            && let Some(answer) = self.paths.on_mtu_message(now, from, message)
+        {
+            self.send_mtu_message(now, from, answer);
+        }
         packet.serial = packet.serial.filter(|_| accepts_chunks);
         self.paths.on_packet(now, from, packet, |chunk| self.chunks.push_back(chunk));
+        self.has_bundle = self.chunks.iter().any(|it| it.len() > self.paths.max_datagram);
         Some(from)
     }
 
@@ -265,6 +293,11 @@ impl Transport {
         }
     }
 
+    fn send_mtu_message(&mut self, now: Duration, to: SocketPeer, message: MtuMessage) {
+        let packet = Packet { mtu: Some(message), ..Packet::default() };
+        self.datagrams.send_with(now, &[to], false, |it| frame::encode_head(&packet, it));
+    }
+
     fn send_hello(&mut self, now: Duration, to: SocketPeer) {
         if self.paths.take_hello(now, to) {
             self.datagrams.send(now, &[to], &wrap(hello()));
@@ -280,7 +313,7 @@ impl Transport {
             let mut message = path::Message::decode(reader)?;
             // Copy a short segment out of its datagram. The broadcast store accounts only for the
             // default datagram size, but a slice would keep a larger datagram in memory.
-            if self.paths.max_datagram > DEFAULT_MAX_DATAGRAM
+            if (self.has_bundle || self.paths.max_datagram > DEFAULT_MAX_DATAGRAM)
                 && let streams::Message::Part { part, .. } = &mut message
                 && part.bytes().len() < DEFAULT_MAX_DATAGRAM
             {
@@ -289,9 +322,13 @@ impl Transport {
             self.arrived = Some(wrap(message));
             let read = chunk.len() - reader.remaining();
             chunk.advance(read);
-        } else if let Some(bytes) =
+        } else if let Some(mut bytes) =
             self.paths.join(from, Lane::of(tag), Fragment::split_from(&mut chunk)?)
         {
+            // A short frame that waits in a service must not keep a whole bundle in memory.
+            if self.has_bundle && bytes.len() < DEFAULT_MAX_DATAGRAM {
+                bytes = Bytes::copy_from_slice(&bytes);
+            }
             match Frame::decode(&mut Reader::new(&bytes)) {
                 Ok(Frame::Path(_)) | Err(_) => self.garbled += 1,
                 Ok(frame) => self.arrived = Some(frame),

@@ -7,7 +7,7 @@ use rumormill_core::SocketPeer;
 use rumormill_core::bytes::Bytes;
 use rumormill_core::protocols::{gauges, map, queries, topics};
 use rumormill_core::stacks::{broadcast, census, member, overlay, standard};
-use rumormill_core::unstable::handover;
+use rumormill_core::unstable::{handover, path};
 use rumormill_core::wire::{Header, Label, VERSION, Wire, decode_frame, encode_frame};
 
 fn check<M: Wire + PartialEq + std::fmt::Debug>(datagram: &Bytes) {
@@ -33,4 +33,5 @@ fuzz_target!(|rest: &[u8]| {
     check::<queries::Message>(&datagram);
     check::<gauges::Message<SocketPeer>>(&datagram);
     check::<handover::Message>(&datagram);
+    check::<path::Packet>(&datagram);
 });

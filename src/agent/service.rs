@@ -227,6 +227,7 @@ impl Service {
                 missed: metrics.missed,
                 skipped: metrics.skipped,
                 cross_zone_bytes: metrics.cross_zone_bytes,
+                large_datagrams: metrics.large_datagrams,
                 turned_away: metrics.rejected_segments,
                 separations: metrics.separations,
                 plaintext: metrics.plaintext_frames,

@@ -285,13 +285,16 @@ impl EndpointBuilder {
             forward_secrecy: config.forward_secrecy,
             ..driver
         };
-        let transport = Transport::new(
+        let mut transport = Transport::new(
             Datagrams::new(&driver, id, entropy)?,
             config.max_datagram,
             &config.label,
             config.budget(),
             rng_seed.rotate_left(24),
         );
+        if config.discovers_mtu() {
+            transport.discover_mtu();
+        }
         let mut host = Host::new(TICK, rng_seed);
         host.record(driver.recording.as_ref(), &node);
         let start = members.start((id, &config.name), seed_ids().collect());

@@ -6,7 +6,7 @@
 //! 1. the version;
 //! 2. one bit for each capability, in hexadecimal;
 //! 3. the zone, which may be empty;
-//! 4. `leaf`, if the member has a memory limit;
+//! 4. `leaf`, if the member has a memory limit, or `mtu`, if it takes part in path MTU discovery;
 //! 5. with a memory limit, the member's receive window for publications.
 //!
 //! Empty fields at the end are omitted. Later releases may append further fields.
@@ -32,6 +32,10 @@ const SPACE: usize = 40;
 
 /// Marks a member that has no memory for large batches.
 const LEAF: &str = "leaf";
+
+/// Marks a member that takes part in path MTU discovery. This is no [`Capability`], because it
+/// depends on the member's settings and not only on its release.
+const MTU: &str = "mtu";
 
 /// A service that not every release has.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
@@ -101,7 +105,7 @@ fn has_space(profile: &Profile, limit: usize) -> bool {
 ///
 /// The application's tags may use the same key, or leave too little space. A node without a zone
 /// then omits the tag. A node with a zone must announce it, so it returns an error instead. If only
-/// space is short, it first tries the tag without the receive window.
+/// space is short, it first tries the tag without the receive window or the mark `mtu`.
 pub(super) fn announce(profile: Profile, config: &Config) -> Result<Profile, ConfigError> {
     let (zone, limit) = (&config.zone, config.membership().longest_profile());
     if zone.is_empty() && !has_space(&profile, limit) {
@@ -114,11 +118,17 @@ pub(super) fn announce(profile: Profile, config: &Config) -> Result<Profile, Con
     // A subscriber pauses its publishers at `backlog` unread bytes, and can buffer `capacity`
     // bytes. The window is the difference, so publications in flight still fit after a pause.
     let window = config.topics().capacity - config.topics().backlog;
-    let role = if config.budget().is_limited() { &format!("{LEAF}/{window}") } else { "" };
+    let role = if config.budget().is_limited() {
+        &format!("{LEAF}/{window}")
+    } else if config.discovers_mtu() {
+        MTU
+    } else {
+        ""
+    };
     let text = format!("{}/{bits:x}/{zone}/{role}", env!("CARGO_PKG_VERSION"));
     let length = |text: &str| profile.length() + TAG.len() + text.len() + 2;
     let text = match text.rsplit_once('/') {
-        Some((without_window, _)) if length(&text) > limit => without_window,
+        Some((shorter, _)) if length(&text) > limit => shorter,
         _ => text.trim_end_matches('/'),
     };
     let length = length(text);
@@ -175,6 +185,11 @@ impl Member {
     pub(super) fn relays(&self) -> bool {
         self.capability_bits().is_some_and(|bits| bits & Capability::Relaying.bit() != 0)
             && self.announced(3) != Some(LEAF)
+    }
+
+    /// Whether the member is known to accept MTU probes and bundles.
+    pub(super) fn discovers_mtu(&self) -> bool {
+        self.announced(3) == Some(MTU)
     }
 
     /// The member's receive window for publications, in bytes. `None` without a memory limit.

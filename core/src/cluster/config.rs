@@ -102,7 +102,8 @@ pub struct Config {
     /// the cluster size. Default: 4.
     pub fanout_margin: f64,
     /// The largest datagram in bytes. Encryption adds another 32 bytes. Default: 1200. The tokio
-    /// adapter's `Cluster` uses a larger default over TCP.
+    /// adapter's `Cluster` uses a larger default over TCP. Bulk data may travel in larger datagrams;
+    /// see [`mtu_discovery`](Self::mtu_discovery).
     pub max_datagram: usize,
     /// How many members the cluster should have. A confirmation by all members then needs a member
     /// list of at least this size. A confirmation by the live members needs a majority of this
@@ -158,6 +159,16 @@ pub struct Config {
     /// off. Default: 10 ms.
     #[serde(with = "duration")]
     pub pacing_interval: Duration,
+    /// Whether the node discovers the MTU of each path with bulk data, and then sends that data in
+    /// datagrams of up to 9,000 bytes. Both ends must take part. Default (`None`): on for a `Cluster`
+    /// on a UDP socket under Linux, and off otherwise.
+    ///
+    /// If you turn this on for an [`Endpoint`](super::Endpoint), receive into a buffer of at least
+    /// 9,000 bytes, and obey [`Transmit::dont_fragment`](crate::endpoint::Transmit::dont_fragment).
+    ///
+    /// The setting has no effect with a `memory_limit`, in an overlay, or if `max_datagram` is below
+    /// its default.
+    pub mtu_discovery: Option<bool>,
     #[doc(hidden)]
     #[serde(skip)]
     pub limits: Limits,
@@ -276,6 +287,7 @@ impl From<Preset> for Config {
             max_protocol_state: 1 << 20,
             required_protocols: Vec::new(),
             pacing_interval: layers::BATCHING_DELAY,
+            mtu_discovery: None,
             limits: Limits::default(),
             map_fanout: FANOUT as u8,
             short_segments: false,
@@ -363,6 +375,13 @@ impl Config {
 
     pub(super) fn budget(&self) -> MemoryBudget {
         MemoryBudget(self.memory_limit)
+    }
+
+    pub(super) fn discovers_mtu(&self) -> bool {
+        self.mtu_discovery == Some(true)
+            && self.memory_limit.is_none()
+            && self.overlay.is_none()
+            && self.max_datagram >= DEFAULT_MAX_DATAGRAM
     }
 
     /// The limits in effect.

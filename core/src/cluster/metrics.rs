@@ -88,6 +88,9 @@ pub struct Metrics {
     pub lagging_subscribers: BTreeSet<SocketPeer>,
     /// The live subscribers that miss this node's publications at the moment.
     pub skipped_subscribers: BTreeSet<SocketPeer>,
+    /// Datagrams above `max_datagram` that the node has sent, including the probes of
+    /// [path MTU discovery](super::Config::mtu_discovery).
+    pub large_datagrams: u64,
 }
 
 impl Metrics {
@@ -95,6 +98,7 @@ impl Metrics {
         self.discarded_segments += transport.paths.discarded;
         self.dropped_frames = transport.paths.dropped;
         self.plaintext_frames = transport.datagrams.plaintext_frames();
+        self.large_datagrams = transport.datagrams.large_frames();
         self.counters = transport.datagrams.counters(work);
         if transport.garbled > 0 {
             self.refused.insert("a path has carried a garbled message".into(), transport.garbled);

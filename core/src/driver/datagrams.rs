@@ -59,6 +59,9 @@ pub(crate) struct Datagrams {
     /// lifetime.
     ageing_deadline: Option<Duration>,
     gate: Gate,
+    /// The longest frame with a packet of a path. It exceeds `max_datagram` only if the node
+    /// discovers the MTUs of its paths.
+    pub(crate) max_packet: usize,
     /// The memory that the payloads of received frames share.
     frames: BytesMut,
     outbound: Outbound,
@@ -84,6 +87,7 @@ impl Datagrams {
             handshake_deadline: None,
             ageing_deadline: None,
             gate,
+            max_packet: *max_datagram,
             frames: BytesMut::new(),
             outbound: Outbound::new(config, epoch),
             mismatches: Mismatches::default(),
@@ -105,8 +109,8 @@ impl Datagrams {
         self.arm_handshake_timer(now);
     }
 
-    /// Sends the bytes that `encode` writes, followed by the slice that it returns. The slice is
-    /// copied only once.
+    /// Sends a packet of a path: the bytes that `encode` writes, followed by the slice that it
+    /// returns. The slice is copied only once.
     pub(crate) fn send_with<'a>(
         &mut self,
         now: Duration,
@@ -116,7 +120,13 @@ impl Datagrams {
     ) {
         self.age_sessions(now);
         let (first, tail) = (self.outbound.queue.end(), encode(&mut self.outbound.begin(MAGIC)));
-        self.outbound.finish(&mut self.sessions, to, tail, &mut self.counters.outgoing);
+        self.outbound.finish(
+            &mut self.sessions,
+            to,
+            tail,
+            self.max_packet,
+            &mut self.counters.outgoing,
+        );
         if is_paced {
             self.outbound.queue.mark_paced(first);
         }
@@ -169,6 +179,11 @@ impl Datagrams {
 
     pub(crate) fn receive_failed(&mut self) {
         self.counters.incoming.failures += 1;
+    }
+
+    /// The number of frames above `max_datagram` that were queued for sending.
+    pub(crate) fn large_frames(&self) -> u64 {
+        self.outbound.large_frames
     }
 
     /// The number of frames that wait for a session.
@@ -275,7 +290,8 @@ impl Datagrams {
         let frame = &mut datagram[frame];
         if self.is_encrypted() && frame.starts_with(&KEY_MAGIC) {
             frame[..MAGIC.len()].copy_from_slice(&MAGIC);
-            let (from, frame) = self.admit(now, source, &Bytes::copy_from_slice(frame))?;
+            let (from, frame) =
+                self.admit(now, self.gate, source, &Bytes::copy_from_slice(frame))?;
             self.with_keys(now, neighbors, |keys| keys.handle_frame(from, frame));
             return None;
         }
@@ -294,7 +310,27 @@ impl Datagrams {
         source: SocketAddr,
         frame: &Bytes,
     ) -> Option<(SocketPeer, M)> {
-        let (from, message) = self.admit(now, source, frame)?;
+        self.accept_through(now, self.gate, source, frame)
+    }
+
+    /// As `accept`, for a frame with a packet of a path.
+    pub(crate) fn accept_packet<M: Wire>(
+        &mut self,
+        now: Duration,
+        source: SocketAddr,
+        frame: &Bytes,
+    ) -> Option<(SocketPeer, M)> {
+        self.accept_through(now, Gate { max_datagram: self.max_packet, ..self.gate }, source, frame)
+    }
+
+    fn accept_through<M: Wire>(
+        &mut self,
+        now: Duration,
+        gate: Gate,
+        source: SocketAddr,
+        frame: &Bytes,
+    ) -> Option<(SocketPeer, M)> {
+        let (from, message) = self.admit(now, gate, source, frame)?;
         if self.sessions.credit(from, frame) {
             self.outbound.send_waiting(&mut self.sessions, from);
         }
@@ -344,10 +380,11 @@ impl Datagrams {
     fn admit<M: Wire>(
         &mut self,
         now: Duration,
+        gate: Gate,
         source: SocketAddr,
         frame: &Bytes,
     ) -> Option<(SocketPeer, M)> {
-        let admitted = self.gate.admit(frame, source);
+        let admitted = gate.admit(frame, source);
         match &admitted {
             Ok(_) => self.counters.incoming.accepted += 1,
             Err(reason) => self.reject(now, source, Dropped::Frame(*reason)),

@@ -20,6 +20,8 @@ pub(super) struct Outbound {
     message: Vec<u8>,
     header: Vec<u8>,
     pub(super) queue: TransmitQueue,
+    /// The number of queued frames that exceeded `max_datagram`.
+    pub(super) large_frames: u64,
 }
 
 impl Outbound {
@@ -33,6 +35,7 @@ impl Outbound {
             message: Vec::new(),
             header: Vec::new(),
             queue: TransmitQueue::default(),
+            large_frames: 0,
         }
     }
 
@@ -49,7 +52,7 @@ impl Outbound {
         count: &mut Outgoing,
     ) {
         message.encode(&mut self.begin(magic));
-        self.finish(sessions, to, &[], count);
+        self.finish(sessions, to, &[], self.max_datagram, count);
     }
 
     /// Begins a message.
@@ -59,17 +62,19 @@ impl Outbound {
         Writer::new(&mut self.message)
     }
 
-    /// Queues the message written since `begin`, followed by `tail`, for each of `to`.
+    /// Queues the message written since `begin`, followed by `tail`, for each of `to`. A frame of
+    /// more than `limit` bytes is dropped.
     pub(super) fn finish(
         &mut self,
         sessions: &mut Sessions,
         to: &[SocketPeer],
         tail: &[u8],
+        limit: usize,
         count: &mut Outgoing,
     ) {
         for peer in to {
             self.write_header(peer.epoch());
-            if self.header.len() + self.message.len() + tail.len() > self.max_datagram {
+            if self.header.len() + self.message.len() + tail.len() > limit {
                 count.too_long += 1;
             } else if self.loss.happens() {
                 count.lost += 1;
@@ -85,7 +90,9 @@ impl Outbound {
     /// handshake and holds the frame until it completes.
     fn seal(&mut self, sessions: &mut Sessions, to: SocketPeer, tail: &[u8], count: &mut Outgoing) {
         let frame = [&self.header[..], &self.message, tail];
+        let position = self.queue.end();
         let sealed = self.queue.push(to, |out| sessions.seal_parts(to, frame, out));
+        self.mark_if_large(position, frame.iter().map(|part| part.len()).sum());
         if sealed == Sealed::Yes {
             return;
         }
@@ -108,7 +115,18 @@ impl Outbound {
     /// Queues the frames that have waited for a session.
     pub(super) fn send_waiting(&mut self, sessions: &mut Sessions, to: SocketPeer) {
         for frame in sessions.take_waiting(to) {
+            let position = self.queue.end();
             self.queue.push(to, |out| sessions.seal(to, &frame, out));
+            self.mark_if_large(position, frame.len());
+        }
+    }
+
+    /// Forbids the fragmentation of the datagram at `position`, if one was queued there and the
+    /// `length` of its frame exceeds `max_datagram`.
+    fn mark_if_large(&mut self, position: usize, length: usize) {
+        if length > self.max_datagram && position < self.queue.end() {
+            self.queue.forbid_fragmentation(position);
+            self.large_frames += 1;
         }
     }
 

@@ -41,6 +41,10 @@ pub struct Transmit<'a> {
     /// should keep such datagrams in order, and let probes, acknowledgements and handshakes
     /// overtake them.
     pub is_paced: bool,
+    /// Whether the datagrams must be dropped instead of fragmented, by the host and by routers. This
+    /// is set only with [`Config::mtu_discovery`](crate::cluster::Config::mtu_discovery), for
+    /// datagrams above `max_datagram`. If the system refuses them as too long, report no failure.
+    pub dont_fragment: bool,
 }
 
 impl<'a> Transmit<'a> {
@@ -143,6 +147,13 @@ struct Datagram {
     group: usize,
     bytes: Range<usize>,
     is_paced: bool,
+    dont_fragment: bool,
+}
+
+impl Datagram {
+    fn new(to: SocketPeer, group: usize, bytes: Range<usize>) -> Self {
+        Self { to, group, bytes, is_paced: false, dont_fragment: false }
+    }
 }
 
 impl TransmitQueue {
@@ -169,7 +180,7 @@ impl TransmitQueue {
                 Some(last) if last.to == to && last.group != HANDSHAKES => last.group,
                 _ => *self.groups.entry(to).or_insert(next),
             };
-            self.datagrams.push(Datagram { to, group, bytes, is_paced: false });
+            self.datagrams.push(Datagram::new(to, group, bytes));
         }
         written
     }
@@ -182,6 +193,11 @@ impl TransmitQueue {
     /// Marks the frames from position `from` on as [paced](Transmit::is_paced).
     pub(super) fn mark_paced(&mut self, from: usize) {
         self.datagrams[from..].iter_mut().for_each(|it| it.is_paced = it.group != HANDSHAKES);
+    }
+
+    /// Sets [`Transmit::dont_fragment`] for the datagram at this position.
+    pub(super) fn forbid_fragmentation(&mut self, position: usize) {
+        self.datagrams[position].dont_fragment = true;
     }
 
     /// Adds a handshake datagram. If the queue is full, the datagram is dropped, and the handshake
@@ -197,7 +213,7 @@ impl TransmitQueue {
             envelope.inspect(|envelope| envelope.write(&mut self.bytes));
             self.bytes.extend_from_slice(datagram);
             let bytes = start..self.bytes.len();
-            self.datagrams.push(Datagram { to, group: HANDSHAKES, bytes, is_paced: false });
+            self.datagrams.push(Datagram::new(to, HANDSHAKES, bytes));
         }
     }
 
@@ -236,6 +252,7 @@ impl TransmitQueue {
             contents,
             segment_size,
             is_paced: first.is_paced,
+            dont_fragment: first.dont_fragment,
         })
     }
 
@@ -288,16 +305,19 @@ fn total_length(datagrams: &[Datagram]) -> usize {
 }
 
 /// The number of leading datagrams that one system call can send. They must have the same
-/// destination and the same length, except that the last may be shorter.
+/// destination, the same rule for fragmentation and the same length, except that the last may be
+/// shorter.
 fn batch_length(datagrams: &[Datagram], max_datagrams: usize) -> usize {
     let (group, length) = (datagrams[0].group, datagrams[0].bytes.len());
     if group == HANDSHAKES {
         return 1;
     }
     let most = max_datagrams.min(MAX_DATAGRAM / length).max(1);
-    let equal = |datagram: &&Datagram| datagram.group == group && datagram.bytes.len() == length;
+    let is_alike =
+        |it: &Datagram| it.group == group && it.dont_fragment == datagrams[0].dont_fragment;
+    let equal = |datagram: &&Datagram| is_alike(datagram) && datagram.bytes.len() == length;
     let equals = datagrams.iter().take(most).take_while(equal).count();
-    let shorter = |last: &Datagram| last.group == group && last.bytes.len() < length;
+    let shorter = |last: &Datagram| is_alike(last) && last.bytes.len() < length;
     equals + usize::from(equals < most && datagrams.get(equals).is_some_and(shorter))
 }
 

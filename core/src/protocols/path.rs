@@ -26,6 +26,8 @@
 //!         and raise the floor past them
 //! ```
 //!
+//! - **Bundles.** On a path with a large [MTU](mtu), line 2 joins several new chunks into one packet,
+//!   a *bundle*. Chunks are always retransmitted singly, so they still arrive if the MTU shrinks.
 //! - **The model checker covers** this module, with its [frames](fragment). A node calls it from
 //!   `transport::path`. The suites `path-*` call the same methods, with abstract timers, a fixed
 //!   window and fewer probes.
@@ -49,14 +51,17 @@ use crate::endpoint::MAX_DATAGRAM;
 use crate::wire::DEFAULT_MAX_DATAGRAM;
 
 mod fragment;
+mod mtu;
 mod packet;
 
 use fragment::Reassembly;
 pub use fragment::{Bulk, Content, Fragment, Incoming, Outgoing};
 pub(crate) use fragment::{Class, FRAGMENT};
+pub(crate) use mtu::LARGEST;
+pub use mtu::{MtuDiscovery, MtuMessage};
 pub(crate) use packet::OVERHEAD;
 pub use packet::{Ack, Data, Packet};
-use packet::{Chunk, RANGES, varint_len};
+use packet::{Chunk, MAX_SPAN, RANGES, varint_len};
 
 /// The send window, in chunks from the first unacknowledged one. It is large enough for the flow
 /// control credit of four broadcast streams.
@@ -170,28 +175,43 @@ impl<T: Copy + Default> SendBuffer<T> {
         self.lost > 0 || (has_new || !self.rest.is_empty()) && (self.flight.len() as u64) < WINDOW
     }
 
-    /// Transmits the first lost chunk, or else a new chunk of at most `limit` bytes. `encode` gets
-    /// the new chunk's number. It returns as many whole messages as fit, or a single longer
-    /// message, which is then fragmented.
+    /// When the first unacknowledged chunk was last sent.
+    pub(crate) fn first_sent_at(&self) -> Option<T> {
+        self.flight.front().map(|sent| sent.at)
+    }
+
+    /// Transmits the first lost chunk, or else new data. A chunk has at most `limit` bytes. New data
+    /// may take up to `capacity` bytes, and becomes a bundle if it exceeds `limit`.
+    ///
+    /// `encode` gets the number of the next chunk and the available space. It returns as many whole
+    /// messages as fit, or a single longer message, which is then fragmented.
     pub fn send(
         &mut self,
         at: T,
         limit: usize,
-        encode: impl FnOnce(u64) -> Content,
+        capacity: usize,
+        encode: impl FnOnce(u64, usize) -> Content,
     ) -> Transmission {
-        if self.lost == 0 {
-            let (chunk, state, serial) = (self.cut(limit, encode), State::Lost, self.serial);
-            self.flight.push_back(Sent { chunk, state, serial, at, is_retransmitted: false });
-            self.lost += 1;
-            return self.transmit(self.flight.len() - 1, at);
+        if self.lost > 0 {
+            let index = self.flight.iter().take_while(|it| it.state != State::Lost).count();
+            return self.transmit(index, at);
         }
-        self.transmit(self.flight.iter().take_while(|it| it.state != State::Lost).count(), at)
+        let slots = (WINDOW as usize - self.flight.len()).min(MAX_SPAN.into());
+        let chunk = self.cut(capacity.min(slots * limit), encode);
+        let span = chunk.content.len().div_ceil(limit).max(1) as u8;
+        let data = Data { number: self.next_number(), floor: self.floor, span, chunk };
+        let (state, serial) = (State::InFlight, self.serial);
+        for Data { chunk, .. } in data.clone().split() {
+            self.in_flight += chunk.size();
+            self.flight.push_back(Sent { chunk, state, serial, at, is_retransmitted: false });
+        }
+        self.with_serial(Some(data))
     }
 
-    fn cut(&mut self, limit: usize, encode: impl FnOnce(u64) -> Content) -> Chunk {
+    fn cut(&mut self, limit: usize, encode: impl FnOnce(u64, usize) -> Content) -> Chunk {
         let is_first = self.rest.is_empty();
         if is_first {
-            let content = encode(self.next_number());
+            let content = encode(self.next_number(), limit);
             if content.len() <= limit {
                 return Chunk { is_first, is_last: true, content };
             }
@@ -218,10 +238,10 @@ impl<T: Copy + Default> SendBuffer<T> {
         if sent.state == State::Lost {
             (self.in_flight, self.lost) = (self.in_flight + sent.chunk.size(), self.lost - 1);
         }
-        sent.is_retransmitted = sent.serial < self.serial;
+        sent.is_retransmitted = true;
         (sent.state, sent.serial, sent.at) = (State::InFlight, self.serial, at);
         let (number, chunk) = (self.floor + index as u64, sent.chunk.clone());
-        self.with_serial(Some(Data { number, floor: self.floor, chunk }))
+        self.with_serial(Some(Data { number, floor: self.floor, span: 1, chunk }))
     }
 
     fn with_serial(&mut self, data: Option<Data>) -> Transmission {
@@ -353,38 +373,59 @@ pub struct ReceiveBuffer {
     chunks: BTreeMap<u64, Chunk>,
     buffered: usize,
     message: Reassembly,
+    expects_bundles: bool,
 }
 
 impl ReceiveBuffer {
-    /// Whether this is the next chunk to deliver, and no other chunk is buffered.
-    pub(crate) fn is_in_order(&self, data: &Data) -> bool {
-        data.number == self.next.max(data.floor) && self.chunks.is_empty()
+    pub(crate) fn new(expects_bundles: bool) -> Self {
+        Self { expects_bundles, ..Self::default() }
     }
 
-    /// Handles a packet's chunk, if it has one, and delivers the encoded messages that are now
-    /// complete.
+    /// Whether this is a single chunk that is next to be delivered, and no other chunk is buffered.
+    pub(crate) fn is_in_order(&self, data: &Data) -> bool {
+        data.span == 1 && data.number == self.next.max(data.floor) && self.chunks.is_empty()
+    }
+
+    /// Handles a packet's chunk or bundle, if it has one, and delivers the encoded messages that
+    /// are now complete.
     ///
     /// `may_wait` says whether data may be buffered. If it is false, an out-of-order chunk is
     /// ignored, and a long incomplete message is dropped.
     pub fn receive(&mut self, data: Option<Data>, may_wait: bool, mut deliver: impl FnMut(Bytes)) {
+        match data {
+            // Some chunks of a bundle may also arrive singly, so only single chunks are buffered.
+            Some(bundle) if bundle.span > 1 && !self.is_next(bundle.number) => {
+                bundle.split().for_each(|it| self.accept(Some(it), may_wait, &mut deliver));
+            }
+            _ => self.accept(data, may_wait, &mut deliver),
+        }
+        // A retransmitted bundle is reassembled like a message, and must not be dropped.
+        let longest = if self.expects_bundles { LARGEST } else { DEFAULT_MAX_DATAGRAM };
+        if !may_wait && self.message.bytes.len() > longest {
+            self.message.discard();
+        }
+    }
+
+    fn accept(&mut self, data: Option<Data>, may_wait: bool, deliver: &mut impl FnMut(Bytes)) {
         let mut next = data.and_then(|data| self.insert(data, may_wait));
         while let Some(chunk) = next.take().or_else(|| self.pop()) {
             if let Some(messages) = self.message.join(chunk, MAX_DATAGRAM) {
                 deliver(messages);
             }
         }
-        if !may_wait && self.message.bytes.len() > DEFAULT_MAX_DATAGRAM {
-            self.message.discard();
-        }
+    }
+
+    fn is_next(&self, number: u64) -> bool {
+        number == self.next && self.chunks.is_empty()
     }
 
     /// Buffers a chunk, unless it is a duplicate, or is out of order while `may_wait` is false. As
     /// a fast path, returns the chunk instead if it is next and nothing is buffered.
     fn insert(&mut self, data: Data, may_wait: bool) -> Option<Chunk> {
-        let Data { number, floor, chunk } = data;
+        let Data { number, floor, span, chunk } = data;
         self.floor = self.floor.max(floor);
-        if number == self.next && self.chunks.is_empty() {
-            self.next += 1;
+        if self.is_next(number) {
+            self.next += u64::from(span);
             return Some(chunk);
         }
         if number >= self.next && (may_wait || number <= self.next.max(floor)) {

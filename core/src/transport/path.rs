@@ -6,11 +6,14 @@
 //! into smaller ones. Loss detection, the congestion window and pacing follow RFC 9002, as RFC 8085
 //! recommends for bulk transfers over UDP.
 //!
+//! On a path with a large [MTU](mtu), one datagram carries a *bundle* of several chunks.
+//!
 //! If the peer stops answering, the path drops its data. The protocols above recover as they would
 //! from ordinary packet loss.
 
 mod congestion;
 mod lanes;
+mod mtu;
 mod queue;
 mod receiver;
 mod rtt;
@@ -24,7 +27,9 @@ pub(crate) use rtt::Rtt;
 pub(crate) use sender::{Scratch, Sender};
 
 use crate::SocketPeer;
-pub(crate) use crate::protocols::path::{Bulk, Class, FRAGMENT, Fragment, Incoming, Packet};
+pub(crate) use crate::protocols::path::{
+    Bulk, Class, FRAGMENT, Fragment, Incoming, LARGEST, MtuMessage, Packet,
+};
 use crate::protocols::streams;
 
 pub(crate) type Message = streams::Message<SocketPeer>;

@@ -21,7 +21,7 @@ use hashbrown::hash_map::{Entry, HashMap};
 
 use super::frame::{Frame, FrameKind};
 use super::path::{
-    Bulk, Fragment, Incoming, Lane, Message, Packet, Receiver, Rtt, Scratch, Sender,
+    Bulk, Fragment, Incoming, Lane, Message, MtuMessage, Packet, Receiver, Rtt, Scratch, Sender,
 };
 use crate::SocketPeer;
 use crate::driver::full_batch;
@@ -86,9 +86,12 @@ pub(crate) struct Paths {
     watched: Vec<SocketPeer>,
     /// When to look at a path again. This may be earlier than necessary.
     deadlines: BTreeSet<(Duration, SocketPeer)>,
-    /// The maximum packet size, in bytes.
+    /// The maximum size of a packet with one chunk, in bytes.
     limit: usize,
     pub(super) max_datagram: usize,
+    pub(super) discovers_mtu: bool,
+    /// The MTU probes that the latest flush has found due.
+    pub(super) mtu_probes: Vec<(SocketPeer, MtuMessage)>,
     /// The round trips of all paths, as a guess for a new one.
     typical: Rtt,
     /// The first chunk number of a new path. It exceeds all numbers used on paths that were
@@ -280,12 +283,22 @@ impl Paths {
         self.with(now, peer, |path| path.sender.rtt.update(sample));
     }
 
+    /// Handles a message of path MTU discovery, and returns the answer, if it needs one.
+    pub(super) fn on_mtu_message(
+        &mut self,
+        now: Duration,
+        from: SocketPeer,
+        message: MtuMessage,
+    ) -> Option<MtuMessage> {
+        self.with(now, from, |path| path.sender.mtu.discovery.on_message(message))?
+    }
+
     /// Delivers the chunks that a packet completes.
     pub(super) fn on_packet(
         &mut self,
         now: Duration,
         from: SocketPeer,
-        Packet { ack, serial, data }: Packet,
+        Packet { ack, serial, data, .. }: Packet,
         deliver: impl FnMut(Bytes),
     ) {
         let may_wait = self.reordered < self.budget.cap(budget::BACKLOG, REORDERED);
@@ -414,7 +427,8 @@ impl Paths {
         sender.max_in_flight =
             self.budget.cap(budget::IN_FLIGHT, usize::MAX).saturating_sub(elsewhere).max(1);
         let (lost, before) = (sender.reduce(now), sender.queued());
-        let mut left = full_batch(self.max_datagram);
+        let batch = full_batch(sender.bundle_size().unwrap_or(self.max_datagram));
+        let mut left = batch;
         while left > 0
             && let Some(mut packet) = sender.poll(now, *limit, scratch)
         {
@@ -425,6 +439,9 @@ impl Paths {
                 None => {}
             }
             send(&packet);
+        }
+        if self.discovers_mtu && left < batch {
+            self.mtu_probes.extend(sender.take_mtu_probe(now, *limit).map(|probe| (peer, probe)));
         }
         if receiver.ack_deadline().is_some_and(|at| at <= now) {
             send(&Packet { ack: receiver.take_ack(now), ..Packet::default() });
@@ -458,7 +475,7 @@ impl Paths {
             entry => entry.or_insert_with(|| {
                 Box::new(Path {
                     sender: Sender::new(self.first_number, guess(), self.max_datagram),
-                    receiver: Receiver::default(),
+                    receiver: Receiver::new(self.discovers_mtu),
                     incoming: Incoming::default(),
                     incoming_in_lanes: BTreeMap::new(),
                     expected: 0,

@@ -6,6 +6,7 @@ mod failures;
 mod history;
 #[cfg(feature = "encryption")]
 mod memory;
+mod mtu;
 mod output;
 mod pauses;
 

@@ -30,6 +30,7 @@ use crate::net::advertise::{Advertise, routes};
 use crate::net::bind::bind_error;
 use crate::net::network::{Network, Socket};
 use crate::net::tcp::{Security, Tcp};
+use crate::net::udp::Udp;
 use crate::runtime::Runtime;
 use crate::storage::data_dir::{Store, StoreError};
 use crate::{KeyFileError, KeyRing, SpawnError};
@@ -612,6 +613,14 @@ impl ClusterBuilder {
                 affordable.clamp(DEFAULT_MAX_DATAGRAM, self.transport.default_max_datagram());
         }
         config.short_segments = self.transport == Transport::Tcp;
+        config.mtu_discovery = match (&self.network, self.transport) {
+            // A simulated run must not depend on the system that it runs on.
+            (Network::Memory(_), _) => config.mtu_discovery,
+            (_, Transport::Udp) if Udp::SUPPORTS_MTU_DISCOVERY => {
+                config.mtu_discovery.or(Some(true))
+            }
+            _ => None,
+        };
         config.max_datagram = self.max_datagram.unwrap_or(config.max_datagram);
         config
     }

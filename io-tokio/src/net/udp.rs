@@ -1,6 +1,8 @@
 //! The non-blocking UDP socket.
 
 mod buffers;
+#[cfg_attr(not(target_os = "linux"), path = "udp/fragmentation/absent.rs")]
+mod fragmentation;
 
 use std::io::{self, IoSliceMut};
 use std::net::{IpAddr, SocketAddr};
@@ -11,6 +13,8 @@ use socket2::{Domain, Protocol, Socket, Type};
 use tokio::io::Interest;
 use tokio::net::UdpSocket;
 
+use self::fragmentation::Fragmentation;
+
 /// An upper bound on a datagram, and on a batch that one system call receives, in bytes.
 const LARGEST: usize = 1 << 16;
 
@@ -19,6 +23,7 @@ const LARGEST: usize = 1 << 16;
 pub(crate) struct Udp {
     socket: UdpSocket,
     state: UdpSocketState,
+    fragmentation: Fragmentation,
     address: SocketAddr,
     /// The source address of datagrams, unless the system chooses it.
     source: Option<IpAddr>,
@@ -33,6 +38,9 @@ pub(crate) struct Udp {
 }
 
 impl Udp {
+    /// Whether the socket can obey [`Transmit::dont_fragment`] on this system.
+    pub(crate) const SUPPORTS_MTU_DISCOVERY: bool = Fragmentation::CAN_BE_FORBIDDEN;
+
     /// Listens on `address`.
     pub(crate) async fn bind(address: SocketAddr) -> io::Result<Self> {
         let socket = UdpSocket::from_std(bound(unbound(address)?, address)?)?;
@@ -46,6 +54,7 @@ impl Udp {
         Ok(Self {
             address: socket.local_addr()?,
             source: None,
+            fragmentation: Fragmentation::default(),
             max_datagrams: state.max_gso_segments(),
             buffer: vec![0; LARGEST],
             batch: RecvMeta::default(),
@@ -110,7 +119,8 @@ impl Udp {
     }
 
     /// Sends datagrams without waiting for space in the socket's buffer.
-    pub(crate) fn try_send(&self, transmit: &Transmit<'_>) -> Result<(), SendFailure> {
+    pub(crate) fn try_send(&mut self, transmit: &Transmit<'_>) -> Result<(), SendFailure> {
+        self.fragmentation.prepare(&self.socket, transmit).map_err(|error| failure(&error))?;
         self.send_all(transmit.destination, transmit.contents, transmit.segment_size)
     }
 
@@ -126,9 +136,14 @@ impl Udp {
         }
         contents.chunks(segment_size.unwrap_or(LARGEST)).enumerate().try_for_each(
             |(sent, datagram)| {
-                self.send(peer, datagram, None).map_err(|error| {
+                self.send(peer, datagram, None).or_else(|error| {
                     tracing::debug!(target: "rumormill_tokio::udp", %peer, %error, "not sent");
-                    failure(&error).after(sent)
+                    // Path MTU discovery expects to lose datagrams that are too long for the route.
+                    if self.fragmentation.has_caused(&error) {
+                        Ok(())
+                    } else {
+                        Err(failure(&error).after(sent))
+                    }
                 })
             },
         )

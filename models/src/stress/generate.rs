@@ -13,6 +13,7 @@ pub(super) mod enumeration;
 mod hosted;
 mod isolation;
 mod map;
+mod mtu;
 mod overlay;
 mod placement;
 mod scripts;
@@ -69,6 +70,10 @@ impl Scenario {
     /// Generates the scenario for this random seed.
     #[must_use]
     pub fn draw(seed: u64) -> Self {
+        Self::draw_settings_and_steps(seed).with_mtus()
+    }
+
+    fn draw_settings_and_steps(seed: u64) -> Self {
         let mut draw = Generator { source: seeded(seed), scenario: Self::idle(seed, 2) };
         // Two of every 20 seeds get a special scenario. One tests a single degraded member
         // (`degrade_one`), and the other tests joins and departures without crashes (`scale`). The

@@ -34,6 +34,8 @@ pub struct Scenario {
     /// Whether some processes have a [mapped port](Self::is_mapped).
     pub(super) has_port_mapping: bool,
     pub(super) latency: Duration,
+    /// How often the MTU of each link is drawn anew; `None` if no node discovers MTUs.
+    pub(super) mtu_lifetime: Option<Duration>,
     /// The duration of a disk commit; `None` if the nodes have no data directories.
     pub(super) disk: Option<Duration>,
     /// Whether the last node has little capacity for the map, until the faults end.
@@ -224,6 +226,7 @@ impl Scenario {
             prefers_gaps: false,
             mixes_topics: false,
             trickles: false,
+            mtu_lifetime: None,
             zones: 1,
             sharding: None,
             steps: Vec::new(),
@@ -381,6 +384,10 @@ impl fmt::Display for Scenario {
                 format!("mapped ports, until a restart: {}", self.names(&mapped)),
             ),
             (self.zones > 1, format!("node i is in zone i mod {}", self.zones)),
+            (
+                self.mtu_lifetime.is_some(),
+                format!("MTUs change every {:?}", self.mtu_lifetime.unwrap_or_default()),
+            ),
             (self.has_drift, "clocks drift".into()),
             (self.disk.is_some(), format!("a commit takes {:?}", self.disk.unwrap_or_default())),
             (self.prefers_gaps, "topics prefer gaps to waiting".into()),

@@ -246,11 +246,15 @@ impl<'a> ClusterSim<'a> {
             (self.cluster.processes[pid].public_address(), self.cluster.processes[pid].node);
         while let Some(transmit) = self.cluster.processes[pid].endpoint.poll_transmit(1) {
             let (to, bytes) = (transmit.destination, transmit.contents.to_vec());
+            let (dont_fragment, is_data) = (transmit.dont_fragment, transmit.is_paced);
             if let Some(nat) = &mut self.cluster.processes[pid].nat {
                 nat.open.insert(to);
             }
             let Some(&receiver) = self.addresses.get(&to) else { continue };
             let path = (node, self.cluster.processes[receiver].node);
+            if dont_fragment && !self.passes_mtu(path, bytes.len(), is_data) {
+                continue;
+            }
             for at in
                 self.network.arrivals(self.cluster.now, path, bytes.len(), &self.cluster.coverage)
             {
@@ -258,6 +262,20 @@ impl<'a> ClusterSim<'a> {
                 self.cluster.schedule(at, Due::Arrival(number));
             }
         }
+    }
+
+    /// Whether a datagram that must not be fragmented fits the MTU of its link. Such a datagram is
+    /// either a bundle of data or a probe.
+    fn passes_mtu(&self, path: (usize, usize), length: usize, is_data: bool) -> bool {
+        let Cluster { scenario, now, coverage, .. } = &self.cluster;
+        let fits = length <= scenario.longest_datagram(*now, path);
+        match (is_data, fits) {
+            (true, true) => coverage.count(Counter::Bundled),
+            (true, false) => coverage.count(Counter::BundleTooLong),
+            (false, false) => coverage.count(Counter::ProbeTooLong),
+            (false, true) => {}
+        }
+        fits
     }
 
     fn audit(&mut self) -> Verdict {

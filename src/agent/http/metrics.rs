@@ -86,6 +86,11 @@ pub(super) fn of(status: &Status) -> String {
         ("skipped_messages", "Messages from before its start that it skipped.", totals.skipped),
         ("cross_zone_bytes", "Bytes sent to members in other zones.", totals.cross_zone_bytes),
         (
+            "large_datagrams",
+            "Datagrams sent above max_datagram, including MTU probes.",
+            totals.large_datagrams,
+        ),
+        (
             "turned_away_parts",
             "Message segments rejected for lack of capacity.",
             totals.turned_away,

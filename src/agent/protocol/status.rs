@@ -395,6 +395,9 @@ pub struct Totals {
     /// Bytes sent to members in other zones.
     #[serde(default)]
     pub cross_zone_bytes: u64,
+    /// Datagrams above `max_datagram` that were sent, including MTU probes.
+    #[serde(default)]
+    pub large_datagrams: u64,
     /// Message segments rejected for lack of capacity.
     pub turned_away: u64,
     /// How often a member came back after so long that this node no longer tracked its messages.

@@ -397,5 +397,7 @@ impl Endpoint {
             true => self.transport.flush_lazily(self.view.now, warn),
             false => self.transport.flush(self.view.now, warn),
         }
+        let takes_part = |peer| self.view.get(peer).is_some_and(Member::discovers_mtu);
+        self.transport.probe_mtus(self.view.now, takes_part);
     }
 }

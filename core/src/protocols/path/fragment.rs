@@ -138,6 +138,12 @@ impl Content {
         self.header.map_or(0, Header::len) + self.bytes.len()
     }
 
+    /// Takes the first `length` bytes, which must include the whole header.
+    pub(super) fn split_to(&mut self, length: usize) -> Self {
+        let header = self.header.take();
+        Self { header, bytes: self.bytes.split_to(length - header.map_or(0, Header::len)) }
+    }
+
     /// Encodes the content's length and header, and returns the bytes that must follow them.
     pub(super) fn encode_head(&self, frame: &mut Writer<'_>) -> &[u8] {
         frame.number(self.len() as u64);

@@ -1,5 +1,5 @@
 //! The wire format of a *path*, the reliable connection to one peer. A packet carries at most one
-//! numbered *chunk* of data. All numbers are varints.
+//! numbered *chunk* of data, or one *bundle* of consecutive chunks. All numbers are varints.
 //!
 //! A chunk keeps its `number` when it is retransmitted, whereas every transmission gets a new
 //! `serial`. The `floor` is the lowest chunk number that the sender may still retransmit. In an
@@ -11,15 +11,20 @@
 //! if flags & 1:  next, echo, delay in µs, list of (gap, length)   an acknowledgement
 //! if flags & 2:  serial                                           asks for an acknowledgement
 //! if flags & 4:  number, number − floor, fragment flags, bytes    a chunk
+//! if flags = 8:  is answer, search, size, padding                 path MTU discovery
 //! ```
+//!
+//! The lowest two fragment flags mark the beginning and the end of a message. The next three bits
+//! hold the number of chunks in a bundle, minus one.
 
 use alloc::vec::Vec;
+use core::mem;
 use core::time::Duration;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{Content, WINDOW};
+use super::{Content, MtuMessage, WINDOW};
 use crate::rumor::MAX_PAYLOAD;
 use crate::wire::{Malformed, Reader, Wire, Writer};
 
@@ -29,6 +34,9 @@ pub(super) const RANGES: usize = 16;
 /// The maximum size of a packet without its payload and acknowledgement: frame tag (1), flags (1),
 /// serial (9), chunk number (9), distance to the floor (2), fragment flags (1) and length (3).
 pub(crate) const OVERHEAD: usize = 1 + 1 + 9 + 9 + 2 + 1 + 3;
+
+/// The maximum number of chunks in a bundle. Eight chunks of the default size fill a jumbo frame.
+pub(super) const MAX_SPAN: u8 = 8;
 
 /// The upper bound on chunk numbers and serials. No path sends that many.
 const LAST: u64 = 1 << 62;
@@ -43,6 +51,8 @@ pub struct Packet {
     pub serial: Option<u64>,
     /// The chunk. A packet with a chunk also has a serial.
     pub data: Option<Data>,
+    /// A message of path MTU discovery. A packet with such a message carries nothing else.
+    pub mtu: Option<MtuMessage>,
 }
 
 /// An acknowledgement.
@@ -58,12 +68,14 @@ pub struct Ack {
     pub(super) ranges: Vec<(u64, u64)>,
 }
 
-/// A numbered chunk.
+/// A numbered chunk, or a bundle of chunks from that number on.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 pub struct Data {
     pub(super) number: u64,
     /// No chunk before this number will be sent again.
     pub(super) floor: u64,
+    /// The number of chunks that are joined in `chunk`; more than one for a bundle.
+    pub(super) span: u8,
     pub(crate) chunk: Chunk,
 }
 
@@ -119,22 +131,42 @@ impl Ack {
 }
 
 impl Data {
+    /// The length of the payload, in bytes.
+    pub fn length(&self) -> usize {
+        self.chunk.content.len()
+    }
+
+    /// Splits a bundle into its chunks. Both ends must cut at the same offsets, so this rule is part
+    /// of the wire format: the chunks are equally long, except that earlier ones may have one more
+    /// byte.
+    pub(super) fn split(self) -> impl Iterator<Item = Self> {
+        let Self { number, floor, span, chunk: mut rest } = self;
+        (number..).zip((1..=usize::from(span)).rev()).map(move |(number, left)| {
+            let content = rest.content.split_to(rest.content.len().div_ceil(left));
+            let (is_first, is_last) = (mem::take(&mut rest.is_first), rest.is_last && left == 1);
+            Self { number, floor, span: 1, chunk: Chunk { is_first, is_last, content } }
+        })
+    }
+
     fn encode_head(&self, frame: &mut Writer<'_>) -> &[u8] {
         frame.number(self.number);
         frame.number(self.number - self.floor);
-        frame.byte(u8::from(self.chunk.is_first) | u8::from(self.chunk.is_last) << 1);
+        let ends = u8::from(self.chunk.is_first) | u8::from(self.chunk.is_last) << 1;
+        frame.byte(ends | (self.span - 1) << 2);
         self.chunk.content.encode_head(frame)
     }
 
     fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
         let (number, lead, flags) = (number(frame)?, frame.number()?, frame.byte()?);
-        if lead > number || lead >= WINDOW {
+        let span = (flags >> 2) + 1;
+        if span > MAX_SPAN || lead > number || lead > WINDOW - u64::from(span) {
             return Err(Malformed::Garbled);
         }
         Ok(Self {
             number,
             floor: number - lead,
-            chunk: Chunk::new(flags, frame.payload(MAX_PAYLOAD)?)?,
+            span,
+            chunk: Chunk::new(flags & 3, frame.payload(MAX_PAYLOAD)?)?,
         })
     }
 }
@@ -152,7 +184,8 @@ impl Packet {
     pub(crate) fn encode_head(&self, frame: &mut Writer<'_>) -> &[u8] {
         let [ack, serial, data] =
             [self.ack.is_some(), self.serial.is_some(), self.data.is_some()].map(u8::from);
-        frame.byte(ack | serial << 1 | data << 2);
+        frame.byte(ack | serial << 1 | data << 2 | u8::from(self.mtu.is_some()) << 3);
+        self.mtu.iter().for_each(|message| message.encode(frame));
         self.ack.iter().for_each(|ack| ack.encode(frame));
         self.serial.iter().for_each(|serial| frame.number(*serial));
         self.data.as_ref().map_or(&[], |data| data.encode_head(frame))
@@ -167,11 +200,12 @@ impl Wire for Packet {
 
     #[inline]
     fn decode(frame: &mut Reader<'_>) -> Result<Self, Malformed> {
-        let flags = Some(frame.byte()?).filter(|flags| *flags < 8).ok_or(Malformed::Garbled)?;
+        let flags = Some(frame.byte()?).filter(|flags| *flags <= 8).ok_or(Malformed::Garbled)?;
         Ok(Self {
             ack: (flags & 1 != 0).then(|| Ack::decode(frame)).transpose()?,
             serial: (flags & 2 != 0).then(|| number(frame)).transpose()?,
             data: (flags & 4 != 0).then(|| Data::decode(frame)).transpose()?,
+            mtu: (flags == 8).then(|| MtuMessage::decode(frame)).transpose()?,
         })
     }
 }

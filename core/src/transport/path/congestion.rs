@@ -70,6 +70,10 @@ impl Congestion {
         }
     }
 
+    pub(super) fn window(&self) -> usize {
+        self.window
+    }
+
     /// The earliest time at which pacing allows the next datagram, or `None` if the window is full.
     pub(super) fn release(&self, in_flight: usize, rtt: Duration) -> Option<Duration> {
         let burst = self.time_for(INITIAL * self.datagram, rtt).max(2 * GRANULARITY);

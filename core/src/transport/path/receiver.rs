@@ -17,6 +17,10 @@ pub(crate) struct Receiver {
 }
 
 impl Receiver {
+    pub(crate) fn new(expects_bundles: bool) -> Self {
+        Self { buffer: ReceiveBuffer::new(expects_bundles), ..Self::default() }
+    }
+
     /// Takes a packet that asks for an acknowledgement; see [`ReceiveBuffer::receive`].
     pub(crate) fn on_packet(
         &mut self,

@@ -13,10 +13,13 @@ use bytes::{Bytes, BytesMut};
 
 use super::congestion::Congestion;
 use super::lanes::Lanes;
+use super::mtu::Mtu;
 use super::queue::SendQueue;
-use super::{Message, Rtt};
+use super::{Message, MtuMessage, Rtt};
 use crate::SocketPeer;
-use crate::protocols::path::{Ack, Bulk, OVERHEAD, Outgoing, Packet, SMALL, SendBuffer, Timer};
+use crate::protocols::path::{
+    Ack, Bulk, Data, OVERHEAD, Outgoing, Packet, SMALL, SendBuffer, Timer,
+};
 use crate::util::budget::MemoryBudget;
 use crate::wire::{Wire, encode_message};
 
@@ -36,6 +39,7 @@ const RAISE_INTERVAL: Duration = Duration::from_secs(600);
 pub(crate) struct Sender {
     pub(crate) rtt: Rtt,
     congestion: Congestion,
+    pub(crate) mtu: Mtu,
     /// No new chunk is sent while this many bytes are in flight, even if the congestion window
     /// would allow it.
     pub(crate) max_in_flight: usize,
@@ -96,6 +100,7 @@ impl Sender {
         Self {
             rtt,
             congestion: Congestion::new(max_datagram),
+            mtu: Mtu::default(),
             max_in_flight: usize::MAX,
             queue: SendQueue::default(),
             bulk: Outgoing::new(first),
@@ -187,7 +192,8 @@ impl Sender {
         }
     }
 
-    /// The next packet that may be sent now. `limit` is the maximum packet size in bytes.
+    /// The next packet that may be sent now. `limit` is the maximum size of a packet with one
+    /// chunk, in bytes.
     pub(crate) fn poll(
         &mut self,
         now: Duration,
@@ -197,10 +203,13 @@ impl Sender {
         // Reserve space for the part of the header that grows with the number of chunks in flight.
         // Full packets then all have the same length, and can be sent as a batch.
         let limit = self.chunk_limit(now, limit) - self.buffer.floor_overhead();
+        self.suspect_mtu_if_overdue(now);
+        let capacity =
+            self.bundle_size().map_or(limit, |it| it - OVERHEAD - self.buffer.floor_overhead());
         let (serial, data) = match self.buffer.probe(now) {
             Some(probe) => probe,
             None if self.release()? > now => return None,
-            None => self.buffer.send(now, limit, |number| {
+            None => self.buffer.send(now, limit, capacity, |number, limit| {
                 let shared = match (self.queue.len(), self.bulk.bytes()) {
                     // With a memory limit, always copy: a slice would keep its whole frame in
                     // memory.
@@ -235,7 +244,28 @@ impl Sender {
             self.queue = SendQueue::default();
         }
         self.sent_at = now;
-        Some(Packet { ack: None, serial: Some(serial), data })
+        Some(Packet { serial: Some(serial), data, ..Packet::default() })
+    }
+
+    /// The maximum size of a packet with a bundle, or `None` while chunks are sent singly.
+    pub(crate) fn bundle_size(&self) -> Option<usize> {
+        self.mtu.size(self.congestion.window())
+    }
+
+    /// Takes the MTU probe that should follow the data just sent, if any. `limit` is as for `poll`.
+    pub(crate) fn take_mtu_probe(&mut self, now: Duration, limit: usize) -> Option<MtuMessage> {
+        Mtu::is_worth_probing(self.congestion.window(), self.buffer.in_flight)
+            .then(|| self.mtu.take_probe(now, limit, self.rtt.probe_timeout()))?
+    }
+
+    /// Suspends bundles if an acknowledgement is overdue. Each packet restarts the probe timer, so a
+    /// steady stream would otherwise fill its whole window with bundles that the path drops.
+    fn suspect_mtu_if_overdue(&mut self, now: Duration) {
+        if self.bundle_size().is_some()
+            && self.buffer.first_sent_at().is_some_and(|at| at + self.rtt.probe_timeout() <= now)
+        {
+            self.mtu.discovery.on_loss();
+        }
     }
 
     fn chunk_limit(&self, now: Duration, limit: usize) -> usize {
@@ -245,7 +275,7 @@ impl Sender {
 
     /// Whether the acknowledgement fits into the packet.
     pub(crate) fn fits(&self, now: Duration, limit: usize, packet: &Packet, ack: &Ack) -> bool {
-        let length = packet.data.as_ref().map_or(0, |data| data.chunk.content.len());
+        let length = packet.data.as_ref().map_or(0, Data::length);
         length + ack.size() <= self.chunk_limit(now, limit)
     }
 
@@ -282,7 +312,10 @@ impl Sender {
         self.buffer.detect_losses(|at, serial, next| {
             let deadline = at + self.rtt.loss_delay();
             match deadline <= now {
-                true => self.congestion.on_lost(serial, next),
+                true => {
+                    self.congestion.on_lost(serial, next);
+                    self.mtu.discovery.on_loss();
+                }
                 false => self.loss_deadline = self.loss_deadline.min(deadline),
             }
             deadline <= now

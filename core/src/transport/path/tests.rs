@@ -68,7 +68,7 @@ impl Link {
         self.chunks += usize::from(packet.data.is_some());
     }
 
-    fn arrive(&mut self, Packet { ack, serial, data }: Packet) {
+    fn arrive(&mut self, Packet { ack, serial, data, .. }: Packet) {
         ack.and_then(|ack| self.sender.on_ack(self.now, &ack));
         let Some(serial) = serial else { return };
         self.receiver.on_packet(self.now, serial, data, true, |mut messages| {

@@ -14,6 +14,7 @@ const SETTINGS: &[fn(&mut Scenario)] = &[
     |it| it.is_encrypted = false,
     |it| it.has_drift = false,
     |it| it.has_port_mapping = false,
+    |it| it.mtu_lifetime = None,
     |it| it.disk = None,
     |it| it.has_small_node = false,
     |it| it.prefers_gaps = false,

@@ -344,8 +344,8 @@ pub(crate) fn check_wait(
 }
 
 /// Checks a sender's warning that a path loses large datagrams. A false warning is harmful, because
-/// the sender then drops its data in flight. No simulated path has a size limit, so only an outage
-/// excuses the warning.
+/// the sender then drops its data in flight. Every simulated path carries `max_datagram` bytes, so
+/// only an outage excuses the warning.
 pub(crate) fn check_black_hole(cluster: &Cluster<'_>, sender: Pid) -> Verdict {
     let name = &cluster.processes[sender].name;
     ensure!(

@@ -59,6 +59,7 @@ impl ClusterSim<'_> {
         }
         let mut config = self.cluster.scenario.config.clone();
         config.name = self.cluster.scenario.name(node);
+        config.mtu_discovery = Some(self.cluster.scenario.discovers_mtu(node));
         config.zone = "z".repeat(node % self.cluster.scenario.zones);
         if self.cluster.scenario.steps.iter().any(|step| step.action == Action::Collect) {
             config.tags.insert(ZONE.into(), zone(node));

@@ -15,11 +15,11 @@ use crate::Suite;
 use crate::framework::case::Case;
 use crate::framework::recast;
 use host::Kind::{Frame, Message};
-use host::Request::{self, Abandon, Send};
+use host::Request::{self, Abandon, ProbeMtu, Send, Shrink};
 use host::Settings;
 use host::real::Host as Real;
 use host::seeded::Host as Seeded;
-use properties::{COMPLETE, COUNTED, GOES_ON, IN_ORDER, WHOLE, properties};
+use properties::{COMPLETE, COUNTED, GOES_ON, IN_ORDER, PROBED, WHOLE, properties};
 
 const SENDER: ModelPeer = ModelPeer(0);
 const RECEIVER: ModelPeer = ModelPeer(1);
@@ -27,6 +27,7 @@ const RECEIVER: ModelPeer = ModelPeer(1);
 /// Short chunks, no congestion window, and no probes.
 const SETTINGS: Settings = Settings {
     chunk: 30,
+    bundle: 0,
     window: usize::MAX,
     probes: 0,
     idle: None,
@@ -61,6 +62,12 @@ pub(super) fn suites() -> Vec<Suite> {
     let memory_about = "path: a long message and a frame; the receiver is out of memory at any \
                         time, and a packet is lost";
     let restart_about = "path: two frames; a node crashes and may restart, and a packet is lost";
+    let shrinking_about = "path: a message and a frame in bundles of two chunks; the MTU shrinks at \
+                           any time, and a packet is lost";
+    let bundles_about = "path: a bundle of two chunks and a message; packets are lost and delayed \
+                         without limit, and timeouts pass at any time";
+    let mtu_about = "path: an MTU probe and a message of two chunks; the MTU shrinks at any time, \
+                     and a packet is duplicated";
     vec![
         Suite::new("path-lossy-2", lossy_about, lossy::<Real>).with_bugs(
             lossy::<Seeded>,
@@ -100,6 +107,14 @@ pub(super) fn suites() -> Vec<Suite> {
             .with_bugs(memory::<Seeded>, &[("discards_silently", COUNTED)]),
         Suite::new("path-restart-2", restart_about, restart::<Real>)
             .with_bugs(restart::<Seeded>, &[("waits_for_ever_after_a_probe", GOES_ON)]),
+        Suite::new("path-shrinking-2", shrinking_about, shrinking::<Real>)
+            .with_bugs(shrinking::<Seeded>, &[("retransmits_whole_bundles", COMPLETE)]),
+        Suite::new("path-bundles-2", bundles_about, bundles::<Real>)
+            .with_bugs(bundles::<Seeded>, &[("each_chunk_ends_its_bundle", WHOLE)]),
+        Suite::new("path-mtu-2", mtu_about, mtu::<Real>).with_bugs(
+            mtu::<Seeded>,
+            &[("takes_a_late_mtu_answer", PROBED), ("keeps_a_suspect_size", PROBED)],
+        ),
     ]
 }
 
@@ -203,5 +218,35 @@ fn restart<X: Machine>() -> Case<X, ()> {
     (setting.faults.loss, setting.faults.crash) = (Fault::AtMost(1), Fault::AtMost(1));
     setting.later_lives = setting.nodes.iter().filter_map(later_life).collect();
     setting.restarts = 1;
+    case
+}
+
+/// A model in which the sender never notices that the MTU has shrunk, and goes on sending bundles.
+/// Delivery thus does not depend on discovery.
+fn shrinking<X: Machine>() -> Case<X, ()> {
+    let settings = Settings { bundle: 60, probes: 2, ..SETTINGS };
+    let later = [Send(Message, 2), Send(Frame, 3), Shrink];
+    let mut case =
+        case([settings; 2], PROMPT, [&[], &later], &[IN_ORDER, WHOLE, COUNTED, COMPLETE]);
+    case.setting.faults.loss = Fault::AtMost(1);
+    case
+}
+
+/// A model in which a bundle can arrive before, between and after the retransmissions of its chunks.
+fn bundles<X: Machine>() -> Case<X, ()> {
+    let settings = Settings { bundle: 60, probes: 1, ..SETTINGS };
+    let first = [Send(Message, 2), Send(Message, 1)];
+    let mut case =
+        case([settings; 2], Scheduler::Asynchronous { in_flight: 2 }, [&first, &[]], GIVING_UP);
+    case.setting.faults.loss = Fault::Unlimited;
+    case
+}
+
+fn mtu<X: Machine>() -> Case<X, ()> {
+    let settings = Settings { probes: 1, ..SETTINGS };
+    let requests: [&[_]; 2] = [&[ProbeMtu], &[Send(Message, 2), Shrink]];
+    let mut case =
+        case([settings; 2], Scheduler::Asynchronous { in_flight: 2 }, requests, &[WHOLE, PROBED]);
+    case.setting.faults.duplication = Fault::AtMost(1);
     case
 }

@@ -4,6 +4,8 @@ use super::Bug;
 
 const PATH: &str = "protocols/path.rs";
 const FRAGMENT: &str = "protocols/path/fragment.rs";
+const MTU: &str = "protocols/path/mtu.rs";
+const PACKET: &str = "protocols/path/packet.rs";
 
 pub(super) const BUGS: &[Bug] = &[
     Bug {
@@ -117,5 +119,33 @@ pub(super) const BUGS: &[Bug] = &[
         file: FRAGMENT,
         right: "self.dropped += ",
         wrong: "_ = ",
+    },
+    Bug {
+        name: "retransmits_whole_bundles",
+        thought: "a size that the path has carried once always fits",
+        file: PATH,
+        right: "div_ceil(limit)",
+        wrong: "div_ceil(capacity)",
+    },
+    Bug {
+        name: "each_chunk_ends_its_bundle",
+        thought: "the chunks of a bundle hold whole messages",
+        file: PACKET,
+        right: "rest.is_last && left == 1",
+        wrong: "rest.is_last",
+    },
+    Bug {
+        name: "takes_a_late_mtu_answer",
+        thought: "any answer shows that the path carries its size",
+        file: MTU,
+        right: "message.search == self.search && ",
+        wrong: "",
+    },
+    Bug {
+        name: "keeps_a_suspect_size",
+        thought: "a loss is always caused by congestion",
+        file: MTU,
+        right: "size: None,",
+        wrong: "size: self.size,",
     },
 ];

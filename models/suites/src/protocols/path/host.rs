@@ -20,6 +20,8 @@ use crate::framework::recast;
 pub(super) struct Settings {
     /// The maximum size of a chunk, in bytes.
     pub(super) chunk: usize,
+    /// The size of the bundles that are sent even without discovery, in bytes; 0 for none.
+    pub(super) bundle: usize,
     /// The congestion window, in bytes.
     pub(super) window: usize,
     /// The maximum number of consecutive probes for a missing acknowledgement. After that, the
@@ -47,6 +49,10 @@ pub(super) enum Request {
     /// Abandons the unacknowledged chunks, but keeps the queued data. A real path does this when
     /// its packets turn out to be too large for the network.
     Abandon,
+    /// Sends the next probe of path MTU discovery.
+    ProbeMtu,
+    /// Makes the network drop all further packets of this node that exceed one chunk.
+    Shrink,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
@@ -69,6 +75,9 @@ pub(super) struct Log {
     pub(super) received: Vec<Entry>,
     /// The sum of all drops that were reported.
     pub(super) dropped: u64,
+    pub(super) has_shrunk: bool,
+    /// The largest probe that the network has accepted since a loss last made the size suspect.
+    pub(super) probed: usize,
 }
 
 const TIMEOUT: Ticks = Ticks(2);
@@ -76,13 +85,17 @@ const TIMEOUT: Ticks = Ticks(2);
 /// The longest header of a fragment in these suites.
 const HEADER: usize = 6;
 
+/// A discovered packet size is divided by this number, which makes a bundle two short chunks long.
+const SCALE: usize = 146;
+
 /// Defines the harness. This is a macro because the path and its copy with seeded bugs have the
 /// same methods, but share no trait.
 macro_rules! host {
     ($module:ident, $($path:ident)::+) => {
         pub(super) mod $module {
             use $($path)::+::{
-                Bulk, Data, Incoming, Outgoing, Packet, ReceiveBuffer, SendBuffer, Timer as Timeout,
+                Bulk, Data, Incoming, MtuDiscovery, Outgoing, Packet, ReceiveBuffer, SendBuffer,
+                Timer as Timeout,
             };
 
             use super::*;
@@ -108,6 +121,7 @@ macro_rules! host {
                 sender: SendBuffer<()>,
                 receiver: ReceiveBuffer,
                 incoming: Incoming,
+                pub(super) mtu: MtuDiscovery,
             }
 
             impl Path {
@@ -119,20 +133,22 @@ macro_rules! host {
                     self.sender.in_flight == 0 && !self.has_chunk()
                 }
 
-                fn poll(&mut self, Settings { chunk, window, .. }: Settings) -> Option<Packet> {
+                fn poll(&mut self, settings: Settings) -> Option<Packet> {
+                    let Settings { chunk, bundle, window, .. } = settings;
+                    let capacity = self.mtu.size().map_or(bundle, |it| it / SCALE).max(chunk);
                     let may_send = self.has_chunk() && self.sender.in_flight < window;
-                    let encode = |_| {
+                    let encode = |_, space| {
                         let message = self.messages.pop_front().map(Into::into);
-                        message.or_else(|| self.frames.share(chunk)).unwrap_or_else(|| {
+                        message.or_else(|| self.frames.share(space)).unwrap_or_else(|| {
                             let mut fragment = Vec::new();
-                            self.frames.fill(&mut fragment, chunk);
+                            self.frames.fill(&mut fragment, space);
                             Bytes::from(fragment).into()
                         })
                     };
                     let probe = self.sender.probe(());
-                    let (serial, data) =
-                        probe.or_else(|| may_send.then(|| self.sender.send((), chunk, encode)))?;
-                    Some(Packet { ack: None, serial: Some(serial), data })
+                    let send = || self.sender.send((), chunk, capacity, encode);
+                    let (serial, data) = probe.or_else(|| may_send.then(send))?;
+                    Some(Packet { serial: Some(serial), data, ..Packet::default() })
                 }
 
                 /// Receives a chunk, and returns the messages and frames that are now complete. In
@@ -166,9 +182,12 @@ macro_rules! host {
 
                 /// Sends what the path allows, sets its timers, and logs its drops.
                 fn flush(&mut self, context: &mut Context<'_>, peer: ModelPeer) {
+                    let mtu = if self.log.has_shrunk { self.settings.chunk } else { usize::MAX };
                     let (settings, path) = (self.settings, self.path(peer));
                     while let Some(packet) = path.poll(settings) {
-                        context.send(packet, &[peer]);
+                        if packet.data.as_ref().is_none_or(|data| data.length() <= mtu) {
+                            context.send(packet, &[peer]);
+                        }
                     }
                     match path.sender.timer() {
                         Some(_) => context.set_timer(TIMEOUT, Timer::Timeout(peer)),
@@ -192,11 +211,39 @@ macro_rules! host {
                         path.sender.detect_losses(|(), _, _| {
                             mem::take(&mut is_first) || context.random(2) == 0
                         });
+                        let was_confirmed = path.mtu.size().is_some();
+                        path.mtu.on_loss();
+                        if was_confirmed {
+                            self.log.probed = 0;
+                        }
                     } else if path.sender.on_probe_timeout(probes) {
                         let waiting = mem::take(&mut path.messages).len() + path.frames.clear();
                         path.sender.dropped += waiting as u64;
                     }
                     self.flush(context, peer);
+                }
+
+                fn enqueue(&mut self, kind: Kind, chunks: usize) {
+                    let (peer, chunk) = (self.peer, self.settings.chunk);
+                    let length = if kind == Kind::Frame { chunk - HEADER } else { chunk };
+                    let letter = b'a' + self.log.sent.len() as u8;
+                    let bytes = Bytes::from(vec![letter; chunks * length]);
+                    self.log.sent.push((peer, kind, bytes.clone()));
+                    self.log.owed.push((peer, kind, bytes.clone()));
+                    let path = self.path(peer);
+                    match kind {
+                        Kind::Message => path.messages.push_back(bytes),
+                        Kind::Frame => path.frames.push(Bulk::of(bytes, Bytes::new())),
+                    }
+                }
+
+                fn probe_mtu(&mut self, context: &mut Context<'_>) {
+                    let probe = self.path(self.peer).mtu.probe(0);
+                    if let Some(probe) = probe.filter(|_| !self.log.has_shrunk) {
+                        self.log.probed = self.log.probed.max(probe.padding());
+                        let packet = Packet { mtu: Some(probe), ..Packet::default() };
+                        context.send(packet, &[self.peer]);
+                    }
                 }
 
                 fn forget(&mut self, peer: ModelPeer) {
@@ -220,22 +267,13 @@ macro_rules! host {
                 }
 
                 fn on_request(&mut self, context: &mut Context<'_>, request: Request) {
-                    let (peer, chunk) = (self.peer, self.settings.chunk);
-                    if let Request::Send(kind, chunks) = request {
-                        let length = if kind == Kind::Frame { chunk - HEADER } else { chunk };
-                        let letter = b'a' + self.log.sent.len() as u8;
-                        let bytes = Bytes::from(vec![letter; chunks * length]);
-                        self.log.sent.push((peer, kind, bytes.clone()));
-                        self.log.owed.push((peer, kind, bytes.clone()));
-                        let path = self.path(peer);
-                        match kind {
-                            Kind::Message => path.messages.push_back(bytes),
-                            Kind::Frame => path.frames.push(Bulk::of(bytes, Bytes::new())),
-                        }
-                    } else {
-                        self.path(peer).sender.abandon();
+                    match request {
+                        Request::Send(kind, chunks) => self.enqueue(kind, chunks),
+                        Request::Abandon => self.path(self.peer).sender.abandon(),
+                        Request::ProbeMtu => self.probe_mtu(context),
+                        Request::Shrink => self.log.has_shrunk = true,
                     }
-                    self.flush(context, peer);
+                    self.flush(context, self.peer);
                 }
 
                 /// Handles a packet, and acknowledges it at once. A real receiver may delay or
@@ -245,12 +283,15 @@ macro_rules! host {
                     &mut self,
                     context: &mut Context<'_>,
                     from: ModelPeer,
-                    Packet { ack, serial, data }: Packet,
+                    Packet { ack, serial, data, mtu }: Packet,
                 ) {
                     if from.supersedes(&self.peer) {
                         self.peer = from;
                     }
                     let (settings, path) = (self.settings, self.path(from));
+                    if let Some(answer) = mtu.and_then(|it| path.mtu.on_message(it)) {
+                        context.send(Packet { mtu: Some(answer), ..Packet::default() }, &[from]);
+                    }
                     if ack.is_some_and(|ack| path.sender.on_ack(&ack, |_, (), _| {})) {
                         path.sender.detect_losses(|(), _, _| false);
                     }
@@ -283,6 +324,11 @@ impl real::Host {
     pub(super) fn new(settings: Settings, peer: ModelPeer) -> Self {
         let first_number = if settings.rewinds { 8 } else { 0 };
         Self { settings, peer, paths: BTreeMap::new(), first_number, log: Log::default() }
+    }
+
+    /// The largest packet size that a path takes for confirmed.
+    pub(super) fn discovered_size(&self) -> Option<usize> {
+        self.paths.values().filter_map(|path| path.mtu.size()).max()
     }
 
     /// Whether no path has queued or unacknowledged data.

@@ -20,6 +20,8 @@ pub(super) const GOES_ON: &str =
     "a path becomes idle, and delivers all that was sent since its sender last counted a drop";
 pub(super) const COMPLETE: &str =
     "a path delivers everything if it loses no more packets than it may send probes";
+pub(super) const PROBED: &str =
+    "after a loss, a path uses a large packet size only once a new probe has confirmed it";
 
 /// Returns the properties whose descriptions are listed in `claims`.
 pub(super) fn properties<X: Protocol<ModelPeer>>(claims: &[&str]) -> Vec<Property<X, ()>> {
@@ -46,6 +48,9 @@ pub(super) fn properties<X: Protocol<ModelPeer>>(claims: &[&str]) -> Vec<Propert
         }),
         property(COMPLETE, PropertyKind::AgainIfFair, |ends| {
             ends.missing(&ends.sender.log.sent) == 0
+        }),
+        property(PROBED, PropertyKind::Always, |ends| {
+            ends.sender.discovered_size().is_none_or(|size| size <= ends.sender.log.probed)
         }),
     ];
     properties.retain(|property| claims.contains(&property.name));

@@ -205,6 +205,10 @@ pub(super) struct Flags {
     #[arg(help_heading = NETWORK, hide_short_help = true)]
     #[serde(default, deserialize_with = "readers::max_datagram::file")]
     pub(super) max_datagram: Option<usize>,
+    /// Never exceed --max-datagram, even if the path to a member carries jumbo frames
+    #[arg(long, help_heading = NETWORK, hide_short_help = true)]
+    #[serde(default)]
+    pub(super) no_mtu_discovery: bool,
 
     /// Serve the status page, metrics, health probes and the API here
     ///
