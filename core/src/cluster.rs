@@ -19,7 +19,7 @@ mod capabilities;
 mod config;
 mod confirm;
 mod context;
-mod endpoint;
+pub(crate) mod endpoint;
 mod event;
 mod lifecycle;
 mod member;

@@ -157,6 +157,9 @@ pub mod unstable {
     pub mod trace {
         pub use crate::trace::section::{HOSTED, RELEASE, Section};
     }
+    pub mod queueing {
+        pub use crate::cluster::endpoint::queueing::*;
+    }
     pub mod transmit {
         pub use crate::driver::transmit::Transmits;
     }

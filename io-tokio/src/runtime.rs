@@ -15,8 +15,8 @@ use tokio::task::JoinSet;
 use tokio::time::{Sleep, Timeout};
 
 /// The maximum number of threads in the dedicated runtime's blocking pool: one for each of up to
-/// 1,024 handlers, plus tokio's default of 512 for I/O. Threads start on demand.
-const POOL: usize = 1024 + 512;
+/// 1,280 handlers, plus tokio's default of 512 for I/O. Threads start on demand.
+const POOL: usize = 1280 + 512;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Runtime {

@@ -7,14 +7,15 @@
 mod audience;
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
 pub(super) use audience::{Audience, check_list, required_share};
 
-use super::MemberState;
 use super::config::TICK;
 use super::view::NodeView;
+use super::{MemberState, Requirement};
 use crate::SocketPeer;
 use crate::reach::{Millionths, Outcome, Reach};
 
@@ -26,6 +27,9 @@ pub(crate) struct Tracker<T = ()> {
     /// The members that have recently left. Their acknowledgements may still be in flight, so each
     /// entry has the time at which to stop waiting.
     departures: VecDeque<(Duration, SocketPeer)>,
+    /// The distinct requirements of the confirmations. Each confirmation holds a clone, so the
+    /// reference count tells how many slots a requirement takes.
+    requirements: Vec<Arc<Requirement>>,
 }
 
 /// A confirmation in progress.
@@ -46,6 +50,8 @@ pub(crate) struct Pending<T = ()> {
     pub(super) sent: Duration,
     /// When the confirmation times out. `None` for a broadcast, whose protocol tracks the timeout.
     until: Option<Duration>,
+    /// The requirement against which the slot of this confirmation counts.
+    requirement: Option<Arc<Requirement>>,
 }
 
 /// The result of a confirmation, as its outcome event reports it.
@@ -57,7 +63,8 @@ pub(crate) struct Ended {
 
 impl<T> Default for Tracker<T> {
     fn default() -> Self {
-        Self { pending: BTreeMap::new(), deadline: None, departures: VecDeque::new() }
+        let (pending, deadline, departures, requirements) = Default::default();
+        Self { pending, deadline, departures, requirements }
     }
 }
 
@@ -88,6 +95,35 @@ impl<T> Tracker<T> {
 
     pub(super) fn is_full(&self, view: &NodeView) -> bool {
         self.pending.len() >= view.config.limits().confirmations as usize
+    }
+
+    /// Whether a confirmation with this requirement may start.
+    ///
+    /// Confirmations that wait for a failed member can fill the regular slots. A requirement may
+    /// then use the reserve as long as it holds fewer slots than are still free.
+    pub(super) fn has_slot(&self, view: &NodeView, requirement: &Requirement) -> bool {
+        let held = self.find(requirement).map_or(0, |it| Arc::strong_count(it) - 1);
+        let slots = view.config.limits().confirmations_with_reserve() as usize;
+        !self.is_full(view) || held < slots.saturating_sub(self.pending.len())
+    }
+
+    fn find(&self, requirement: &Requirement) -> Option<&Arc<Requirement>> {
+        self.requirements.iter().find(|it| it.awaits_same(requirement))
+    }
+
+    /// Starts a confirmation, and counts its slot against its requirement.
+    pub(super) fn start_for(
+        &mut self,
+        requirement: &Requirement,
+        ticket: u64,
+        mut pending: Pending<T>,
+    ) {
+        if self.find(requirement).is_none() {
+            self.requirements.retain(|it| Arc::strong_count(it) > 1);
+            self.requirements.push(Arc::new(requirement.clone()));
+        }
+        pending.requirement = self.find(requirement).cloned();
+        self.start(ticket, pending);
     }
 
     pub(super) fn start(&mut self, ticket: u64, pending: Pending<T>) {
@@ -141,6 +177,7 @@ impl<T> Pending<T> {
             departed: BTreeSet::new(),
             sent: now,
             until,
+            requirement: None,
         }
     }
 

@@ -8,6 +8,7 @@ mod members;
 mod messages;
 mod output;
 mod placement;
+pub(crate) mod queueing;
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -188,6 +189,8 @@ impl Endpoint {
         if self.next_review <= now {
             self.review();
         }
+        let (services, cx) = &mut self.parts();
+        services.queries.dequeue(cx);
         self.continue_placements();
         self.continue_lifecycle();
     }
@@ -198,8 +201,9 @@ impl Endpoint {
     pub fn poll_timeout(&self) -> Option<Duration> {
         let must_adjust =
             self.services.broadcast.backpressure.must_adjust(&self.view, &self.events);
+        let can_dequeue = self.services.queries.can_dequeue(self.lifecycle_view(), &self.transport);
         let deadlines = [
-            must_adjust.then_some(self.view.now),
+            (must_adjust || can_dequeue).then_some(self.view.now),
             self.host.deadline(),
             self.lifecycle.deadline(),
             self.roll_call.deadline(),

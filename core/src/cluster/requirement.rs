@@ -150,6 +150,12 @@ pub struct Requirement {
 }
 
 impl Requirement {
+    /// Whether both requirements wait for the same acknowledgements, whatever their timeouts.
+    pub(super) fn awaits_same(&self, other: &Self) -> bool {
+        (&self.recipients, self.share, self.at_least, self.processed)
+            == (&other.recipients, other.share, other.at_least, other.processed)
+    }
+
     pub(super) fn delivery(&self) -> DeliveryRequirement {
         DeliveryRequirement {
             share: self.share,

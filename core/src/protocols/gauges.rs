@@ -98,8 +98,19 @@ impl<P: Peer> Gauges<P> {
         &self.values
     }
 
+    /// Whether the local application may start a collection.
     fn can_collect(&self) -> bool {
         self.collections.len() < self.settings.collections as usize
+    }
+
+    /// Whether this node may start a collection for a parent. There are twice as many slots as the
+    /// local application may fill, and a parent must hold fewer slots than are still free. So
+    /// neither the application nor one parent can make this node look silent to the other members.
+    fn can_serve(&self, parent: P) -> bool {
+        let parents = self.collections.values().filter_map(|it| it.parent);
+        let held = parents.filter(|(it, _)| *it == parent).count();
+        let slots = (self.settings.collections as usize).saturating_mul(2);
+        held < slots.saturating_sub(self.collections.len())
     }
 
     /// Starts a collection with this node's own value, and delegates the other members (lines 1 to
@@ -242,7 +253,7 @@ impl<P: Peer> Protocol<P> for Gauges<P> {
     fn on_message(&mut self, context: &mut Context<'_, P, Self>, from: P, message: Message<P>) {
         match message {
             Message::Collect { id, name, members, timeout } => {
-                if self.can_collect() && !self.works_for(from, id) {
+                if self.can_serve(from) && !self.works_for(from, id) {
                     self.collect(context, Some((from, id)), name, members, timeout);
                 }
             }

@@ -30,6 +30,9 @@
 //! does not answer ties them up. So the asker spends more on a member only while that member holds
 //! less than what is still free. With 100 slots, one silent member can tie up 50 and a second one
 //! 25, and the other members are still served.
+//!
+//! A slow handler ties up the asker's slots for its member, and that member's capacity for running
+//! handlers. Both nodes therefore keep a *reserve* for the handlers that have few queries open.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
@@ -42,13 +45,24 @@ mod asking;
 mod message;
 mod responding;
 mod settings;
+mod slots;
+mod tally;
 
-use crate::protocols::queries::asking::{Awaited, Open};
+use crate::protocols::queries::asking::Open;
 pub use crate::protocols::queries::message::Message;
 use crate::protocols::queries::responding::Asker;
 pub use crate::protocols::queries::settings::{
     Answer, MAX_ERROR, MAX_PAYLOAD, Notice, QueryId, Request, Settings, Timer,
 };
+use crate::protocols::queries::slots::Slots;
+pub(crate) use crate::protocols::queries::tally::Tally;
+
+/// A limit is divided by this number to give the size of its reserve.
+const RESERVE_DIVISOR: u64 = 4;
+
+/// The payload bytes that one slot stands for. By default, the slots for one member then cover as
+/// many bytes as that member can store.
+const SLOT_BYTES: usize = 64 << 10;
 
 /// The error of an overloaded responder. This text is part of the wire format: it tells the asker
 /// that a retry is safe.
@@ -67,33 +81,44 @@ pub struct Queries<P: Peer> {
     open: BTreeMap<QueryId, Open<P>>,
     /// The identifier of this node's next query.
     next: QueryId,
+    slots: Slots<P>,
     /// The bytes of the answers that this node is fetching.
     fetching: u64,
-    awaited: BTreeMap<P, Awaited>,
+    fetching_by_member: Tally<P>,
+    fetching_by_handler: Tally<Subject>,
 
     handlers: BTreeSet<Subject>,
     askers: BTreeMap<P, Asker>,
     /// The number of running handlers.
-    running: u32,
+    running: u64,
+    running_by_handler: Tally<Subject>,
     /// The bytes of the running handlers' payloads, and of the stored answers.
     stored: u64,
+}
+
+/// The number of slots that a query with this payload takes.
+pub(crate) fn slots_for(payload: &[u8]) -> u64 {
+    payload.len().div_ceil(SLOT_BYTES).max(1) as u64
 }
 
 impl<P: Peer> Queries<P> {
     /// Creates a node without handlers.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
-        let (armed, open, next, fetching, awaited, handlers, askers) = Default::default();
+        let (armed, open, next, fetching, handlers, askers) = Default::default();
         Self {
             settings,
             armed,
             open,
             next,
+            slots: Slots::new(settings.queries),
             fetching,
-            awaited,
+            fetching_by_member: Tally::default(),
+            fetching_by_handler: Tally::default(),
             handlers,
             askers,
             running: 0,
+            running_by_handler: Tally::default(),
             stored: 0,
         }
     }
@@ -141,7 +166,7 @@ impl<P: Peer> Protocol<P> for Queries<P> {
 
     fn has_room(&self, request: &Request<P>) -> bool {
         match request {
-            Request::Ask { members, .. } => self.has_slot(members),
+            Request::Ask { name, members, .. } => self.has_slot(name, members),
             Request::Handle(name) => {
                 self.handlers.len() < self.settings.queries as usize || self.handlers.contains(name)
             }
@@ -155,7 +180,8 @@ impl<P: Peer> Protocol<P> for Queries<P> {
         }
         match request {
             Request::Ask { name, payload, members, failed, timeout } => {
-                self.ask(context, Open::new(name, payload, timeout, members, failed));
+                let permit = self.slots.take(&name, &members, &payload).expect("a slot is free");
+                self.ask(context, Open::new(name, payload, timeout, members, failed, permit));
             }
             Request::Read(id) => self.read(context, id),
             Request::Expire(id) => self.expire(context, id),

@@ -137,6 +137,7 @@ struct Path {
     in_flight: usize,
     deadline: Option<Duration>,
     used_at: Duration,
+    acknowledged_at: Option<Duration>,
 }
 
 impl Paths {
@@ -169,6 +170,17 @@ impl Paths {
         long.next().is_some_and(|bytes| bytes >= allowance || long.next().is_some())
     }
 
+    /// Whether enough long queries are queued for a peer to keep its path busy.
+    pub(crate) fn has_request_backlog(&self, peer: SocketPeer) -> bool {
+        self.sender(peer).is_some_and(|it| it.bulk.request_bytes() >= self.backlog())
+    }
+
+    /// Whether the path to a peer would drop another long query.
+    pub(crate) fn drops_requests(&self, peer: SocketPeer) -> bool {
+        let most = self.budget.cap(budget::QUEUE, BULK_QUEUE);
+        self.sender(peer).is_some_and(|it| it.bulk.request_bytes() >= most)
+    }
+
     /// Whether a lane is backlogged on the path to a peer that answers.
     pub(crate) fn is_lane_congested(&self, peer: SocketPeer, lane: Lane) -> bool {
         self.sender(peer)
@@ -182,6 +194,11 @@ impl Paths {
 
     pub(crate) fn has_capacity_for_reply(&self) -> bool {
         self.backlogged().count() < BACKLOGGED
+    }
+
+    /// When the peer's latest acknowledgement arrived, which shows that both directions worked.
+    pub(crate) fn acknowledged_at(&self, peer: SocketPeer) -> Option<Duration> {
+        self.table.get(&peer)?.acknowledged_at
     }
 
     pub(crate) fn rtt(&self, peer: SocketPeer) -> Option<Duration> {
@@ -227,7 +244,9 @@ impl Paths {
     pub(super) fn push_bulk(&mut self, now: Duration, to: SocketPeer, bulk: &Bulk) {
         let most = self.budget.cap(budget::QUEUE, BULK_QUEUE);
         let backlog = self.with(now, to, |Path { sender, .. }| {
-            (sender.bulk.bytes() < most || bulk.is_windowed()).then(|| {
+            let requests = sender.bulk.request_bytes();
+            let queued = if bulk.is_request() { requests } else { sender.bulk.bytes() - requests };
+            (queued < most || bulk.is_windowed()).then(|| {
                 sender.bulk.push(bulk.clone());
                 sender.bulk.bytes()
             })
@@ -302,14 +321,18 @@ impl Paths {
         deliver: impl FnMut(Bytes),
     ) {
         let may_wait = self.reordered < self.budget.cap(budget::BACKLOG, REORDERED);
-        let received = self.with(now, from, |Path { sender, receiver, .. }| {
-            sender.is_open = true;
-            let sample = ack.and_then(|ack| sender.on_ack(now, &ack));
-            if let Some(serial) = serial {
-                receiver.on_packet(now, serial, data, may_wait, deliver);
-            }
-            sample
-        });
+        let received =
+            self.with(now, from, |Path { sender, receiver, acknowledged_at, .. }| {
+                sender.is_open = true;
+                if ack.is_some() {
+                    *acknowledged_at = Some(now);
+                }
+                let sample = ack.and_then(|ack| sender.on_ack(now, &ack));
+                if let Some(serial) = serial {
+                    receiver.on_packet(now, serial, data, may_wait, deliver);
+                }
+                sample
+            });
         self.dropped += u64::from(received.is_none());
         received.flatten().inspect(|sample| self.typical.update(*sample));
     }
@@ -485,6 +508,7 @@ impl Paths {
                     in_flight: 0,
                     deadline: None,
                     used_at: now,
+                    acknowledged_at: None,
                 })
             }),
         };

@@ -25,6 +25,7 @@
 //! ```
 
 mod call;
+mod waiting;
 
 use std::error::Error;
 use std::sync::{Arc, Weak};
@@ -33,6 +34,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 pub use rumormill_core::cluster::queries::*;
+use rumormill_core::unstable::queueing::submit_query;
 use tokio::time::timeout;
 
 pub use self::call::PendingCall;
@@ -186,8 +188,8 @@ impl PendingQuery {
         Self { to: recipients.into(), ..self }
     }
 
-    /// Sets the total timeout, which includes waiting to join the cluster, running the handlers,
-    /// and receiving the replies. Default: ten seconds.
+    /// Sets the total timeout, which includes waiting to join the cluster, waiting behind earlier
+    /// queries, running the handlers, and receiving the replies. Default: ten seconds.
     pub fn timeout(self, timeout: Duration) -> Self {
         Self { timeout, ..self }
     }
@@ -201,8 +203,8 @@ impl IntoFuture for PendingQuery {
         Box::pin(async move {
             let Self { cluster: Cluster { shared, .. }, name, payload, to, timeout } = &self;
             let asking =
-                shared.retry_within(*timeout, ServiceError::is_transient, |state, now, left| {
-                    state.endpoint.query(now, name, payload.clone(), to, left)
+                waiting::send(shared, *timeout, ServiceError::is_transient, |node, now, left| {
+                    submit_query(node, now, name, payload.clone(), to, left)
                 });
             asking.await.map(|id| Replies::new(shared, id))
         })

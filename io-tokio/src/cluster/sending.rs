@@ -1,5 +1,6 @@
 //! Broadcasts and confirmed sends that wait for capacity.
 
+use std::mem;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
@@ -7,6 +8,7 @@ use bytes::Bytes;
 use rumormill_core::SocketPeer;
 use rumormill_core::cluster::{Recipients, Requirement, SendError};
 use rumormill_core::reach::Outcome;
+use rumormill_core::unstable::queueing::has_confirmation_slot;
 
 use super::Cluster;
 use super::requirement::requirement_setters;
@@ -42,7 +44,7 @@ impl Cluster {
     ///
     /// An error means that the message was not sent. An outcome, even a timeout, does not stop the
     /// message from spreading. Up to 1,000 confirmations are in progress at a time; further calls
-    /// wait.
+    /// wait. Messages with other requirements can then still use a reserve.
     pub fn send(&self, payload: impl Into<Bytes>) -> ConfirmedSend {
         let (cluster, payload) = (self.clone(), payload.into());
         ConfirmedSend { cluster, payload, requirement: Requirement::default() }
@@ -71,13 +73,26 @@ impl Cluster {
     }
 
     /// Waits for a free confirmation slot, and then runs `attempt` [in turn](Self::in_turn).
+    ///
+    /// Each requirement has its own queue, so that messages which wait for a failed member delay
+    /// neither plain broadcasts nor messages with other recipients.
     async fn with_slot<T>(
         &self,
-        attempt: impl FnMut(&mut State, Duration) -> Result<T, SendError>,
+        requirement: &Requirement,
+        mut attempt: impl FnMut(&mut State, Duration) -> Result<T, SendError>,
     ) -> Result<T, SendError> {
-        let _turn = self.shared.confirmation_turn.lock().await;
-        self.shared.wait(|state, _| state.endpoint.has_confirmation_slot().then_some(())).await;
-        self.in_turn(attempt).await
+        let queue = self.shared.lock().waiters.senders(requirement);
+        let _turn = queue.lock().await;
+        let has_slot = |state: &State| has_confirmation_slot(&state.endpoint, requirement);
+        loop {
+            self.shared.wait(|state, _| has_slot(state).then_some(())).await;
+            // A message from another queue may take the slot before this message has its turn.
+            let sending =
+                self.in_turn(|state, now| has_slot(state).then(|| attempt(state, now)).transpose());
+            if let Some(sent) = sending.await? {
+                return Ok(sent);
+            }
+        }
     }
 
     /// Waits behind earlier senders, and then repeats `attempt` until it is no longer blocked.
@@ -131,7 +146,9 @@ impl ConfirmedSend {
     /// the timeout, and then returned. Other errors are returned at once.
     pub async fn start(self) -> Result<Sent, SendError> {
         let Self { cluster, payload, mut requirement } = self;
-        let limit = requirement.timeout;
+        // Messages that differ only in their timeouts share a queue.
+        let limit = mem::take(&mut requirement.timeout);
+        let untimed = requirement.clone();
         let time_left = countdown(limit);
         let mut attempt = |state: &mut State, now| {
             requirement.timeout = time_left();
@@ -149,7 +166,7 @@ impl ConfirmedSend {
             loop {
                 let progress = cluster.shared.progress.notified();
                 last_error = SendError::Blocked;
-                match cluster.with_slot(&mut attempt).await {
+                match cluster.with_slot(&untimed, &mut attempt).await {
                     Err(error) if error.is_transient() => last_error = error,
                     result => return result,
                 }

@@ -3,8 +3,8 @@
 //! As in quinn, a handle calls the endpoint directly under a lock instead of using a channel. Reads
 //! therefore need no `await`, and dropping a future never leaves a request queued.
 //!
-//! A *turn* of the task is one iteration of its event loop. The fields `turn` and
-//! `confirmation_turn` are unrelated: they are locks at which senders queue.
+//! A *turn* of the task is one iteration of its event loop. The field `turn` is unrelated: it is a
+//! lock at which senders queue.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -67,9 +67,6 @@ pub(crate) struct Shared {
     pub(super) subscribers: Mutex<Subscribers>,
     /// Senders wait for capacity in FIFO order, so that short messages do not starve a long one.
     pub(super) turn: sync::Mutex<()>,
-    /// Makes confirmed sends wait for a confirmation slot in FIFO order. It is separate from
-    /// `turn`, so that this wait does not delay plain broadcasts.
-    pub(super) confirmation_turn: sync::Mutex<()>,
     /// Wakes the task.
     pub(super) work: Notify,
     /// Wakes the handles after each turn of the task.
@@ -137,7 +134,6 @@ impl Shared {
             }),
             subscribers: Mutex::default(),
             turn: sync::Mutex::default(),
-            confirmation_turn: sync::Mutex::default(),
             work: Notify::new(),
             progress: Notify::new(),
             closed: Latch::default(),

@@ -11,8 +11,9 @@ use rumormill_core::cluster::gauges::{CollectionId, Stats};
 use rumormill_core::cluster::map::{WatchId, WriteId};
 use rumormill_core::cluster::queries::{CallError, QueryId};
 use rumormill_core::cluster::topics::{PublicationId, SubscriptionId};
-use rumormill_core::cluster::{Endpoint, Event, Hit, Outcome, SearchId};
+use rumormill_core::cluster::{Endpoint, Event, Hit, Outcome, Requirement, SearchId};
 use rumormill_core::reach::{Millionths, Reach};
+use rumormill_core::unstable::queueing::{self, Ticket};
 use rumormill_core::{CallId, SocketPeer};
 use tokio::sync::{Mutex, mpsc, oneshot};
 
@@ -31,11 +32,15 @@ pub(super) fn unreported() -> Outcome<SocketPeer> {
 pub(super) struct Waiters {
     /// The confirmed messages by their sequence numbers.
     messages: BTreeMap<u64, Reporter>,
+    /// The FIFO queue in which confirmed messages wait for a slot, for each requirement.
+    senders: Vec<(Requirement, Arc<Mutex<()>>)>,
     pub(super) writes: Calls<WriteId, Outcome<SocketPeer>>,
     pub(super) watches: Streams<WatchId>,
     /// The hits of each search. The channels need no bound, since the protocol limits the hits.
     pub(super) searches: BTreeMap<SearchId, mpsc::UnboundedSender<Hit>>,
     pub(super) subscriptions: Streams<SubscriptionId>,
+    /// The queries that wait to be sent.
+    pub(super) tickets: Calls<Ticket, ()>,
     pub(super) queries: Streams<QueryId>,
     pub(super) publications: Calls<PublicationId, Outcome<SocketPeer>>,
     /// The topics whose publishers are waiting for capacity. Removing an entry wakes them. Grouping
@@ -71,6 +76,17 @@ impl Waiters {
             self.messages.retain(|_, reporter| !reporter.is_closed());
         }
         self.messages.insert(sequence, reporter);
+    }
+
+    /// The queue of the confirmed messages with this requirement.
+    pub(super) fn senders(&mut self, requirement: &Requirement) -> Arc<Mutex<()>> {
+        if let Some((_, queue)) = self.senders.iter().find(|(it, _)| it == requirement) {
+            return Arc::clone(queue);
+        }
+        let queue = Arc::default();
+        self.senders.retain(|(_, queue)| Arc::strong_count(queue) > 1);
+        self.senders.push((requirement.clone(), Arc::clone(&queue)));
+        queue
     }
 
     pub(super) fn add_publisher(&mut self, topic: &str) -> impl Future<Output = ()> + Send + use<> {
@@ -113,6 +129,9 @@ impl Waiters {
         self.blocked.retain(|topic, waiting| waiting.has_waiters() && endpoint.is_blocked(topic));
         while let Some(id) = endpoint.poll_readable() {
             self.subscriptions.remove(id).into_iter().for_each(Waker::wake);
+        }
+        while let Some(ticket) = queueing::poll_dequeued(endpoint) {
+            self.tickets.complete(ticket, ());
         }
         while let Some(id) = endpoint.poll_replied() {
             self.queries.remove(id).into_iter().for_each(Waker::wake);

@@ -18,6 +18,7 @@ mod members;
 mod names;
 mod network;
 mod placement;
+mod pools;
 mod predecessors;
 mod queries;
 #[cfg(unix)]

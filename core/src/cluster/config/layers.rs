@@ -163,7 +163,7 @@ impl Config {
             period: ticks(self.gossip_interval),
             at_once: 256,
             asked: u32::MAX,
-            messages: self.limits().confirmations,
+            messages: self.limits().confirmations_with_reserve(),
             origins: self.limits().origins,
             silence: Millionths::ZERO,
             keys: u32::MAX,
@@ -202,6 +202,7 @@ impl Config {
         settings.window = self.budget().cap(budget::BACKLOG, settings.window);
         settings.backlog = self.budget().cap(budget::BACKLOG, settings.backlog);
         settings.capacity = self.budget().cap(budget::INBOX, settings.capacity);
+        settings.total = self.subscription_capacity >> self.limits.shrink_services;
         settings.allowance =
             self.budget().cap(budget::ALLOWANCE, self.lag_allowance >> self.limits.shrink_services);
         settings

@@ -21,7 +21,7 @@ pub struct Limits {
     pub forget_after: u16,
     /// The maximum number of broadcast segments in flight from each origin.
     pub credit: u16,
-    /// The maximum number of confirmations in progress.
+    /// The maximum number of confirmations in progress, apart from a reserve.
     pub confirmations: u32,
     /// The node applies backpressure once its unread events take this many bytes.
     pub backlog: usize,
@@ -37,6 +37,11 @@ pub struct Limits {
 }
 
 impl Limits {
+    /// The slots for confirmations, including a reserve for requirements that hold few of them.
+    pub(crate) fn confirmations_with_reserve(self) -> u32 {
+        self.confirmations.saturating_add(self.confirmations / 4)
+    }
+
     pub(super) fn within(self, budget: MemoryBudget) -> Self {
         Self {
             message: budget.cap(budget::MESSAGE, self.message),

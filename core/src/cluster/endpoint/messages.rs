@@ -11,7 +11,7 @@ use super::Endpoint;
 use crate::SocketPeer;
 use crate::cluster::confirm::check_list;
 use crate::cluster::gauges::CollectionId;
-use crate::cluster::queries::{CallError, Callee, Query, QueryId, Reply, RequestId};
+use crate::cluster::queries::{Ask, CallError, Callee, Query, QueryId, Reply, RequestId};
 use crate::cluster::services::search;
 use crate::cluster::topics::{Delivery, Overflow, PublicationId, SubscriptionId};
 #[cfg(doc)]
@@ -62,10 +62,11 @@ impl Endpoint {
     }
 
     /// Whether another confirmation can begin. If too many are in progress, [`send`](Self::send) is
-    /// blocked, but [`broadcast`](Self::broadcast) still works.
+    /// blocked, but [`broadcast`](Self::broadcast) still works. A message whose requirement has few
+    /// confirmations in progress may still get a reserved slot.
     #[must_use]
     pub fn has_confirmation_slot(&self) -> bool {
-        self.lifecycle_view().is_leaving() || self.services.broadcast.has_slot(&self.view)
+        self.lifecycle_view().is_leaving() || self.services.broadcast.has_slot(&self.view, None)
     }
 
     /// Checks the member list as [`send`](Self::send) does, without sending.
@@ -216,6 +217,8 @@ impl Endpoint {
 
     /// Whether a subscription makes its publishers wait. That begins at 1 MiB of unread messages.
     /// It ends when half of that is left, or when nothing was read for the stall timeout.
+    /// Both sizes grow by the [lag allowance](crate::cluster::Config::lag_allowance) if another
+    /// subscription of this node keeps up.
     #[must_use]
     pub fn is_behind(&self, id: SubscriptionId) -> bool {
         self.services.topics.machine().is_congested(id)
@@ -334,7 +337,8 @@ impl Endpoint {
         timeout: Duration,
     ) -> Result<QueryId, ServiceError> {
         let (services, cx) = &mut self.at(now);
-        services.queries.ask(cx, name, payload.into(), to, timeout)
+        let ask = Ask::query(cx, name, payload.into(), to, timeout)?;
+        services.queries.open(cx, ask)
     }
 
     /// Asks one member to run its handler of this name, at a cost that does not grow with the cluster.
@@ -353,7 +357,8 @@ impl Endpoint {
     ) -> Result<QueryId, CallError> {
         let (services, cx) = &mut self.at(now);
         let to = services.queries.resolve(cx.lifecycle, to)?;
-        services.queries.call(cx, to, name, payload.into(), timeout)
+        let ask = Ask::call(cx, to, name, payload.into(), timeout)?;
+        Ok(services.queries.open(cx, ask)?)
     }
 
     /// A query of this node that had no unread reply, and has one now.

@@ -126,9 +126,8 @@ impl Endpoint {
 
     /// Ends a call to a shard that has no result yet. It may still run.
     pub fn abandon_shard_call(&mut self, now: Duration, id: CallId) {
-        if let Some(query) = self.services.placements.calling.remove(id) {
-            self.close_query(now, query);
-        }
+        let (services, cx) = &mut self.at(now);
+        services.placements.calling.abandon(cx, &mut services.queries, id);
         self.continue_placements();
     }
 
@@ -149,6 +148,7 @@ impl Endpoint {
         if self.services.placements.is_active() {
             let (services, cx) = &mut self.parts();
             services.placements.advance(cx, &mut services.queries);
+            self.view.runs_shards = self.services.placements.runs_shards();
         }
     }
 

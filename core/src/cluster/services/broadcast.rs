@@ -126,14 +126,14 @@ impl Broadcast {
     ) -> Result<Request, SendError> {
         let mut goal = requirement.delivery().in_ticks(TICK)?;
         self.admit(cx, &payload)?;
-        if !self.has_slot(cx.view) {
+        if !self.has_slot(cx.view, Some(requirement)) {
             return Err(SendError::Blocked);
         }
         let (list, ticket) = (cx.view.members(), self.next);
         check_list(cx.lifecycle, requirement, &list)?;
         let audience = Audience::of(cx.lifecycle, requirement, &list)?;
         goal.share = audience.share;
-        self.confirming.start(ticket, Pending::delegated(&audience, cx.now));
+        self.confirming.start_for(requirement, ticket, Pending::delegated(&audience, cx.now));
         if !requirement.processed {
             return Ok(Request::send(ticket, payload, among(cx.view, audience.members), goal));
         }
@@ -166,9 +166,13 @@ impl Broadcast {
         Ok(progress)
     }
 
-    /// Whether a further confirmation can begin.
-    pub(crate) fn has_slot(&self, view: &NodeView) -> bool {
-        self.prover(view, false).has_room() && self.prover(view, true).has_room()
+    /// Whether a further confirmation can begin: with this requirement, or with any if it is `None`.
+    pub(crate) fn has_slot(&self, view: &NodeView, requirement: Option<&Requirement>) -> bool {
+        let is_free = match requirement {
+            Some(requirement) => self.confirming.has_slot(view, requirement),
+            None => !self.confirming.is_full(view),
+        };
+        is_free && self.prover(view, false).has_room() && self.prover(view, true).has_room()
     }
 
     pub(crate) fn is_confirming(&self) -> bool {

@@ -172,7 +172,7 @@ impl MapService {
             self.writes(),
             write.is_stored,
             audience,
-            requirement.timeout,
+            requirement,
         );
         self.count_own_replica(cx);
         Ok(id)

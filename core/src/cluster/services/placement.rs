@@ -39,15 +39,18 @@
 //! ```
 
 mod calling;
+mod departure;
 mod directory;
 mod error;
 mod jobs;
 mod options;
 mod ownership;
 mod serving;
+mod silence;
 mod status;
 mod survey;
 mod table;
+mod windows;
 mod wire;
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -72,18 +75,18 @@ pub use self::table::{Candidate, MAX_OWNERS, Table};
 use self::table::{check_owners, check_shards, shard_of};
 use super::Service;
 use super::error::{ServiceError, check_askable, check_usable};
-use super::queries::QueriesService;
+use super::queries::{CallError, QueriesService};
 use crate::cluster::context::Cx;
 use crate::cluster::event::sink::WarningKey;
 use crate::cluster::lifecycle::LifecycleView;
 use crate::cluster::view::NodeView;
 use crate::cluster::{Config, Member, SendError, Warning};
 use crate::driver::Recordable;
+use crate::protocols::handover::{Envelope, Leg, Request};
 pub use crate::protocols::handover::{MAX_SHARDS, MAX_STATE, Shard};
-use crate::protocols::handover::{Message, Request};
 use crate::subject::Subject;
 use crate::trace::{Budget, Section};
-use crate::{CallId, Event, SocketPeer};
+use crate::{CallId, SocketPeer};
 
 /// The name of the handover protocol's state machine in a trace.
 const MACHINE: &str = "handover";
@@ -101,6 +104,8 @@ pub(crate) struct Placements {
     /// The placement and the shard of each job that is not finished.
     unfinished: BTreeMap<JobId, (Subject, Shard)>,
     last_job_id: u64,
+    /// When a leaving node stops waiting for its shards, even if they are still moving.
+    firm_deadline: Option<Duration>,
     is_closed: bool,
     /// For each placement, the shards that no other member had taken when this node left.
     pub(super) unflushed: BTreeMap<String, Vec<Shard>>,
@@ -213,8 +218,9 @@ impl Placements {
     ) -> Result<CallId, ServiceError> {
         let handler = wire::handler(name)?;
         check_askable(cx.lifecycle)?;
-        let shard = shard_of(key, self.directory.get(cx.view, name).layout.shards);
-        self.calling.begin(cx, (handler, shard), (key, payload), timeout)
+        let participants = self.directory.get(cx.view, name);
+        let shard = shard_of(key, participants.layout.shards);
+        self.calling.begin(cx, (handler, shard), participants.owner(shard), (key, payload), timeout)
     }
 
     pub(crate) fn finish(
@@ -237,11 +243,35 @@ impl Placements {
         cx: &mut Cx<'_>,
         from: SocketPeer,
         name: &Subject,
-        message: Message,
+        envelope: Envelope<SocketPeer>,
     ) {
-        if let Some(server) = self.servers.get_mut(name.as_str()).filter(|_| !self.is_closed) {
-            server.step(cx, Event::Message { from, message });
+        match (self.servers.get_mut(name.as_str()), envelope.leg) {
+            _ if self.is_closed => {}
+            (_, Leg::To(to)) if !(cx.view.serves(from) && cx.view.is_live(to)) => {}
+            (Some(server), _) => server.on_message(cx, from, envelope),
+            // A relay need not take part in the placement.
+            (None, Leg::To(to)) => serving::send(cx, &[to], name, envelope.forwarded(from)),
+            (None, _) => {}
         }
+    }
+
+    /// Whether the application has shards that it has not stopped.
+    pub(crate) fn runs_shards(&self) -> bool {
+        self.servers.values().any(Server::runs_shards)
+    }
+
+    /// Whether a leaving node should stay past its timeout, because shards are moving or stopping.
+    pub(crate) fn is_draining(&self, lifecycle: LifecycleView<'_>) -> bool {
+        let goes_on =
+            |it: &Server| it.departure.goes_on(lifecycle.view) && !it.may_leave(lifecycle);
+        lifecycle.machine.leaving.is_flushing()
+            && self.firm_deadline.is_none_or(|deadline| lifecycle.view.now < deadline)
+            && self.servers.values().any(goes_on)
+    }
+
+    /// Sets a firm deadline for the departure, unless there is an earlier one.
+    pub(crate) fn stop_draining_at(&mut self, deadline: Duration) {
+        self.firm_deadline = Some(self.firm_deadline.map_or(deadline, |it| it.min(deadline)));
     }
 
     /// Marks all tables as stale, since the member list may have changed.
@@ -263,6 +293,8 @@ impl Placements {
             if let Some(query) = queries.poll_diverted_query() {
                 let server = self.servers.get_mut(wire::placement(&query.name));
                 server.expect("it has diverted the name").on_query(cx, queries, query);
+            } else if let Some(ticket) = queries.poll_diverted_ticket() {
+                self.calling.on_dequeued(cx, ticket, queries.redeem(ticket));
             } else if let Some((query, result)) = queries.poll_diverted_reply(cx) {
                 self.servers.values_mut().for_each(|server| server.on_reply(query, &result));
                 self.calling.on_reply(cx, query, result);
@@ -271,10 +303,29 @@ impl Placements {
                     (self.directory.get(cx.view, name), self.servers.get(name));
                 let is_held_here = |shard| server.is_some_and(|it| it.serves(shard));
                 self.calling.attempt(cx, queries, id, participants, is_held_here);
+            } else if let Some((id, handler)) = self.calling.unserved.pop_front() {
+                let error = self.explain_unserved(cx.view, wire::placement(&handler));
+                self.calling.finished.push_back((id, Err(error)));
             } else {
                 return;
             }
         }
+    }
+
+    /// The error of a call for which no holder was found.
+    fn explain_unserved(&self, view: &NodeView, name: &str) -> CallError {
+        if let Some(server) = self.servers.get(name) {
+            return match server.waiting_for(view) {
+                Some(Obstacle::TooFewMembers(least)) => CallError::TooFewParticipants(least),
+                _ => CallError::NoHolder,
+            };
+        }
+        let known = names(view.ids().filter_map(|id| view.get(id)));
+        if known.contains(name) {
+            return CallError::NoHolder;
+        }
+        let known = known.into_iter().map(String::from).collect();
+        CallError::UnknownPlacement { name: name.into(), known }
     }
 
     fn advance_servers(&mut self, cx: &mut Cx<'_>, queries: &mut QueriesService) {
@@ -282,20 +333,22 @@ impl Placements {
             if server.is_stale {
                 server.follow(cx, queries, self.directory.get(cx.view, name));
             }
+            if cx.lifecycle.machine.leaving.may_end() {
+                server.advance_departure(cx);
+            }
             while let Some((shard, task)) = server.next_task(cx, queries) {
                 self.last_job_id += 1;
                 let (id, placement) = (JobId(self.last_job_id), server.name.clone());
                 self.unfinished.insert(id, (placement.clone(), shard));
-                self.jobs.push_back(Job { id, placement, shard, task });
+                let is_last_holder = task == Task::Stop && !server.is_moving(shard);
+                self.jobs.push_back(Job { id, placement, shard, task, is_last_holder });
             }
         }
     }
 
     pub(crate) fn status(&mut self, view: &NodeView) -> Vec<PlacementStatus> {
         let members = view.members();
-        let tags =
-            members.iter().filter(|it| it.is_live() || it.id() == view.id()).flat_map(Member::tags);
-        let names = BTreeSet::from_iter(tags.filter_map(|(key, _)| key.strip_prefix(PREFIX)));
+        let names = names(members.iter().filter(|it| it.is_live() || it.id() == view.id()));
         let status = |name: &str| {
             let participants = self.directory.get(view, name);
             let table = Arc::clone(participants.table(1));
@@ -308,10 +361,10 @@ impl Placements {
                 shards: table.shards(),
                 shares: table.shares().map(share).collect(),
                 refused: participants.refused.iter().map(|it| it.member.clone()).collect(),
-                serving: self.servers.get(name).map(|it| it.status(view.id())),
+                serving: self.servers.get(name).map(|it| it.status(view)),
             }
         };
-        names.into_iter().filter(|name| wire::handler(name).is_ok()).map(status).collect()
+        names.into_iter().map(status).collect()
     }
 
     pub(super) fn recordable(&mut self) -> impl Iterator<Item = (Section, &mut dyn Recordable)> {
@@ -351,10 +404,11 @@ impl Service for Placements {
             }
         }
         self.directory.known.retain(|_, it| !it.members.is_empty());
-        self.servers.values_mut().for_each(|server| server.review(cx));
+        self.servers.values_mut().filter(|_| !self.is_closed).for_each(|it| it.review(cx));
     }
 
-    fn flush(&mut self, _: &mut Cx<'_>) {
+    fn flush(&mut self, cx: &mut Cx<'_>) {
+        self.servers.values_mut().for_each(|server| server.departure.on_progress(cx.now));
         self.invalidate();
     }
 
@@ -374,6 +428,12 @@ impl Service for Placements {
             }
         }
     }
+}
+
+/// The placements whose tags these members have.
+fn names<'a>(members: impl Iterator<Item = &'a Member>) -> BTreeSet<&'a str> {
+    let names = members.flat_map(Member::tags).filter_map(|(key, _)| key.strip_prefix(PREFIX));
+    names.filter(|name| wire::handler(name).is_ok()).collect()
 }
 
 fn warn(cx: &mut Cx<'_>, name: &str, problem: Problem) {

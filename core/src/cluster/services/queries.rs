@@ -26,8 +26,11 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+mod ask;
 mod call;
 mod diverted;
+pub(crate) mod fair_queue;
+pub(crate) mod waiting;
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::string::String;
@@ -37,20 +40,22 @@ use core::time::Duration;
 
 use bytes::Bytes;
 
+pub(crate) use self::ask::Ask;
+use self::ask::SHORT;
 pub use self::call::{CallError, Callee};
 use self::call::{LEAVING, failure};
 use self::diverted::Diverted;
+use self::waiting::Waiting;
 use super::Service;
-use super::error::{ServiceError, addressees, check_askable, check_usable};
+use super::error::{ServiceError, addressees, check_usable};
 use super::machine::ServiceMachine;
 use crate::cluster::config::{TICK, ticks};
 use crate::cluster::context::Cx;
 use crate::cluster::lifecycle::LifecycleView;
 use crate::cluster::view::NodeView;
-use crate::cluster::{Capability, Config, Member, Recipients, SendError};
+use crate::cluster::{Config, Member, Recipients, SendError};
 pub use crate::protocols::queries::{Answer, QueryId};
-use crate::protocols::queries::{MAX_PAYLOAD, Message, Notice, Queries, Request};
-use crate::rumor::PayloadTooLong;
+use crate::protocols::queries::{Message, Notice, Queries, Request};
 use crate::subject::Subject;
 use crate::transport::frame::Frame;
 use crate::transport::path::Class;
@@ -97,6 +102,7 @@ pub(crate) struct QueriesService {
     /// then.
     answers_until: Duration,
     diverted: Diverted,
+    waiting: Waiting,
     /// A cache of resolved callee names, cleared whenever a member changes.
     resolved: BTreeMap<String, SocketPeer>,
 }
@@ -111,57 +117,9 @@ impl QueriesService {
             received,
             answers_until: Duration::ZERO,
             diverted: Diverted::default(),
+            waiting: Waiting::default(),
             resolved: BTreeMap::new(),
         }
-    }
-
-    pub(crate) fn ask(
-        &mut self,
-        cx: &mut Cx<'_>,
-        name: &str,
-        payload: Bytes,
-        to: &Recipients,
-        timeout: Duration,
-    ) -> Result<QueryId, ServiceError> {
-        let name = validate(name, &payload)?;
-        let addressees = addressees(cx.lifecycle, to)?;
-        cx.report_lacking(addressees.iter().map(Member::id), Capability::Queries);
-        let can_answer = |id: &_| cx.view.is_live(*id) && !cx.view.lacks(*id, Capability::Queries);
-        let (members, failed) = addressees.iter().map(Member::id).partition(can_answer);
-        let request = Request::Ask { name, payload, members, failed, timeout: ticks(timeout) };
-        self.open(cx, request, timeout)
-    }
-
-    pub(crate) fn call(
-        &mut self,
-        cx: &mut Cx<'_>,
-        to: SocketPeer,
-        name: &str,
-        payload: Bytes,
-        timeout: Duration,
-    ) -> Result<QueryId, CallError> {
-        let name = validate(name, &payload)?;
-        check_askable(cx.lifecycle)?;
-        self.open_call(cx, to, name, payload, timeout)
-    }
-
-    fn open_call(
-        &mut self,
-        cx: &mut Cx<'_>,
-        to: SocketPeer,
-        name: Subject,
-        payload: Bytes,
-        timeout: Duration,
-    ) -> Result<QueryId, CallError> {
-        if !cx.view.is_live(to) {
-            return Err(CallError::Unreachable);
-        }
-        if cx.view.lacks(to, Capability::Queries) {
-            return Err(CallError::NoHandler);
-        }
-        let (members, failed) = ([to].into(), Vec::new());
-        let request = Request::Ask { name, payload, members, failed, timeout: ticks(timeout) };
-        Ok(self.open(cx, request, timeout)?)
     }
 
     pub(crate) fn resolve(
@@ -186,17 +144,24 @@ impl QueriesService {
         }
     }
 
-    fn open(
-        &mut self,
-        cx: &mut Cx<'_>,
-        request: Request<SocketPeer>,
-        timeout: Duration,
-    ) -> Result<QueryId, ServiceError> {
+    /// Sends a query at once, or refuses it for lack of capacity.
+    pub(crate) fn open(&mut self, cx: &mut Cx<'_>, ask: Ask) -> Result<QueryId, ServiceError> {
+        if ask.needs_path(cx.view, |id| cx.transport.paths.drops_requests(id)) {
+            return Err(ServiceError::Blocked);
+        }
+        let Ask { name, payload, members, failed, deadline, is_diverted } = ask;
+        let timeout = ticks(deadline.saturating_sub(cx.now));
+        let request = Request::Ask { name, payload, members, failed, timeout };
         let Some(Notice::Opened(id)) = self.request(cx, request) else {
             return Err(ServiceError::Blocked);
         };
         cx.metrics.queries_sent += 1;
-        self.deadlines.insert(id, cx.now.saturating_add(timeout));
+        self.deadlines.insert(id, deadline);
+        if is_diverted {
+            self.diverted.open.insert(id);
+            // This node may have answered itself already.
+            self.diverted.readable.extend(self.readable.take(&id));
+        }
         Ok(id)
     }
 
@@ -343,22 +308,20 @@ impl Service for QueriesService {
     }
 
     fn close(&mut self, cx: &mut Cx<'_>, _: bool) {
+        self.reject_waiting();
         self.expire(cx, Duration::MAX);
     }
 }
 
-fn validate(name: &str, payload: &Bytes) -> Result<Subject, ServiceError> {
-    let name = Subject::new(name)?;
-    PayloadTooLong::check(payload, MAX_PAYLOAD as u32)?;
-    Ok(name)
-}
-
 fn send(cx: &mut Cx<'_>, to: &[SocketPeer], mut message: Message) {
-    let payload = match &mut message {
-        Message::Query { payload, .. } | Message::Answer { answer: Answer::Value(payload), .. } => {
-            mem::take(payload)
+    let (class, payload) = match &mut message {
+        Message::Query { payload, .. } if payload.len() > SHORT => {
+            (Class::Request, mem::take(payload))
         }
-        _ => Bytes::new(),
+        Message::Query { payload, .. } | Message::Answer { answer: Answer::Value(payload), .. } => {
+            (Class::Plain, mem::take(payload))
+        }
+        _ => (Class::Plain, Bytes::new()),
     };
-    cx.send_bulk(to, Class::Plain, &Frame::Queries(message), payload);
+    cx.send_bulk(to, class, &Frame::Queries(message), payload);
 }

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use super::broadcast::History;
 use super::keys::RotationError;
 use super::map::{Change, Snapshot, Write};
-use super::queries::Answer;
+use super::queries::{Answer, Ask};
 use super::*;
 use crate::cluster::testing::{Fixture, Pair, peer};
 use crate::cluster::{Event, Recipients, Request, Requirement, SendError, ServiceError, Warning};
@@ -180,9 +180,8 @@ fn each_member_has_one_reply_to_a_query() {
         }
     };
     pair.at(2, |it, cx| it.add_handler(cx, "a")).expect("it is valid");
-    let id = pair
-        .at(1, |it, cx| it.ask(cx, "a", Bytes::new(), &Recipients::all(), SECOND))
-        .expect("it is valid");
+    let ask = pair.at(1, |_, cx| Ask::query(cx, "a", Bytes::new(), &Recipients::all(), SECOND));
+    let id = pair.at(1, |it, cx| it.open(cx, ask?)).expect("it is valid");
     pair.run(receive);
     let query = pair.at(2, |it, _| it.received.pop_front()).expect("it has arrived");
     pair.at(2, |it, cx| it.answer(cx, query.id, Err("no".to_string())));

@@ -27,7 +27,8 @@ pub struct Settings {
     pub patience: u8,
     /// The number of branches into which a node splits a collection. Above 0.
     pub fanout: u8,
-    /// The maximum number of collections in progress, including those on behalf of other nodes.
+    /// A node starts no collection of its own while this many are in progress, including those on
+    /// behalf of other nodes. For other nodes, it goes up to twice this number.
     pub collections: u32,
 }
 

@@ -49,6 +49,9 @@ pub(crate) enum Class {
     Paced,
     /// The frame's producer has a send window of its own.
     Windowed,
+    /// A query with a long payload. Such frames have a queue limit of their own, so they neither
+    /// displace other frames nor are displaced by them.
+    Request,
 }
 
 impl Bulk {
@@ -71,12 +74,20 @@ impl Bulk {
         self.class == Class::Windowed
     }
 
+    pub(crate) fn is_request(&self) -> bool {
+        self.class == Class::Request
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.head.len() + self.tail.len()
     }
 
     fn paced_len(&self) -> usize {
         if self.class == Class::Paced { self.len() } else { 0 }
+    }
+
+    fn request_len(&self) -> usize {
+        if self.is_request() { self.len() } else { 0 }
     }
 
     /// The bytes from `start` to before `end`.
@@ -177,6 +188,8 @@ pub struct Outgoing {
     bytes: usize,
     /// The total length of the paced frames.
     paced: usize,
+    /// The total length of the frames of the class `Request`.
+    requests: usize,
 }
 
 impl Outgoing {
@@ -197,9 +210,14 @@ impl Outgoing {
         self.paced
     }
 
+    pub(crate) fn request_bytes(&self) -> usize {
+        self.requests
+    }
+
     /// Appends a frame.
     pub fn push(&mut self, frame: Bulk) {
         (self.bytes, self.paced) = (self.bytes + frame.len(), self.paced + frame.paced_len());
+        self.requests += frame.request_len();
         self.frames.push_back(frame);
     }
 
@@ -251,6 +269,7 @@ impl Outgoing {
         self.offset = end;
         if let Some(frame) = self.frames.pop_front_if(|frame| frame.len() == end) {
             (self.bytes, self.paced) = (self.bytes - end, self.paced - frame.paced_len());
+            self.requests -= frame.request_len();
             self.offset = 0;
         }
     }

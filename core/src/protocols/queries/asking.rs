@@ -11,9 +11,14 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use crate::protocols::queries::slots::Permit;
 use crate::protocols::queries::{Answer, Message, Notice, Queries, QueryId, Timer};
 use crate::subject::Subject;
 use crate::{Context, Peer, Ticks};
+
+/// A handler's answers are fetched first while they take less than the budget divided by this
+/// number. By default that is 256 KiB, which is enough for hundreds of moderately long answers.
+const PRIORITY_DIVISOR: u64 = 16;
 
 /// A query of this node, until it is closed or all of its answers are read.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
@@ -22,6 +27,7 @@ pub(super) struct Open<P: Peer> {
     name: Subject,
     payload: Bytes,
     timeout: Ticks,
+    permit: Permit,
     /// The members without an answer.
     waiting: BTreeMap<P, Stage>,
     /// The members that have yet to be asked, in order.
@@ -43,14 +49,6 @@ enum Stage {
     Fetching(u32),
 }
 
-/// The answers that one member still has to send.
-#[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
-pub(super) struct Awaited {
-    answers: usize,
-    /// The bytes of the member's answers that are being fetched.
-    fetching: u64,
-}
-
 impl<P: Peer> Open<P> {
     pub(super) fn new(
         name: Subject,
@@ -58,11 +56,12 @@ impl<P: Peer> Open<P> {
         timeout: Ticks,
         members: Vec<P>,
         failed: Vec<P>,
+        permit: Permit,
     ) -> Self {
         let waiting = members.iter().map(|member| (*member, Stage::Unasked)).collect();
         let answers = failed.into_iter().map(|member| (member, Answer::Silent)).collect();
         let (unasked, offers) = (members.into(), VecDeque::new());
-        Self { name, payload, timeout, waiting, unasked, offers, answers, unread: 0 }
+        Self { name, payload, timeout, permit, waiting, unasked, offers, answers, unread: 0 }
     }
 
     fn message(&self, id: QueryId, floor: QueryId) -> Message {
@@ -78,13 +77,9 @@ impl<P: Peer> Queries<P> {
         self.open.contains_key(&id)
     }
 
-    /// Whether another query to these members may be opened. Each open query takes one slot. The
-    /// query is refused if a member's unanswered queries already take as many slots as remain free.
-    /// A silent member thus ties up at most half of the slots.
-    pub(super) fn has_slot(&self, members: &[P]) -> bool {
-        let slots = (self.settings.queries as usize).saturating_mul(2);
-        let free = slots.saturating_sub(self.open.len());
-        free > 0 && members.iter().filter_map(|it| self.awaited.get(it)).all(|it| it.answers < free)
+    /// Whether another query to this handler of these members may be opened.
+    pub(crate) fn has_slot(&self, name: &Subject, members: &[P]) -> bool {
+        self.slots.find(name, members).is_some()
     }
 
     /// Opens a query, and sends it to the first burst of members (lines 1 and 2).
@@ -95,12 +90,13 @@ impl<P: Peer> Queries<P> {
         if !open.answers.is_empty() {
             context.notify(Notice::Readable(id));
         }
-        if !open.answers.is_empty() || !open.waiting.is_empty() {
-            open.waiting.keys().for_each(|it| self.awaited.entry(*it).or_default().answers += 1);
-            self.open.insert(id, open);
-            self.send_burst(context, id);
-            self.arm(context, Timer::Poll);
+        if open.answers.is_empty() && open.waiting.is_empty() {
+            return self.slots.release(open.permit);
         }
+        open.waiting.keys().for_each(|it| self.slots.charge(*it, &open.name, open.permit));
+        self.open.insert(id, open);
+        self.send_burst(context, id);
+        self.arm(context, Timer::Poll);
     }
 
     /// The oldest query that still awaits an answer. Responders may forget all earlier ones.
@@ -168,17 +164,25 @@ impl<P: Peer> Queries<P> {
         }
     }
 
-    /// Fetches offered answers while the byte budget allows. Unread bytes are counted per query. If
-    /// the application stops reading one query's answers, only that query stops fetching.
+    /// Fetches offered answers while the byte budget allows. Handlers with few bytes in transit go
+    /// first, so that their answers do not wait behind the whole backlog of another handler.
     fn fetch(&mut self, context: &mut Context<'_, P, Self>) {
+        self.fetch_up_to(context, self.settings.budget / PRIORITY_DIVISOR);
+        self.fetch_up_to(context, self.settings.budget);
+    }
+
+    /// Fetches the oldest answers of the handlers that have less than `share` bytes in transit.
+    ///
+    /// Unread bytes are counted per query. If the application stops reading one query's answers,
+    /// only that query stops fetching.
+    fn fetch_up_to(&mut self, context: &mut Context<'_, P, Self>, share: u64) {
         let budget = self.settings.budget;
         for (&id, open) in &mut self.open {
             while let free @ 1.. = budget.saturating_sub(self.fetching)
                 && open.unread < budget
-                && let Some(turn) = open
-                    .offers
-                    .iter()
-                    .position(|member| self.awaited.get(member).is_none_or(|it| it.fetching < free))
+                && let Some(turn) =
+                    open.offers.iter().position(|it| self.fetching_by_member.get(it) < free)
+                && self.fetching_by_handler.get(&open.name) < share
                 && let Some(member) = open.offers.remove(turn)
             {
                 if let Some(stage) = open.waiting.get_mut(&member)
@@ -186,7 +190,8 @@ impl<P: Peer> Queries<P> {
                 {
                     *stage = Stage::Fetching(length);
                     self.fetching += u64::from(length);
-                    self.awaited.entry(member).or_default().fetching += u64::from(length);
+                    self.fetching_by_member.add(member, length.into());
+                    self.fetching_by_handler.add(open.name.clone(), length.into());
                     context.send(Message::Fetch { id }, &[member]);
                 }
             }
@@ -211,21 +216,12 @@ impl<P: Peer> Queries<P> {
         if let Stage::Offered(_) | Stage::Fetching(_) = stage {
             context.send(Message::Done { id }, &[from]);
         }
-        self.stop_awaiting(from, stage);
-        if let Stage::Fetching(_) = stage {
-            self.fetch(context);
-        }
-    }
-
-    fn stop_awaiting(&mut self, member: P, stage: Stage) {
-        let Some(awaited) = self.awaited.get_mut(&member) else { return };
+        self.slots.refund(from, &open.name, open.permit);
         if let Stage::Fetching(length) = stage {
-            awaited.fetching -= u64::from(length);
             self.fetching -= u64::from(length);
-        }
-        awaited.answers -= 1;
-        if awaited.answers == 0 {
-            self.awaited.remove(&member);
+            self.fetching_by_member.subtract(from, length.into());
+            self.fetching_by_handler.subtract(open.name.clone(), length.into());
+            self.fetch(context);
         }
     }
 
@@ -235,6 +231,7 @@ impl<P: Peer> Queries<P> {
         open.unread -= answer.length();
         context.notify(Notice::Read { id, from, answer });
         if open.answers.is_empty() && open.waiting.is_empty() {
+            self.slots.release(open.permit);
             self.open.remove(&id);
         } else if !open.offers.is_empty() {
             self.fetch(context);
@@ -252,7 +249,9 @@ impl<P: Peer> Queries<P> {
 
     pub(super) fn close(&mut self, context: &mut Context<'_, P, Self>, id: QueryId) {
         self.expire(context, id);
-        self.open.remove(&id);
+        if let Some(open) = self.open.remove(&id) {
+            self.slots.release(open.permit);
+        }
     }
 
     pub(super) fn give_up(&mut self, context: &mut Context<'_, P, Self>, member: P) {

@@ -10,7 +10,9 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::protocols::queries::{Answer, BUSY, Message, Notice, Queries, QueryId, Timer};
+use crate::protocols::queries::{
+    Answer, BUSY, Message, Notice, Queries, QueryId, RESERVE_DIVISOR, Timer,
+};
 use crate::subject::Subject;
 use crate::{Context, Peer, Ticks};
 
@@ -26,6 +28,7 @@ pub(super) struct Asker {
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 struct Handling {
+    name: Subject,
     state: State,
     /// The periods until the asker has certainly given up.
     left: u32,
@@ -38,6 +41,25 @@ enum State {
     Answered(Answer),
     /// The answer is no longer needed. The query is remembered so that it does not run again.
     Over,
+}
+
+impl State {
+    fn bytes(&self) -> u64 {
+        match self {
+            Self::Running(length) => *length,
+            Self::Answered(answer) => answer.length(),
+            Self::Over => 0,
+        }
+    }
+}
+
+/// How much more of a resource a user may take, given that it holds `held` of the `used` amount.
+///
+/// Any user may take the resource up to `limit`. A user may take from the reserve beyond that limit
+/// only while it holds less than is still free.
+fn headroom(limit: u64, used: u64, held: u64) -> u64 {
+    let free = limit.saturating_add(limit / RESERVE_DIVISOR).saturating_sub(used);
+    limit.saturating_sub(used).max(free.saturating_sub(held).div_ceil(2))
 }
 
 impl<P: Peer> Queries<P> {
@@ -58,12 +80,26 @@ impl<P: Peer> Queries<P> {
         self.askers().filter(|from| self.askers[from].queries.values().any(|it| self.is_needed(it)))
     }
 
-    /// The free capacity: how many more handlers can run, and how many more bytes can be stored.
-    pub(crate) fn free(&self) -> (u32, u64) {
-        (
-            self.settings.queries.saturating_sub(self.running),
-            self.settings.store.saturating_sub(self.stored),
-        )
+    /// How many more queries, and how many more bytes, a handler may keep in queues of its own. The
+    /// number leaves the handler a reserve for the queries that it can serve at once.
+    pub(crate) fn free(&self, name: &Subject) -> (u32, u64) {
+        let reserve = self.running_by_handler.get(name) / RESERVE_DIVISOR;
+        let queries = self.free_slots(name).saturating_sub(reserve);
+        (queries as u32, self.settings.store.saturating_sub(self.stored))
+    }
+
+    fn free_slots(&self, name: &Subject) -> u64 {
+        headroom(self.settings.queries.into(), self.running, self.running_by_handler.get(name))
+    }
+
+    /// Whether another payload or answer may be stored. Bytes count against the pair of asker and
+    /// handler, because they pile up both for a slow handler and for an asker that fetches slowly.
+    fn can_store(&self, from: P, name: &Subject) -> bool {
+        let held = || {
+            let queries = self.askers[&from].queries.values();
+            queries.filter(|it| it.name == *name).map(|it| it.state.bytes()).sum()
+        };
+        self.stored < self.settings.store || headroom(self.settings.store, self.stored, held()) > 0
     }
 
     fn is_needed(&self, handling: &Handling) -> bool {
@@ -86,13 +122,15 @@ impl<P: Peer> Queries<P> {
     fn set(&mut self, from: P, id: QueryId, state: State) {
         let asker = self.askers.get_mut(&from);
         let Some(handling) = asker.and_then(|asker| asker.queries.get_mut(&id)) else { return };
-        let cost = |state: &State| match state {
-            State::Running(length) => (1, *length),
-            State::Answered(answer) => (0, answer.length()),
-            State::Over => (0, 0),
-        };
-        let (old, new) = (cost(&handling.state), cost(&state));
-        (self.running, self.stored) = (self.running + new.0 - old.0, self.stored + new.1 - old.1);
+        if let State::Running(_) = handling.state {
+            self.running -= 1;
+            self.running_by_handler.subtract(handling.name.clone(), 1);
+        }
+        if let State::Running(_) = state {
+            self.running += 1;
+            self.running_by_handler.add(handling.name.clone(), 1);
+        }
+        self.stored = self.stored + state.bytes() - handling.state.bytes();
         handling.state = state;
     }
 
@@ -136,9 +174,11 @@ impl<P: Peer> Queries<P> {
         }
         self.evict_finished(from);
         let left = timeout.0.div_ceil(self.settings.period.0.max(1));
+        // The received name would keep its whole frame in memory.
+        let name = self.handlers.get(&name).cloned().unwrap_or_else(|| name.detached());
         let asker = self.askers.entry(from).or_default();
-        asker.queries.insert(id, Handling { state: State::Over, left });
-        let is_busy = self.running >= self.settings.queries || self.stored >= self.settings.store;
+        asker.queries.insert(id, Handling { name: name.clone(), state: State::Over, left });
+        let is_busy = self.free_slots(&name) == 0 || !self.can_store(from, &name);
         self.set(from, id, State::Running(payload.len() as u64));
         self.arm(context, Timer::Age);
         if !self.handlers.contains(&name) {
@@ -171,7 +211,11 @@ impl<P: Peer> Queries<P> {
         answer: Answer,
     ) {
         if self.is_running(to, id) {
-            let fits = answer.length() <= self.settings.short || self.stored < self.settings.store;
+            let fits = answer.length() <= self.settings.short || {
+                // The answer replaces the payload, so the payload must not count against it.
+                self.release(to, id);
+                self.can_store(to, &self.askers[&to].queries[&id].name)
+            };
             let answer = if fits { answer.bounded() } else { Answer::Error(NO_MEMORY.into()) };
             self.set(to, id, State::Answered(answer));
             self.reply(context, to, id, false);

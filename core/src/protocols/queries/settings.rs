@@ -36,14 +36,17 @@ pub struct Settings {
     /// - the queries that a responder remembers per asker,
     /// - the queries of this node that wait for the same member.
     ///
-    /// In total, this node can have twice this number of open queries.
+    /// In total, this node can have twice this number of open queries. A query counts once for
+    /// each 64 KiB of its payload. Running handlers and open queries each have a reserve of a
+    /// quarter of this number, for handlers with few queries in progress.
     pub queries: u32,
     /// The longest answer that is sent without being fetched, in bytes.
     pub short: u64,
     /// The byte budget for long answers. Fetching pauses when this many bytes are in transit, or
     /// when a query has this many unread bytes.
     pub budget: u64,
-    /// The limit on the bytes of payloads and answers that a responder stores.
+    /// The limit on the bytes of payloads and answers that a responder stores. A further quarter
+    /// is reserved for askers and handlers that have few bytes stored.
     pub store: u64,
 }
 

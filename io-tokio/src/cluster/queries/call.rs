@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use rumormill_core::unstable::queueing::submit_call;
 
-use super::{CallError, Callee, Replies};
+use super::{CallError, Callee, Replies, waiting};
 use crate::cluster::Cluster;
 use crate::cluster::shared::TIMEOUT;
 use crate::cluster::waiters::BoxFuture;
@@ -36,8 +37,8 @@ impl Cluster {
 }
 
 impl PendingCall {
-    /// Sets the total timeout, which includes waiting to join the cluster, running the handler, and
-    /// receiving the reply. Default: ten seconds.
+    /// Sets the total timeout, which includes waiting to join the cluster, waiting behind earlier
+    /// calls, running the handler, and receiving the reply. Default: ten seconds.
     pub fn timeout(self, timeout: Duration) -> Self {
         Self { timeout, ..self }
     }
@@ -51,8 +52,8 @@ impl IntoFuture for PendingCall {
         Box::pin(async move {
             let Self { cluster: Cluster { shared, .. }, to, name, payload, timeout } = &self;
             let calling =
-                shared.retry_within(*timeout, CallError::is_transient, |state, now, left| {
-                    state.endpoint.call(now, to, name, payload.clone(), left)
+                waiting::send(shared, *timeout, CallError::is_transient, |node, now, left| {
+                    submit_call(node, now, to, name, payload.clone(), left)
                 });
             let mut replies = Replies::new(shared, calling.await?);
             replies.next().await.ok_or(CallError::NoReply)?.into_result()

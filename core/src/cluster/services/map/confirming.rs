@@ -66,7 +66,7 @@ impl Confirmations {
         lifecycle: LifecycleView<'_>,
         requirement: &Requirement,
     ) -> Result<Audience, WriteError> {
-        if self.tracker.is_full(lifecycle.view) {
+        if !self.tracker.has_slot(lifecycle.view, requirement) {
             return Err(WriteError::Blocked);
         }
         let list = lifecycle.view.members();
@@ -87,18 +87,18 @@ impl Confirmations {
         writes: u64,
         is_stored: bool,
         audience: Audience,
-        timeout: Duration,
+        requirement: &Requirement,
     ) {
         let lacking = cx.report_lacking(audience.members.iter().copied(), Capability::Map);
         let mut pending = Pending::new(
             audience,
             cx.now,
-            timeout,
+            requirement.timeout,
             Awaited { id, writes, is_stored, next_ask: cx.now },
         );
         lacking.into_iter().for_each(|member| pending.give_up(member));
         let ticket = self.tracker.pending.last_key_value().map_or(0, |(last, _)| last + 1);
-        self.tracker.start(ticket, pending);
+        self.tracker.start_for(requirement, ticket, pending);
         self.tracker.wake_at(cx.now);
     }
 
@@ -121,7 +121,7 @@ impl Confirmations {
                 writes,
                 false,
                 Audience { members, share, excluded: 0 },
-                Duration::MAX,
+                &Requirement { timeout: Duration::MAX, ..Requirement::default() },
             );
         }
     }

@@ -10,6 +10,9 @@
 //!     if the refusal names another member (a redirect), send the call to that member
 //!     otherwise pause, and start again from the first line
 //! ```
+//!
+//! A call first waits for its shard's [window](super::windows). Each attempt may then wait in the
+//! fair queue that all queries of this node share.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use core::mem;
@@ -19,10 +22,14 @@ use bytes::Bytes;
 
 use super::directory::Participants;
 use super::table::shard_of;
+use super::windows::{Target, Windows};
 use super::{Shard, wire};
 use crate::cluster::ServiceError;
 use crate::cluster::context::Cx;
-use crate::cluster::queries::{CallError, QueriesService, QueryId};
+use crate::cluster::queries::fair_queue::Ticket;
+use crate::cluster::queries::waiting::Submitted;
+use crate::cluster::queries::{Ask, CallError, QueriesService, QueryId};
+use crate::protocols::queries::slots_for;
 use crate::subject::Subject;
 use crate::{CallId, SocketPeer};
 
@@ -35,22 +42,21 @@ const LAST_PAUSE: Duration = Duration::from_millis(200);
 /// former owner redirects to the new owner, which redirects to the holder.
 const REDIRECTS: u8 = 2;
 
-/// The node's limit on concurrent queries is divided by this number to give each shard's *window*:
-/// the number of calls that may be in progress. A slow shard thus cannot block the others.
-const SHARD_SHARE: u32 = 32;
-/// Further calls to the shard are queued, up to this multiple of the window.
-const SHARD_QUEUE: usize = 256;
-
 #[derive(Default)]
 pub(crate) struct Calling {
     open: BTreeMap<CallId, Open>,
     /// The calls that have a query in flight.
     asking: BTreeMap<QueryId, CallId>,
-    /// All other open calls, by the time of their next attempt.
+    /// All other open calls, by the time of their next attempt. A call that waits for its window
+    /// or in the fair queue is listed at its deadline.
     pausing: BTreeSet<(Duration, CallId)>,
-    /// The open calls of each shard. The oldest are in progress, and the rest are queued.
-    by_shard: BTreeMap<(Subject, Shard), BTreeSet<CallId>>,
+    /// The calls that wait in the fair queue.
+    waiting: BTreeMap<Ticket, CallId>,
+    windows: Windows,
     pub(crate) finished: VecDeque<(CallId, Result<Bytes, CallError>)>,
+    /// The calls that have found no holder, with their handlers. `Placements` adds the cause, and
+    /// moves them to `finished`.
+    pub(super) unserved: VecDeque<(CallId, Subject)>,
     last_id: u64,
 }
 
@@ -61,9 +67,8 @@ struct Open {
     shard: Shard,
     request: Bytes,
     deadline: Duration,
-    /// Whether the call still waits for a slot in its shard's window.
-    is_queued: bool,
-    query: Option<QueryId>,
+    /// The query of the current attempt.
+    query: Option<Submitted>,
     /// When the latest attempt began, or the next one will.
     attempt_at: Duration,
     redirect: Option<SocketPeer>,
@@ -71,38 +76,40 @@ struct Open {
     pauses: u32,
 }
 
+impl Open {
+    fn target(&self) -> Target {
+        (self.handler.clone(), self.shard)
+    }
+}
+
 impl Calling {
     pub(super) fn begin(
         &mut self,
         cx: &Cx<'_>,
-        (handler, shard): (Subject, Shard),
+        (handler, shard): Target,
+        owner: Option<SocketPeer>,
         (key, payload): (&[u8], &[u8]),
         timeout: Duration,
     ) -> Result<CallId, ServiceError> {
-        let (slot, deadline) = ((handler.clone(), shard), cx.now.saturating_add(timeout));
-        let window = cx.view.config.queries().queries.div_ceil(SHARD_SHARE) as usize;
-        let earlier = self.by_shard.get(&slot).map_or(0, BTreeSet::len);
-        if earlier >= window * SHARD_QUEUE {
-            return Err(ServiceError::Blocked);
-        }
-        let is_queued = earlier >= window;
+        let (target, deadline) = ((handler.clone(), shard), cx.now.saturating_add(timeout));
+        self.windows.check(&cx.view.config, &target)?;
         let open = Open {
             handler,
             shard,
             request: wire::write_call(key, payload)?,
             deadline,
-            is_queued,
             query: None,
-            attempt_at: if is_queued { deadline } else { cx.now },
+            attempt_at: deadline,
             redirect: None,
             redirects: 0,
             pauses: 0,
         };
         self.last_id += 1;
         let id = CallId(self.last_id);
-        self.by_shard.entry(slot).or_default().insert(id);
+        self.windows.push(target.clone(), id, owner, slots_for(&open.request));
         self.pausing.insert((open.attempt_at, id));
         self.open.insert(id, open);
+        self.admit(&target);
         Ok(id)
     }
 
@@ -130,7 +137,8 @@ impl Calling {
     ) {
         let open = self.open.get_mut(&id).expect("it is due");
         if open.deadline <= cx.now {
-            return self.finish(id, Err(ServiceError::Blocked.into()));
+            self.abandon(cx, queries, id);
+            return self.finished.push_back((id, Err(ServiceError::Blocked.into())));
         }
         self.pausing.remove(&(mem::replace(&mut open.attempt_at, cx.now), id));
         let (key, _) = wire::read_call(&open.request).expect("this node wrote it");
@@ -142,12 +150,40 @@ impl Calling {
             participants.live().cycle().nth(open.pauses as usize).map(|(member, _)| member.id())
         });
         let left = open.deadline.saturating_sub(cx.now);
-        let ask =
-            |to| queries.call_diverted(cx, to, open.handler.clone(), open.request.clone(), left);
-        match to.ok_or(CallError::NoHolder).and_then(ask) {
-            Ok(query) => _ = self.asking.insert(*open.query.insert(query), id),
-            Err(error) => self.on_error(cx, id, error),
+        let submitted = to.ok_or(CallError::NoHolder).and_then(|to| {
+            let ask = Ask::diverted(cx, to, open.handler.clone(), open.request.clone(), left)?;
+            Ok(queries.submit(cx, ask)?)
+        });
+        match submitted {
+            Ok(Submitted::Sent(query)) => self.on_sent(id, query),
+            Ok(queued @ Submitted::Queued(ticket)) => {
+                (open.query, open.attempt_at) = (Some(queued), open.deadline);
+                self.pausing.insert((open.deadline, id));
+                self.waiting.insert(ticket, id);
+            }
+            Err(error) => {
+                self.admit_after(id);
+                self.on_error(cx, id, error);
+            }
         }
+    }
+
+    /// Continues a call that has left the fair queue. `query` is `None` if the call was not sent.
+    pub(super) fn on_dequeued(&mut self, cx: &Cx<'_>, ticket: Ticket, query: Option<QueryId>) {
+        let Some(id) = self.waiting.remove(&ticket) else { return };
+        let open = self.open.get_mut(&id).expect("it was waiting");
+        self.pausing.remove(&(open.attempt_at, id));
+        (open.query, open.attempt_at) = (None, cx.now);
+        match query {
+            Some(query) => self.on_sent(id, query),
+            None => _ = self.pausing.insert((cx.now, id)),
+        }
+    }
+
+    fn on_sent(&mut self, id: CallId, query: QueryId) {
+        self.open.get_mut(&id).expect("it was sent").query = Some(Submitted::Sent(query));
+        self.asking.insert(query, id);
+        self.admit_after(id);
     }
 
     pub(super) fn on_reply(
@@ -183,36 +219,63 @@ impl Calling {
         self.pausing.insert((open.attempt_at, id));
     }
 
-    /// Ends a call without a result. Returns its query, if one is in flight.
-    pub(crate) fn remove(&mut self, id: CallId) -> Option<QueryId> {
-        let Open { handler, shard, query, attempt_at, is_queued, .. } = self.open.remove(&id)?;
-        self.pausing.remove(&(attempt_at, id));
-        let slot = (handler, shard);
-        let calls = self.by_shard.get_mut(&slot).expect("it has this call");
-        calls.remove(&id);
-        if calls.is_empty() {
-            self.by_shard.remove(&slot);
-        } else if !is_queued && let Some(&next) = calls.iter().find(|it| self.open[it].is_queued) {
-            self.admit(next);
+    /// Ends a call without a result. A call that is still waiting will never be sent.
+    pub(crate) fn abandon(&mut self, cx: &mut Cx<'_>, queries: &mut QueriesService, id: CallId) {
+        let sent = self.remove(id).and_then(|query| match query {
+            Submitted::Sent(query) => Some(query),
+            Submitted::Queued(ticket) => queries.redeem(ticket),
+        });
+        if let Some(query) = sent {
+            queries.close_query(cx, query);
         }
-        query.filter(|it| self.asking.remove(it).is_some())
     }
 
-    fn admit(&mut self, id: CallId) {
+    /// Forgets a call, and returns the query of its current attempt.
+    fn remove(&mut self, id: CallId) -> Option<Submitted> {
+        let Open { handler, shard, query, attempt_at, .. } = self.open.remove(&id)?;
+        self.pausing.remove(&(attempt_at, id));
+        let target = (handler, shard);
+        self.windows.remove(&target, id);
+        self.admit(&target);
+        match query? {
+            Submitted::Sent(query) => self.asking.remove(&query),
+            Submitted::Queued(ticket) => self.waiting.remove(&ticket),
+        };
+        query
+    }
+
+    /// Lets the shard's next call follow a call that has made an attempt.
+    fn admit_after(&mut self, id: CallId) {
+        let target = self.open[&id].target();
+        self.windows.on_attempt(&target, id);
+        self.admit(&target);
+    }
+
+    /// Makes the shard's next call due, if its window allows that.
+    fn admit(&mut self, target: &Target) {
+        let Some(id) = self.windows.admit(target) else { return };
         let open = self.open.get_mut(&id).expect("it is queued");
         self.pausing.remove(&(open.attempt_at, id));
-        (open.is_queued, open.attempt_at) = (false, Duration::ZERO);
+        open.attempt_at = Duration::ZERO;
         self.pausing.insert((open.attempt_at, id));
     }
 
     fn finish(&mut self, id: CallId, result: Result<Bytes, CallError>) {
+        match result {
+            Err(CallError::NoHolder) => {
+                self.unserved.push_back((id, self.open[&id].handler.clone()))
+            }
+            _ => self.finished.push_back((id, result)),
+        }
         self.remove(id);
-        self.finished.push_back((id, result));
     }
 
     pub(super) fn close(&mut self) {
         while let Some((&id, open)) = self.open.first_key_value() {
-            let error = open.query.map_or(ServiceError::Closed.into(), |_| CallError::NoReply);
+            let error = match open.query {
+                Some(Submitted::Sent(_)) => CallError::NoReply,
+                _ => ServiceError::Closed.into(),
+            };
             self.finish(id, Err(error));
         }
     }

@@ -5,6 +5,10 @@
 //! participant that currently has its state. A node *drains* by setting its weight to 0 and handing
 //! all its shards over. An `Obstacle` is a reason why the node may not start missing shards with an
 //! empty state.
+//!
+//! If nobody takes the shards of a leaving node, the node is their *last holder*: it stops them, so
+//! that the application can store their states. The handover protocol still counts these shards as
+//! held, so no other member starts them before this node has left.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
@@ -14,8 +18,10 @@ use core::time::Duration;
 
 use bytes::Bytes;
 
+use super::departure::Departure;
 use super::directory::Participants;
 use super::jobs::{Mailbox, Outcome, Queued};
+use super::silence::Silence;
 use super::survey::Survey;
 use super::table::shard_of;
 use super::{
@@ -26,8 +32,11 @@ use crate::cluster::context::Cx;
 use crate::cluster::lifecycle::LifecycleView;
 use crate::cluster::queries::{CallError, QueriesService, Query, QueryId};
 use crate::cluster::services::error::{check_joined, check_listed};
+use crate::cluster::view::NodeView;
 use crate::driver::{Host, Input, Recordable};
-use crate::protocols::handover::{Handover, Notice, Origin, Request, Settings, View};
+use crate::protocols::handover::{
+    Envelope, Handover, Leg, Message, Notice, Origin, Request, Settings, Timer, View,
+};
 use crate::subject::Subject;
 use crate::trace::{Budget, Section};
 use crate::transport::frame::Frame;
@@ -56,9 +65,14 @@ pub(super) struct Server {
     /// Whether some live participant has a weight above 0, and so can take shards.
     has_taker: bool,
     /// The number of consecutive probe intervals in which an obstacle kept missing shards from
-    /// starting.
+    /// starting, or a silent participant held up the drain.
     obstructed: u32,
+    silence: Silence,
     drained_at: Duration,
+    pub(super) departure: Departure,
+    is_last_holder: bool,
+    /// The states of the shards that this node has stopped as their last holder.
+    stopped: BTreeMap<Shard, Bytes>,
     mailboxes: BTreeMap<Shard, Mailbox>,
     /// The shards that may have a job now.
     touched: BTreeSet<Shard>,
@@ -82,7 +96,11 @@ impl Server {
             survey: Some(Survey::default()),
             has_taker: false,
             obstructed: 0,
+            silence: Silence::default(),
             drained_at: Duration::ZERO,
+            departure: Departure::default(),
+            is_last_holder: false,
+            stopped: BTreeMap::new(),
             mailboxes: BTreeMap::new(),
             touched: BTreeSet::new(),
             paused: Vec::new(),
@@ -97,7 +115,10 @@ impl Server {
 
     pub(super) fn on_timeout(&mut self, cx: &mut Cx<'_>) {
         while let Some(timer) = self.host.pop_due(cx.now) {
-            self.step(cx, timer);
+            // Restarting and stopping oversized shards would count as progress of the departure.
+            if !(self.is_last_holder && matches!(timer, Event::Timer(Timer::Retry))) {
+                self.step(cx, timer);
+            }
         }
     }
 
@@ -108,11 +129,25 @@ impl Server {
             self.touched.insert(shard);
             self.mailboxes.entry(shard).and_modify(Mailbox::resume);
         }
-        let obstacle = self.status.obstacle.clone().filter(|_| !self.machine.missing().is_empty());
-        self.obstructed = if obstacle.is_some() { self.obstructed.saturating_add(1) } else { 0 };
-        if let Some(obstacle) = obstacle.filter(|_| self.obstructed > GRACE_INTERVALS) {
-            warn(cx, self.name.as_str(), Problem::Waiting(obstacle));
+        for reroute in self.silence.review(cx, &self.machine) {
+            self.request(cx, reroute);
         }
+        let problem = match self.machine.view().is_draining {
+            true => self.silence.longest(cx.view).map(|it| Problem::DrainBlocked(it.into())),
+            false => self.waiting_for(cx.view).map(Problem::Waiting),
+        };
+        self.obstructed = if problem.is_some() { self.obstructed.saturating_add(1) } else { 0 };
+        if let Some(problem) = problem.filter(|_| self.obstructed > GRACE_INTERVALS) {
+            warn(cx, self.name.as_str(), problem);
+        }
+    }
+
+    /// What keeps the missing shards from starting. `None` if no shard is missing.
+    pub(super) fn waiting_for(&self, view: &NodeView) -> Option<Obstacle> {
+        if self.machine.missing().is_empty() {
+            return None;
+        }
+        self.status.obstacle.clone().or_else(|| self.silence.longest(view).map(Obstacle::Silent))
     }
 
     /// Passes the current participants and shard owners to the handover protocol.
@@ -172,11 +207,30 @@ impl Server {
         self.step(cx, Event::Request(request));
     }
 
-    pub(super) fn step(&mut self, cx: &mut Cx<'_>, event: Event<SocketPeer, Machine>) {
+    pub(super) fn on_message(
+        &mut self,
+        cx: &mut Cx<'_>,
+        from: SocketPeer,
+        envelope: Envelope<SocketPeer>,
+    ) {
+        let origin = match envelope.leg {
+            Leg::Direct => Some(from),
+            Leg::From(origin) => Some(origin),
+            Leg::To(_) => None,
+        };
+        if let Some(origin) = origin {
+            self.silence.on_message(cx.now, origin, &envelope.message);
+            if let Message::Got(_) = envelope.message {
+                self.departure.on_progress(cx.now);
+            }
+        }
+        self.step(cx, Event::Message { from, message: envelope });
+    }
+
+    fn step(&mut self, cx: &mut Cx<'_>, event: Event<SocketPeer, Machine>) {
         let (Self { name, machine, host, .. }, input) = (&mut *self, Input::Event(event));
-        for (to, mut message) in host.step_beside(cx.now, machine, cx.view.neighborhood(), input) {
-            let payload = message.take_payload();
-            cx.send_bulk(&to, Class::Plain, &Frame::Handover(name.clone(), message), payload);
+        for (to, envelope) in host.step_beside(cx.now, machine, cx.view.neighborhood(), input) {
+            send(cx, &to, name, envelope);
         }
         while let Some(notice) = self.host.poll_notice() {
             self.count(&notice);
@@ -193,6 +247,9 @@ impl Server {
                 self.is_stale |= self.survey.take().is_some();
                 self.holders.remove(&shard);
                 self.touch(shard).states.push_back(state);
+                if self.is_last_holder {
+                    self.touch(shard).release();
+                }
             }
             Notice::Release(shard) => self.touch(shard).release(),
             Notice::TooLarge { shard, bytes } => {
@@ -201,7 +258,10 @@ impl Server {
             Notice::HeldBy(holder, shards) => {
                 self.holders.extend(shards.into_iter().map(|shard| (shard, holder)));
             }
-            Notice::Drained => self.drained_at = cx.now,
+            Notice::Drained => {
+                self.drained_at = cx.now;
+                self.departure.on_progress(cx.now);
+            }
             Notice::Sent { .. } => {}
         }
     }
@@ -222,7 +282,10 @@ impl Server {
 
     fn touch(&mut self, shard: Shard) -> &mut Mailbox {
         self.touched.insert(shard);
-        self.mailboxes.entry(shard).or_default()
+        let mailbox = self.mailboxes.entry(shard).or_default();
+        // A stopped shard starts again if a taker appears after all, or a second state arrives.
+        mailbox.states.extend(self.stopped.remove(&shard));
+        mailbox
     }
 
     pub(super) fn serves(&self, shard: Shard) -> bool {
@@ -241,7 +304,11 @@ impl Server {
         let queued = Queued { id, call: Call { from, key, payload }, deadline: cx.now + timeout };
         if !self.serves(shard) {
             queries.answer(cx, id, Err(self.redirect(cx, shard)));
-        } else if !self.touch(shard).push(cx.now, queued, queries.protocol.machine.free()) {
+        } else if !self.touch(shard).push(
+            cx.now,
+            queued,
+            queries.protocol.machine.free(&query.name),
+        ) {
             queries.answer(cx, id, Err(wire::QUEUE_FULL.into()));
         }
     }
@@ -285,7 +352,12 @@ impl Server {
             }
             Outcome::Released(state) => {
                 self.mailboxes.remove(&shard);
-                self.request(cx, Request::Released(shard, state));
+                if self.is_moving(shard) {
+                    self.request(cx, Request::Released(shard, state));
+                } else {
+                    self.stopped.insert(shard, state);
+                    self.departure.extend(cx.now);
+                }
             }
             Outcome::Failed(text) => {
                 self.paused.push(shard);
@@ -307,7 +379,31 @@ impl Server {
         })
     }
 
-    /// Whether the drain is over, or cannot succeed.
+    /// Whether another member waits for the shard to stop.
+    pub(super) fn is_moving(&self, shard: Shard) -> bool {
+        self.machine.is_releasing(shard)
+    }
+
+    pub(super) fn runs_shards(&self) -> bool {
+        !self.mailboxes.is_empty()
+    }
+
+    /// Stops the shards of a leaving node once it turns out that nobody takes them.
+    pub(super) fn advance_departure(&mut self, cx: &Cx<'_>) {
+        self.departure.detect_stall(cx.lifecycle);
+        let is_stuck = !self.has_taker
+            || self.departure.has_stalled()
+            || matches!(self.drained(), Err(PlacementError::TooLarge(_)));
+        if !mem::replace(&mut self.is_last_holder, is_stuck) && is_stuck {
+            for (shard, mailbox) in self.mailboxes.iter_mut().filter(|(_, it)| !it.is_released()) {
+                mailbox.release();
+                self.touched.insert(*shard);
+                self.departure.extend(cx.now);
+            }
+        }
+    }
+
+    /// Whether the drain is over, or has failed and all shards have stopped.
     ///
     /// A drained node stays for one more probe interval and redirects calls, until the callers have
     /// learned that its weight is 0. If it left at once, their calls would get no reply, and could
@@ -315,7 +411,8 @@ impl Server {
     pub(super) fn may_leave(&self, LifecycleView { view, .. }: LifecycleView<'_>) -> bool {
         match self.drained() {
             Ok(()) => !self.has_taker || self.drained_at + view.config.probe_interval() <= view.now,
-            Err(why) => !matches!(why, PlacementError::Draining(_)),
+            Err(PlacementError::Draining(_)) if !self.departure.has_stalled() => false,
+            Err(_) => !self.runs_shards(),
         }
     }
 
@@ -325,8 +422,8 @@ impl Server {
         self.machine.held().union(&sending).copied().collect()
     }
 
-    pub(super) fn status(&self, me: SocketPeer) -> ServingStatus {
-        let Self { machine, .. } = self;
+    pub(super) fn status(&self, view: &NodeView) -> ServingStatus {
+        let (machine, me) = (&self.machine, view.id());
         let unstarted = self.mailboxes.values().filter(|it| !it.is_started()).count();
         let is_misplaced =
             |shard: &&Shard| machine.view().owners.get(**shard as usize) != Some(&me);
@@ -336,6 +433,7 @@ impl Server {
             misplaced: machine.held().iter().filter(is_misplaced).count() as u32,
             sending: machine.sending().count() as u32,
             oversized: machine.oversized().iter().copied().collect(),
+            obstacle: self.status.obstacle.clone().or_else(|| self.waiting_for(view)),
             ..self.status.clone()
         }
     }
@@ -349,6 +447,16 @@ impl Recordable for Server {
     fn take_section(&mut self) -> Option<Section> {
         self.host.take_section(&self.machine)
     }
+}
+
+pub(super) fn send(
+    cx: &mut Cx<'_>,
+    to: &[SocketPeer],
+    name: &Subject,
+    mut envelope: Envelope<SocketPeer>,
+) {
+    let payload = envelope.message.take_payload();
+    cx.send_bulk(to, Class::Plain, &Frame::Handover(name.clone(), envelope), payload);
 }
 
 /// Whether the member list is reliable enough to start empty shards: it has a live majority, or

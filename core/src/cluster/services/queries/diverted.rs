@@ -7,7 +7,8 @@ use core::time::Duration;
 
 use bytes::Bytes;
 
-use super::{CallError, QueriesService, Query, QueryId};
+use super::fair_queue::Ticket;
+use super::{Ask, CallError, QueriesService, Query, QueryId};
 use crate::SocketPeer;
 use crate::cluster::context::Cx;
 use crate::subject::Subject;
@@ -16,6 +17,8 @@ use crate::subject::Subject;
 pub(super) struct Diverted {
     pub(super) handlers: BTreeSet<Subject>,
     pub(super) received: VecDeque<Query>,
+    /// The calls that have left the queue of unsent queries.
+    pub(super) dequeued: VecDeque<Ticket>,
     pub(super) open: BTreeSet<QueryId>,
     pub(super) readable: BTreeSet<QueryId>,
 }
@@ -36,11 +39,12 @@ impl QueriesService {
         payload: Bytes,
         timeout: Duration,
     ) -> Result<QueryId, CallError> {
-        let id = self.open_call(cx, to, name, payload, timeout)?;
-        self.diverted.open.insert(id);
-        // This node may have answered itself already.
-        self.diverted.readable.extend(self.readable.take(&id));
-        Ok(id)
+        let ask = Ask::diverted(cx, to, name, payload, timeout)?;
+        Ok(self.open(cx, ask)?)
+    }
+
+    pub(crate) fn poll_diverted_ticket(&mut self) -> Option<Ticket> {
+        self.diverted.dequeued.pop_front()
     }
 
     pub(crate) fn poll_diverted_query(&mut self) -> Option<Query> {

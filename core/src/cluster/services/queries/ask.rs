@@ -1,0 +1,96 @@
+//! A query that has been validated, but not sent yet.
+
+use alloc::vec::Vec;
+use core::time::Duration;
+
+use bytes::Bytes;
+
+use super::CallError;
+use crate::SocketPeer;
+use crate::cluster::context::Cx;
+use crate::cluster::services::error::{ServiceError, addressees, check_askable};
+use crate::cluster::view::NodeView;
+use crate::cluster::{Capability, Member, Recipients};
+use crate::protocols::queries::MAX_PAYLOAD;
+use crate::rumor::PayloadTooLong;
+use crate::subject::Subject;
+
+/// A payload of up to this many bytes never waits for a path. The slots allow so few queries to one
+/// member that all such payloads fit into the path's queue.
+pub(super) const SHORT: usize = 1024;
+
+pub(crate) struct Ask {
+    pub(super) name: Subject,
+    pub(super) payload: Bytes,
+    pub(super) members: Vec<SocketPeer>,
+    /// The recipients that count as silent without being asked.
+    pub(super) failed: Vec<SocketPeer>,
+    pub(super) deadline: Duration,
+    /// Whether the query is made by placement, and not by the application.
+    pub(super) is_diverted: bool,
+}
+
+impl Ask {
+    pub(crate) fn query(
+        cx: &mut Cx<'_>,
+        name: &str,
+        payload: Bytes,
+        to: &Recipients,
+        timeout: Duration,
+    ) -> Result<Self, ServiceError> {
+        let name = validate(name, &payload)?;
+        let addressees = addressees(cx.lifecycle, to)?;
+        cx.report_lacking(addressees.iter().map(Member::id), Capability::Queries);
+        let can_answer = |id: &_| cx.view.is_live(*id) && !cx.view.lacks(*id, Capability::Queries);
+        let (members, failed) = addressees.iter().map(Member::id).partition(can_answer);
+        let deadline = cx.now.saturating_add(timeout);
+        Ok(Self { name, payload, members, failed, deadline, is_diverted: false })
+    }
+
+    pub(crate) fn call(
+        cx: &Cx<'_>,
+        to: SocketPeer,
+        name: &str,
+        payload: Bytes,
+        timeout: Duration,
+    ) -> Result<Self, CallError> {
+        let name = validate(name, &payload)?;
+        check_askable(cx.lifecycle)?;
+        Ok(Self { is_diverted: false, ..Self::diverted(cx, to, name, payload, timeout)? })
+    }
+
+    /// A call that placement makes. Such a call is allowed even while the node is leaving.
+    pub(crate) fn diverted(
+        cx: &Cx<'_>,
+        to: SocketPeer,
+        name: Subject,
+        payload: Bytes,
+        timeout: Duration,
+    ) -> Result<Self, CallError> {
+        if !cx.view.is_live(to) {
+            return Err(CallError::Unreachable);
+        }
+        if cx.view.lacks(to, Capability::Queries) {
+            return Err(CallError::NoHandler);
+        }
+        let (members, deadline) = ([to].into(), cx.now.saturating_add(timeout));
+        Ok(Self { name, payload, members, failed: Vec::new(), deadline, is_diverted: true })
+    }
+
+    pub(super) fn is_long(&self) -> bool {
+        self.payload.len() > SHORT
+    }
+
+    /// Whether the payload is long, and the paths to all recipients are full. One free path is
+    /// enough, so that a slow member does not delay the query to the other members.
+    pub(super) fn needs_path(&self, view: &NodeView, is_full: impl Fn(SocketPeer) -> bool) -> bool {
+        let mut others = self.members.iter().copied().filter(|id| *id != view.id()).peekable();
+        self.is_long() && others.peek().is_some() && others.all(is_full)
+    }
+}
+
+fn validate(name: &str, payload: &Bytes) -> Result<Subject, ServiceError> {
+    let name = Subject::new(name)?;
+    PayloadTooLong::check(payload, MAX_PAYLOAD as u32)?;
+    Ok(name)
+}

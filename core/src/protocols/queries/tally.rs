@@ -1,0 +1,33 @@
+//! Counts how much of a shared resource each of its users holds.
+
+use alloc::collections::BTreeMap;
+use alloc::collections::btree_map::Entry;
+
+use serde::{Deserialize, Serialize};
+
+/// A sum for each key. A key takes no memory once its sum has returned to zero.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
+pub(crate) struct Tally<K: Ord>(BTreeMap<K, u64>);
+
+impl<K: Ord> Tally<K> {
+    pub(crate) fn get(&self, key: &K) -> u64 {
+        self.0.get(key).copied().unwrap_or_default()
+    }
+
+    pub(crate) fn add(&mut self, key: K, amount: u64) {
+        *self.0.entry(key).or_default() += amount;
+    }
+
+    pub(crate) fn subtract(&mut self, key: K, amount: u64) {
+        match self.0.entry(key) {
+            Entry::Occupied(sum) if *sum.get() <= amount => _ = sum.remove(),
+            entry => _ = entry.and_modify(|sum| *sum -= amount),
+        }
+    }
+}
+
+impl<K: Ord> Default for Tally<K> {
+    fn default() -> Self {
+        Self(BTreeMap::new())
+    }
+}

@@ -1,0 +1,65 @@
+//! Waits until the node has sent a query or a call.
+
+use std::mem;
+use std::time::Duration;
+
+use rumormill_core::cluster::{Endpoint, ServiceError};
+use rumormill_core::unstable::queueing::{self, Submitted, Ticket};
+use tokio::time::Instant;
+
+use super::QueryId;
+use crate::cluster::shared::Shared;
+
+/// A query in the node's fair queue. Dropping this withdraws the query, or closes it if it has just
+/// been sent.
+struct Queued<'a>(&'a Shared, Ticket);
+
+/// Submits a query, and waits for at most `limit` until it is sent. The last argument of `submit`
+/// is the time left. An error means that nothing was sent.
+pub(super) async fn send<E: Clone + PartialEq + From<ServiceError>>(
+    shared: &Shared,
+    limit: Duration,
+    is_transient: fn(&E) -> bool,
+    mut submit: impl FnMut(&mut Endpoint, Duration, Duration) -> Result<Submitted, E>,
+) -> Result<QueryId, E> {
+    let (begun, mut left) = (Instant::now(), limit);
+    loop {
+        let mut dequeued = None;
+        let submitting = shared.retry_within(left, is_transient, |state, now, left| {
+            let submitted = submit(&mut state.endpoint, now, left)?;
+            if let Submitted::Queued(ticket) = submitted {
+                dequeued = Some(state.waiters.tickets.add(ticket));
+            }
+            Ok(submitted)
+        });
+        let queued = match submitting.await? {
+            Submitted::Sent(id) => return Ok(id),
+            Submitted::Queued(ticket) => Queued(shared, ticket),
+        };
+        // However the wait ends, only the ticket tells whether the query was sent.
+        let dequeued = dequeued.expect("the query is queued");
+        _ = shared.runtime.timeout(limit.saturating_sub(begun.elapsed()), dequeued).await;
+        let sent = queued.redeem();
+        mem::forget(queued);
+        left = limit.saturating_sub(begun.elapsed());
+        if sent.is_some() || left.is_zero() {
+            return sent.ok_or(ServiceError::Blocked.into());
+        }
+    }
+}
+
+impl Queued<'_> {
+    fn redeem(&self) -> Option<QueryId> {
+        let mut state = self.0.lock();
+        state.waiters.tickets.complete(self.1, ());
+        queueing::redeem(&mut state.endpoint, self.1)
+    }
+}
+
+impl Drop for Queued<'_> {
+    fn drop(&mut self) {
+        if let Some(id) = self.redeem() {
+            self.0.update(|state, now| state.endpoint.close_query(now, id));
+        }
+    }
+}
