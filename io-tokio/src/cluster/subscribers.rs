@@ -1,6 +1,10 @@
 //! A queue for each stream of events.
+//!
+//! Observers can be many, so they share one log, in which each has a position. An observer's own
+//! queue only reports the events that left the log before the observer had read them.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::task::{Poll, Waker};
 
 use rumormill_core::cluster::{Event, EventQueue};
@@ -21,18 +25,48 @@ pub(super) enum Role {
     Observer,
     /// Like `Observer`, but does not get the events about broadcast messages.
     Monitor,
+    /// Keeps the latest events for the first consumer.
+    Buffer,
 }
 
 struct Subscriber {
     role: Role,
     queue: EventQueue,
+    /// For an observer, the number of the next event that it reads from the log.
+    position: Option<u64>,
     waker: Option<Waker>,
 }
 
 pub(super) struct Subscribers {
     all: BTreeMap<u64, Subscriber>,
+    log: Log,
     last_key: u64,
     is_closed: bool,
+}
+
+/// The events that some observer has yet to read.
+#[derive(Default)]
+struct Log {
+    events: EventQueue,
+    numbers: Range<u64>,
+}
+
+impl Log {
+    fn push(&mut self, event: Event) {
+        self.events.push(event, usize::MAX);
+        self.numbers.end += 1;
+    }
+
+    fn pop(&mut self) -> Option<(u64, Event)> {
+        self.numbers.next().zip(self.events.pop())
+    }
+
+    /// Returns the event at an observer's position, and advances that position.
+    fn read(&self, position: &mut u64) -> Option<Event> {
+        let event = self.events.get((*position - self.numbers.start) as usize)?;
+        *position += 1;
+        Some(event.clone())
+    }
 }
 
 /// The key of the queue that buffers events from the node's start, until the first consumer takes
@@ -41,8 +75,8 @@ const FIRST: u64 = 0;
 
 impl Default for Subscribers {
     fn default() -> Self {
-        let all = BTreeMap::from([(FIRST, Subscriber::new(Role::Observer))]);
-        Self { all, last_key: FIRST, is_closed: false }
+        let all = BTreeMap::from([(FIRST, Subscriber::new(Role::Buffer))]);
+        Self { all, log: Log::default(), last_key: FIRST, is_closed: false }
     }
 }
 
@@ -58,7 +92,8 @@ impl Subscribers {
                     new.push(&event);
                 }
             }
-            Role::Observer => {}
+            Role::Observer => new.position = Some(self.log.numbers.end),
+            Role::Buffer => {}
         }
         self.last_key += 1;
         self.all.insert(self.last_key, new);
@@ -76,6 +111,7 @@ impl Subscribers {
         if before / STEP != subscriber.queue.bytes() / STEP {
             task.notify_one();
         }
+        let event = event.or_else(|| self.log.read(subscriber.position.as_mut()?));
         if event.is_some() || self.is_closed {
             return Poll::Ready(event);
         }
@@ -85,11 +121,28 @@ impl Subscribers {
 
     pub(super) fn publish(&mut self, event: Event) {
         self.all.values_mut().for_each(|subscriber| subscriber.push(&event));
+        if self.all.values().any(|it| it.role == Role::Observer) {
+            self.log.push(event);
+        }
+        while self.log.events.bytes() > OBSERVED
+            && let Some((number, oldest)) = self.log.pop()
+        {
+            for observer in self.all.values_mut().filter(|it| it.position == Some(number)) {
+                // A queue without capacity turns the event into a report of its loss.
+                observer.queue.push(oldest.clone(), 0);
+                observer.position = Some(number + 1);
+            }
+        }
     }
 
     /// Wakes the streams that have something to yield. Returns the backlog of the slowest consumer, in bytes.
     pub(super) fn wake(&mut self) -> usize {
-        let ready = self.all.values_mut().filter(|it| self.is_closed || it.queue.bytes() > 0);
+        let Range { start, end } = self.log.numbers;
+        let slowest = self.all.values().filter_map(|it| it.position).min().unwrap_or(end);
+        (start..slowest).for_each(|_| drop(self.log.pop()));
+        let has_events =
+            |it: &Subscriber| it.queue.bytes() > 0 || it.position.is_some_and(|at| at < end);
+        let ready = self.all.values_mut().filter(|it| self.is_closed || has_events(it));
         ready.filter_map(|subscriber| subscriber.waker.take()).for_each(Waker::wake);
         let consumers = self.all.values().filter(|it| it.role == Role::Consumer);
         consumers.map(|consumer| consumer.queue.bytes()).max().unwrap_or_default()
@@ -103,13 +156,14 @@ impl Subscribers {
 
 impl Subscriber {
     fn new(role: Role) -> Self {
-        Self { role, queue: EventQueue::default(), waker: None }
+        Self { role, queue: EventQueue::default(), position: None, waker: None }
     }
 
     fn push(&mut self, event: &Event) {
         match self.role {
             Role::Monitor if matches!(event, Event::Message { .. } | Event::Missed { .. }) => {}
-            Role::Monitor | Role::Observer => self.queue.push(event.clone(), OBSERVED),
+            Role::Observer => {}
+            Role::Monitor | Role::Buffer => self.queue.push(event.clone(), OBSERVED),
             Role::Consumer => self.queue.push(event.clone(), EventQueue::LIMIT),
         }
     }

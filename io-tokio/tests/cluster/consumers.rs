@@ -85,6 +85,21 @@ async fn an_application_that_takes_no_events_blocks_nothing() -> Result {
 }
 
 #[tokio::test(start_paused = true)]
+async fn observers_lose_events_independently() -> Result {
+    let [a, b] = cluster(&MemoryNetwork::new(1)).await?;
+    let (mut stalled, mut interrupted, mut prompt) = (b.observe(), b.observe(), b.observe());
+    let (sent, _, all) =
+        tokio::join!(flood(&a), arrivals(&mut interrupted, 10), arrivals(&mut prompt, 20));
+    assert_eq!([sent?, all], [[true; 20]; 2]);
+    assert!(b.observe().try_next().is_none());
+    assert_eq!(arrivals(&mut stalled, 20).await, [&[false; 5][..], &[true; 15]].concat());
+    for _ in 10..20 {
+        message(&mut interrupted).await;
+    }
+    Ok(())
+}
+
+#[tokio::test(start_paused = true)]
 async fn each_stream_gets_every_message_and_dropping_a_slow_one_releases_the_sender() -> Result {
     let [a, b] = cluster(&MemoryNetwork::new(1)).await?;
     let (slow, mut one, mut other) = (b.events(), b.events(), b.events());

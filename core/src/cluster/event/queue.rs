@@ -41,6 +41,12 @@ impl EventQueue {
         self.bytes
     }
 
+    /// The waiting event at this position, for a queue that has several readers.
+    #[must_use]
+    pub fn get(&self, position: usize) -> Option<&Event> {
+        self.events.get(position)
+    }
+
     /// Appends an event, and keeps at most `limit` bytes.
     pub fn push(&mut self, event: Event, limit: usize) {
         self.bytes += size(&event);
