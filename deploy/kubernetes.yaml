@@ -63,8 +63,9 @@ spec:
             - --http-host=$(NAME).rumormill.$(NAMESPACE).svc
             - --http-host=$(NAME).rumormill.$(NAMESPACE).svc.cluster.local
             - --log-format=json
-            # The map has to fit into the memory limit.
+            # The map and the unread messages of subscribers have to fit into the memory limit.
             - --map-capacity=96MiB
+            - --subscription-capacity=40MiB
           env:
             - name: ADDRESS
               valueFrom:

@@ -155,10 +155,12 @@ BUGS = {
     ),
     "a-gap-is-confirmed": Bug("protocols/topics/publishing.rs", "intact.contains(&number)", "true"),
     "a-slow-subscription-pauses-no-publisher": Bug(
-        "protocols/topics/subscribing.rs", "inbox.is_congested(&self.settings)", "false"
+        "protocols/topics/subscribing.rs", "inbox.must_pause(pool, settings)", "false"
     ),
     "a-pause-holds-all-topics": Bug(
-        "protocols/topics/publishing.rs", "link.paused.contains_key(id)", "!link.paused.is_empty()"
+        "protocols/topics/publishing.rs",
+        "self.has_learned() && (",
+        "self.has_learned() && self.links.values().all(|it| it.paused.is_empty()) && (",
     ),
     "a-handler-runs-twice": Bug(
         "protocols/queries/responding.rs", "!it.queries.contains_key(&id)", "true"
@@ -183,6 +185,9 @@ BUGS = {
     ),
     "a-second-state-is-dropped": Bug(
         "protocols/handover.rs", "context.notify(Notice::Merge(shard, state))", "()"
+    ),
+    "a-cut-link-drops-shards": Bug(
+        "cluster/services/placement/silence.rs", "relays(cx.view, to)", "Vec::new()"
     ),
     "a-burst-is-a-black-hole": Bug(
         "protocols/path.rs", "sent.serial >= self.next_round", "true", search="--seed=19917"

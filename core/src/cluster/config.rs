@@ -16,7 +16,7 @@ use super::{Encryption, ForwardSecrecy, capabilities};
 use crate::driver::MAX_DATAGRAM;
 use crate::protocols::fanout::FANOUT;
 use crate::protocols::membership::{BadProfile, Profile};
-use crate::protocols::topics::ALLOWANCE;
+use crate::protocols::topics::{ALLOWANCE, TOTAL};
 use crate::util::budget::{self, MemoryBudget};
 use crate::wire::{DEFAULT_MAX_DATAGRAM, Label, LabelTooLong};
 
@@ -146,7 +146,17 @@ pub struct Config {
     /// subscribers before the node waits for it. For all subscribers together, the node keeps at
     /// most four times this amount. With a `memory_limit`, the allowance is at most a 128th of that
     /// limit. Default: 8 MiB.
+    ///
+    /// Publications that may be dropped have a separate allowance of the same size. A subscription
+    /// of this node may also fall this far behind the node's other subscriptions.
     pub lag_allowance: u64,
+    /// The limit on the unread messages of all subscriptions, in bytes, at least 1 MiB. A payload
+    /// counts once, however many subscriptions hold it. Default: 128 MiB.
+    ///
+    /// From seven eighths of the limit on, subscriptions pause their publishers sooner, and stalled
+    /// subscriptions miss new messages. Messages that are in flight when a pause begins are accepted
+    /// even beyond the limit.
+    pub subscription_capacity: u64,
     /// The maximum size of each [durable](crate::Durable) protocol's stored state, from 1 KiB to 256 MiB. The node warns at
     /// three quarters of it, and stops a protocol that exceeds it. Each commit writes the whole state. Releases up to
     /// 0.1.3 stop a protocol whose state exceeds 1 MiB. Default: 1 MiB.
@@ -284,6 +294,7 @@ impl From<Preset> for Config {
             skip_history: false,
             memory_limit: None,
             lag_allowance: ALLOWANCE,
+            subscription_capacity: TOTAL,
             max_protocol_state: 1 << 20,
             required_protocols: Vec::new(),
             pacing_interval: layers::BATCHING_DELAY,
@@ -333,6 +344,7 @@ impl Config {
             ("gossip_interval", is_interval(self.gossip_interval), "1 ms to 49 days"),
             ("stall_timeout", self.stall_timeout >= TICK, "at least 1 ms"),
             ("pacing_interval", self.pacing_interval <= Duration::from_secs(1), "0 to 1 s"),
+            ("subscription_capacity", self.subscription_capacity >= 1 << 20, "at least 1 MiB"),
             ("fanout_margin", self.fanout_margin.abs() <= 32.0, "-32 to 32"),
             ("max_datagram", Self::DATAGRAMS.contains(&self.max_datagram), "233 to 65507 bytes"),
             (

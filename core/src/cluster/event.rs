@@ -361,6 +361,19 @@ pub enum Warning {
         /// The problem.
         problem: super::placement::Problem,
     },
+    /// A subscription of this node has begun to drop messages. At most once a minute for each pattern.
+    #[error(
+        "a subscription to {pattern:?} is not read in time, and misses messages; check its reader{}",
+        if *.is_at_total { ", or raise subscription_capacity" } else { "" }
+    )]
+    #[non_exhaustive]
+    SubscriptionFull {
+        /// The subscription's pattern.
+        pattern: String,
+        /// Whether all subscriptions together are close to the
+        /// [`subscription_capacity`](super::Config::subscription_capacity).
+        is_at_total: bool,
+    },
 }
 
 /// Displays a time in the largest unit of which it has at least two.

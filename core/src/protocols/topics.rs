@@ -40,9 +40,11 @@
 //! - **Backpressure.** A publisher waits while its log for a subscriber is full. It also waits
 //!   while a matching subscription has asked for a pause, which does not affect other topics. It
 //!   does not wait for a stalled member, or for a subscription that is no longer read.
-//! - **One slow subscriber does not block the publisher at once.** If its log is full but the other
-//!   subscribers keep up, further publications for it are queued. The
-//!   [allowance](Settings::allowance) limits the size of that queue.
+//! - **One slow subscriber does not block the publisher at once.** If its log is full or its reader
+//!   is slow, but the publisher's other subscribers keep up, further publications for it are
+//!   queued. The [allowance](Settings::allowance) limits the size of that queue.
+//! - **Subscriptions share their payloads**, and a [total](Settings::total) of memory. Near the
+//!   total, they ask for pauses sooner. A subscription that is no longer read drops new messages.
 //! - **The tables are not stored in the replicated [map](super::map).** If they were, a publisher
 //!   would have to copy the whole map first, and a full map would refuse subscriptions. The map's
 //!   digests would also cause traffic in an idle cluster. Separate tables have their own versions,
@@ -51,6 +53,7 @@
 //!   If the node itself is listed as a member, it also receives its own publications.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::vec::Vec;
 use core::mem;
 
 use serde::{Deserialize, Serialize};
@@ -58,6 +61,7 @@ use serde::{Deserialize, Serialize};
 use crate::subject::Subject;
 use crate::{Change, Context, Peer, Protocol};
 
+mod allowance;
 mod audience;
 mod backlog;
 mod batch;
@@ -71,6 +75,7 @@ mod lagging;
 mod link;
 mod message;
 mod outbox;
+mod pool;
 mod publishing;
 mod relaying;
 mod settings;
@@ -85,7 +90,8 @@ use crate::protocols::topics::index::Index;
 use crate::protocols::topics::link::Link;
 pub(crate) use crate::protocols::topics::message::{BATCH, LOST, RELAYED};
 pub use crate::protocols::topics::message::{Gap, Message, Publication};
-pub(crate) use crate::protocols::topics::settings::ALLOWANCE;
+use crate::protocols::topics::pool::Pool;
+pub(crate) use crate::protocols::topics::settings::{ALLOWANCE, TOTAL};
 pub use crate::protocols::topics::settings::{
     Delivery, MAX_PATTERNS, MAX_PAYLOAD, MAX_SUBSCRIPTIONS, Notice, Overflow, Period, Request,
     Settings, SubscriptionId,
@@ -127,8 +133,9 @@ pub struct Topics<P: Peer> {
     patterns: usize,
     /// This node's subscriptions, indexed by pattern.
     local: Index<SubscriptionId>,
-    /// The subscriptions that have paused a publisher.
-    congested: BTreeSet<SubscriptionId>,
+    /// The subscriptions that are behind, and not yet stalled.
+    behind: BTreeSet<SubscriptionId>,
+    pool: Pool,
 
     /// The members' subscriptions, indexed by pattern.
     remote: Index<(P, SubscriptionId)>,
@@ -137,6 +144,10 @@ pub struct Topics<P: Peer> {
     /// value. If a forgotten member returns, the jump in the numbers tells it that it may have
     /// missed messages.
     published: u64,
+    /// The total size of the messages published so far.
+    volume: u64,
+    /// The members for which this node has published recently, on any topic.
+    recent: Vec<P>,
     /// A leaky bucket of the bytes recently published to many subscribers. It decides when to use a
     /// relay tree.
     load: u64,
@@ -167,10 +178,13 @@ impl<P: Peer> Topics<P> {
             version: 0,
             patterns: 0,
             local: Index::default(),
-            congested: BTreeSet::new(),
+            behind: BTreeSet::new(),
+            pool: Pool::default(),
             remote: Index::default(),
             role: Role::Listener,
             published: 0,
+            volume: 0,
+            recent: Vec::new(),
             load: 0,
             backlogs: Backlogs::new(),
             is_flushing: false,
@@ -221,6 +235,7 @@ impl<P: Peer> Topics<P> {
         }
         self.links = links;
         self.leak_load();
+        self.expire_recent();
         self.time_hops();
         self.review_backlogs(context);
         self.ask_all(context);
@@ -269,6 +284,7 @@ impl<P: Peer> Topics<P> {
 
     fn forget(&mut self, peer: P) {
         if let Some(link) = self.links.remove(&peer) {
+            self.recent.retain(|it| *it != peer);
             if link.confirmed > 0 || link.received > 0 {
                 self.former.push_back((peer, link.received));
                 self.former.drain(..self.former.len().saturating_sub(MAX_FORMER));
@@ -341,7 +357,7 @@ impl<P: Peer> Protocol<P> for Topics<P> {
             Request::Subscribe(pattern) | Request::SubscribeToLatest(pattern) => {
                 self.can_subscribe(pattern)
             }
-            Request::Publish { topic, .. } => self.can_publish(topic),
+            Request::Publish { topic, .. } => self.can_publish(topic.as_bytes()),
             Request::PublishOrDrop(batch, _) => self.admits(&batch.topic, Overflow::Drop),
             Request::PublishBatch(_) => self.has_learned(),
             _ => true,
@@ -361,6 +377,9 @@ impl<P: Peer> Protocol<P> for Topics<P> {
             Request::Working(id) => {
                 self.inboxes.get_mut(&id).into_iter().for_each(|it| it.unread = 0)
             }
+            Request::Attended(id, is_attended) => {
+                self.inboxes.get_mut(&id).into_iter().for_each(|it| it.is_attended = is_attended)
+            }
             Request::Learn => self.learn(context),
             Request::Publish { topic, payload, ticket } => {
                 self.publish(context, Batch::of(topic, payload), ticket, Overflow::Wait);
@@ -370,6 +389,7 @@ impl<P: Peer> Protocol<P> for Topics<P> {
                 self.publish(context, batch, ticket, Overflow::Drop)
             }
             Request::Flush => self.flush(context),
+            Request::IgnorePauses => self.ignore_pauses(context),
             Request::Progress(peer) => _ = self.links.entry(peer).and_modify(Link::on_progress),
             Request::Relays(peer, zone) => {
                 self.links.entry(peer).and_modify(|link| link.zone = Some(zone));

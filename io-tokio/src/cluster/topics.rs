@@ -65,6 +65,8 @@ impl Cluster {
     ///
     /// Publishers of matching topics wait while 1 MiB is unread. If nothing is read for the stall
     /// timeout, they stop waiting. Messages beyond 32 MiB are then dropped and reported as missed.
+    /// If other subscribers keep up, the [lag allowance](super::Config::lag_allowance) delays the
+    /// wait. All subscriptions of the node share one [capacity](super::Config::subscription_capacity).
     ///
     /// # Errors
     /// If the pattern is invalid, or the node has too many subscriptions, has no member list or has left.

@@ -1,5 +1,6 @@
 //! Publish/subscribe.
 
+mod allowance;
 mod lagging;
 mod streams;
 
@@ -204,13 +205,13 @@ async fn a_slow_subscription_paces_its_topic_and_no_other() -> Result {
     let (mut slow, mut other) = (b.subscribe("slow").await?, b.subscribe("other").await?);
     let begun = Instant::now();
     let publishing = async {
-        for number in 0..40 {
+        for number in 0..80 {
             a.publish("slow", padded(number, 200_000)).await.expect("it runs");
         }
         assert!(begun.elapsed() > secs(50));
     };
     let reading = async {
-        for number in 0..40 {
+        for number in 0..80 {
             sleep(secs(2)).await;
             assert_eq!(next(&mut slow).await, format!("n0 slow: {number}"));
             let before = Instant::now();

@@ -247,18 +247,17 @@ impl Endpoint {
     /// datagrams are sent. Then check [`flushed`](Self::flushed).
     pub fn leave(&mut self, now: Duration, timeout: Duration) {
         let is_late = self.lifecycle_view().machine.leaving.has_begun();
-        self.services.topics.stop_draining_at(if is_late {
-            now.saturating_add(timeout)
-        } else {
-            now
-        });
+        let departure = now.saturating_add(timeout);
+        let deadline = if is_late { departure } else { now };
+        self.services.topics.stop_draining_at(deadline, departure);
+        self.services.placements.stop_draining_at(deadline);
         self.drain_and_leave(now, timeout);
     }
 
-    /// Like [`leave`](Self::leave), but keeps flushing past the timeout while a subscriber is
-    /// catching up with this node's publications. A subscriber may be behind by up to the [lag
-    /// allowance](crate::cluster::Config::lag_allowance). Call `leave` afterwards to set a hard
-    /// deadline.
+    /// Like [`leave`](Self::leave), but keeps flushing past the timeout while shards are moving, or
+    /// a subscriber is catching up with this node's publications. A subscriber may be behind by up
+    /// to the [lag allowance](crate::cluster::Config::lag_allowance). Call `leave` afterwards to
+    /// set a hard deadline.
     pub fn drain_and_leave(&mut self, now: Duration, timeout: Duration) {
         self.view.advance(now);
         self.drain_placements();

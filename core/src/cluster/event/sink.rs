@@ -2,7 +2,7 @@
 
 use alloc::collections::VecDeque;
 use alloc::string::String;
-use core::mem::Discriminant;
+use core::mem::{Discriminant, discriminant};
 use core::net::SocketAddr;
 use core::time::Duration;
 
@@ -10,12 +10,14 @@ use crate::SocketPeer;
 use crate::cluster::hosting::Problem;
 use crate::cluster::{Capability, Event, EventQueue, Warning, placement};
 use crate::driver::Mismatch;
+use crate::subject::Pattern;
 use crate::transport::path::Lane;
 use crate::util::budget::{self, MemoryBudget};
 
 /// The minimum time between two warnings with the same key.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
-/// The maximum number of rate-limited warnings per `WARNING_INTERVAL`.
+/// The maximum number of rate-limited warnings per `WARNING_INTERVAL`. The first warning of each
+/// kind is exempt, so that a flood of one kind cannot hide the others.
 const WARNINGS: usize = 32;
 
 #[derive(Default)]
@@ -35,6 +37,7 @@ pub(crate) enum WarningKey {
     OtherCluster,
     Capability(Capability),
     Subscriber(SocketPeer),
+    Subscription(Pattern),
     Receiver(SocketPeer),
     Clock,
     FutureWrite,
@@ -61,7 +64,10 @@ impl EventSink {
     /// Emits a warning, unless there was a recent one with this key, or too many others.
     pub(crate) fn warn_about(&mut self, now: Duration, key: WarningKey, warning: Warning) {
         self.warned.retain(|(at, _)| now < *at + WARNING_INTERVAL);
-        if self.warned.len() < WARNINGS && self.warned.iter().all(|(_, it)| *it != key) {
+        let is_new_kind = self.warned.iter().all(|(_, it)| discriminant(it) != discriminant(&key));
+        if is_new_kind
+            || self.warned.len() < WARNINGS && self.warned.iter().all(|(_, it)| *it != key)
+        {
             self.warned.push_back((now, key));
             self.warn(warning);
         }
@@ -71,6 +77,16 @@ impl EventSink {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_flood_of_warnings_hides_no_other_kind() {
+        let mut events = EventSink::default();
+        let flood = (0..100).map(|it| WarningKey::Subscriber(crate::cluster::testing::peer(it)));
+        for key in flood.chain([WarningKey::Clock]) {
+            events.warn_about(Duration::ZERO, key, Warning::MapFull);
+        }
+        assert_eq!(core::iter::from_fn(|| events.queue.pop()).count(), WARNINGS + 1);
+    }
 
     #[test]
     fn a_warning_is_repeated_only_after_a_minute() {

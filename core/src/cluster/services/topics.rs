@@ -130,8 +130,16 @@ impl TopicsService {
             && self.draining.goes_on(lifecycle.view.now, self.machine())
     }
 
-    pub(crate) fn stop_draining_at(&mut self, deadline: Duration) {
-        self.draining.end_by(deadline);
+    pub(crate) fn stop_draining_at(&mut self, deadline: Duration, departure: Duration) {
+        self.draining.end_by(deadline, departure);
+    }
+
+    /// Tracks the progress of a flush. Called at its start, and then once per gossip interval.
+    fn review_flush(&mut self, cx: &mut Cx<'_>) {
+        if self.draining.is_urgent_at(cx.now + cx.view.config.gossip_interval) {
+            self.request(cx, Request::IgnorePauses);
+        }
+        self.draining.sample(cx.now, &self.protocol.machine);
     }
 
     pub(crate) fn machine(&self) -> &Topics<SocketPeer> {
@@ -251,8 +259,9 @@ impl TopicsService {
 
     pub(crate) fn is_blocked(&mut self, cx: &Cx<'_>, topic: &str) -> bool {
         let is_open = check_usable(cx.lifecycle).is_ok() && self.machine().has_learned();
-        let blocked =
-            Subject::new(topic).ok().filter(|it| is_open && !self.machine().can_publish(it));
+        let blocked = Subject::new(topic)
+            .ok()
+            .filter(|it| is_open && !self.machine().can_publish(it.as_bytes()));
         blocked.map(|topic| self.note_blocked(topic)).is_some()
     }
 
@@ -417,7 +426,7 @@ impl TopicsService {
     ) -> Result<Pending, ServiceError> {
         let (view, machine) = (lifecycle.view, self.machine());
         self.check_tables()?;
-        if self.confirming.is_full(view) {
+        if self.confirming.is_full(view) && !self.may_use_reserve(view, topic) {
             return Err(ServiceError::Blocked);
         }
         let (mut list, subscribers) = (view.members(), machine.subscribers(topic));
@@ -440,6 +449,15 @@ impl TopicsService {
         let mut pending = Pending::new(audience, view.now, requirement.timeout, ());
         unknown.into_iter().for_each(|member| pending.give_up(member));
         Ok(pending)
+    }
+
+    /// Whether a confirmation may take one of the reserved slots, which are as many as the regular
+    /// ones. A subscriber that does not acknowledge can fill the regular slots, but only a sixteenth
+    /// of the reserve.
+    fn may_use_reserve(&self, view: &NodeView, topic: &Subject) -> bool {
+        let slots = view.config.limits().confirmations as usize;
+        self.confirming.pending.len() < 2 * slots
+            && self.machine().is_flowing(topic, slots.div_ceil(16))
     }
 
     fn on_acknowledgement(&mut self, cx: &mut Cx<'_>, ticket: u64, by: SocketPeer, has: bool) {
@@ -504,6 +522,11 @@ impl TopicsService {
                 Notice::Acknowledged { ticket, by, has } => {
                     self.on_acknowledgement(cx, ticket, by, has)
                 }
+                Notice::Overflowed { pattern, is_at_total } => {
+                    let warning =
+                        Warning::SubscriptionFull { pattern: pattern.as_str().into(), is_at_total };
+                    cx.events.warn_about(cx.now, WarningKey::Subscription(pattern), warning);
+                }
                 _ => reply = Some(notice),
             }
         }
@@ -535,7 +558,7 @@ impl Service for TopicsService {
             self.protocol.fire_timers(cx);
             self.drain(cx);
             if cx.lifecycle.machine.leaving.is_flushing() {
-                self.draining.sample(cx.now, &self.protocol.machine);
+                self.review_flush(cx);
             }
         }
         self.expire(cx, cx.now);
@@ -585,7 +608,7 @@ impl Service for TopicsService {
 
     fn flush(&mut self, cx: &mut Cx<'_>) {
         self.request(cx, Request::Flush);
-        self.draining.sample(cx.now, &self.protocol.machine);
+        self.review_flush(cx);
     }
 
     fn is_flushed(&self, _: LifecycleView<'_>) -> bool {

@@ -4,6 +4,9 @@
 //! The *allowance* is the byte limit of one backlog. Dropped publications are recorded as *gaps*,
 //! so that the member can report them as missed. A publication gets its sequence number only when
 //! it leaves the backlog. Members share one copy of each batch.
+//!
+//! A publication with `Overflow::Drop` is *droppable*. Only other droppable publications count
+//! against its limits, so a lossless topic that lags cannot cause losses on another topic.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -67,14 +70,33 @@ pub(super) struct Backlogs<P: Peer> {
     /// The queued batches, each with its reference count.
     batches: BTreeMap<(u64, u64), (Accepted, u32)>,
     /// The total size of the batches and their entries.
-    bytes: u64,
+    bytes: Usage,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
+struct Usage {
+    lossless: u64,
+    droppable: u64,
+}
+
+impl Usage {
+    fn total(self) -> u64 {
+        self.lossless + self.droppable
+    }
+
+    fn of(&mut self, overflow: Overflow) -> &mut u64 {
+        match overflow {
+            Overflow::Wait => &mut self.lossless,
+            Overflow::Drop => &mut self.droppable,
+        }
+    }
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default, Serialize, Deserialize)]
 struct Backlog {
     /// The queued batches and gaps, keyed by the index of their first message.
     entries: BTreeMap<u64, Entry>,
-    bytes: u64,
+    bytes: Usage,
     /// Entries before this index are *parked*: they wait for a pause to end, and later entries
     /// overtake them.
     parked: u64,
@@ -137,7 +159,7 @@ impl Backlog {
 
 impl<P: Peer> Backlogs<P> {
     pub(super) fn new() -> Self {
-        Self { members: BTreeMap::new(), batches: BTreeMap::new(), bytes: 0 }
+        Self { members: BTreeMap::new(), batches: BTreeMap::new(), bytes: Usage::default() }
     }
 
     pub(super) fn members(&self) -> Vec<P> {
@@ -149,8 +171,8 @@ impl<P: Peer> Backlogs<P> {
     }
 
     pub(super) fn has_room(&self, peer: P, allowance: u64) -> bool {
-        self.members.get(&peer).map_or(0, |it| it.bytes) < allowance
-            && self.bytes < allowance.saturating_mul(ALLOWANCES)
+        self.members.get(&peer).map_or(0, |it| it.bytes.total()) < allowance
+            && self.bytes.total() < allowance.saturating_mul(ALLOWANCES)
     }
 
     pub(super) fn is_dropping(&self, peer: P) -> bool {
@@ -160,11 +182,12 @@ impl<P: Peer> Backlogs<P> {
     /// Appends a batch to a member's backlog. If the batch is droppable and does not fit, records a
     /// gap instead and returns `false`.
     pub(super) fn push(&mut self, peer: P, it: &Accepted, version: u64, allowance: u64) -> bool {
-        let has_room = self.has_room(peer, allowance);
         let backlog = self.members.entry(peer).or_default();
         backlog.ignores_pauses = false;
         if it.overflow == Overflow::Drop {
-            backlog.is_dropping = !has_room || backlog.is_dropping && backlog.bytes > allowance / 2;
+            backlog.is_dropping = backlog.bytes.droppable >= allowance
+                || self.bytes.droppable >= allowance.saturating_mul(ALLOWANCES)
+                || backlog.is_dropping && backlog.bytes.droppable > allowance / 2;
             if backlog.is_dropping {
                 backlog.add_to_gaps(it, version);
                 return false;
@@ -178,9 +201,9 @@ impl<P: Peer> Backlogs<P> {
     fn insert(&mut self, peer: P, it: &Accepted, version: u64) {
         let backlog = self.members.entry(peer).or_default();
         backlog.entries.insert(it.index, Entry::Batch { count: it.batch.count, version });
-        backlog.bytes += it.size;
+        *backlog.bytes.of(it.overflow) += it.size;
         let (_, entries) = self.batches.entry(it.key()).or_insert_with(|| (it.clone(), 0));
-        self.bytes += OVERHEAD + if *entries == 0 { it.size } else { 0 };
+        *self.bytes.of(it.overflow) += OVERHEAD + if *entries == 0 { it.size } else { 0 };
         *entries += 1;
     }
 
@@ -217,10 +240,11 @@ impl<P: Peer> Backlogs<P> {
         match next.expect("it has an entry") {
             (index, Entry::Batch { count, .. }) => {
                 let (it, entries) = self.batches.get_mut(&(index, count)).expect("it is stored");
-                backlog.bytes -= it.size;
-                (*entries, self.bytes) = (*entries - 1, self.bytes - OVERHEAD);
+                *backlog.bytes.of(it.overflow) -= it.size;
+                *self.bytes.of(it.overflow) -= OVERHEAD;
+                *entries -= 1;
                 if *entries == 0 {
-                    self.bytes -= it.size;
+                    *self.bytes.of(it.overflow) -= it.size;
                     self.batches.remove(&(index, count));
                 }
             }
@@ -252,14 +276,14 @@ impl<P: Peer> Backlogs<P> {
     /// batches in a backlog were published with `Overflow::Drop`, the backlog now ignores pauses.
     /// Their publisher chose not to wait for slow readers.
     pub(super) fn flush(&mut self) {
-        let may_drop = |(index, entry): (&u64, &Entry)| match entry {
-            Entry::Batch { count, .. } => {
-                self.batches[&(*index, *count)].0.overflow == Overflow::Drop
-            }
-            Entry::Gap(_) => true,
-        };
         for backlog in self.members.values_mut() {
-            (backlog.ignores_pauses, backlog.parked) = (backlog.entries.iter().all(may_drop), 0);
+            backlog.ignores_pauses |= backlog.bytes.lossless == 0;
+            backlog.parked = 0;
         }
+    }
+
+    /// Lets the backlogs of the chosen members ignore pauses, until their next publication.
+    pub(super) fn ignore_pauses(&mut self, is_chosen: impl Fn(&P) -> bool) {
+        self.members.iter_mut().for_each(|(peer, it)| it.ignores_pauses |= is_chosen(peer));
     }
 }

@@ -20,6 +20,10 @@ impl<P: Peer> Inboxes<P> {
         self.0.len()
     }
 
+    pub(super) fn get(&self, id: &SubscriptionId) -> Option<&Inbox<P>> {
+        self.0.get(id)
+    }
+
     pub(super) fn get_mut(&mut self, id: &SubscriptionId) -> Option<&mut Inbox<P>> {
         self.0.get_mut(id)
     }

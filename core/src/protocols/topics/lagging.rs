@@ -7,7 +7,7 @@
 //! can *pause* the topics of a subscription.
 //!
 //! ```text
-//! 1: function Publish(batch), for a subscriber q whose window is full
+//! 1: function Publish(batch), for a subscriber q whose window is full, or that has paused the topic
 //! 2:   wait until the other subscribers keep up, and q's backlog is below the allowance
 //! 3:   append the batch to that backlog     ▷ A publisher that never waits may append a gap instead
 //! 4: function Refill(q)                     ▷ After an ACK, and when a pause ends
@@ -16,6 +16,7 @@
 //! 7: when q is stalled, discard its backlog and record the contents as gaps
 //! ```
 //!
+//! [`allowance`](super::allowance) implements line 2.
 //! Members that lag by the same amount, such as those in a distant zone, still share a relay tree.
 
 use alloc::vec::Vec;
@@ -57,25 +58,14 @@ impl<P: Peer> Topics<P> {
         !link.outbox.has_room(&self.settings) || self.backlogs.peek(peer).is_some()
     }
 
-    /// Whether the publisher may continue although some subscribers' windows are full (line 2).
-    ///
-    /// Only responsive subscribers without a backlog are considered, and at least half of them must
-    /// be keeping up. Otherwise the publisher is simply faster than the network.
-    ///
-    /// A subscriber keeps up if it uses only a fraction of its window. That fraction shrinks from a
-    /// half to a quarter as more members lag. The publisher then waits sooner, which leaves more
-    /// bandwidth for the lagging members.
-    pub(super) fn may_run_ahead(&self, topic: &Subject) -> bool {
-        let links = self.matching(topic).into_iter().map(|peer| (peer, &self.links[&peer]));
-        let (full, others): (Vec<_>, Vec<_>) =
-            links.filter(|(_, it)| !it.is_stalled).partition(|(peer, it)| self.is_full(*peer, it));
-        let new = || full.iter().filter(|(peer, _)| !self.backlogs.contains(*peer)).map(|it| it.1);
-        let parts = ACKS_PER_WINDOW.min(1 + full.len() as u64);
-        let prompt = others.iter().filter(|it| it.1.outbox.is_below(parts, &self.settings)).count();
-        let answering = others.len() + new().filter(|it| !it.is_silent()).count();
-        full.iter().all(|(peer, _)| self.backlogs.has_room(*peer, self.settings.allowance))
-            && new().all(|it| prompt > 0 && !it.is_in_transit())
-            && 2 * prompt >= answering
+    /// Whether a publication would be sent to all subscribers of the topic at once, and each of them
+    /// has fewer than `batches` unacknowledged batches. Stalled subscribers are ignored.
+    pub(crate) fn is_flowing(&self, topic: &Subject, batches: usize) -> bool {
+        let mut links = self.matching(topic).into_iter().map(|peer| (peer, &self.links[&peer]));
+        !self.is_paused(topic.as_bytes())
+            && links.all(|(peer, it)| {
+                it.is_stalled || !self.is_full(peer, it) && it.outbox.batches() < batches
+            })
     }
 
     /// Puts a batch into the member's backlog (line 3). Returns `false` instead if it can be sent
@@ -182,6 +172,13 @@ impl<P: Peer> Topics<P> {
             }
         }
         self.backlogs.members().into_iter().for_each(|peer| self.refill(context, peer));
+    }
+
+    /// Sends the backlogs in spite of pauses, since a subscription's queue has capacity for several
+    /// allowances. That does not hold for a member with a memory limit.
+    pub(super) fn ignore_pauses(&mut self, context: &mut Context<'_, P, Self>) {
+        self.backlogs.ignore_pauses(|peer| self.links[peer].outbox.limit.is_none());
+        self.review_backlogs(context);
     }
 
     /// Discards a member's backlog, and counts it as skipped (line 7).

@@ -42,6 +42,11 @@ pub(super) struct Link {
     announced: Option<u64>,
     /// The member's paused subscriptions, each with the periods until its pause expires.
     pub(super) paused: BTreeMap<SubscriptionId, u8>,
+    /// Whether the member had a paused subscription when the current period began.
+    pub(super) has_slow_reader: bool,
+    /// The publisher's `volume` after its latest publication for the member. `None` unless the
+    /// member is a recent subscriber.
+    pub(super) served_at: Option<u64>,
     pub(super) outbox: Outbox,
     /// The unacknowledged batches that reach the member through a relay, by sequence number.
     pub(super) detours: BTreeMap<u64, Detour>,
@@ -135,6 +140,7 @@ impl Link {
         self.resending = self.resending.saturating_sub(1);
         self.silence = if is_awaited && !self.is_stalled { self.silence + 1 } else { 0 };
         self.paused.retain(|_, left| left.checked_sub(1).inspect(|it| *left = *it).is_some());
+        self.has_slow_reader = !self.paused.is_empty();
     }
 
     /// Builds an acknowledgement request. `version` is the version of this node's table.

@@ -94,19 +94,19 @@ impl<P: Peer> Topics<P> {
 
     pub(crate) fn admits(&self, topic: &Subject, overflow: Overflow) -> bool {
         match overflow {
-            Overflow::Wait => self.can_publish(topic),
+            Overflow::Wait => self.can_publish(topic.as_bytes()),
             Overflow::Drop => self.has_learned(),
         }
     }
 
-    pub(crate) fn can_publish(&self, topic: &Subject) -> bool {
+    pub(crate) fn can_publish(&self, topic: &[u8]) -> bool {
         let (mut is_paused, mut is_full) = (false, false);
-        self.remote.visit(topic.as_bytes(), &mut |(peer, id)| {
+        self.remote.visit(topic, &mut |(peer, id)| {
             let link = &self.links[peer];
             is_paused |= is_pausing(link, id);
             is_full |= !link.is_stalled && self.is_full(*peer, link);
         });
-        self.has_learned() && !is_paused && (!is_full || self.may_run_ahead(topic))
+        self.has_learned() && (!is_paused && !is_full || self.may_run_ahead(topic))
     }
 
     pub(crate) fn is_paused(&self, topic: &[u8]) -> bool {
@@ -128,6 +128,7 @@ impl<P: Peer> Topics<P> {
         for part in self.split_by_audience(batch) {
             let it = Accepted::new(self.published, part, ticket, overflow);
             (self.published, self.is_flushing) = (self.published + it.batch.count, false);
+            self.volume += it.size;
             let subscribers = self.matching(&it.batch.topic);
             members = members.max(subscribers.len() as u32);
             self.distribute(context, &it, subscribers);
@@ -148,7 +149,10 @@ impl<P: Peer> Topics<P> {
     ) {
         let (mut singles, mut runs, mut whole) = (Vec::new(), Vec::new(), Vec::new());
         for peer in subscribers {
-            let link = self.link(peer);
+            let link = self.links.get_mut(&peer).expect("each table has its link");
+            if link.served_at.replace(self.volume).is_none() {
+                self.recent.push(peer);
+            }
             let version = link.known;
             if link.is_stalled {
                 it.batch.gaps(version).for_each(|gap| link.outbox.skip(gap));

@@ -38,14 +38,25 @@ pub struct Settings {
     #[serde(default = "fanout")]
     pub fanout: usize,
     /// How many bytes a publisher may queue for one slow member after that member's send window has
-    /// filled.
+    /// filled, or its reader has asked for a pause. A subscription may fall behind the other
+    /// subscriptions of its node by the same amount.
     #[serde(default)]
     pub allowance: u64,
+    /// The limit on the unread bytes of all subscriptions. A payload counts only once.
+    #[serde(default = "total")]
+    pub total: u64,
 }
 
 /// The default for `Settings::allowance`. At 1.5 MB/s, filling it takes longer than the timeout for
 /// a silent member. Up to that rate, a silent member therefore never blocks the publisher.
 pub(crate) const ALLOWANCE: u64 = 8 << 20;
+
+/// The default for `Settings::total`.
+pub(crate) const TOTAL: u64 = 128 << 20;
+
+fn total() -> u64 {
+    TOTAL
+}
 
 fn fanout() -> usize {
     FANOUT
@@ -64,6 +75,7 @@ impl Settings {
             capacity: 32 << 20,
             fanout: FANOUT,
             allowance: ALLOWANCE,
+            total: TOTAL,
         }
     }
 }
@@ -149,6 +161,13 @@ pub enum Request<P> {
     /// Records that a member supports batches that contain several topics.
     #[doc(hidden)]
     Multiplexes(P),
+    /// Sets whether the reader of a subscription is reachable. An unattended subscription still
+    /// queues messages, but has no part in confirming them.
+    #[doc(hidden)]
+    Attended(SubscriptionId, bool),
+    /// Sends the publications that wait for slow readers, because this node is about to stop.
+    #[doc(hidden)]
+    IgnorePauses,
 }
 
 /// What the application learns.
@@ -181,6 +200,15 @@ pub enum Notice<P> {
     /// The next deliveries of this subscription.
     #[doc(hidden)]
     ReadBatch(SubscriptionId, Deliveries<P>),
+    /// A subscription with [`Overflow::Wait`] has begun to drop messages.
+    #[doc(hidden)]
+    #[non_exhaustive]
+    Overflowed {
+        /// The subscription's pattern.
+        pattern: Pattern,
+        /// Whether the node's subscriptions are close to `Settings::total`.
+        is_at_total: bool,
+    },
 }
 
 /// What a subscription yields.

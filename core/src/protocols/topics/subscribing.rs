@@ -9,6 +9,8 @@ use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::mem;
 
+use bytes::Bytes;
+
 use crate::protocols::topics::inbox::Inbox;
 use crate::protocols::topics::index::Class;
 use crate::protocols::topics::message::Head;
@@ -16,7 +18,7 @@ use crate::protocols::topics::{
     Batch, Deliveries, Delivery, Gap, MAX_PATTERNS, MAX_SUBSCRIPTIONS, Message, Notice, Overflow,
     Publication, SubscriptionId, Topics,
 };
-use crate::subject::Pattern;
+use crate::subject::{Pattern, Subject};
 use crate::{Context, Peer};
 
 impl<P: Peer> Topics<P> {
@@ -42,7 +44,7 @@ impl<P: Peer> Topics<P> {
     /// Whether a subscription has paused a publisher.
     #[must_use]
     pub fn is_congested(&self, id: SubscriptionId) -> bool {
-        self.congested.contains(&id)
+        self.behind.contains(&id) && self.inboxes.get(&id).is_some_and(|it| !it.paused.is_empty())
     }
 
     pub(super) fn can_subscribe(&self, pattern: &Pattern) -> bool {
@@ -61,15 +63,18 @@ impl<P: Peer> Topics<P> {
         self.patterns += pattern.as_str().len();
         self.local.insert(&pattern, id);
         self.inboxes.insert(id, Inbox::new(pattern.clone(), overflow));
+        self.pool.subscriptions += 1;
         self.announce(context, id, Some(pattern));
         context.notify(Notice::Subscribed(id));
     }
 
     pub(super) fn unsubscribe(&mut self, context: &mut Context<'_, P, Self>, id: SubscriptionId) {
-        if let Some(Inbox { pattern, .. }) = self.inboxes.remove(&id) {
-            self.patterns -= pattern.as_str().len();
-            self.local.remove(&pattern, &id);
-            self.congested.remove(&id);
+        if let Some(inbox) = self.inboxes.remove(&id) {
+            self.patterns -= inbox.pattern.as_str().len();
+            self.local.remove(&inbox.pattern, &id);
+            self.behind.remove(&id);
+            inbox.close(&mut self.pool);
+            self.pool.subscriptions -= 1;
             self.announce(context, id, None);
         }
     }
@@ -124,7 +129,12 @@ impl<P: Peer> Topics<P> {
         let (batch, mut class, mut is_queued) =
             (Batch { topic, count, bytes: payload }, Class::new(), true);
         for part in batch.split(|topic| self.local.classify(topic, &mut class)) {
-            let all = Delivery::Message { from, topic: part.topic, payload: part.bytes };
+            // A slice would keep its whole datagram in memory, so long queues share a copy.
+            let (topic, payload) = match self.has_long_queue(&part.topic) {
+                true => (part.topic.detached(), Bytes::copy_from_slice(&part.bytes)),
+                false => (part.topic, part.bytes),
+            };
+            let all = Delivery::Message { from, topic, payload };
             is_queued &=
                 self.deliver(context, head.version, &Deliveries { count: part.count, all });
         }
@@ -132,6 +142,22 @@ impl<P: Peer> Topics<P> {
         if head.asks {
             context.send(self.links[&from].ack(self.version), &[from]);
         }
+    }
+
+    /// Whether a message on this topic would join the queue of a subscription that is behind.
+    /// While the pool is busy, any queue with unread messages counts as long.
+    fn has_long_queue(&self, topic: &Subject) -> bool {
+        let Self { inboxes, pool, settings, .. } = self;
+        let is_long = |it: &Inbox<P>| {
+            (it.is_behind(pool, settings) || pool.is_busy(settings) && !it.is_empty())
+                && !it.is_overflowing()
+        };
+        let mut found = false;
+        if pool.bytes() >= pool.share(settings) {
+            self.local
+                .visit(topic.as_bytes(), &mut |id| found |= inboxes.get(id).is_some_and(is_long));
+        }
+        found
     }
 
     fn accept_early(&mut self, context: &mut Context<'_, P, Self>, from: P) {
@@ -203,7 +229,7 @@ impl<P: Peer> Topics<P> {
     }
 
     /// Queues an entry in the matching subscriptions that existed at this table version. Returns
-    /// whether at least one matched, and all had capacity.
+    /// whether at least one attended subscription matched, and all attended ones had capacity.
     fn deliver(
         &mut self,
         context: &mut Context<'_, P, Self>,
@@ -211,22 +237,35 @@ impl<P: Peer> Topics<P> {
         entry: &Deliveries<P>,
     ) -> bool {
         let (mut is_wanted, mut has_fitted, from) = (false, true, entry.all.from());
+        let (pool, settings) = (&mut self.pool, &self.settings);
+        let arrival = pool.next_arrival(entry.size());
         let mut queue = |&id: &SubscriptionId| {
             let Some(inbox) = self.inboxes.get_mut(&id).filter(|_| id.0 <= version) else { return };
             if inbox.is_empty() {
                 context.notify(Notice::Readable(id));
             }
-            (is_wanted, has_fitted) = (true, inbox.push(entry, &self.settings) && has_fitted);
-            if inbox.is_congested(&self.settings) && inbox.paused.insert(from) {
-                self.congested.insert(id);
-                context.send(Message::Pause { id, on: true }, &[from]);
+            let was_overflowing = inbox.is_overflowing();
+            let fits = inbox.push((entry, arrival), pool, settings);
+            if !fits && !was_overflowing {
+                let (pattern, is_at_total) = (inbox.pattern.clone(), pool.is_tight(settings));
+                context.notify(Notice::Overflowed { pattern, is_at_total });
+            }
+            if inbox.is_attended {
+                (is_wanted, has_fitted) = (true, fits && has_fitted);
+            }
+            if inbox.is_behind(pool, settings) && !inbox.is_stalled(settings) {
+                self.behind.insert(id);
+                inbox.claim_allowance(pool, settings);
+                if inbox.must_pause(pool, settings) && inbox.paused.insert(from) {
+                    context.send(Message::Pause { id, on: true }, &[from]);
+                }
             }
         };
         match entry.all.topic() {
             Some(topic) => self.local.visit(topic.as_bytes(), &mut queue),
             None => self.local.entries().iter().for_each(|(_, id)| queue(id)),
         }
-        if !self.congested.is_empty() {
+        if !self.behind.is_empty() {
             self.arm_timer(context);
         }
         is_wanted && has_fitted
@@ -239,28 +278,33 @@ impl<P: Peer> Topics<P> {
         is_whole: bool,
     ) {
         let Some(inbox) = self.inboxes.get_mut(&id) else { return };
-        match inbox.pop(is_whole, &self.settings) {
+        match inbox.pop(is_whole, &mut self.pool, &self.settings) {
             Some(entry) if is_whole => context.notify(Notice::ReadBatch(id, entry)),
             Some(entry) => context.notify(Notice::Read(id, entry.all)),
             None => {}
         }
-        if inbox.has_caught_up(&self.settings) && self.congested.remove(&id) {
+        if !inbox.paused.is_empty() && inbox.may_resume(&self.pool, &self.settings) {
             context.send(Message::Pause { id, on: false }, &inbox.resume());
+        }
+        if inbox.has_caught_up(&self.pool, &self.settings) {
+            self.behind.remove(&id);
         }
     }
 
-    /// Renews the pauses of subscriptions that are being read, and ends the others, so that an
-    /// abandoned subscription cannot block its publishers.
+    /// Renews the pauses that are still needed. Ends the pauses of stalled subscriptions, so that
+    /// an abandoned subscription cannot block its publishers.
     pub(super) fn renew_pauses(&mut self, context: &mut Context<'_, P, Self>) {
-        self.congested.retain(|&id| {
+        let (pool, settings) = (&self.pool, &self.settings);
+        self.behind.retain(|&id| {
             let inbox = self.inboxes.get_mut(&id).expect("it has not ended");
             inbox.unread += 1;
-            let on = inbox.unread < self.settings.patience;
+            inbox.claim_allowance(pool, settings);
+            let on = !inbox.is_stalled(settings) && !inbox.may_resume(pool, settings);
             let paused = if on { inbox.paused.iter().copied().collect() } else { inbox.resume() };
             context.send(Message::Pause { id, on }, &paused);
-            on
+            !inbox.is_stalled(settings)
         });
-        if !self.congested.is_empty() {
+        if !self.behind.is_empty() {
             self.arm_timer(context);
         }
     }

@@ -387,6 +387,10 @@ fn config(flags: &Flags, file: &Flags, transport: Transport, errors: &mut Errors
         flags.pacing_interval.or(file.pacing_interval).unwrap_or(config.pacing_interval);
     config.lag_allowance =
         flags.lag_allowance.or(file.lag_allowance).unwrap_or(config.lag_allowance);
+    config.subscription_capacity = flags
+        .subscription_capacity
+        .or(file.subscription_capacity)
+        .unwrap_or(config.subscription_capacity);
     config.mtu_discovery = (flags.no_mtu_discovery || file.no_mtu_discovery).then_some(false);
     config.skip_history = flags.skip_history || file.skip_history;
     config.value = flags.value.or(file.value).unwrap_or(config.value);

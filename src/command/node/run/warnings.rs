@@ -41,6 +41,9 @@ pub(super) fn print(cluster: &Cluster, warning: &Warning) {
         Warning::Rejected(_) | Warning::LargeDatagramsLost { .. } => {
             format!("{warning} (--max-datagram)")
         }
+        Warning::SubscriptionFull { is_at_total: true, .. } => {
+            format!("{warning} (--subscription-capacity)")
+        }
         Warning::MapFull => format!("{warning} (--map-capacity)"),
         Warning::AbsentMember(_) => format!("{warning} (`rumormill members forget`)"),
         Warning::NoSizeEstimate => format!("{warning} (--probe-interval)"),

@@ -145,3 +145,16 @@ fn either_side_can_prefer_a_gap_to_waiting() {
         assert!(subscriber.wait_for_stdout("missed").contains(cause));
     }
 }
+
+#[test]
+fn the_log_names_a_stalled_subscription_at_the_capacity() {
+    let nodes = Nodes::of("subscription-capacity");
+    let mut a = nodes.agent("a", "subscription_capacity = '2MiB'", &["--hot", "2"]);
+    let mut subscriber = a.subscribe("feed.* --json");
+    subscriber.signal("STOP");
+    let lines = ("x".repeat(100_000) + "\n").repeat(60);
+    assert_eq!(a.feed("publish feed.a --lines", lines.as_bytes()).code, Some(0));
+    assert!(a.process.wait_for_stderr("--subscription-capacity").contains("feed.*"));
+    subscriber.signal("CONT");
+    assert!(subscriber.wait_for_stdout("missed").contains("unread"));
+}

@@ -36,8 +36,8 @@ pub(super) struct OpenBatch {
     members: Vec<SocketPeer>,
     overflow: Overflow,
     messages: BatchBuilder,
-    /// A cached set of topics that may join this batch: they have the same subscribers, and are not
-    /// paused.
+    /// A cached set of topics that may join this batch: they have the same subscribers, and need not
+    /// wait for a slow reader.
     admitted: Family,
     /// The bytes that the batch can still take.
     capacity: u64,
@@ -116,7 +116,10 @@ impl Batches {
         machine.follow(&mut self.audience, topic);
         let position = self.open.iter().position(|it| it.members == self.audience.members)?;
         let batch = &mut self.open[position];
-        if batch.overflow == Overflow::Wait && machine.is_paused(topic) {
+        if batch.overflow == Overflow::Wait
+            && machine.is_paused(topic)
+            && !machine.can_publish(topic)
+        {
             return None;
         }
         self.audience.copy_family_to(&mut batch.admitted);

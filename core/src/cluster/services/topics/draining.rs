@@ -11,10 +11,16 @@ use crate::protocols::topics::Topics;
 /// about 120 s at 70 kbit/s.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
+/// How long before a hard deadline the node stops waiting for slow readers, and sends them their
+/// backlogs. The default allowance takes this long at 34 Mbit/s.
+const LAST_CALL: Duration = Duration::from_secs(2);
+
 #[derive(Default)]
 pub(super) struct Draining {
     /// When draining stops regardless of progress. `None` if there is no such limit.
     deadline: Option<Duration>,
+    /// When the flush ends at the latest. `None` if the node has no hard deadline for leaving.
+    departure: Option<Duration>,
     /// Each lagging subscriber's oldest unacknowledged sequence number at the last call of
     /// `sample`. `None` means that the subscriber has paused delivery, which also restarts the
     /// timeout.
@@ -24,9 +30,15 @@ pub(super) struct Draining {
 }
 
 impl Draining {
-    /// Sets a deadline, unless there is an earlier one.
-    pub(super) fn end_by(&mut self, deadline: Duration) {
+    /// Sets the deadlines of draining and of the whole flush, unless there are earlier ones.
+    pub(super) fn end_by(&mut self, deadline: Duration, departure: Duration) {
         self.deadline = Some(self.deadline.map_or(deadline, |it| it.min(deadline)));
+        self.departure = Some(self.departure.map_or(departure, |it| it.min(departure)));
+    }
+
+    /// Whether it is too late at `time` to keep waiting for slow readers.
+    pub(super) fn is_urgent_at(&self, time: Duration) -> bool {
+        self.departure.is_some_and(|departure| departure <= time + LAST_CALL)
     }
 
     pub(super) fn sample(&mut self, now: Duration, machine: &Topics<SocketPeer>) {

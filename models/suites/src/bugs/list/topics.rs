@@ -3,6 +3,7 @@
 use super::Bug;
 
 const TOPICS: &str = "protocols/topics.rs";
+const ALLOWANCE: &str = "protocols/topics/allowance.rs";
 const BACKLOG: &str = "protocols/topics/backlog.rs";
 const HOPS: &str = "protocols/topics/hops.rs";
 const INBOX: &str = "protocols/topics/inbox.rs";
@@ -10,6 +11,7 @@ const INDEX: &str = "protocols/topics/index.rs";
 const LAGGING: &str = "protocols/topics/lagging.rs";
 const LINK: &str = "protocols/topics/link.rs";
 const OUTBOX: &str = "protocols/topics/outbox.rs";
+const POOL: &str = "protocols/topics/pool.rs";
 const PUBLISHING: &str = "protocols/topics/publishing.rs";
 const SUBSCRIBING: &str = "protocols/topics/subscribing.rs";
 
@@ -81,8 +83,8 @@ pub(super) const BUGS: &[Bug] = &[
         name: "pauses_the_whole_link",
         thought: "backpressure belongs to a connection",
         file: PUBLISHING,
-        right: "link.paused.contains_key(id)",
-        wrong: "!link.paused.is_empty()",
+        right: "self.has_learned() && (",
+        wrong: "self.has_learned() && self.links.values().all(|it| it.paused.is_empty()) && (",
     },
     Bug {
         name: "renews_a_pause_for_ever",
@@ -102,8 +104,8 @@ pub(super) const BUGS: &[Bug] = &[
         name: "waits_for_a_silent_subscriber",
         thought: "a member that has crashed is removed from the view",
         file: PUBLISHING,
-        right: "is_full |= !link.is_stalled",
-        wrong: "is_paused |= link.is_up",
+        right: "!is_paused && !is_full || self.may_run_ahead(topic)",
+        wrong: "!is_paused && self.links.iter().all(|(peer, it)| !it.is_up || !self.is_full(*peer, it))",
     },
     Bug {
         name: "waits_for_a_failed_subscriber",
@@ -153,6 +155,13 @@ pub(super) const BUGS: &[Bug] = &[
         file: TOPICS,
         right: "it.unread = 0",
         wrong: "_ = it",
+    },
+    Bug {
+        name: "confirms_for_a_vanished_reader",
+        thought: "every open subscription has a reader",
+        file: SUBSCRIBING,
+        right: "inbox.is_attended",
+        wrong: "true",
     },
     Bug {
         name: "flushes_in_the_next_period",
@@ -241,9 +250,51 @@ pub(super) const BUGS: &[Bug] = &[
     Bug {
         name: "runs_ahead_without_limit",
         thought: "payloads are shared, so a backlog costs nothing",
-        file: LAGGING,
+        file: ALLOWANCE,
         right: "self.backlogs.has_room(*peer, self.settings.allowance)",
         wrong: "true",
+    },
+    Bug {
+        name: "compares_within_a_topic",
+        thought: "only the subscribers of a topic wait for that topic",
+        file: PUBLISHING,
+        right: "self.recent.push(peer);",
+        wrong: "",
+    },
+    Bug {
+        name: "waits_for_a_slow_reader",
+        thought: "the allowance is for slow links",
+        file: ALLOWANCE,
+        right: " && !it.has_slow_reader",
+        wrong: "",
+    },
+    Bug {
+        name: "pauses_its_neighbours",
+        thought: "a pause affects only the subscription that asks for it",
+        file: INBOX,
+        right: "pool.is_overtaken(*oldest)",
+        wrong: "false",
+    },
+    Bug {
+        name: "pauses_only_at_its_own_limit",
+        thought: "only stalled subscriptions can reach the total",
+        file: POOL,
+        right: "match self.is_tight(settings)",
+        wrong: "match false",
+    },
+    Bug {
+        name: "drops_at_the_total",
+        thought: "a full pool takes no message",
+        file: INBOX,
+        right: "is_stalled && pool.is_tight(settings)",
+        wrong: "pool.is_tight(settings)",
+    },
+    Bug {
+        name: "leaves_with_a_backlog",
+        thought: "a flush sends everything",
+        file: TOPICS,
+        right: "self.ignore_pauses(context)",
+        wrong: "()",
     },
     Bug {
         name: "discards_a_backlog",
@@ -264,7 +315,7 @@ pub(super) const BUGS: &[Bug] = &[
         thought: "every publication needs room",
         file: PUBLISHING,
         right: "Overflow::Drop => self.has_learned()",
-        wrong: "Overflow::Drop => self.can_publish(topic)",
+        wrong: "Overflow::Drop => self.can_publish(topic.as_bytes())",
     },
     Bug {
         name: "unparks_in_the_next_period",
@@ -277,8 +328,8 @@ pub(super) const BUGS: &[Bug] = &[
         name: "reports_the_oldest_last",
         thought: "a gap joins the queue as any delivery does",
         file: INBOX,
-        right: "push_front(gap)",
-        wrong: "push_back(gap)",
+        right: "push_front((gap, arrival))",
+        wrong: "push_back((gap, arrival))",
     },
     Bug {
         name: "ignores_an_announced_window",

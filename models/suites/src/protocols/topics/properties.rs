@@ -46,6 +46,10 @@ pub(super) const HANDED_OVER: &str =
     "after a flush, every subscriber that runs gets every message without a timeout";
 pub(super) const AHEAD: &str =
     "while a subscriber keeps up, a publisher does not wait for one that is within its allowance";
+pub(super) const AHEAD_OF_ONE: &str = "the only subscriber of a topic has an allowance while the subscriber of another topic keeps up";
+pub(super) const AHEAD_OF_READER: &str =
+    "a slow reader has an allowance while another subscription keeps up";
+pub(super) const EMPTIED: &str = "a publisher that has to stop keeps no message for a slow reader";
 pub(super) const BOUNDED: &str = "no subscriber lacks more than its window and its allowance";
 pub(super) const UNHELD: &str = "a publication that may be dropped waits for no subscriber";
 pub(super) const READABLE: &str =
@@ -78,6 +82,18 @@ pub(super) fn properties<X: Protocol<ModelPeer>>(
         // each limit is one message, and that there are two subscribers.
         Property::new(AHEAD, PropertyKind::Always, |at: &At<'_, X>| {
             owed(at) != 1 || node(at, 0).machine().lagging().count() == 2 || can_publish(at, "a")
+        }),
+        // Node 1 subscribes to "a", and not to "b".
+        Property::new(AHEAD_OF_ONE, PropertyKind::Always, |at: &At<'_, X>| {
+            subscriptions(at)[0].yielded.is_empty()
+                || node(at, 0).machine().lagging().any(|it| it == SUBSCRIBER)
+                || can_publish(at, "b")
+        }),
+        Property::new(AHEAD_OF_READER, PropertyKind::AgainIfFair, |at: &At<'_, X>| {
+            can_publish(at, "a")
+        }),
+        Property::new(EMPTIED, PropertyKind::AgainIfFair, |at: &At<'_, X>| {
+            !node(at, 0).script.has_flushed || node(at, 0).machine().lagging().next().is_none()
         }),
         Property::new(BOUNDED, PropertyKind::Always, |at: &At<'_, X>| {
             users(at).flat_map(|it| &it.subscriptions).all(|it| owed(at) <= it.yielded.len() + 2)
@@ -226,13 +242,14 @@ fn is_served<X: Protocol<ModelPeer>>(at: &At<'_, X>) -> bool {
 
 /// Whether each subscriber really has the messages that it acknowledged. Normally a subscription
 /// must have yielded the message. If the application is not reading a matching subscription yet,
-/// the message is assumed to wait there.
+/// the message is assumed to wait there. A subscription whose reader has vanished does not count.
 fn is_truthful<X: Protocol<ModelPeer>>(at: &At<'_, X>) -> bool {
     let User { published, confirmed, .. } = &node(at, 0).script;
     confirmed.iter().all(|&(by, index)| {
         let subscriptions = &node(at, by.0.into()).script.subscriptions;
-        let mut matching =
-            subscriptions.iter().filter(|it| it.pattern.matches(&published[index].0));
+        let mut matching = subscriptions
+            .iter()
+            .filter(|it| it.is_attended && it.pattern.matches(&published[index].0));
         matching.any(|it| !it.reads || it.yielded.iter().any(|(_, got)| *got == Some(index)))
     })
 }

@@ -42,6 +42,8 @@ pub(super) enum Step {
     /// Publishes a batch of two.
     PublishPair([Subject; 2], Overflow),
     Flush,
+    /// The publisher flushes just before it stops, and no longer waits for slow readers.
+    Leave,
     /// Toggles whether the publisher considers the subscriber failed.
     ///
     /// - If the subscriber is up, the publisher declares it failed. With `forgets`, it then
@@ -58,6 +60,8 @@ pub(super) enum Step {
     PublishOrDrop(Subject),
     /// Opens a subscription that keeps only the latest messages. It is unread until `Read`.
     SubscribeToLatest(Pattern),
+    /// The reader of the first subscription becomes unreachable.
+    Vanish,
 }
 
 /// A sign of progress that the node passes to the protocol before each timer. It shows that a slow
@@ -98,6 +102,7 @@ pub(super) struct Subscription {
     pub(super) id: Option<SubscriptionId>,
     pub(super) pattern: Pattern,
     pub(super) reads: bool,
+    pub(super) is_attended: bool,
     /// The topic and index of each message read so far. A missed message has no index. A gap of
     /// unknown length counts as one missed message.
     pub(super) yielded: Vec<(Option<Subject>, Option<usize>)>,
@@ -109,6 +114,7 @@ impl User {
             id: None,
             pattern: pattern.clone(),
             reads,
+            is_attended: true,
             yielded: Vec::new(),
         });
         Request::Subscribe(pattern)
@@ -185,11 +191,17 @@ impl Script for User {
                 self.subscribe(pattern.clone(), false);
                 vec![Request::SubscribeToLatest(pattern)]
             }
+            Step::Vanish => {
+                let first = &mut self.subscriptions[0];
+                first.is_attended = false;
+                first.id.map(|id| Request::Attended(id, false)).into_iter().collect()
+            }
             Step::Window => vec![Request::Window(SUBSCRIBER, 1)],
             Step::Flush => {
                 self.has_flushed = true;
                 vec![Request::Flush]
             }
+            Step::Leave => [vec![Request::IgnorePauses], self.on_step(Step::Flush)].concat(),
             Step::Flap { forgets, topic } => {
                 self.is_down = !self.is_down;
                 let forget = forgets.then_some(Request::Forget(SUBSCRIBER));

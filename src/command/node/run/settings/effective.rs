@@ -71,6 +71,7 @@ fn defaults(settings: &Settings) -> Value {
         "probe_interval": in_seconds(config.probe_interval()),
         "skip_history": config.skip_history,
         "stall_timeout": in_seconds(config.stall_timeout),
+        "subscription_capacity": config.subscription_capacity,
         "tag": [],
         "upkeep_ms": config.probe_interval().as_millis(),
         "value": config.value,

@@ -113,6 +113,11 @@ pub(super) struct Flags {
     #[arg(help_heading = NODE, hide_short_help = true)]
     #[serde(default, deserialize_with = "readers::size_or_zero::file")]
     pub(super) lag_allowance: Option<u64>,
+    /// How much memory the unread messages of all subscriptions may take, at least 1MiB [default: 128MiB]
+    #[arg(long, value_name = "SIZE", value_parser = readers::size::flag)]
+    #[arg(help_heading = NODE, hide_short_help = true)]
+    #[serde(default, deserialize_with = "readers::size::file")]
+    pub(super) subscription_capacity: Option<u64>,
     /// How long a stream of publications to ten or more subscribers waits to form a batch, up to 1s; 0 turns that off [default: 10ms]
     #[arg(long, value_name = "TIME", value_parser = readers::pacing::flag)]
     #[arg(help_heading = NODE, hide_short_help = true)]
