@@ -198,6 +198,21 @@ async fn a_handler_that_hangs_leaves_capacity_for_the_other_handlers_of_its_memb
     Ok(())
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_call_from_the_reserve_fails_no_queued_call() -> Result {
+    let [a, b] = responders(&MemoryNetwork::new(5)).await?;
+    b.respond("slow", |_| async {
+        sleep(secs(1)).await;
+        Ok("")
+    })?;
+    let flood = start(2500, |_| a.call("n1", "slow", ""));
+    sleep(millis(500)).await;
+    let _hanging = start(3, |_| a.call("n1", "hang", ""));
+    sleep(millis(100)).await;
+    assert_eq!(b.metrics().queries_received, 1024 + 3);
+    finish(flood).await.map(drop)
+}
+
 /// Either flood takes the link for over eight seconds.
 #[tokio::test(start_paused = true)]
 async fn handlers_take_turns_on_a_slow_link() -> Result {

@@ -69,7 +69,9 @@ impl<P: Peer> Slots<P> {
     fn held(&self, pool: Pool, member: P, name: &Subject) -> u64 {
         let by_member = self.by_member.get(&(member, pool));
         match pool {
-            Pool::Main => by_member,
+            // The member counts all running handlers against one limit, and answers `Busy` beyond it.
+            // A main slot weighs twice, as held and as not free, so a reserve slot must do the same.
+            Pool::Main => by_member + 2 * self.by_member.get(&(member, Pool::Reserve)),
             Pool::Reserve => by_member + self.by_handler.get(&(member, name.clone())),
         }
     }
