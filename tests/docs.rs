@@ -155,3 +155,27 @@ fn every_page_of_the_manual_is_in_its_index() {
         }
     }
 }
+
+#[test]
+fn every_pool_names_tests_that_exist() {
+    let mut missing = BTreeSet::new();
+    let lines = include_str!("../docs/appendix/pools.md").lines();
+    for row in lines.filter(|line| line.starts_with("| ") && !line.ends_with("| test |")) {
+        let tests = row.rsplit('|').nth(1).expect("a last column");
+        assert!(tests.contains('`'), "this row names no test: {row}");
+        missing.extend(tests.split('`').skip(1).step_by(2));
+    }
+    assert!(!missing.is_empty(), "the page has no tables");
+
+    let is_source = |path: &PathBuf| path.extension().is_some_and(|it| it == "rs" || it == "py");
+    for path in files(root()).into_iter().filter(is_source) {
+        let Ok(text) = fs::read_to_string(path) else { continue };
+        for line in text.lines().map(|line| line.trim_start().trim_start_matches("async ")) {
+            let signature = line.strip_prefix("fn ").or_else(|| line.strip_prefix("def "));
+            if let Some((name, _)) = signature.and_then(|it| it.split_once('(')) {
+                missing.remove(name);
+            }
+        }
+    }
+    assert!(missing.is_empty(), "the list of pools names unknown tests: {missing:#?}");
+}

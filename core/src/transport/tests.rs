@@ -58,6 +58,83 @@ fn a_full_lane_delays_neither_the_services_nor_another_lane() {
 }
 
 #[test]
+fn a_writer_waits_for_two_backlogged_paths_or_one_beyond_its_allowance() {
+    // Only the paths to the peers 2 and 3 are open. The path to peer 4 counts as stalled.
+    let is_congested = |to: &[SocketPeer], frames: usize| {
+        let mut one = transport(1);
+        (2..4).for_each(|it| one.paths.open(Duration::ZERO, peer(it)));
+        for _ in 0..frames {
+            one.send_bulk(Duration::ZERO, to, Class::Paced, Bulk::new(&answer(64 << 10)));
+        }
+        one.paths.is_congested(3)
+    };
+    assert_eq!([1, 2].map(|frames| is_congested(&[peer(2), peer(3)], frames)), [false, true]);
+    assert_eq!([31, 32].map(|frames| is_congested(&[peer(2)], frames)), [false, true]);
+    assert!(!is_congested(&[peer(4)], 32));
+}
+
+#[test]
+fn many_backlogged_paths_stop_repair_answers_until_one_drains() {
+    let (mut one, bulk) = (transport(1), Bulk::new(&answer(128 << 10)));
+    for to in (2..2 + 64).map(peer) {
+        assert!(one.paths.has_capacity_for_reply());
+        one.send_bulk(Duration::ZERO, &[to], Class::Repair, bulk.clone());
+    }
+    assert!(!one.paths.has_capacity_for_reply());
+    assert_eq!(deliver(&mut one, &mut transport(2)).len(), 1);
+    assert!(one.paths.has_capacity_for_reply());
+}
+
+#[test]
+fn full_broadcast_queues_leave_every_path_a_short_queue() {
+    let (mut paths, message) = (transport(1).paths, streams::Message::Stop { origin: peer(1) });
+    for (port, capacity) in (2..10).map(|port| (port, 8192)).chain([(10, 16), (11, 16)]) {
+        paths.open(Duration::ZERO, peer(port));
+        for _ in 0..=capacity {
+            assert!(paths.push(Duration::ZERO, peer(port), message.clone()).is_ok());
+        }
+        assert_eq!(core::mem::take(&mut paths.discarded), 1, "peer {port}");
+    }
+}
+
+#[test]
+fn a_full_reordering_buffer_accepts_only_data_in_order() {
+    let (mut sender, mut packets) = (transport(1), Vec::new());
+    sender.paths.open(Duration::ZERO, peer(2));
+    send(&mut sender, 5000);
+    sender.paths.flush_path(Duration::ZERO, peer(2), |packet| {
+        let mut bytes = Vec::new();
+        crate::wire::encode_message(packet, &mut bytes);
+        packets.push(Bytes::from(bytes));
+    });
+
+    let mut paths = transport(2).paths;
+    let mut receive = |from: u16, number: usize| {
+        let packet = Packet::decode(&mut Reader::new(&packets[number])).expect("a valid packet");
+        let mut delivered = 0;
+        paths.on_packet(Duration::ZERO, peer(from), packet, |_| delivered += 1);
+        delivered
+    };
+    // Each of these peers loses its first packet. Their second packets exceed 4 MiB together.
+    assert!((3..5000).all(|from| receive(from, 1) == 0));
+    assert_eq!([1, 0, 1].map(|number| receive(1, number)), [0, 1, 1], "nothing is buffered");
+    assert_eq!(receive(3, 0), 2, "what was buffered earlier is kept");
+}
+
+#[test]
+fn a_full_table_refuses_new_paths_until_idle_ones_expire() {
+    let (mut one, newcomer, later) = (transport(1), peer(20_000), 30_000 * MS);
+    (2..2 + 10_000).for_each(|it| one.paths.open(Duration::ZERO, peer(it)));
+    one.send_bulk(Duration::ZERO, &[peer(2), newcomer], Class::Plain, Bulk::new(&answer(10)));
+    assert_eq!(one.paths.dropped, 1);
+    assert_eq!(deliver(&mut one, &mut transport(2)), [answer(10)]);
+
+    one.review(later, |_| false);
+    one.paths.open(later, newcomer);
+    assert!(one.paths.is_open(newcomer));
+}
+
+#[test]
 fn an_idle_path_is_not_reviewed_until_it_is_used_or_its_peer_is_gone() {
     let (mut one, minute) = (transport(1), 60_000 * MS);
     (2..5).for_each(|it| one.paths.open(Duration::ZERO, peer(it)));

@@ -9,6 +9,7 @@ mod memory;
 mod mtu;
 mod output;
 mod pauses;
+mod pools;
 mod subscriptions;
 
 use std::net::SocketAddr;

@@ -112,6 +112,35 @@ async fn the_answer_to_a_claimed_address_goes_to_that_address() -> io::Result<()
 }
 
 #[tokio::test]
+async fn connections_take_turns_at_a_full_inbox() -> io::Result<()> {
+    let (mut node, busy, quiet) = (bind(false), bind(false), bind(false));
+    let preface = |peer: &Tcp| Preface { role: Role::Dialler, address: peer.address() }.encode();
+
+    // A datagram of the maximum size fills a batch.
+    let (mut flood, mut batch) = (TcpStream::connect(node.address()).await?, Vec::new());
+    format::append(&mut batch, &vec![7; u16::MAX.into()]);
+    flood.write_all(&preface(&busy)).await?;
+    tokio::spawn(async move { while flood.write_all(&batch).await.is_ok() {} });
+    let filling = async {
+        while node.context.inbox.capacity() > 0 {
+            sleep(Duration::from_millis(10)).await;
+        }
+    };
+    timeout(LONG, filling).await?;
+
+    let (mut stream, mut bytes) = (TcpStream::connect(node.address()).await?, preface(&quiet));
+    format::append(&mut bytes, b"probe");
+    stream.write_all(&bytes).await?;
+    read_preface(&mut stream, Role::Listener).await?;
+    let mut ahead = 0;
+    while receive(&mut node).await.1 != b"probe" {
+        ahead += 1;
+        assert!(ahead < 10 * INBOX, "the quiet connection gets no turn");
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_client_is_answered_on_its_own_connection() {
     let (mut member, mut client) = (bind(false), bind(true));
     assert_eq!(client.send(member.address(), b"question", false), Ok(()));

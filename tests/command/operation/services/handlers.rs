@@ -123,6 +123,23 @@ fn limits_are_errors_and_no_program_makes_a_query_hang() {
 }
 
 #[test]
+fn a_handler_at_its_concurrency_limit_delays_no_other() {
+    let nodes = Nodes::of("busy-handler");
+    let mut log = nodes.log();
+    nodes.pipe("gate");
+    let handlers = [
+        handler("query = 'hold'\nconcurrency = 1\ntimeout = '1h'", "echo held > log; cat gate"),
+        handler("query = 'echo'\nconcurrency = 1", "cat"),
+    ];
+    let [a] = nodes.agents([&handlers.concat()]);
+    let held = a.start("query hold --within 1h");
+    log.wait_for("held");
+    assert!(a.output("query echo abc", 0).starts_with("abc   a\n"));
+    fs::write(nodes.path("gate"), "open").expect("the pipe");
+    assert_eq!(held.finish().code, Some(0));
+}
+
+#[test]
 fn the_process_group_is_killed_when_the_asker_gives_up_or_the_node_stops() {
     let nodes = Nodes::of("killed-handlers");
     nodes.pipe("held");

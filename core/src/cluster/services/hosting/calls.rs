@@ -96,3 +96,20 @@ impl Calls {
         self.take(call);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::testing::peer;
+
+    #[test]
+    fn a_call_holds_its_slot_until_its_result_is_taken() {
+        let mut calls = Calls::new(peer(1), MemoryBudget::default());
+        let first = calls.begin(Duration::MAX).expect("all slots are free");
+        assert!((1..CAPACITY).all(|_| calls.begin(Duration::MAX).is_ok()));
+        calls.end(first, Err(ProtocolError::Unanswered));
+        assert!(matches!(calls.begin(Duration::MAX), Err(ProtocolError::Blocked)));
+        assert!(calls.take(first).is_some());
+        assert!(calls.begin(Duration::MAX).is_ok());
+    }
+}
