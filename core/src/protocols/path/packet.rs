@@ -141,11 +141,19 @@ impl Data {
     /// byte.
     pub(super) fn split(self) -> impl Iterator<Item = Self> {
         let Self { number, floor, span, chunk: mut rest } = self;
-        (number..).zip((1..=usize::from(span)).rev()).map(move |(number, left)| {
-            let content = rest.content.split_to(rest.content.len().div_ceil(left));
-            let (is_first, is_last) = (mem::take(&mut rest.is_first), rest.is_last && left == 1);
-            Self { number, floor, span: 1, chunk: Chunk { is_first, is_last, content } }
+        (number..).zip((1..=usize::from(span)).rev()).map(move |(number, left)| Self {
+            number,
+            floor,
+            span: 1,
+            chunk: Self::next_chunk(&mut rest, left),
         })
+    }
+
+    /// Takes the first of the `left` chunks that remain of a bundle.
+    fn next_chunk(rest: &mut Chunk, left: usize) -> Chunk {
+        let content = rest.content.split_to(rest.content.len().div_ceil(left));
+        let (is_first, is_last) = (mem::take(&mut rest.is_first), rest.is_last && left == 1);
+        Chunk { is_first, is_last, content }
     }
 
     fn encode_head(&self, frame: &mut Writer<'_>) -> &[u8] {
