@@ -361,6 +361,9 @@ impl<P: Peer> Protocol<P> for Topics<P> {
             Request::Working(id) => {
                 self.inboxes.get_mut(&id).into_iter().for_each(|it| it.unread = 0)
             }
+            Request::Attended(id, is_attended) => {
+                self.inboxes.get_mut(&id).into_iter().for_each(|it| it.is_attended = is_attended)
+            }
             Request::Learn => self.learn(context),
             Request::Publish { topic, payload, ticket } => {
                 self.publish(context, Batch::of(topic, payload), ticket, Overflow::Wait);

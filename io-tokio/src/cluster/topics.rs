@@ -105,6 +105,14 @@ impl Subscription {
         self.shared.lock().endpoint.report_subscription_progress(self.id);
     }
 
+    /// Returns a function that sets whether the subscription's reader is reachable. An unattended
+    /// subscription still queues messages, but has no part in confirming them. For the agent.
+    #[doc(hidden)]
+    pub fn attendance(&self) -> impl Fn(bool) + Send + use<> {
+        let (shared, id) = (Arc::clone(&self.shared), self.id);
+        move |is_attended| shared.lock().endpoint.set_subscription_attended(id, is_attended)
+    }
+
     /// The members that have not acknowledged the subscription. Such a member may have failed, be
     /// cut off, have just joined, or run an earlier release. Its publications do not reach this
     /// subscription, and are not reported as missed.

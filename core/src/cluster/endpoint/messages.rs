@@ -214,6 +214,14 @@ impl Endpoint {
         services.topics.report_progress(cx, id);
     }
 
+    /// Sets whether the reader of a subscription is reachable. An unattended subscription still
+    /// queues messages, but has no part in confirming them. For the agent.
+    #[doc(hidden)]
+    pub fn set_subscription_attended(&mut self, id: SubscriptionId, is_attended: bool) {
+        let (services, cx) = &mut self.parts();
+        services.topics.set_attended(cx, id, is_attended);
+    }
+
     /// Whether a subscription makes its publishers wait. That begins at 1 MiB of unread messages.
     /// It ends when half of that is left, or when nothing was read for the stall timeout.
     #[must_use]

@@ -214,6 +214,10 @@ impl TopicsService {
         self.step(cx, Request::Working(id));
     }
 
+    pub(crate) fn set_attended(&mut self, cx: &mut Cx<'_>, id: SubscriptionId, is_attended: bool) {
+        self.step(cx, Request::Attended(id, is_attended));
+    }
+
     pub(crate) fn publish(
         &mut self,
         cx: &mut Cx<'_>,

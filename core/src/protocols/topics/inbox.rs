@@ -35,12 +35,24 @@ pub(super) struct Inbox<P: Peer> {
     pub(super) paused: BTreeSet<P>,
     /// The periods without a read while publishers were paused.
     pub(super) unread: u8,
+    /// Whether the reader is reachable. Only then does this queue count in confirmations.
+    pub(super) is_attended: bool,
 }
 
 impl<P: Peer> Inbox<P> {
     pub(super) fn new(pattern: Pattern, overflow: Overflow) -> Self {
         let (queue, dropped, paused) = Default::default();
-        Self { pattern, queue, bytes: 0, overflow, dropped, pinned: 0, paused, unread: 0 }
+        Self {
+            pattern,
+            queue,
+            bytes: 0,
+            overflow,
+            dropped,
+            pinned: 0,
+            paused,
+            unread: 0,
+            is_attended: true,
+        }
     }
 
     pub(super) fn is_empty(&self) -> bool {

@@ -149,6 +149,10 @@ pub enum Request<P> {
     /// Records that a member supports batches that contain several topics.
     #[doc(hidden)]
     Multiplexes(P),
+    /// Sets whether the reader of a subscription is reachable. An unattended subscription still
+    /// queues messages, but has no part in confirming them.
+    #[doc(hidden)]
+    Attended(SubscriptionId, bool),
 }
 
 /// What the application learns.

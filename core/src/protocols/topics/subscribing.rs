@@ -203,7 +203,7 @@ impl<P: Peer> Topics<P> {
     }
 
     /// Queues an entry in the matching subscriptions that existed at this table version. Returns
-    /// whether at least one matched, and all had capacity.
+    /// whether at least one attended subscription matched, and all attended ones had capacity.
     fn deliver(
         &mut self,
         context: &mut Context<'_, P, Self>,
@@ -216,7 +216,10 @@ impl<P: Peer> Topics<P> {
             if inbox.is_empty() {
                 context.notify(Notice::Readable(id));
             }
-            (is_wanted, has_fitted) = (true, inbox.push(entry, &self.settings) && has_fitted);
+            let fits = inbox.push(entry, &self.settings);
+            if inbox.is_attended {
+                (is_wanted, has_fitted) = (true, fits && has_fitted);
+            }
             if inbox.is_congested(&self.settings) && inbox.paused.insert(from) {
                 self.congested.insert(id);
                 context.send(Message::Pause { id, on: true }, &[from]);

@@ -57,6 +57,8 @@ pub(super) fn suites() -> Vec<Suite> {
     let working_about = "topics: a subscription holds one message, and its application reports progress \
                          in every period; in rounds";
     let flush_about = "topics: the publisher flushes at any time among two messages";
+    let vanished_about = "topics: the reader of a subscription has vanished, and its replacement \
+                          subscribes at any time among two messages";
     let direct = [
         Suite::new("topics-2", lossy_about, lossy::<Machine>).with_bugs(
             lossy::<Seeded>,
@@ -108,6 +110,8 @@ pub(super) fn suites() -> Vec<Suite> {
             .with_bugs(draining::<Seeded>, &[("takes_progress_for_an_answer", PATIENT)]),
         Suite::new("topics-working-2", working_about, working::<Machine>)
             .with_bugs(working::<Seeded>, &[("counts_only_reads", PAUSED)]),
+        Suite::new("topics-vanished-2", vanished_about, vanished::<Machine>)
+            .with_bugs(vanished::<Seeded>, &[("confirms_for_a_vanished_reader", TRUTHFUL)]),
         Suite::new("topics-flush-2", flush_about, flush::<Machine>)
             .with_bugs(flush::<Seeded>, &[("flushes_in_the_next_period", FLUSHED)]),
     ];
@@ -140,6 +144,7 @@ fn case<X: Protocol<ModelPeer>>(
         | Step::SubscribeToLatest(_)
         | Resubscribe
         | Read
+        | Step::Vanish
         | Step::Report(Report::Working) => (SUBSCRIBER, step),
         _ => (PUBLISHER, step),
     };
@@ -231,6 +236,11 @@ fn unread<X: Protocol<ModelPeer>>() -> World<X> {
     let mut case = case(settings, steps, &[IN_ORDER, TRUTHFUL, ISOLATED, GOES_ON]);
     case.setting.faults.loss = Fault::AtMost(1);
     case
+}
+
+fn vanished<X: Protocol<ModelPeer>>() -> World<X> {
+    let later = [publish(["a", "a"]), vec![subscribe("a")]].concat();
+    case(settings(), (vec![subscribe("a"), Step::Vanish], later), &[IN_ORDER, TRUTHFUL])
 }
 
 fn crash<X: Protocol<ModelPeer>>() -> World<X> {

@@ -155,6 +155,13 @@ pub(super) const BUGS: &[Bug] = &[
         wrong: "_ = it",
     },
     Bug {
+        name: "confirms_for_a_vanished_reader",
+        thought: "every open subscription has a reader",
+        file: SUBSCRIBING,
+        right: "inbox.is_attended",
+        wrong: "true",
+    },
+    Bug {
         name: "flushes_in_the_next_period",
         thought: "the next period asks for the acknowledgements anyway",
         file: TOPICS,

@@ -226,13 +226,14 @@ fn is_served<X: Protocol<ModelPeer>>(at: &At<'_, X>) -> bool {
 
 /// Whether each subscriber really has the messages that it acknowledged. Normally a subscription
 /// must have yielded the message. If the application is not reading a matching subscription yet,
-/// the message is assumed to wait there.
+/// the message is assumed to wait there. A subscription whose reader has vanished does not count.
 fn is_truthful<X: Protocol<ModelPeer>>(at: &At<'_, X>) -> bool {
     let User { published, confirmed, .. } = &node(at, 0).script;
     confirmed.iter().all(|&(by, index)| {
         let subscriptions = &node(at, by.0.into()).script.subscriptions;
-        let mut matching =
-            subscriptions.iter().filter(|it| it.pattern.matches(&published[index].0));
+        let mut matching = subscriptions
+            .iter()
+            .filter(|it| it.is_attended && it.pattern.matches(&published[index].0));
         matching.any(|it| !it.reads || it.yielded.iter().any(|(_, got)| *got == Some(index)))
     })
 }

@@ -58,6 +58,8 @@ pub(super) enum Step {
     PublishOrDrop(Subject),
     /// Opens a subscription that keeps only the latest messages. It is unread until `Read`.
     SubscribeToLatest(Pattern),
+    /// The reader of the first subscription becomes unreachable.
+    Vanish,
 }
 
 /// A sign of progress that the node passes to the protocol before each timer. It shows that a slow
@@ -98,6 +100,7 @@ pub(super) struct Subscription {
     pub(super) id: Option<SubscriptionId>,
     pub(super) pattern: Pattern,
     pub(super) reads: bool,
+    pub(super) is_attended: bool,
     /// The topic and index of each message read so far. A missed message has no index. A gap of
     /// unknown length counts as one missed message.
     pub(super) yielded: Vec<(Option<Subject>, Option<usize>)>,
@@ -109,6 +112,7 @@ impl User {
             id: None,
             pattern: pattern.clone(),
             reads,
+            is_attended: true,
             yielded: Vec::new(),
         });
         Request::Subscribe(pattern)
@@ -184,6 +188,11 @@ impl Script for User {
             Step::SubscribeToLatest(pattern) => {
                 self.subscribe(pattern.clone(), false);
                 vec![Request::SubscribeToLatest(pattern)]
+            }
+            Step::Vanish => {
+                let first = &mut self.subscriptions[0];
+                first.is_attended = false;
+                first.id.map(|id| Request::Attended(id, false)).into_iter().collect()
             }
             Step::Window => vec![Request::Window(SUBSCRIBER, 1)],
             Step::Flush => {
