@@ -30,7 +30,8 @@ pub enum NotSecret {
 /// Checks that other users cannot access a file that contains a secret.
 ///
 /// On Unix, group read permission is allowed if the process's user does not own the file, because
-/// systemd and Kubernetes provide secrets that way.
+/// systemd and Kubernetes provide secrets that way. Those files belong to root, so a process of
+/// root also accepts its own file with the read-only mode 0440.
 ///
 /// # Errors
 /// If the file is exposed, or is neither a regular file nor a pipe.
@@ -58,7 +59,7 @@ fn is_pipe(_: &Metadata) -> bool {
 #[cfg(unix)]
 fn exposure(metadata: &Metadata) -> Option<(u32, u32)> {
     use std::os::unix::fs::MetadataExt;
-    exposure_of(metadata.mode() & 0o777, metadata.uid() == nix::unistd::geteuid().as_raw())
+    exposure_of(metadata.mode() & 0o777, metadata.uid(), nix::unistd::geteuid().as_raw())
 }
 
 /// Non-Unix systems have no mode bits to check.
@@ -68,8 +69,9 @@ fn exposure(_: &Metadata) -> Option<(u32, u32)> {
 }
 
 #[cfg(unix)]
-fn exposure_of(mode: u32, is_own: bool) -> Option<(u32, u32)> {
-    let safe = if is_own { 0o600 } else { 0o640 };
+fn exposure_of(mode: u32, owner: u32, user: u32) -> Option<(u32, u32)> {
+    let is_provided = owner != user || owner == nix::unistd::ROOT.as_raw() && mode == 0o440;
+    let safe = if is_provided { 0o640 } else { 0o600 };
     (mode & 0o077 & !safe != 0).then_some((mode, safe))
 }
 
@@ -78,18 +80,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_group_may_read_only_what_another_user_owns() {
-        for (mode, own, foreign) in [
-            (0o400, true, true),
-            (0o600, true, true),
-            (0o440, false, true),
-            (0o640, false, true),
-            (0o460, false, false),
-            (0o444, false, false),
-            (0o602, false, false),
+    fn the_group_may_read_only_what_the_system_provides() {
+        for (mode, own, foreign, as_root) in [
+            (0o400, true, true, true),
+            (0o600, true, true, true),
+            (0o440, false, true, true),
+            (0o640, false, true, false),
+            (0o460, false, false, false),
+            (0o444, false, false, false),
+            (0o602, false, false, false),
         ] {
-            let is_secret = [true, false].map(|is_own| exposure_of(mode, is_own).is_none());
-            assert_eq!(is_secret, [own, foreign], "{mode:o}");
+            let is_secret = [(1000, 1000), (0, 1000), (0, 0)]
+                .map(|(owner, user)| exposure_of(mode, owner, user).is_none());
+            assert_eq!(is_secret, [own, foreign, as_root], "{mode:o}");
         }
     }
 }
