@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import signal
 import subprocess
 import unittest
@@ -49,6 +50,7 @@ class Proxied(unittest.TestCase):
         certify = """openssl req -x509 -newkey ed25519 -nodes -keyout tls.key -out tls.crt
             -subj /CN=test -addext subjectAltName=IP:127.0.0.1,DNS:node.example.org"""
         self.call(*certify.split())
+        (self.folder / "ca.crt").symlink_to("tls.crt")
         self.write("http-token", TOKEN)
         self.write("node.toml", self.node_settings)
         self.node = self.start(str(COMMAND), "run", "--config=node.toml", "--expected-size=1")
@@ -147,7 +149,7 @@ class Defaults(Proxied):
 class Recipe(Proxied):
     url = "https://127.0.0.1"
     node_settings = recipe("http_require_token")
-    nginx_settings = recipe("proxy_pass")
+    nginx_settings = recipe("listen 443")
 
     def test_only_the_probes_need_no_token(self) -> None:
         for path in ["/", "/metrics", "/kv", "/kv/a", "/export", "/watch", "/subscribe/a"]:
@@ -175,6 +177,11 @@ class Recipe(Proxied):
         until(lambda: self.ask("PUT", "/kv/a", data=b"secret").ok, "the new token counts")
         with suppress(requests.exceptions.ChunkedEncodingError):
             self.assertIsNone(next(watch, None))
+
+
+class HttpsAgent(Recipe):
+    node_settings = f'{Recipe.node_settings}http_tls_cert = "tls.crt"\nhttp_tls_key = "tls.key"'
+    nginx_settings = re.sub("proxy_pass .*", recipe("proxy_ssl_protocols"), Recipe.nginx_settings)
 
 
 # Only its subclasses run.
