@@ -25,6 +25,8 @@
 //! ```
 
 mod builder;
+#[cfg(feature = "tls")]
+mod certificate;
 mod events;
 pub mod gauges;
 mod handlers;

@@ -9,8 +9,10 @@ pub(super) mod freshness;
 pub(super) mod map;
 mod monitoring;
 pub(super) mod placement;
+pub(super) mod presence;
 pub(super) mod queries;
-mod responding;
+mod replying;
+pub(super) mod responding;
 pub(super) mod slots;
 pub(super) mod stream;
 pub(super) mod subscription;
@@ -24,7 +26,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::Semaphore;
 use tokio::task::yield_now;
 
 use super::prediction::Prediction;
@@ -35,12 +37,9 @@ use super::protocol::placement::Placement;
 use super::protocol::status::{Member, Message, Obstacle, Protocol, Services, Status, Totals, now};
 use super::protocol::text::beginning;
 use crate::cluster::{self, Cluster, Encryption, ForwardSecrecy, Metrics, NotReady, RecentMessage};
-use responding::OpenQueries;
+use replying::OpenQueries;
+use responding::Responders;
 use watch::Feeds;
-
-/// The maximum number of concurrent sends and writes per server. This is lower than the server's
-/// limit on concurrent operations of any kind, so that blocked senders cannot starve reads.
-const SENDERS: usize = 48;
 
 /// How long a server waits for a client that neither writes nor reads.
 pub(super) const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -63,10 +62,10 @@ pub(super) struct Service {
     /// The certificate of the server.
     #[cfg(feature = "tls")]
     pub(super) https: Option<cluster::tls::ServerCertificate>,
-    senders: Arc<Semaphore>,
     turns: Arc<Semaphore>,
     feeds: Arc<Feeds>,
     open_queries: Arc<Mutex<OpenQueries>>,
+    responders: Arc<Mutex<Responders>>,
 }
 
 pub(super) fn count_slow() {
@@ -87,15 +86,14 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl Service {
     pub(super) fn new(cluster: &Cluster) -> Self {
-        let [senders, turns] = [SENDERS, 1].map(Semaphore::new).map(Arc::new);
         Self {
             cluster: cluster.weak_clone(),
             #[cfg(feature = "tls")]
             https: None,
-            senders,
-            turns,
+            turns: Arc::new(Semaphore::new(1)),
             feeds: Arc::default(),
             open_queries: Arc::default(),
+            responders: Arc::default(),
         }
     }
 
@@ -107,17 +105,9 @@ impl Service {
         yield_now().await;
     }
 
-    pub(super) fn admit_sender(&self) -> Result<SemaphorePermit<'_>> {
-        self.senders.try_acquire().map_err(|_| {
-            format!("{SENDERS} other messages wait, so this one was not sent; try again later")
-                .into()
-        })
-    }
-
     /// Broadcasts a message, after waiting for capacity. If the future is dropped, the message was
     /// not sent.
     pub(super) async fn broadcast(&self, message: Bytes) -> Result<Sent> {
-        let _slot = self.admit_sender()?;
         let sequence = self.cluster.broadcast(message).await?;
         Ok(Sent {
             origin: self.cluster.id().to_string(),
@@ -128,7 +118,6 @@ impl Service {
 
     /// Broadcasts a message, and waits for its outcome.
     pub(super) async fn send(&self, message: Bytes, wanted: &Confirmation) -> Result<Proof> {
-        let _slot = self.admit_sender()?;
         Ok(wanted.send(&self.cluster, message).await?.0)
     }
 
@@ -164,6 +153,7 @@ impl Service {
                     | NotReady::Founding
                     | NotReady::StoreFailed
                     | NotReady::ProtocolStopped
+                    | NotReady::InvalidCertificate
             )
         });
         let certificates = self.certificates();
@@ -188,6 +178,7 @@ impl Service {
             forward_secrecy,
             without_forward_secrecy: exposed.iter().map(|it| Member::new(it, None)).collect(),
             certificates,
+            crl_warning: self.crl_warning(),
             ready: problem.is_none(),
             obstacle: problem.and_then(Obstacle::of),
             reason: reason.map(|reason| reason.to_string()),

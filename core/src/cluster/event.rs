@@ -264,7 +264,8 @@ pub enum Warning {
     },
     /// A member that this node [remembers](super::Endpoint::absent_members) has not answered yet.
     #[error(
-        "{0} was a member before this node restarted, and does not answer; start it, or forget it"
+        "{0} was a member before this node restarted, and does not answer; check that it runs with the same key, \
+         transport and TLS settings, or forget it if it is gone for good"
     )]
     AbsentMember(Member),
     /// The node has left before this live subscriber had acknowledged its publications.

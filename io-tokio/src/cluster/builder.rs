@@ -527,6 +527,8 @@ impl ClusterBuilder {
         let choice = advertise.fixed(given).is_none().then_some((advertise, given));
         let shared = Shared::new(endpoint, &socket, choice, self.network.clone(), runtime.clone());
         moving::watch(&shared);
+        #[cfg(feature = "tls")]
+        super::certificate::watch(&shared);
         resolver.follow(&shared);
         shared.update(|state, now| state.endpoint.handle_timeout(now));
         let store = KeyStore::spawn(&shared, self.key_file.clone(), self.store_keys.clone());

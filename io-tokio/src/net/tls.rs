@@ -19,13 +19,16 @@
 //! # }
 //! ```
 
+mod algorithms;
 pub(crate) mod causes;
 mod identity;
 mod mutual;
 mod pem;
+mod revocation;
 mod server;
 mod trust;
 mod turns;
+mod verifier;
 mod watched;
 
 use std::path::{Path, PathBuf};
@@ -37,7 +40,7 @@ pub use mutual::{Tls, TlsConfig};
 pub use server::ServerCertificate;
 
 /// The log target.
-const TARGET: &str = "rumormill_tokio::tls";
+pub(crate) const TARGET: &str = "rumormill_tokio::tls";
 
 /// The state of a certificate that is in use.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -50,6 +53,9 @@ pub struct CertificateStatus {
     pub is_revoked: bool,
     /// Why the files on disk could not be reloaded.
     pub reload_error: Option<String>,
+    /// A warning that names the CAs whose [revocation lists](TlsConfig::crl) are missing from the
+    /// file.
+    pub crl_warning: Option<String>,
 }
 
 /// Why certificates cannot be used. Its `Debug` output is its message, so `main` can return it.

@@ -1,5 +1,6 @@
 //! Admits a request, and passes it to the handler of its route.
 
+use std::pin::pin;
 use std::time::Duration;
 
 use base64::Engine;
@@ -11,13 +12,14 @@ use rand::TryRng;
 use rand::rngs::SysRng;
 use tokio::time::timeout;
 
+use super::client::Client;
 use super::exchange::{Exchange, Failure, Upload};
 use super::guard::{Access, Guard, Refusal};
 use super::query::{Query, decode};
 use super::response::{EVENTS, JSON, Response, content, json, marked, stream, text};
 use super::routes::Route;
 use super::updates::Updates;
-use super::{conditions, messages, metrics};
+use super::{admission, conditions, messages, metrics};
 use crate::agent::protocol::request::Edit;
 use crate::agent::protocol::status::now;
 use crate::agent::service::slots::{Kind, Slot};
@@ -36,6 +38,7 @@ const DESCRIPTION: &str = include_str!("openapi.json");
 /// [`Grant`](super::guard::Grant) as an extension.
 pub(super) async fn respond(
     request: Request<Upload>,
+    client: &Client,
     slot: &Slot,
     guard: &Guard,
     service: &Service,
@@ -57,17 +60,18 @@ pub(super) async fn respond(
         response.headers_mut().insert(header::ALLOW, HeaderValue::from_static(allowed));
         return response;
     }
-    if let Err(full) = slot.admit(route.kind()) {
+    let kind = admission::kind(route, name, &head, body.length());
+    let work = pin!(dispatch(route, name, &head, body.under(grant.clone()), client, service));
+    let result = slot.run(kind, work).await.unwrap_or_else(|full| {
         count_refused();
-        return text(StatusCode::SERVICE_UNAVAILABLE, &full.to_string());
-    }
-    let mut response = match dispatch(route, name, &head, body.under(grant.clone()), service).await
-    {
+        Err(Failure::unavailable(full))
+    });
+    let mut response = match result {
         Ok(response) if access == Access::Change => response,
         Ok(response) => conditions::apply_to_read(&head.headers, response),
         Err(failure) => failure.into_response(),
     };
-    if route.kind() == Kind::Stream && response.status().is_success() {
+    if kind == Kind::Stream && response.status().is_success() {
         response.extensions_mut().insert(grant);
     }
     response
@@ -83,7 +87,7 @@ fn unknown(path: &str) -> String {
         "/reply" => "POST /reply/ID",
         "/owners" => "GET /owners/KEY",
         "/stats" => "GET /stats/NAME",
-        _ => return "there is no such page".into(),
+        _ => return "there is no such page; /openapi.json lists the routes".into(),
     };
     format!("the path is incomplete; use {usage}")
 }
@@ -93,6 +97,7 @@ async fn dispatch(
     name: &str,
     head: &Parts,
     body: Upload,
+    client: &Client,
     service: &Service,
 ) -> Result<Response, Failure> {
     let name = decode(name)?;
@@ -135,9 +140,9 @@ async fn dispatch(
         Route::Export => exchange()?.export().await,
         Route::Import => exchange()?.import(&head.headers, body).await,
         Route::Publish => exchange()?.publish(name, body).await,
-        Route::Subscribe => exchange()?.subscribe(&name).await,
+        Route::Subscribe => exchange()?.subscribe(&name, client.presence()).await,
         Route::Query => exchange()?.ask(name, body).await,
-        Route::Respond => exchange()?.respond(&name),
+        Route::Respond => exchange()?.respond(name, client.presence()),
         Route::Reply => exchange()?.reply(&name, body).await,
         Route::Stats => exchange()?.stats(name).await,
         Route::Tags => exchange()?.tags(Edit::default()),
@@ -169,6 +174,7 @@ async fn ready(service: &Service) -> Response {
         (Err(NotReady::Founding), _) => MAY_BE_FOUND,
         (Err(NotReady::StoreFailed), _) => "the state of the protocols cannot be stored",
         (Err(NotReady::ProtocolStopped), _) => "a required protocol has stopped",
+        (Err(NotReady::InvalidCertificate), _) => "the node's certificate is no longer valid",
         (Err(_), _) => "no other node of the cluster answers",
         (Ok(()), map) if !map.catching_up => return text(StatusCode::OK, "ready"),
         (Ok(()), map) if map.full => "the map does not fit into the node",

@@ -25,7 +25,11 @@ pub(super) fn of(status: &Status) -> String {
     let Counters { incoming, outgoing, work } = counters;
 
     let about = [("version", status.version), ("cluster", &status.cluster), ("peer", &status.peer)];
-    text.head("rumormill_info", "gauge", "The node; always 1.");
+    text.head(
+        "rumormill_info",
+        "gauge",
+        "The version, cluster and address of the node, as labels; always 1.",
+    );
     text.sample("rumormill_info", &about, 1);
     let started = format!("{}.{:03}", status.started / 1000, status.started % 1000);
     text.head("rumormill_start_time_seconds", "gauge", "Unix time at which the node started.");
@@ -83,7 +87,11 @@ pub(super) fn of(status: &Status) -> String {
         ("sent_messages", "Messages that this node broadcast.", totals.sent),
         ("delivered_messages", "Messages received from other nodes.", totals.delivered),
         ("missed_messages", "Messages of other nodes that this node lost.", totals.missed),
-        ("skipped_messages", "Messages from before its start that it skipped.", totals.skipped),
+        (
+            "skipped_messages",
+            "Messages skipped because they were sent before this node started.",
+            totals.skipped,
+        ),
         ("cross_zone_bytes", "Bytes sent to members in other zones.", totals.cross_zone_bytes),
         (
             "turned_away_parts",
@@ -97,7 +105,7 @@ pub(super) fn of(status: &Status) -> String {
         ("received_datagrams", "Datagrams that arrived.", incoming.datagrams),
         ("received_bytes", "Bytes of the datagrams that arrived.", incoming.bytes),
         ("sent_datagrams", "Datagrams that the operating system accepted.", outgoing.sent),
-        ("sent_bytes", "Bytes of these datagrams.", outgoing.bytes),
+        ("sent_bytes", "Bytes of the datagrams that were sent.", outgoing.bytes),
         ("receive_errors", "Errors of the socket while receiving.", incoming.failures),
         (
             "plaintext_datagrams",
@@ -114,7 +122,11 @@ pub(super) fn of(status: &Status) -> String {
         ),
         ("notices", "Notices of the state machine.", work.notices),
         ("dropped_notices", "Notices dropped by a full queue.", work.missed),
-        ("limited_steps", "Steps of the state machine that reached a limit.", work.overflows),
+        (
+            "limited_steps",
+            "Operations refused because one step of the state machine made too many requests or neighbour changes.",
+            work.overflows,
+        ),
         ("unrecorded_steps", "Steps missing from a full trace.", work.unrecorded),
     ] {
         text.counter(name, help, value);
@@ -132,7 +144,7 @@ pub(super) fn of(status: &Status) -> String {
     text.by_reason("refused_messages", "Messages that the protocols refused.", refused);
     status.connections.inspect(|it| connections(&mut text, it));
     map(&mut text, &status.map);
-    certificates(&mut text, &status.certificates);
+    certificates(&mut text, status);
     services(&mut text, &status.services);
     placements(&mut text, status);
     protocols(&mut text, &status.protocols);
@@ -147,11 +159,27 @@ fn services(text: &mut Text, counts: &Services) {
     text.gauge("rumormill_subscriptions", "Subscriptions of this node.", counts.subscriptions);
     for (name, help, value) in [
         ("published_messages", "Messages that this node published.", counts.published),
-        ("topic_messages", "Messages that its subscriptions yielded.", counts.topic_messages),
-        ("missed_topic_messages", "Messages that they missed.", counts.topic_messages_missed),
+        (
+            "topic_messages",
+            "Messages that the subscriptions of this node received.",
+            counts.topic_messages,
+        ),
+        (
+            "missed_topic_messages",
+            "Messages that the subscriptions of this node missed.",
+            counts.topic_messages_missed,
+        ),
         ("sent_queries", "Queries that this node asked.", counts.queries_sent),
-        ("received_queries", "Queries for its handlers.", counts.queries_received),
-        ("handler_failures", "Failed runs of handlers, and gaps.", counts.handler_failures),
+        (
+            "received_queries",
+            "Queries received for the handlers of this node.",
+            counts.queries_received,
+        ),
+        (
+            "handler_failures",
+            "Failed runs of handlers, and times that a handler missed events.",
+            counts.handler_failures,
+        ),
     ] {
         text.counter(name, help, value);
     }
@@ -164,7 +192,7 @@ fn placements(text: &mut Text, status: &Status) {
         text.by_name("placement", what, help, &status.placements, |it| Some(value(it)));
     };
     family("shards", "Shards of a placement.", &|it| it.shards.into());
-    family("members", "Members that take part.", &|it| it.shares.len() as u64);
+    family("members", "Members that take part in a placement.", &|it| it.shares.len() as u64);
     family("refused_members", "Members whose tags are refused.", &|it| it.refused.len() as u64);
     family("owned_shards", "Shards that this node owns.", &|it| own(it).map_or(0, u64::from));
     let mut family = |what, help, value: fn(&Serving) -> u64| {
@@ -173,22 +201,29 @@ fn placements(text: &mut Text, status: &Status) {
         });
     };
     family("held_shards", "Shards that this node serves.", |it| it.held.into());
-    family("missing_shards", "Shards that it awaits or starts.", |it| it.missing.into());
-    family("misplaced_shards", "Shards that it has to hand over.", |it| it.misplaced.into());
-    family("sending_shards", "Shards that it is sending.", |it| it.sending.into());
+    family("missing_shards", "Shards that this node awaits or starts.", |it| it.missing.into());
+    family("misplaced_shards", "Shards that this node has to hand over.", |it| it.misplaced.into());
+    family("sending_shards", "Shards that this node is sending.", |it| it.sending.into());
     family("oversized_shards", "Shards that are too large to move.", |it| {
         it.oversized.len() as u64
     });
-    family("blocked", "Whether it would start no empty shard.", |it| it.obstacle.is_some().into());
+    family("blocked", "Whether this node is barred from creating new or lost shards.", |it| {
+        it.obstacle.is_some().into()
+    });
     family("created_shards_total", "Shards started empty: new or lost.", |it| it.created);
-    family("merged_shards_total", "States of second holders.", |it| it.merged);
-    family("sent_shards_total", "States sent.", |it| it.sent);
-    family("sent_bytes_total", "Bytes of these states.", |it| it.sent_bytes);
-    family("received_shards_total", "States received.", |it| it.received);
-    family("received_bytes_total", "Bytes of these states.", |it| it.received_bytes);
+    family(
+        "merged_shards_total",
+        "Shard states merged because two nodes held the same shard.",
+        |it| it.merged,
+    );
+    family("sent_shards_total", "Shard states sent.", |it| it.sent);
+    family("sent_bytes_total", "Bytes of shard state sent.", |it| it.sent_bytes);
+    family("received_shards_total", "Shard states received.", |it| it.received);
+    family("received_bytes_total", "Bytes of shard state received.", |it| it.received_bytes);
 }
 
-fn certificates(text: &mut Text, Certificates { cluster, http }: &Certificates) {
+fn certificates(text: &mut Text, status: &Status) {
+    let Certificates { cluster, http } = &status.certificates;
     let mut family = |what: &str, help, value: fn(&Certificate) -> u64| {
         let metric = format!("rumormill_certificate_{what}");
         text.head(&metric, "gauge", help);
@@ -201,9 +236,12 @@ fn certificates(text: &mut Text, Certificates { cluster, http }: &Certificates) 
     family("expiry_time_seconds", "Unix time at which a certificate expires.", |it| {
         it.expires / 1000
     });
-    family("reload_failed", "Whether its files have become invalid.", |it| {
+    family("reload_failed", "Whether the files of a certificate have become invalid.", |it| {
         it.reload_error.is_some().into()
     });
+    let metric = "rumormill_certificate_crl_missing";
+    text.head(metric, "gauge", "Whether the file of revocation lists lacks the list of a CA.");
+    text.sample(metric, &[], u64::from(status.crl_warning.is_some()));
 }
 
 fn protocols(text: &mut Text, protocols: &BTreeMap<String, Protocol>) {
@@ -211,14 +249,24 @@ fn protocols(text: &mut Text, protocols: &BTreeMap<String, Protocol>) {
         text.by_name("protocol", what, help, protocols, |it| Some(value(it)));
     };
     family("running", "Whether a hosted protocol runs.", |it| it.running.into());
-    family("neighbors", "Other live members that run it.", |it| it.neighbors.len() as u64);
-    family("stored_bytes", "Size of its stored state.", |it| it.stored_bytes.unwrap_or(0));
-    family("max_stored_bytes", "Limit of its stored state.", |it| it.max_stored_bytes.unwrap_or(0));
-    family("store_failed", "Whether that cannot be stored.", |it| it.store_error.is_some().into());
-    family("sent_messages_total", "Messages that it sent.", |it| it.traffic.sent);
-    family("sent_bytes_total", "Bytes of these messages.", |it| it.traffic.sent_bytes);
-    family("received_messages_total", "Messages that it handled.", |it| it.traffic.received);
-    family("received_bytes_total", "Bytes of these messages.", |it| it.traffic.received_bytes);
+    family("neighbors", "Other live members that run a hosted protocol.", |it| {
+        it.neighbors.len() as u64
+    });
+    family("stored_bytes", "Size of a protocol's stored state.", |it| it.stored_bytes.unwrap_or(0));
+    family("max_stored_bytes", "Size limit of a protocol's stored state.", |it| {
+        it.max_stored_bytes.unwrap_or(0)
+    });
+    family("store_failed", "Whether a protocol's state cannot be stored.", |it| {
+        it.store_error.is_some().into()
+    });
+    family("sent_messages_total", "Messages that a protocol sent.", |it| it.traffic.sent);
+    family("sent_bytes_total", "Bytes that a protocol sent.", |it| it.traffic.sent_bytes);
+    family("received_messages_total", "Messages that a protocol handled.", |it| {
+        it.traffic.received
+    });
+    family("received_bytes_total", "Bytes that a protocol received.", |it| {
+        it.traffic.received_bytes
+    });
     family("dropped_notices_total", "Notices dropped unread.", |it| it.traffic.dropped_notices);
     let dropped = "rumormill_protocol_dropped_messages_total";
     text.head(dropped, "counter", "Messages of a hosted protocol that were dropped.");
@@ -249,7 +297,7 @@ fn map(text: &mut Text, map: &MapStatus) {
         ("hidden_keys", "Ephemeral entries whose owners are not live.", map.hidden),
         ("tombstones", "Deleted keys that are still marked as such.", map.tombstones),
         ("bytes", "Size of the map.", map.bytes),
-        ("capacity_bytes", "Limit of that size.", map.capacity),
+        ("capacity_bytes", "Size limit of the map.", map.capacity),
         ("synchronized", "Whether the first synchronisation is complete.", map.synchronized.into()),
         ("full", "Whether the replica lacks keys for want of capacity.", map.full.into()),
         ("durable", "Whether the node has a data directory.", map.durable.into()),
@@ -259,7 +307,11 @@ fn map(text: &mut Text, map: &MapStatus) {
         text.gauge(&format!("rumormill_map_{name}"), help, value);
     }
     let age = "rumormill_map_comparison_age_seconds";
-    text.head(age, "gauge", "Time since the replica last had all that another one had.");
+    text.head(
+        age,
+        "gauge",
+        "Time since a comparison last showed that this replica has all writes of another.",
+    );
     if let Some(time) = map.since_comparison {
         text.sample(age, &[], time.as_secs_f64());
     }
@@ -267,7 +319,11 @@ fn map(text: &mut Text, map: &MapStatus) {
         ("map_writes", "Writes of this node.", map.writes),
         ("map_changes", "Changes of visible keys, by any node.", map.changes),
         ("map_repairs", "Completed passes of anti-entropy.", map.repairs),
-        ("map_incomplete_repairs", "Passes that timed out or did not fit.", map.incomplete_repairs),
+        (
+            "map_incomplete_repairs",
+            "Passes of anti-entropy that timed out or exceeded the capacity.",
+            map.incomplete_repairs,
+        ),
         ("map_repair_bytes", "Bytes sent for passes of anti-entropy.", map.repair_bytes),
         ("map_future_writes", "Writes that were ahead of this node's clock.", map.future_writes),
     ] {

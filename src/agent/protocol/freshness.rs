@@ -55,10 +55,12 @@ impl Staleness {
 
 impl From<Stale> for Staleness {
     fn from(stale: Stale) -> Self {
-        use NotReady::{AddressLost, Closed, Isolated, Silence, Unlisted};
+        use NotReady::{AddressLost, Closed, InvalidCertificate, Isolated, Silence, Unlisted};
         let cause = match stale {
             Stale::NotReady(Closed) => "closed",
-            Stale::NotReady(Isolated | Silence | Unlisted | AddressLost(_))
+            Stale::NotReady(
+                Isolated | Silence | Unlisted | AddressLost(_) | InvalidCertificate,
+            )
             | Stale::Uncertain(Uncertainty::Isolated) => "isolated",
             Stale::NotReady(_) | Stale::Uncertain(Uncertainty::JustStarted) => "joining",
             Stale::Uncertain(Uncertainty::Resumed) => "paused",

@@ -37,6 +37,9 @@ pub struct Status {
     /// `off`.
     pub without_forward_secrecy: Vec<Member>,
     pub certificates: Certificates,
+    /// A warning that names the CAs whose revocation lists are missing from the file.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub crl_warning: Option<String>,
     /// Whether the node is in contact with its cluster. A node that has started a new cluster is
     /// ready even while it is alone. It is not ready if it is alone because the other members have
     /// failed.
@@ -93,7 +96,7 @@ pub struct Certificates {
     /// The certificate for mutual TLS between nodes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cluster: Option<Certificate>,
-    /// The certificate of the HTTPS server. Present only if the status was requested over HTTPS.
+    /// The certificate of the HTTPS server.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub http: Option<Certificate>,
 }

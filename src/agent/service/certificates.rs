@@ -25,11 +25,19 @@ impl Service {
             http: self.https.as_ref().map(|it| describe(it.status())),
         }
     }
+
+    pub(super) fn crl_warning(&self) -> Option<String> {
+        self.cluster.tls()?.status().crl_warning
+    }
 }
 
 #[cfg(not(feature = "tls"))]
 impl Service {
     pub(super) fn certificates(&self) -> Certificates {
         Certificates::default()
+    }
+
+    pub(super) fn crl_warning(&self) -> Option<String> {
+        None
     }
 }

@@ -50,6 +50,7 @@ struct Shown {
     without_forward_secrecy: Vec<Member>,
     #[serde(default)]
     certificates: Certificates,
+    crl_warning: Option<String>,
     ready: bool,
     obstacle: Option<Obstacle>,
     reason: Option<String>,
@@ -133,6 +134,8 @@ pub(crate) async fn run(arguments: &Arguments) -> Result<Outcome> {
             ));
         }
         shown.certificates.cluster.iter().flat_map(certificate).for_each(|line| output.say(line));
+        shown.crl_warning.iter().for_each(|it| output.say(format_args!("warning: {it}")));
+        shown.certificates.http.iter().flat_map(https).for_each(|line| output.say(line));
         output.say(format_args!("members: {}", members(&shown.members)));
         zones(&shown).into_iter().for_each(|line| output.say(line));
         absent(&shown).for_each(|line| output.say(line));
@@ -179,6 +182,15 @@ fn certificate(it: &Certificate) -> impl Iterator<Item = String> {
     [expiry].into_iter().chain(it.reload_error.iter().map(warn))
 }
 
+fn https(it: &Certificate) -> impl Iterator<Item = String> {
+    let expiry = match it.expires.checked_sub(now()) {
+        Some(left) => format!("HTTPS: the certificate expires in {}", duration(left)),
+        None => "warning: the HTTPS certificate has expired; renew --http-tls-cert".into(),
+    };
+    let warn = |error| format!("warning: the earlier HTTPS certificate stays in use: {error}");
+    [expiry].into_iter().chain(it.reload_error.iter().map(warn))
+}
+
 fn members(members: &[Member]) -> String {
     let states = State::ALL.map(|state| (state.count(members), state.name()));
     let states = states.iter().filter(|(count, _)| *count > 0);
@@ -211,6 +223,9 @@ fn absent(shown: &Shown) -> impl Iterator<Item = String> {
     let (displaced, others): (Vec<_>, _) = shown.absent.iter().cloned().partition(is_taken);
     let advice = match (shown.obstacle, &shown.reason) {
         (Some(_), Some(_)) => "they may be running",
+        (Some(_), None) => {
+            "start them with this node's key, --transport and TLS settings, or remove them with `rumormill members forget`"
+        }
         _ => "start them, or remove them with `rumormill members forget`",
     };
     [("absent since the restart", others), ("absent, with their addresses in use", displaced)]

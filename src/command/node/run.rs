@@ -17,6 +17,8 @@ mod settings;
 mod share;
 mod sizes;
 mod summary;
+#[cfg(target_os = "linux")]
+mod systemd;
 mod terminal;
 mod values;
 mod warnings;
@@ -33,9 +35,9 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::time::timeout;
 
 use crate::command::Outcome;
-use crate::command::support::logs;
-use crate::command::support::output::{Output, file, log_info, stderr};
+use crate::command::support::output::{Output, file, log_info, log_warn, stderr};
 use crate::command::support::signals::{Signals, force_exit_after_signal, set_map_at_risk};
+use crate::command::support::{logs, tags};
 use errors::Errors;
 use event_log::EventLog;
 use printer::Printer;
@@ -69,6 +71,7 @@ async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcom
         let _invalid = arguments.begin_log();
     })?;
     errors.note(settings.operation.begin_log());
+    tags::warn_of_lists(&settings.config.tags);
     force_exit_after_signal()?;
     let mut signals = Signals::listen()?;
     // A path that cannot be written is refused before the node runs.
@@ -88,6 +91,7 @@ async fn check_and_serve(arguments: &Arguments, node: &Runtime) -> Result<Outcom
         if !settings.is_encrypted() {
             warn_of_missing_key(settings.bind);
         }
+        settings.tls.iter().filter_map(|tls| tls.status().crl_warning).for_each(log_warn);
         settings::report_ignored_variables();
         log_info("the settings are valid");
         if arguments.print || arguments.json {
@@ -147,7 +151,7 @@ async fn serve(
     let handlers =
         Handlers::start(&cluster, &settings.handlers).context("cannot start the handlers")?;
     #[cfg(unix)]
-    let control = operation::serve_control_socket(&cluster);
+    let control = operation::serve_control_socket(&cluster, &settings.operation);
     let http = http.map(|listener| listener.serve(&cluster));
     if let Some(server) = &http {
         let scheme = if server.certificate().is_some() { "https" } else { "http" };
@@ -159,6 +163,8 @@ async fn serve(
     let mut printer = Printer::start(&cluster, arguments.form(), share.titles);
     let backlog = lines.take().unwrap_or_else(input::open);
     let input = node.spawn(input::run(cluster.clone(), arguments.form(), backlog));
+    #[cfg(target_os = "linux")]
+    systemd::notify_ready();
     let stopped = || Err(anyhow!("the node stopped unexpectedly; start it again"));
     let ended = tokio::select! {
         () = signals.shutdown_requested() => Ok(None),

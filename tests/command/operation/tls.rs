@@ -45,9 +45,13 @@ fn flags(holder: &str) -> String {
 fn the_commands_of_the_manual_create_and_revoke_a_certificate() {
     let blocks =
         include_str!("../../../docs/tls.md").split("```").filter_map(|it| it.strip_prefix("sh\n"));
-    let [ca, issue, run, revoke] = blocks.collect::<Vec<_>>()[..] else { panic!("four blocks") };
-    let other = |commands: &str| commands.replace("node-1", "node-2");
-    let site = Site::new("tls-manual", &format!("umask 022; {ca}{issue}{}", other(issue)));
+    let [ca, issue, run, revoke, _kubernetes] = blocks.collect::<Vec<_>>()[..] else {
+        panic!("five blocks")
+    };
+    // The second node has another CA, as in the middle of a rotation.
+    let other = |commands: &str| commands.replace("node-1", "node-2").replace("ca-1", "ca-2");
+    let create = format!("umask 022; {ca}{issue}");
+    let site = Site::new("tls-manual", &format!("{create}{}", other(&create)));
     let run = run.strip_prefix("rumormill").expect("a command");
     let mut first = site.start(run);
     let at = address(&mut first);
@@ -59,6 +63,42 @@ fn the_commands_of_the_manual_create_and_revoke_a_certificate() {
     site.pki.run(&other(revoke));
     first.ensure_stderr_has("its certificate is revoked");
     assert!(site.finish(&other(run)).error().contains("is revoked"));
+    let checked = site.finish(&format!("{run} --check-config"));
+    assert!(checked.code == Some(0) && !checked.err.contains("lacks"), "{checked:?}");
+}
+
+#[test]
+fn a_missing_revocation_list_is_reported_by_a_reload_a_check_and_a_start() {
+    let site = Site::new("tls-missing-list", "root old; root new; issue a old; issue b new");
+    site.pki.run("cat old.crt new.crt > ca.crt; lists old new > all.crl");
+    let kept = "all.crl lacks the revocation list of the CA \"new\", whose earlier list stays";
+    let refused = "the CA \"new\", whose certificates are therefore refused";
+    let (mut a, at) = site.node("a", "--tls-crl all.crl");
+    site.pki.run("lists old > all.crl");
+    a.wait_for_stderr(kept);
+    a.signal("HUP");
+    a.wait_for_stderr("reloaded: ");
+    let _b = site.node("b", &format!("--join {at}"));
+    site.nodes.wait_for(&at, "the other node", |it| members(it, "alive") == 2);
+    assert!(site.finish(&format!("status --node {at}")).out.contains(kept));
+
+    let checked = site.finish(&format!("run --check-config {} --tls-crl all.crl", flags("a")));
+    assert!(checked.code == Some(0) && checked.err.contains(refused), "{checked:?}");
+    site.node("a", "--tls-crl all.crl").0.ensure_stderr_has(refused);
+}
+
+#[test]
+fn a_node_that_alone_restarts_with_tls_names_the_transport() {
+    let site = Site::new("tls-alone", "root ca; issue a ca");
+    let mut seed = site.start("run --probe-interval 100ms");
+    let common = format!("--name a --data-dir data --join {}", address(&mut seed));
+    let mut plain = site.start(&format!("run --probe-interval 100ms {common}"));
+    site.nodes.wait_for(&address(&mut plain), "readiness", |it| it["ready"] == true);
+    plain.end("TERM");
+    let (mut node, at) = site.node("a", &common);
+    node.ensure_stderr_has("transport and TLS settings, or forget it");
+    let status = site.finish(&format!("status --node {at}")).out;
+    assert!(status.contains("--transport and TLS settings, or remove"), "{status}");
 }
 
 #[test]
@@ -176,6 +216,9 @@ fn https_serves_the_api_and_follows_a_link_as_kubernetes_swaps_it() {
     };
     let metric = "rumormill_certificate_expiry_time_seconds{use=\"http\"} 32472144000\n";
     assert!(site.pki.run(&curl("one", "/metrics")).contains(metric));
+    let status = site.finish("status --json").json();
+    assert_eq!(status["certificates"]["http"]["expires"], 32_472_144_000_000_u64);
+    assert!(site.finish("status").out.contains("HTTPS: the certificate expires in"));
     let (code, _, advice) = http::get(at, "/live");
     assert!(code == 400 && advice.contains("https://"), "{code} {advice}");
     let mut stream = site.pki.start(&curl("one", "/subscribe/news"));

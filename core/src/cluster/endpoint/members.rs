@@ -194,6 +194,12 @@ impl Endpoint {
         self.lifecycle.connectivity.set_lost_address(&mut self.events, address);
     }
 
+    /// Reports whether the node's own certificate is valid, if the driver uses TLS. With a revoked
+    /// or expired certificate, the node keeps running, but is not [ready](Self::readiness).
+    pub fn set_certificate_valid(&mut self, is_valid: bool) {
+        self.lifecycle.connectivity.has_invalid_certificate = !is_valid;
+    }
+
     /// Begins a handshake with this node's own advertised address. If another node responds there,
     /// this node is not [ready](Self::readiness).
     ///

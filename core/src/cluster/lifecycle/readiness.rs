@@ -87,6 +87,9 @@ pub enum NotReady {
     /// cannot be stored.
     #[error("a required protocol has stopped; see its status for the cause, and restart the node")]
     ProtocolStopped,
+    /// The node's own TLS certificate is revoked or has expired.
+    #[error("the node's certificate is revoked or expired; replace the certificate and its key")]
+    InvalidCertificate,
 }
 
 /// What the node has observed of the network.
@@ -99,6 +102,7 @@ pub(crate) struct Connectivity {
     /// the next incoming frame.
     pub(super) is_unreachable: bool,
     lost_address: Option<IpAddr>,
+    pub(crate) has_invalid_certificate: bool,
     /// When the node last had evidence that it reaches the cluster.
     heard: Duration,
     pub(crate) outage: Outage,
@@ -160,6 +164,8 @@ impl LifecycleView<'_> {
             Err(NotReady::Closed)
         } else if let Some(address) = connectivity.lost_address {
             Err(NotReady::AddressLost(address))
+        } else if connectivity.has_invalid_certificate {
+            Err(NotReady::InvalidCertificate)
         } else if view.list().is_some_and(Membership::is_unlisted)
             || connectivity.is_unreachable && view.is_alone()
         {

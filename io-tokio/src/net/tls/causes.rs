@@ -12,12 +12,38 @@ const EXPIRED: &str = "has expired, or an intermediate CA has; renew it, or chec
 const REVOKED: &str = "is revoked, or an intermediate CA is; issue another one with a new key";
 const USAGE: &str = "lacks an extended key usage; a member needs both serverAuth and clientAuth";
 
+/// The object identifier of a common name, in DER.
+const COMMON_NAME: &[u8] = b"\x06\x03\x55\x04\x03";
+
 /// A certificate has none of the cluster's names.
 #[derive(Debug, thiserror::Error)]
 #[error("has the subject alternative names {found:?}, and needs one of {required:?}")]
 pub(super) struct OtherName {
     pub(super) found: Vec<String>,
     pub(super) required: Vec<String>,
+}
+
+/// A CA in a certificate's chain has a key whose signatures cannot be verified.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "is from {0}, whose key is not supported; a CA needs P-256, P-384, Ed25519, or RSA with 2048 to 8192 bits \
+     (not the key type RSA-PSS)"
+)]
+pub(super) struct UnsupportedCa(pub(super) String);
+
+/// Names a CA in a message, by the common name in its DER-encoded subject.
+pub(super) fn describe_ca(subject: &[u8]) -> String {
+    let common_name = (0..subject.len()).find_map(|at| {
+        let [_string_type, length @ ..0x80, rest @ ..] = subject[at..].strip_prefix(COMMON_NAME)?
+        else {
+            return None;
+        };
+        rest.get(..usize::from(*length))
+    });
+    match common_name {
+        Some(name) => format!("the CA {:?}", String::from_utf8_lossy(name)),
+        None => "a CA without a common name".into(),
+    }
 }
 
 /// Converts an error of webpki. rustls chooses the alert for the peer by the resulting variant.
@@ -104,4 +130,23 @@ pub(super) fn of_certificate(error: &CertificateError) -> String {
         error => return format!("is invalid ({error})"),
     };
     text.into()
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn a_ca_is_named_only_by_a_complete_common_name(before: Vec<u8>, name in "[a-zé ]{1,60}") {
+            let header = [0x0c, name.len() as u8];
+            let subject = [&before[..], COMMON_NAME, &header, name.as_bytes()].concat();
+            prop_assert_eq!(describe_ca(&subject), format!("the CA \"{name}\""));
+            for end in 0..subject.len() {
+                prop_assert_eq!(describe_ca(&subject[..end]), "a CA without a common name");
+            }
+        }
+    }
 }

@@ -17,7 +17,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 use webpki::{EndEntityCert, KeyUsage};
 
 use super::pem::Pem;
-use super::{TlsError, causes};
+use super::{TlsError, algorithms, causes};
 
 /// The crypto provider. It is passed explicitly, since the process-wide default belongs to the
 /// application.
@@ -35,12 +35,19 @@ impl Identity {
         let chain = Pem::read(certificate)?.certificates()?;
         check_dates(&chain[0], UnixTime::now())
             .map_err(|error| causes::in_file(certificate, &causes::convert(error)))?;
-        let cause = match CertifiedKey::from_der(chain, Pem::read(key)?.private_key()?, &PROVIDER) {
+        let private_key = Pem::read(key)?.private_key()?;
+        let has_supported_curve = algorithms::has_supported_curve(private_key.secret_der());
+        let cause = match CertifiedKey::from_der(chain, private_key, &PROVIDER) {
             Ok(certified) => return Ok(Self(Arc::new(certified))),
             Err(Error::InconsistentKeys(_)) => format!(
                 "it is not the key of the first certificate in {}; that file has the own certificate first, and then its \
                  intermediate CAs",
                 certificate.display()
+            ),
+            Err(_) if has_supported_curve => format!(
+                "the key lacks its public part, which Java's keytool omits, or is damaged; write a complete key with \
+                 `openssl ec -in {} -conv_form uncompressed -out complete.key`",
+                key.display()
             ),
             Err(_) => "the key is damaged or not supported; use P-256, P-384, Ed25519, or RSA with 2048 to 4096 bits".into(),
         };
@@ -111,6 +118,7 @@ mod tests {
 
     use super::super::certificates;
     use super::super::trust::Trust;
+    use super::super::verifier::Verifier;
     use super::*;
 
     #[tokio::test]
@@ -126,8 +134,9 @@ mod tests {
             [(&right, &right, true), (&wrong, &right, false), (&right, &wrong, false)]
         {
             let (near, far) = tokio::io::duplex(1 << 16);
-            let connecting = client.connector(trust.clone()).connect("a".try_into()?, near);
-            let both = tokio::try_join!(connecting, server.acceptor(trust.clone()).accept(far));
+            let connecting = client.connector(Verifier::of(&trust)).connect("a".try_into()?, near);
+            let both =
+                tokio::try_join!(connecting, server.acceptor(Verifier::of(&trust)).accept(far));
             assert_eq!(both.is_ok(), is_accepted);
         }
         Ok(())
@@ -139,10 +148,24 @@ mod tests {
         let path = |name| folder.path().join(name);
         let trust = Arc::new(Trust::read(&path("ca.crt"), None, &["a".into()])?);
         let node = Identity::read(&path("a.crt"), &path("a.key"))?;
-        let connecting = node.connector(trust.clone()).connect("a".try_into()?, near);
-        let (dialled, _) = tokio::try_join!(connecting, node.acceptor(trust).accept(far))?;
+        let connecting = node.connector(Verifier::of(&trust)).connect("a".try_into()?, near);
+        let (dialled, _) =
+            tokio::try_join!(connecting, node.acceptor(Verifier::of(&trust)).accept(far))?;
         let group = dialled.get_ref().1.negotiated_key_exchange_group();
         assert_eq!(group.map(|it| it.name()), Some(NamedGroup::X25519));
+        Ok(())
+    }
+
+    #[tokio::test]
+    async fn an_open_connection_keeps_no_revocation_lists_in_memory()
+    -> Result<(), Box<dyn std::error::Error>> {
+        let (folder, (near, far)) = (certificates()?, tokio::io::duplex(1 << 16));
+        let path = |name| folder.path().join(name);
+        let trust = Arc::new(Trust::read(&path("ca.crt"), None, &["a".into()])?);
+        let node = Identity::read(&path("a.crt"), &path("a.key"))?;
+        let connecting = node.connector(Verifier::of(&trust)).connect("a".try_into()?, near);
+        let _open = tokio::try_join!(connecting, node.acceptor(Verifier::of(&trust)).accept(far))?;
+        assert_eq!(Arc::strong_count(&trust), 1);
         Ok(())
     }
 }

@@ -2,12 +2,11 @@
 //! connections.
 
 use std::io;
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use tokio::io::BufReader;
-use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::timeout;
 use tokio_rustls::rustls::CertificateError;
@@ -18,16 +17,14 @@ use webpki::KeyUsage;
 use super::identity::{Identity, expiry};
 use super::trust::Trust;
 use super::turns::Turns;
+use super::verifier::Verifier;
 use super::watched::{Files, Version, Watched};
 use super::{CertificateStatus, TARGET, TlsError, causes};
-use crate::net::tcp::security::Secured;
+use crate::net::tcp::security::{Secured, Stream};
 
 /// The longest sleep before an expiry is checked again. It bounds the delay if the system clock
 /// jumps.
 const CLOCK_INTERVAL: Duration = Duration::from_secs(60);
-
-/// The bytes that one system call reads. rustls alone would read 4 KiB.
-const READ_AHEAD: usize = 32 << 10;
 
 /// The PEM files and the names for [mutual TLS](crate::cluster::tls).
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -60,6 +57,7 @@ struct Loaded {
     connector: TlsConnector,
     expires: SystemTime,
     is_revoked: bool,
+    crl_warning: Option<String>,
 }
 
 /// The other end of an open connection.
@@ -97,6 +95,9 @@ impl TlsConfig {
     /// Rejects certificates that are revoked by the certificate revocation lists (CRLs) in this
     /// file. The file needs one version 2 CRL for each root and intermediate CA. A CRL stays in
     /// force after its `nextUpdate` time.
+    ///
+    /// Certificates from a CA without a CRL are refused. If a CA's CRL disappears from the file, a
+    /// reload keeps the earlier CRL. The [status](CertificateStatus::crl_warning) reports both cases.
     pub fn crl(self, path: impl Into<PathBuf>) -> Self {
         Self { crl: Some(path.into()), ..self }
     }
@@ -140,31 +141,37 @@ impl Tls {
     pub fn status(&self) -> CertificateStatus {
         let current = self.files.current();
         let Loaded { expires, is_revoked, .. } = current.loaded;
-        CertificateStatus { expires, is_revoked, reload_error: current.error() }
+        let crl_warning = current.loaded.crl_warning.clone();
+        CertificateStatus { expires, is_revoked, reload_error: current.error(), crl_warning }
     }
 
-    pub(crate) async fn connect(&self, stream: TcpStream) -> io::Result<Secured> {
+    /// Completes at the first reload after this call.
+    pub(crate) fn reloaded(&self) -> impl Future<Output = ()> {
+        let mut versions = self.files.subscribe();
+        async move { _ = versions.changed().await }
+    }
+
+    pub(crate) async fn connect(&self, stream: Box<dyn Stream>) -> io::Result<Secured> {
         // With an IP address as the server name, rustls sends no SNI, which would be plaintext.
-        let address = ServerName::from(stream.peer_addr()?.ip());
-        let stream = BufReader::with_capacity(READ_AHEAD, stream);
-        let connector = self.files.current().loaded.connector.clone();
+        // The verifier ignores this address, and checks the cluster's names.
+        let address = ServerName::from(IpAddr::V4(Ipv4Addr::UNSPECIFIED));
+        // The verifier needs this version until the handshake ends.
+        let version = self.files.current();
+        let connector = &version.loaded.connector;
         let stream = self.turns.run(async { connector.connect(address, stream).await }).await?;
         self.admit(stream.into(), KeyUsage::server_auth())
     }
 
-    pub(crate) async fn accept(&self, stream: TcpStream) -> io::Result<Secured> {
-        let stream = BufReader::with_capacity(READ_AHEAD, stream);
-        let accepting = self.files.current().loaded.acceptor.accept(stream);
+    pub(crate) async fn accept(&self, stream: Box<dyn Stream>) -> io::Result<Secured> {
+        // The verifier needs this version until the handshake ends.
+        let version = self.files.current();
+        let accepting = version.loaded.acceptor.accept(stream);
         let stream = self.turns.run(accepting).await?;
         self.admit(stream.into(), KeyUsage::client_auth())
     }
 
     /// Verifies the peer again, since the files may have changed during the handshake.
-    fn admit(
-        &self,
-        stream: TlsStream<BufReader<TcpStream>>,
-        usage: KeyUsage,
-    ) -> io::Result<Secured> {
+    fn admit(&self, stream: TlsStream<Box<dyn Stream>>, usage: KeyUsage) -> io::Result<Secured> {
         let chain = stream.get_ref().1.peer_certificates().unwrap_or_default().to_vec();
         let mut peer = Peer { chain, usage, versions: self.files.subscribe() };
         let expires = peer.verify()?;
@@ -228,12 +235,29 @@ impl Files for Mutual {
     fn load_partly(&self, in_use: &Loaded) -> Option<Loaded> {
         self.load_for(in_use.identity.clone(), Some(in_use)).ok()
     }
+
+    fn merge(&self, new: &Loaded, in_use: &Loaded) -> Option<Loaded> {
+        self.assemble(new.identity.clone(), Trust::clone(&new.trust), Some(in_use)).ok()
+    }
 }
 
 impl Mutual {
     fn load_for(&self, identity: Identity, in_use: Option<&Loaded>) -> Result<Loaded, TlsError> {
-        let TlsConfig { certificate, ca, crl, names, is_client, .. } = &self.0;
-        let trust = Arc::new(Trust::read(ca, crl.as_deref(), names)?);
+        let TlsConfig { ca, crl, names, .. } = &self.0;
+        self.assemble(identity, Trust::read(ca, crl.as_deref(), names)?, in_use)
+    }
+
+    /// Completes the revocation lists, and verifies the node's own certificate as a peer would.
+    fn assemble(
+        &self,
+        identity: Identity,
+        mut trust: Trust,
+        in_use: Option<&Loaded>,
+    ) -> Result<Loaded, TlsError> {
+        let TlsConfig { certificate, ca, crl, is_client, .. } = &self.0;
+        if let Some(in_use) = in_use {
+            trust.keep_missing_lists(&in_use.trust);
+        }
         let chain = identity.chain();
         let verify = |usage| trust.verify(&chain[0], &chain[1..], usage);
         let mut verified = verify(KeyUsage::client_auth());
@@ -259,8 +283,10 @@ impl Mutual {
                 return Err(TlsError::invalid(certificate, cause));
             }
         };
-        let (acceptor, connector) =
-            (identity.acceptor(trust.clone()), identity.connector(trust.clone()));
-        Ok(Loaded { identity, trust, acceptor, connector, expires, is_revoked })
+        let crl_warning = crl.as_ref().and_then(|crl| trust.crl_warning(crl, chain));
+        let trust = Arc::new(trust);
+        let acceptor = identity.acceptor(Verifier::of(&trust));
+        let connector = identity.connector(Verifier::of(&trust));
+        Ok(Loaded { identity, trust, acceptor, connector, expires, is_revoked, crl_warning })
     }
 }

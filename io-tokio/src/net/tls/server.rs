@@ -54,6 +54,7 @@ impl ServerCertificate {
             expires: current.loaded.expires,
             is_revoked: false,
             reload_error: current.error(),
+            crl_warning: None,
         }
     }
 

@@ -5,33 +5,22 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::SystemTime;
 
-use tokio_rustls::rustls::client::danger::{
-    HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier,
-};
-use tokio_rustls::rustls::crypto::verify_tls13_signature;
-use tokio_rustls::rustls::pki_types::{CertificateDer, DnsName, ServerName, TrustAnchor, UnixTime};
-use tokio_rustls::rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use tokio_rustls::rustls::{
-    CertificateError, DigitallySignedStruct, DistinguishedName, Error, PeerIncompatible,
-    SignatureScheme,
-};
-use webpki::{
-    CertRevocationList, EndEntityCert, KeyUsage, OwnedCertRevocationList, RevocationOptionsBuilder,
-    VerifiedPath,
-};
+use tokio_rustls::rustls::CertificateError;
+use tokio_rustls::rustls::pki_types::{CertificateDer, DnsName, TrustAnchor, UnixTime};
+use webpki::{EndEntityCert, KeyUsage, RevocationOptionsBuilder, VerifiedPath};
 
-use super::TlsError;
-use super::causes::{self, OtherName};
+use super::causes::{self, OtherName, UnsupportedCa};
 use super::identity::{PROVIDER, expiry};
 use super::pem::Pem;
+use super::revocation::RevocationLists;
+use super::{TlsError, algorithms};
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Trust {
     anchors: Vec<TrustAnchor<'static>>,
-    /// The trusted CAs that a list revokes. webpki never checks a trust anchor for revocation, but
-    /// a CA file often contains intermediate CAs, too.
-    revoked_anchors: Vec<TrustAnchor<'static>>,
-    crls: Vec<CertRevocationList<'static>>,
+    /// The certificates of the `anchors`, in the same order.
+    certificates: Vec<CertificateDer<'static>>,
+    crls: RevocationLists,
     names: Vec<String>,
 }
 
@@ -40,12 +29,12 @@ impl Trust {
         if let Some(name) = names.iter().find(|name| !is_name(name)) {
             return Err(TlsError::InvalidName(name.clone()));
         }
-        let (file, crls) = (Pem::read(ca)?, crl.map(read_crls).transpose()?.unwrap_or_default());
-        let (mut anchors, mut revoked_anchors) = (Vec::new(), Vec::new());
-        for certificate in file.certificates()? {
-            let anchor = webpki::anchor_from_trusted_cert(&certificate)
+        let file = Pem::read(ca)?;
+        let crls = crl.map(RevocationLists::read).transpose()?.unwrap_or_default();
+        let (certificates, mut anchors) = (file.certificates()?, Vec::new());
+        for certificate in &certificates {
+            let anchor = webpki::anchor_from_trusted_cert(certificate)
                 .map_err(|error| causes::in_file(ca, &causes::convert(error)))?;
-            revoked_anchors.extend(is_listed(&certificate, &crls).then(|| anchor.to_owned()));
             anchors.push(anchor.to_owned());
         }
         if file.has_crl() && crl != Some(ca) {
@@ -53,7 +42,26 @@ impl Trust {
                 "its revocation list would have no effect; give it as the file of those lists, too";
             return Err(TlsError::invalid(ca, cause));
         }
-        Ok(Self { anchors, revoked_anchors, crls, names: names.into() })
+        Ok(Self { anchors, certificates, crls, names: names.into() })
+    }
+
+    /// Keeps the `earlier` revocation list of each CA that has none now, unless that CA was removed
+    /// from the trusted CAs. This covers intermediate CAs that only the peers' chains contain.
+    pub(super) fn keep_missing_lists(&mut self, earlier: &Self) {
+        let removed = earlier.anchors.iter().filter(|it| !self.anchors.contains(it));
+        let removed: Vec<_> = removed.map(|it| &*it.subject).collect();
+        self.crls.keep_missing(&earlier.crls, &removed);
+    }
+
+    /// A warning if the file `crl` lacks the list of a trusted CA, or of an intermediate CA in the
+    /// node's own `chain`.
+    pub(super) fn crl_warning(&self, crl: &Path, chain: &[CertificateDer<'_>]) -> Option<String> {
+        let chain: Vec<_> = chain.iter().flat_map(EndEntityCert::try_from).collect();
+        let trusted = self.anchors.iter().filter(|it| !self.is_revoked(it));
+        let trusted: BTreeSet<_> = trusted.map(|it| &*it.subject).collect();
+        // Verification ends at the first trusted CA, so the CAs above that one need no list.
+        let own = chain.iter().map(|it| it.issuer()).take_while(|it| !trusted.contains(it));
+        self.crls.warning(crl, &own.chain(trusted.iter().copied()).collect())
     }
 
     /// Verifies a chain and its name. Returns the earliest expiry in the chain.
@@ -64,10 +72,9 @@ impl Trust {
         usage: KeyUsage,
     ) -> Result<SystemTime, CertificateError> {
         let parsed = EndEntityCert::try_from(certificate).map_err(causes::convert)?;
-        let crls: Vec<_> = self.crls.iter().collect();
+        let crls: Vec<_> = self.crls.iter().map(|it| &**it).collect();
         let check_anchor = |path: &VerifiedPath<'_>| {
-            let is_revoked = self.revoked_anchors.iter().any(|it| it == path.anchor());
-            if is_revoked { Err(webpki::Error::CertRevoked) } else { Ok(()) }
+            if self.is_revoked(path.anchor()) { Err(webpki::Error::CertRevoked) } else { Ok(()) }
         };
         let path = parsed.verify_for_usage(
             PROVIDER.signature_verification_algorithms.all,
@@ -78,10 +85,37 @@ impl Trust {
             RevocationOptionsBuilder::new(&crls).ok().map(RevocationOptionsBuilder::build),
             Some(&check_anchor),
         );
-        let path = path.map_err(causes::convert)?;
+        let path = path.map_err(|error| match causes::convert(error) {
+            error @ CertificateError::UnknownIssuer => {
+                self.unsupported_ca(&parsed, intermediates).map_or(error, causes::other)
+            }
+            error => error,
+        })?;
         self.check_name(&parsed).map_err(causes::other)?;
         let others = path.intermediate_certificates().map(|it| expiry(&it.der()));
         Ok(others.fold(expiry(certificate), SystemTime::min))
+    }
+
+    /// Whether a list revokes a trusted CA. webpki never checks a trust anchor for revocation, but
+    /// a CA file often contains intermediate CAs, too.
+    fn is_revoked(&self, anchor: &TrustAnchor<'_>) -> bool {
+        let mut trusted = self.anchors.iter().zip(&self.certificates);
+        trusted.any(|(it, certificate)| it == anchor && self.crls.contains(certificate))
+    }
+
+    /// Finds a CA with an unsupported key among the issuers of a chain.
+    fn unsupported_ca(
+        &self,
+        certificate: &EndEntityCert<'_>,
+        intermediates: &[CertificateDer<'_>],
+    ) -> Option<UnsupportedCa> {
+        let parsed: Vec<_> = intermediates.iter().flat_map(EndEntityCert::try_from).collect();
+        let issuers: Vec<_> = parsed.iter().chain([certificate]).map(|it| it.issuer()).collect();
+        let cas = self.certificates.iter().chain(intermediates);
+        cas.flat_map(webpki::anchor_from_trusted_cert)
+            .filter(|ca| issuers.contains(&&*ca.subject))
+            .find(|ca| !algorithms::can_verify_with(&ca.subject_public_key_info))
+            .map(|ca| UnsupportedCa(causes::describe_ca(&ca.subject)))
     }
 
     /// Requires an exact match with one of the cluster's names. Wildcards do not match; otherwise a
@@ -101,99 +135,4 @@ impl Trust {
 
 fn is_name(name: &str) -> bool {
     name.contains("://") && !name.contains('*') || DnsName::try_from(name).is_ok()
-}
-
-fn read_crls(path: &Path) -> Result<Vec<CertRevocationList<'static>>, TlsError> {
-    let parse = |der: &[u8]| {
-        OwnedCertRevocationList::from_der(der).map(CertRevocationList::from).map_err(|error| {
-            let cause = format!(
-                "a revocation list has version 1, or is otherwise not supported ({error}); give a complete list of version \
-                 2, as `openssl ca` writes it with `crlnumber` in its configuration"
-            );
-            TlsError::invalid(path, cause)
-        })
-    };
-    let crls =
-        Pem::read(path)?.crls()?.iter().map(|it| parse(it)).collect::<Result<Vec<_>, _>>()?;
-    // Reject overlapping lists, since webpki would consult only the first one that covers a
-    // certificate.
-    let scopes: BTreeSet<_> =
-        crls.iter().map(|it| (it.issuer(), it.issuing_distribution_point())).collect();
-    let overlap =
-        scopes.iter().any(|&(issuer, part)| part.is_some() && scopes.contains(&(issuer, None)));
-    if overlap || scopes.len() < crls.len() {
-        let cause = "two revocation lists have the same issuer; keep the latest, and give each CA another subject";
-        return Err(TlsError::invalid(path, cause));
-    }
-    Ok(crls)
-}
-
-fn is_listed(certificate: &CertificateDer<'_>, crls: &[CertRevocationList<'_>]) -> bool {
-    EndEntityCert::try_from(certificate).is_ok_and(|it| {
-        let mut of_issuer = crls.iter().filter(|crl| crl.issuer() == it.issuer());
-        of_issuer.any(|crl| matches!(crl.find_serial(it.serial()), Ok(Some(_))))
-    })
-}
-
-/// Implements the signature methods shared by `ClientCertVerifier` and `ServerCertVerifier`. They
-/// check that the peer has the private key for its certificate.
-macro_rules! verify_signatures {
-    () => {
-        fn verify_tls12_signature(
-            &self,
-            _: &[u8],
-            _: &CertificateDer<'_>,
-            _: &DigitallySignedStruct,
-        ) -> Result<HandshakeSignatureValid, Error> {
-            Err(PeerIncompatible::Tls12NotOffered.into())
-        }
-
-        fn verify_tls13_signature(
-            &self,
-            message: &[u8],
-            certificate: &CertificateDer<'_>,
-            signature: &DigitallySignedStruct,
-        ) -> Result<HandshakeSignatureValid, Error> {
-            let algorithms = &PROVIDER.signature_verification_algorithms;
-            verify_tls13_signature(message, certificate, signature, algorithms)
-        }
-
-        fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-            PROVIDER.signature_verification_algorithms.supported_schemes()
-        }
-    };
-}
-
-impl ServerCertVerifier for Trust {
-    fn verify_server_cert(
-        &self,
-        certificate: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        _address: &ServerName<'_>,
-        _ocsp: &[u8],
-        _: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        self.verify(certificate, intermediates, KeyUsage::server_auth())?;
-        Ok(ServerCertVerified::assertion())
-    }
-
-    verify_signatures!();
-}
-
-impl ClientCertVerifier for Trust {
-    fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        &[]
-    }
-
-    fn verify_client_cert(
-        &self,
-        certificate: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        _: UnixTime,
-    ) -> Result<ClientCertVerified, Error> {
-        self.verify(certificate, intermediates, KeyUsage::client_auth())?;
-        Ok(ClientCertVerified::assertion())
-    }
-
-    verify_signatures!();
 }

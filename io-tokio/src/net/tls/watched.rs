@@ -30,6 +30,12 @@ pub(super) trait Files: Clone + PartialEq + fmt::Debug + Send + Sync + 'static {
     fn load_partly(&self, _in_use: &Self::Loaded) -> Option<Self::Loaded> {
         None
     }
+
+    /// Combines files that were loaded on their own with what a reload would keep of the version in
+    /// use. `None` takes `new` as it is.
+    fn merge(&self, _new: &Self::Loaded, _in_use: &Self::Loaded) -> Option<Self::Loaded> {
+        None
+    }
 }
 
 pub(super) struct Watched<F: Files>(watch::Sender<Arc<Version<F>>>);
@@ -69,6 +75,7 @@ impl<F: Files> Watched<F> {
     /// changed.
     pub(super) fn replace(&self, other: &Self) -> bool {
         let new = other.current();
+        let new = new.merge(&self.current()).unwrap_or(new);
         let old = self.0.send_replace(Arc::clone(&new));
         old.files != new.files || old.stamps != new.stamps
     }
@@ -130,6 +137,12 @@ impl<F: Files> Version<F> {
     fn read_partly(&self) -> Option<Arc<Self>> {
         let stamps = Some(stamps(&self.files)).filter(|it| *it != self.stamps)?;
         let (loaded, files) = (self.files.load_partly(&self.loaded)?, self.files.clone());
+        Some(Arc::new(Self { loaded, files, stamps, error: self.error().into() }))
+    }
+
+    fn merge(&self, in_use: &Self) -> Option<Arc<Self>> {
+        let loaded = self.files.merge(&self.loaded, &in_use.loaded)?;
+        let (files, stamps) = (self.files.clone(), self.stamps.clone());
         Some(Arc::new(Self { loaded, files, stamps, error: self.error().into() }))
     }
 

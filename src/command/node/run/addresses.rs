@@ -83,5 +83,10 @@ pub(super) fn settings_after_move(
         Settings { config: node.config(), keys: node.key_ring(), ..before }
     });
     settings.config.tags = node.config().tags;
+    if let (Some(in_use), Some(new)) = (node.tls(), &mut settings.tls) {
+        // Keep the revocation lists that the file has lost, as a reload does.
+        in_use.replace(new);
+        new.clone_from(in_use);
+    }
     settings
 }

@@ -31,6 +31,40 @@ fn the_usual_forms_of_keys_chains_and_cas_are_read() {
 }
 
 #[test]
+fn an_unsupported_key_of_a_ca_is_named() {
+    let pki = Pki::new("tls-unsupported", VALID);
+    for algorithm in [
+        "EC -pkeyopt ec_paramgen_curve:P-521",
+        "EC -pkeyopt ec_paramgen_curve:secp256k1",
+        "RSA -pkeyopt rsa_keygen_bits:1024",
+        "RSA-PSS -pkeyopt rsa_pss_keygen_md:sha256 -pkeyopt rsa_pss_keygen_mgf1_md:sha256 \
+         -pkeyopt rsa_pss_keygen_saltlen:32",
+    ] {
+        pki.run(&format!("openssl genpkey -algorithm {algorithm} -out valid/odd.key"));
+        for ca in ["root odd; cat odd.crt >> ca.crt", "intermediate odd ca"] {
+            let change = format!("{ca}; issue a odd; lists odd >> all.crl");
+            let error = load_after(&pki, &change).expect_err(algorithm);
+            assert!(error.contains("\"odd\", whose key is not supported"), "{algorithm}: {error}");
+        }
+    }
+    let same_subject = "openssl genrsa -3 -out ca.key 2048; root ca";
+    assert!(load_after(&pki, same_subject).is_err_and(|it| it.contains("not from a trusted CA")));
+}
+
+#[test]
+fn the_advice_for_a_key_without_its_public_part_works() {
+    let pki = Pki::new("tls-keytool", VALID);
+    for (curve, format) in [("prime256v1", "openssl pkey"), ("secp384r1", "cat")] {
+        let key = format!("openssl ecparam -genkey -name {curve} | openssl ec -no_public");
+        let error =
+            load_after(&pki, &format!("{key} | {format} > a.key; issue a ca")).expect_err(curve);
+        let advice = error.split('`').nth(1).expect(&error);
+        pki.run(&format!("{advice}; mv complete.key a.key"));
+        Tls::load(pki.config("a", NAME)).expect(curve);
+    }
+}
+
+#[test]
 fn an_error_names_the_file_and_the_cause() {
     let pki = Pki::new("tls-errors", VALID);
     for (change, file, cause) in [

@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime};
 
 use rumormill::cluster::tls::Tls;
 use rumormill::cluster::topics::Delivery;
-use rumormill::cluster::{Cluster, ClusterBuilder, Config, Event};
+use rumormill::cluster::{Cluster, ClusterBuilder, Config, Event, NotReady, Stale};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
@@ -81,6 +81,66 @@ async fn a_list_takes_effect_although_it_revokes_the_node_itself() -> Result {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_revoked_node_is_not_ready_even_while_a_member_still_answers() -> Result {
+    let pki = Pki::new("tls-not-ready", "root ca; issue a ca; issue b ca; lists ca > all.crl");
+    let a = node(&Tls::load(pki.config("a", NAME).crl(pki.0.join("all.crl")))?).join().await?;
+    let _b = node(&Tls::load(pki.config("b", NAME))?).seed(a.address()).join().await?;
+    pki.run("revoke a ca; lists ca > all.crl");
+    until(|| a.readiness() == Err(NotReady::InvalidCertificate) && live(&a) == 2).await;
+    assert_eq!(a.freshness(), Err(Stale::NotReady(NotReady::InvalidCertificate)));
+    pki.run("issue a ca");
+    until(|| a.readiness().is_ok() && a.map().freshness().is_ok()).await;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_reload_applies_the_lists_in_the_file_and_keeps_the_others() -> Result {
+    for (second_ca, own, warns) in [
+        ("root two; cat two.crt >> ca.crt", "a", true),
+        ("root two; cat two.crt >> ca.crt", "b", true),
+        ("intermediate two ca", "a", false),
+        ("intermediate two ca", "b", true),
+    ] {
+        let pki = Pki::new("tls-kept-lists", &format!("root ca; {second_ca}"));
+        pki.run("issue a ca; issue b two; issue late ca; issue early two; revoke early two");
+        pki.run("lists ca two > all.crl");
+        let tls = Tls::load(pki.config(own, NAME).crl(pki.0.join("all.crl")))?;
+        let seed = node(&tls).join().await?;
+
+        pki.run("revoke late ca; lists ca > all.crl");
+        (0..2).try_for_each(|_| tls.reload())?;
+        assert_eq!(tls.status().crl_warning.is_some(), warns, "{second_ca}: {own}");
+        let peer = |holder| Tls::load(pki.config(holder, NAME));
+        node(&peer("b")?).seed(seed.address()).join().await?;
+        for holder in ["early", "late"] {
+            assert_refused(&peer(holder)?, &seed, "which is revoked").await;
+        }
+        pki.run("lists ca two > all.crl");
+        tls.reload()?;
+        assert_eq!(tls.status().crl_warning, None);
+    }
+    Ok(())
+}
+
+#[test]
+fn a_list_is_not_kept_once_its_ca_or_the_setting_is_removed() -> Result {
+    let pki = Pki::new("tls-dropped-lists", "root old; root new; issue a new");
+    pki.run("cat old.crt new.crt > ca.crt; lists old new > all.crl");
+    let tls = Tls::load(pki.config("a", NAME).crl(pki.0.join("all.crl")))?;
+    let status_after = |change| {
+        pki.run(change);
+        tls.reload().map(|()| tls.status())
+    };
+    assert_eq!(status_after("lists new > all.crl; cp new.crt ca.crt")?.crl_warning, None);
+    let warning = status_after("cat old.crt >> ca.crt")?.crl_warning;
+    assert!(warning.is_some_and(|it| it.contains("refused")));
+    assert!(status_after("revoke a new; lists new > all.crl")?.is_revoked);
+    tls.replace(&Tls::load(pki.config("a", NAME))?);
+    assert!(!tls.status().is_revoked);
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_list_takes_effect_although_a_renewal_has_failed() -> Result {
     let pki = Pki::new("tls-not-renewed", "root ca; issue a ca; issue b ca; lists ca > all.crl");
     let tls = Tls::load(pki.config("a", NAME).crl(pki.0.join("all.crl")))?;
@@ -118,10 +178,11 @@ async fn a_member_is_disconnected_when_its_certificate_or_its_intermediate_ca_ex
             let tls = Tls::load(pki.config(holder, NAME))?;
             Ok((node(&tls).seed(a.address()).join_timeout(lifetime).join().await?, tls))
         };
-        let (Ok((_b, of_b)), Ok((_c, of_c))) = (join("b").await, join("c").await) else { continue };
+        let (Ok((b, of_b)), Ok((_c, of_c))) = (join("b").await, join("c").await) else { continue };
         assert_eq!(of_b.status().expires, of_c.status().expires);
         until(|| live(&a) == 1 && of_b.status().expires.elapsed().is_ok_and(|it| it.as_secs() > 0))
             .await;
+        until(|| b.readiness() == Err(NotReady::InvalidCertificate)).await;
         assert_refused(&of_b, &a, "has expired").await;
         assert_refused(&of_c, &a, "has expired").await;
         return Ok(());

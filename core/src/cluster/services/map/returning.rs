@@ -31,7 +31,8 @@ impl CatchUp {
         let view = lifecycle.view;
         view.list()?;
         match (lifecycle.reviewed_uncertainty(), lifecycle.readiness()) {
-            (Some(Uncertainty::Resumed), _) | (_, Err(NotReady::Silence | NotReady::Isolated)) => {
+            (Some(Uncertainty::Resumed), _)
+            | (_, Err(NotReady::Silence | NotReady::Isolated | NotReady::InvalidCertificate)) => {
                 self.side = Some(BTreeSet::new());
             }
             (Some(Uncertainty::NoMajority { .. }), _) => {
