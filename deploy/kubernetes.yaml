@@ -7,12 +7,27 @@ metadata:
   name: rumormill
   labels: {app: rumormill}
 spec:
-  # Its name leads to the addresses of all nodes, also of those that are not ready.
+  # The nodes join through this name. It resolves to all pods, including those that are not ready.
   clusterIP: None
   publishNotReadyAddresses: true
   selector: {app: rumormill}
   ports:
     - {name: gossip, port: 7101, protocol: UDP}
+    - {name: http, port: 8080, protocol: TCP}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: rumormill-api
+  labels: {app: rumormill}
+spec:
+  # HTTP clients use this name, which leads only to ready pods. A client stays with one pod, so that it reads its own
+  # writes, and its replies reach the node that has the query.
+  sessionAffinity: ClientIP
+  sessionAffinityConfig:
+    clientIP: {timeoutSeconds: 86400}
+  selector: {app: rumormill}
+  ports:
     - {name: http, port: 8080, protocol: TCP}
 ---
 apiVersion: apps/v1
@@ -53,7 +68,11 @@ spec:
             - --key-file=/etc/rumormill/group.key
             - --http=[$(ADDRESS)]:8080
             - --http-token-file=/etc/rumormill/http-token
-            # The server refuses other names than these of the service and the pod.
+            # The server accepts only these names of the two Services and of the pod.
+            - --http-host=rumormill-api
+            - --http-host=rumormill-api.$(NAMESPACE)
+            - --http-host=rumormill-api.$(NAMESPACE).svc
+            - --http-host=rumormill-api.$(NAMESPACE).svc.cluster.local
             - --http-host=rumormill
             - --http-host=rumormill.$(NAMESPACE)
             - --http-host=rumormill.$(NAMESPACE).svc

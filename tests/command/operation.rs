@@ -13,6 +13,8 @@ mod send;
 mod services;
 mod signals;
 mod stalls;
+#[cfg(target_os = "linux")]
+mod systemd;
 mod tls;
 mod variables;
 
@@ -230,7 +232,8 @@ fn the_first_node_is_ready_alone_until_all_others_have_failed() {
 #[test]
 fn the_node_is_chosen_by_its_address_and_dead_sockets_are_removed() {
     let nodes = Nodes::of("chosen-nodes");
-    let none = "no node of this user runs here; start one with `rumormill run`";
+    let none = "no node of this user runs here; start one with `rumormill run`, or set \
+                RUMORMILL_SOCKETS to the directory of a node's control socket";
     assert_eq!(nodes.ask(&["status"], "").error(), none);
     let (a, at_a) = nodes.node(&[]);
     let (b, at_b) = nodes.node(&["--join", &at_a]);

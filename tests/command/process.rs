@@ -22,9 +22,10 @@ pub(crate) fn command(arguments: &[&str]) -> Command {
     piped(command)
 }
 
-/// Pipes the standard streams of any command, and clears the variables for the log and the key.
+/// Pipes the standard streams of any command, and clears the variables for the log, the key and
+/// systemd.
 pub(crate) fn piped(mut command: Command) -> Command {
-    command.env_remove("RUMORMILL_LOG").env_remove("RUMORMILL_KEY");
+    command.env_remove("RUMORMILL_LOG").env_remove("RUMORMILL_KEY").env_remove("NOTIFY_SOCKET");
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     command
 }

@@ -27,7 +27,7 @@ fn the_names_of_the_service_and_of_the_pod_are_served() {
     let hosts = Vec::from_iter(hosts.iter().map(String::as_str));
     let (_node, _, site) = server(&Nodes::of("service-names"), &hosts);
     let code = |host: &str| ask(&site, "GET /live", &format!("Host: {host}:8080\r\n"), "").0;
-    for name in ["rumormill", "rumormill-0.rumormill"] {
+    for name in ["rumormill", "rumormill-api", "rumormill-0.rumormill"] {
         for domain in
             ["", ".shop", ".shop.svc", ".shop.svc.cluster.local", ".shop.svc.cluster.local."]
         {
