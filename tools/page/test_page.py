@@ -50,12 +50,25 @@ def find(lines: IO[str], pattern: str) -> str:
     raise AssertionError(f"no line with {pattern!r}")
 
 
+def put(key: str, value: bytes) -> None:
+    subprocess.run((PROGRAM, "kv", "put", key), input=value, check=True, capture_output=True)
+
+
+def set_hidden(page: Page, is_hidden: bool) -> None:
+    """Imitates a switch of tabs, since Playwright keeps all pages visible."""
+    script = """value => {
+        Object.defineProperty(document, "hidden", { value, configurable: true });
+        document.dispatchEvent(new Event("visibilitychange"));
+    }"""
+    page.evaluate(script, is_hidden)
+
+
 class PageTest(unittest.TestCase):
     def setUp(self) -> None:
         sockets = self.enterContext(tempfile.TemporaryDirectory())
         os.environ["RUMORMILL_SOCKETS"] = sockets
         self.first = self.start("--http", "127.0.0.1:0")
-        self.page: Page = self.enterContext(chromium()).new_page()
+        self.page: Page = self.enterContext(chromium()).new_context().new_page()
         self.page.set_default_timeout(PATIENCE)
         self.errors: list[str] = []
         self.page.on("pageerror", lambda error: self.errors.append(str(error)))
@@ -119,6 +132,60 @@ class PageTest(unittest.TestCase):
         expect(self.page.locator("#keys li")).to_have_count(11, timeout=PATIENCE)
         self.assertEqual(self.errors, [])
 
+    def test_a_selection_survives_updates(self) -> None:
+        put("z", b"selected")
+        self.page.goto(self.first.site)
+        texts = {"#members code": self.first.address, "#keys :text('selected')": "selected"}
+        for number, (place, text) in enumerate(texts.items()):
+            self.page.locator(place).select_text()
+            put(f"earlier {number}", b"")
+            self.shows("#keys", f"earlier {number}")
+            self.assertEqual(self.page.evaluate("getSelection().toString()"), text)
+
+    def test_a_selection_survives_when_its_row_moves(self) -> None:
+        other = self.start("--join", self.first.address)
+        self.page.goto(self.first.site)
+        self.shows("#health", "All 2 members are alive")
+        self.page.locator("#members code", has_text=other.address).select_text()
+        other.process.send_signal(signal.SIGSTOP)
+        self.shows("#members .failed:first-child", other.address)
+        other.process.send_signal(signal.SIGCONT)
+        self.shows("#health", "All 2 members are alive")
+        other.process.terminate()
+        self.shows("#members .left:last-child", other.address)
+        self.assertEqual(self.page.evaluate("getSelection().toString()"), other.address)
+
+    def test_a_key_opens_to_show_its_whole_value(self) -> None:
+        text = "<b>line</b>\n" * 500 + "end"
+        self.page.goto(self.first.site)
+        for key in ("..", "a/b?c#d +%", "reversed\u202e"):
+            put(key, text.encode())
+            row = self.page.locator(f'#keys [data-id="{key}"]')
+            row.get_by_role("button").click()
+            self.assertEqual(row.locator("pre").text_content(), text)
+            expect(row.locator(".tag")).to_have_count(0)
+            put(key, b"\xff\x00A")
+            self.shows("#keys pre", "ff 00 41")
+            expect(row.locator(".tag")).to_have_text("binary")
+            row.get_by_role("button").click()
+            expect(row.locator("pre")).to_have_count(0, timeout=PATIENCE)
+        self.assertEqual(self.errors, [])
+
+    def test_hidden_tabs_leave_their_connections_to_others(self) -> None:
+        for tab in [self.page, *(self.page.context.new_page() for _ in range(7))]:
+            tab.goto(self.first.site, timeout=PATIENCE)
+            expect(tab.locator("#keys")).to_contain_text("No key yet", timeout=PATIENCE)
+            set_hidden(tab, True)
+        put("meanwhile", b"")
+        set_hidden(self.page, False)
+        self.shows("#keys", "meanwhile")
+        self.assertEqual(self.errors, [])
+
+        # The title of a hidden tab still follows the health.
+        expect(tab).to_have_title("✓ rumormill")
+        self.first.kill()
+        expect(tab).to_have_title("✕ rumormill", timeout=PATIENCE)
+
     def test_gauges_appear_as_text_and_vanish(self) -> None:
         self.page.goto(self.first.site)
         self.shows("#gauges", "No gauge yet")
@@ -168,7 +235,6 @@ class PageTest(unittest.TestCase):
         self.start("--join", self.first.address, "--name", name, "--tag", "zone=2")
         self.page.goto(self.first.site)
         self.shows("#members", name)
-        # Both at once, since the rows are replaced all the time.
         place = "document.querySelector('#members {}').getBoundingClientRect().{}"
         edges = ", ".join((place.format("bdi", "right"), place.format(".tag", "left")))
         name_ends, tag_begins = self.page.evaluate(f"[{edges}]")

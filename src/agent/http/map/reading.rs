@@ -114,13 +114,20 @@ fn page(
 
 /// Encodes an item as JSON for display, with a printable key and only the beginning of the value.
 fn preview(item: map::Item) -> String {
-    let value = item.value();
-    line(&json!({
-        "key": printable(item.key()),
+    let (key, value) = (printable(item.key()), item.value());
+    let mut preview = json!({
+        "key": key,
         "preview": beginning(&value[..value.len().min(PREVIEWED)]),
         "bytes": value.len(),
         "ephemeral": item.owner().is_some(),
-    }))
+    });
+    if key != item.key() {
+        preview["exact_key"] = item.key().into();
+    }
+    if str::from_utf8(&value).is_err() || value.contains(&0) {
+        preview["binary"] = true.into();
+    }
+    line(&preview)
 }
 
 /// Adds the headers that say how reliable a read of the map is.
