@@ -1,5 +1,7 @@
 """A service beside an agent: it registers, watches its peers, answers a query and broadcasts.
 
+The service reconnects when its agent restarts. It exits when a newer instance takes over its query.
+
 Usage: RUMORMILL_HTTP_TOKEN=... python3 service.py http://127.0.0.1:8080 web-1 10.0.0.1:80
 """
 
@@ -7,11 +9,16 @@ import json
 import os
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from queue import Queue
 from threading import Thread
 from typing import Any
 
 import requests
+from requests.exceptions import ChunkedEncodingError
+
+# The errors of an agent that is down, is not ready, or has died in the middle of a stream.
+UNAVAILABLE = (ConnectionError, requests.ConnectionError, requests.Timeout, ChunkedEncodingError)
 
 if len(sys.argv) != 4 or "RUMORMILL_HTTP_TOKEN" not in os.environ:
     sys.exit(__doc__)
@@ -19,18 +26,24 @@ agent, name, address = sys.argv[1:]
 http = requests.Session()
 http.headers["Authorization"] = f"Bearer {os.environ['RUMORMILL_HTTP_TOKEN']}"
 
+peers: dict[str, str] = {}
+exit_status: Queue[int | str] = Queue()
+
 
 def call(method: str, path: str, **options: Any) -> requests.Response:
     response = http.request(method, agent + path, timeout=30, **options)
-    if not response.ok and response.status_code != 504:  # 504: sent, but not confirmed
-        raise RuntimeError(f"{method} {path}: {response.status_code} {response.text}")
-    return response
+    if response.ok or response.status_code == 504:  # 504: sent, but not confirmed
+        return response
+    failure = ConnectionError if response.status_code >= 500 else RuntimeError
+    raise failure(f"{method} {path}: {response.status_code} {response.text.strip()}")
 
 
-def events(path: str, *kinds: str) -> Iterator[Any]:
-    for line in call("GET", path, stream=True).iter_lines(chunk_size=None):
-        if line.startswith(b"data: ") and (event := json.loads(line[6:]))["event"] in kinds:
-            yield event
+def events(path: str) -> Iterator[Any]:
+    with call("GET", path, stream=True) as stream:
+        for line in stream.iter_lines(chunk_size=None):
+            if line.startswith(b"data: "):
+                yield json.loads(line[6:])
+    raise ConnectionError("the agent has closed the stream")
 
 
 def register() -> None:
@@ -40,11 +53,11 @@ def register() -> None:
 
 
 def watch_peers() -> None:
-    """Follows the registry, but keeps the last reliable list while the agent is cut off."""
-    peers: dict[str, str] = {}
+    """Follows the registry, but keeps the last reliable list while the agent is down or cut off."""
+    global peers
     latest: dict[str, str] = {}
     is_fresh = False
-    for event in events("/watch?prefix=services/web/&freshness", "put", "delete", "stale", "fresh"):
+    for event in events("/watch?prefix=services/web/&freshness"):
         match event["event"]:
             case "put":
                 latest[event["key"]] = event.get("text", "")
@@ -62,15 +75,34 @@ def watch_peers() -> None:
 
 
 def answer_queries() -> None:
-    for query in events("/respond/address", "query"):
-        http.post(f"{agent}/reply/{query['id']}", data=address, timeout=30)  # 404 if too late
+    for event in events("/respond/address?take_over"):
+        if event["event"] == "query":
+            http.post(f"{agent}/reply/{event['id']}", data=address, timeout=30)  # 404 if too late
+        elif event.get("replaced"):
+            print("a newer instance has taken over", flush=True)
+            exit_status.put(0)
+            return
 
 
-threads = [Thread(target=task, daemon=True) for task in (register, watch_peers, answer_queries)]
-for thread in threads:
-    thread.start()
-sent = call("POST", "/messages", params={"all": True}, data=f"{name} is up").json()
-print(f"announced to {sent['have']} of {sent['of']} members", flush=True)
-while all(thread.is_alive() for thread in threads):
-    time.sleep(1)
-sys.exit("a connection to the agent has ended")
+def announce() -> None:
+    sent = call("POST", "/messages", params={"all": True}, data=f"{name} is up").json()
+    print(f"announced to {sent['have']} of {sent['of']} members", flush=True)
+
+
+def keep_trying(task: Callable[[], None]) -> None:
+    """Restarts a task while the agent is unavailable. Any other error stops the service."""
+    while True:
+        try:
+            task()
+            return
+        except UNAVAILABLE as error:
+            print(f"{task.__name__}: {error}; retrying", file=sys.stderr)
+            time.sleep(1)
+        except Exception as error:
+            exit_status.put(f"{task.__name__}: {error!r}")
+            return
+
+
+for task in (register, watch_peers, answer_queries, announce):
+    Thread(target=keep_trying, args=[task], daemon=True).start()
+sys.exit(exit_status.get())

@@ -36,8 +36,8 @@ class Program:
 
 
 class Agent(Program):
-    def __init__(self, test: unittest.TestCase, *flags: str) -> None:
-        super().__init__(test, COMMAND, "run", "--bind=127.0.0.1:0", "--http=127.0.0.1:0", *flags)
+    def __init__(self, test: unittest.TestCase, *flags: str, http: str = "127.0.0.1:0") -> None:
+        super().__init__(test, COMMAND, "run", "--bind=127.0.0.1:0", f"--http={http}", *flags)
         self.url = self.says(r"(http://\S+)\n")
         until(lambda: self.ask("GET", "/ready").ok, "the agent is ready")
         self.address = self.ask("GET", "/status").json()["peer"].split("#")[0]

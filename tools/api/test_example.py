@@ -5,10 +5,16 @@ import sys
 import unittest
 from pathlib import Path
 
-from hosts import until
-from loopback import Program, cluster
+from hosts import PATIENCE, until
+from loopback import Agent, Program, cluster
 
 EXAMPLE = Path(__file__).parents[2] / "examples/service.py"
+
+
+def reply(agent: Agent) -> str | None:
+    """The reply of the service beside a lone agent."""
+    text: str | None = agent.ask("POST", "/query/address").json()["replies"][0].get("text")
+    return text
 
 
 class Example(unittest.TestCase):
@@ -51,3 +57,35 @@ class Example(unittest.TestCase):
         b.ask("PUT", "/kv/services/web/web-3", data="c:80")
         service.says("services/web/web-3: c:80")
         self.assertNotIn("gone", service.log.read_text())
+
+    def test_a_service_registers_again_when_its_agent_restarts(self) -> None:
+        (agent,) = cluster(self, 1)
+        service = Program(self, sys.executable, EXAMPLE, agent.url, "web-1", "a:80")
+
+        def is_serving() -> bool:
+            return agent.ask("GET", "/kv/services/web/web-1").ok and reply(agent) == "a:80"
+
+        for how in (signal.SIGTERM, signal.SIGKILL):
+            agent.ask("PUT", f"/kv/services/web/{how.name}", data="b:80")
+            service.says(f"{how.name}: b:80")
+            agent.process.send_signal(how)
+            agent.process.wait()
+            agent = Agent(self, "--expected-size=1", http=agent.url.removeprefix("http://"))
+            until(is_serving, "the service is back")
+            # The new agent's map is empty, so only its snapshot shows that the key is gone.
+            service.says(f"{how.name}: gone")
+
+    def test_a_new_version_takes_over_and_the_old_one_exits(self) -> None:
+        (agent,) = cluster(self, 1)
+        old = Program(self, sys.executable, EXAMPLE, agent.url, "web-1", "a:80")
+        until(lambda: reply(agent) == "a:80", "the old version answers")
+        Program(self, sys.executable, EXAMPLE, agent.url, "web-1", "a:81")
+        self.assertEqual(old.process.wait(PATIENCE), 0)
+        self.assertEqual(reply(agent), "a:81")
+
+    def test_a_service_with_a_wrong_token_exits(self) -> None:
+        (agent,) = cluster(self, 1)
+        python = ("env", "RUMORMILL_HTTP_TOKEN=wrong", sys.executable)
+        service = Program(self, *python, EXAMPLE, agent.url, "web-1", "a:80")
+        self.assertEqual(service.process.wait(PATIENCE), 1)
+        service.says("401")

@@ -103,6 +103,7 @@ fn the_curl_lines_of_the_manual_work() {
     assert_eq!(curl("/stats/").finish().json()["total"]["sum"], 17.0);
     assert_eq!(curl("/members").finish().json()[0]["name"], "web-2");
     assert_eq!(curl("/messages").finish().json()["sequence"], 0);
+    assert_eq!(curl("/openapi.json").finish().code, Some(0));
     assert!(lines.iter().all(|line| started.contains(line)), "a line of the manual has not run");
 
     pair.first.end("TERM");
@@ -170,7 +171,7 @@ fn bad_requests_get_their_cause_and_send_nothing() {
         ("POST /publish/a.*", 400, "only a subscription"),
         ("POST /publish/", 400, "empty"),
         ("POST /publish/a?share=2", 400, "share"),
-        ("POST /publish/a?stored", 400, "not stored"),
+        ("POST /publish/a?stored", 400, "only to writes"),
         ("POST /publish/a?skip_lagging=2", 400, "true or false"),
         ("GET /subscribe/a?drop_oldest=2", 400, "true or false"),
         ("POST /publish/a?retain", 400, "retain"),
