@@ -9,7 +9,9 @@ use crate::process::{Running, command, finish, folder, start};
 fn the_list_is_the_same_for_people_and_programs() {
     let (people, programs) = (finish(&["check", "--list"]), finish(&["check", "--list", "--json"]));
     assert_eq!((people.code, programs.code), (Some(0), Some(0)));
-    let names: Vec<_> = people.out.lines().filter_map(|line| line.split(' ').next()).collect();
+    assert!(people.out.contains("\n\nCYCLON:\ncyclon-"), "{people:?}");
+    let rows = people.out.split("\n\n").flat_map(|group| group.lines().skip(1));
+    let names: Vec<_> = rows.filter_map(|line| line.split(' ').next()).collect();
     let document = programs.json();
     let suites = document.as_array().expect("a list");
     assert!(suites.len() > 3);

@@ -59,6 +59,8 @@ pub struct Suite {
     pub name: String,
     /// A one-sentence description of the model.
     pub about: String,
+    /// The title of the protocol under which the [`catalogue`] lists the suite, for display.
+    pub protocol: Option<&'static str>,
     case: Arc<Build>,
     /// The numbers of states and transitions that the model must have, as counted by an independent
     /// program. `None` if there is no such count.
@@ -102,6 +104,7 @@ impl Suite {
         Self {
             name,
             about,
+            protocol: None,
             case: case.into(),
             expected: None,
             bugs: Vec::new(),

@@ -18,6 +18,7 @@ use self::report::HtmlReport;
 use super::common::bounds::{Bounds, ProgressLine, incomplete};
 use super::common::verdicts::{distinct_bugs, say};
 use crate::command::Outcome;
+use crate::command::support::confirmation::some_of;
 use crate::command::support::numbers::{count, rounded};
 use crate::command::support::output::{Output, command_line, file, mark};
 use crate::command::support::signals::exit_on_signal;
@@ -32,7 +33,7 @@ pub(crate) struct Arguments {
     /// Check the algorithms exactly as printed in the paper (Eugster et al. 2007), including their errors
     #[arg(long)]
     as_printed: bool,
-    /// List the suites
+    /// List the suites, grouped by protocol
     #[arg(long)]
     list: bool,
     /// Print counterexamples and witnesses step by step
@@ -169,17 +170,42 @@ pub(super) fn find_suites(names: &[String]) -> Result<Vec<Suite>> {
             Some(place) => found.push(all.remove(place)),
             None if found.iter().any(|suite| suite.name == *name) => {}
             None => {
-                let list = command_line("check --list");
-                bail!("there is no suite `{name}`; `{list}` lists the suites")
+                let (hint, list) = (suggestion(name, &all), command_line("check --list"));
+                bail!("there is no suite `{name}`; {hint}`{list}` lists the suites")
             }
         }
     }
     Ok(found)
 }
 
+/// Formats a clause that suggests suites for an unknown name, or returns an empty string.
+///
+/// A suite is suggested if its name or its protocol contains the unknown name. If none does, the
+/// last word of the unknown name is dropped, so that `cyclon-99` finds the suites of `cyclon`.
+fn suggestion(unknown: &str, suites: &[Suite]) -> String {
+    let wanted = unknown.to_lowercase().replace('_', "-");
+    let is_similar = |suite: &&Suite| {
+        let protocol = suite.protocol.unwrap_or_default().to_lowercase().replace(' ', "-");
+        suite.name.contains(&wanted) || protocol.contains(&wanted)
+    };
+    let similar: Vec<_> = suites.iter().filter(is_similar).map(|it| it.name.clone()).collect();
+    if !similar.is_empty() {
+        return format!("similar suites: {}; ", some_of(&similar));
+    }
+    wanted.rsplit_once('-').map(|(start, _)| suggestion(start, suites)).unwrap_or_default()
+}
+
+/// Prints the suites under the titles of their protocols.
 fn list(output: Output, suites: &[Suite]) -> Result<Outcome> {
-    for suite in suites {
-        output.say(format_args!("{:<24} {}", suite.name, suite.about));
+    for (index, group) in suites.chunk_by(|a, b| a.protocol == b.protocol).enumerate() {
+        if let Some(title) = group[0].protocol {
+            let gap = if index == 0 { "" } else { "\n" };
+            output.say(format_args!("{gap}{title}:"));
+        }
+        let width = group.iter().map(|suite| suite.name.len()).max().unwrap_or_default();
+        for suite in group {
+            output.say(format_args!("{:width$}  {}", suite.name, suite.about));
+        }
     }
     let entries: Vec<_> =
         suites.iter().map(|suite| Listed { suite: &suite.name, about: &suite.about }).collect();
